@@ -7,7 +7,7 @@ kind of action. An unexpected error ends the process: systemd restarts it, and t
 from __future__ import annotations
 
 import asyncio
-import secrets
+import os
 from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
@@ -117,7 +117,7 @@ class CoreLoop:
     def _take(self, event: Event, adapters: Adapters) -> None:
         before = self.state
         assert before is not None
-        self.state, to_do = step(before, Input(now_us(), secrets.randbits(63), event))
+        self.state, to_do = step(before, Input(now_us(), int.from_bytes(os.urandom(8)) >> 1, event))
         self._carry_out(to_do)
         adapters.vms.after(before, self.state)
         if isinstance(event, ConfigurationLoaded):
@@ -134,6 +134,8 @@ class CoreLoop:
 
     def _perform(self, adapters: Adapters, action: Action) -> None:  # noqa: C901  (one line an action: a table in the form of a match)
         match action:
+            case actions.Wake(at):
+                self._timer.set(at)
             case actions.Send(heartbeat, whole, left_out):
                 adapters.peers.send_heartbeat(heartbeat, whole, left_out)
             case actions.Store(number, record):
@@ -161,8 +163,6 @@ class CoreLoop:
                 adapters.observer.logged(action)
             case actions.RaiseAlarm():
                 adapters.observer.alarm_raised(action)
-            case actions.Wake(at):
-                self._timer.set(at)
 
     def _renew(self, adapters: Adapters, action: actions.RenewDeadMan) -> None:
         """Renew the dead-man (L6). Only the first renewal is urgent; later ones extend an element that still lives."""

@@ -47,6 +47,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.event_log.event_log import EventLog
     from coroctl.daemon.paths import Paths
     from coroctl.daemon.startup_checks import Ready
+    from coroctl.decision.actions import Alarm
     from coroctl.decision.settings import Settings
     from coroctl.decision.state import State
     from coroctl.model import Role
@@ -68,6 +69,7 @@ class Daemon:
         self._role: Role | None = None
         self._contacts_from: tuple[object, ...] = ()
         """The part of the state from which the contacts were last computed."""
+        self._sent_alarms: dict[Alarm, tuple[float, str]] = {}
         self._seen: tuple[object, ...] = ()
         node, self.loop = ready.node, asyncio.get_running_loop()
 
@@ -269,8 +271,9 @@ class Daemon:
         if (source := (state.files, state.disk.wanted)) != self._contacts_from:
             self._contacts_from = source
             self.peer_network.keep(contacts(state))
-        alarms = ((alarm.name, detail) for alarm, (_, detail) in self.recent_history.alarms.items())
-        self.peer_network.transport.set_alarms(alarms)
+        if (alarms := self.recent_history.alarms) != self._sent_alarms:
+            self._sent_alarms = dict(alarms)
+            self.peer_network.transport.set_alarms((alarm.name, detail) for alarm, (_, detail) in alarms.items())
         if self._sockets.snapshots.watchers:
             seen = (*visible(state), self.peer_network.transport.alarms)
             if seen != self._seen:

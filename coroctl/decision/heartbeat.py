@@ -76,8 +76,12 @@ def send(ctx: StepContext, advertised: AdvertisedState, *, regular: bool, left_o
     interval_us = holders_beat(ctx) if ctx.claim.lease_state is LeaseState.HOLDER else ctx.files.settings.heartbeat_us
     peers = ctx.peers.items()
     # Holders, and who has this vote, get all echoes: before a holder fences a node, it checks whom others hear.
+    # In a small cluster everybody gets them: one datagram for all costs less than a shorter one for each.
+    small = len(ctx.files.voters.weights) <= MOST_VOTERS
     get_all_echoes = {
-        node for node, peer in peers if peer.advertised is not None and peer.advertised.lease_state is LeaseState.HOLDER
+        node
+        for node, peer in peers
+        if small or (peer.advertised is not None and peer.advertised.lease_state is LeaseState.HOLDER)
     }
     if advertised.vote is not None:
         get_all_echoes.add(advertised.vote.node)

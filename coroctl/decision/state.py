@@ -5,6 +5,7 @@ This module has no rules. A State is never changed: a StepContext starts from on
 
 from __future__ import annotations
 
+from operator import attrgetter
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.actions import Action
@@ -334,6 +335,9 @@ class State(NamedTuple):
     """The time at which the core wants a Tick."""
 
 
+_groups_of = attrgetter(*State._fields)
+
+
 class StepContext(StepContextBase[Action]):
     """One step in progress: the groups of a State, replaced as the rules say, and the actions so far."""
 
@@ -367,4 +371,4 @@ class StepContext(StepContextBase[Action]):
 
     def close(self) -> State:
         """Return the state after the step."""
-        return State._make(getattr(self, group) for group in State._fields)
+        return State._make(_groups_of(self))

@@ -12,6 +12,7 @@ import struct
 import threading
 from contextlib import suppress
 from enum import IntEnum
+from functools import lru_cache
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.netlink.monitor import NETLINK_NETFILTER, attribute, messages
@@ -78,21 +79,18 @@ class Elements:
 
     def change(self, *changes: Change) -> bool:
         """Make all changes in one transaction. Return False if nothing was changed, or the kernel did not confirm."""
-        batch = [_message(_BATCH_BEGIN, _REQUEST, socket.AF_UNSPEC, _SUBSYSTEM, b"")]
-        for one in changes:
-            kind, flags = one.verb >> 16, one.verb & 0xFFFF
-            batch.append(_message(kind, _REQUEST | _ACK | flags, one.family, 0, _elements(one)))
-        batch.append(_message(_BATCH_END, _REQUEST, socket.AF_UNSPEC, _SUBSYSTEM, b""))
+        # The kernel reports every error unasked, also that of the commit. So only the last change asks for an answer.
+        batch = (_BEGIN, *map(_request, changes[:-1]), _request(changes[-1], _ACK), _END)
         try:
             with self._one_at_a_time:
                 self._kernel.send(b"".join(batch))
                 verdicts = list(self._verdicts())
         except OSError:
             return False
-        return len(verdicts) == len(changes) and not any(verdicts)
+        return verdicts == [0]
 
     def _verdicts(self) -> Iterator[int]:
-        """Yield each message's result. The kernel has answered before `send` returns, so no answer is left over."""
+        """Yield the errno of each answer. The kernel has answered before `send` returns, so no answer is left over."""
         while True:
             try:
                 datagram = self._kernel.recv(_DATAGRAM, socket.MSG_DONTWAIT)
@@ -104,6 +102,16 @@ class Elements:
 def _message(kind: int, flags: int, family: int, resource: int, body: bytes) -> bytes:
     length = _HEADER.size + _GENERIC.size + len(body)
     return _HEADER.pack(length, kind, flags, 0, 0) + _GENERIC.pack(family, 0, resource) + body
+
+
+_BEGIN = _message(_BATCH_BEGIN, _REQUEST, socket.AF_UNSPEC, _SUBSYSTEM, b"")
+_END = _message(_BATCH_END, _REQUEST, socket.AF_UNSPEC, _SUBSYSTEM, b"")
+
+
+@lru_cache(128)
+def _request(change: Change, flags: int = 0) -> bytes:
+    """Return the message for a change. It is cached, because each renewal repeats most changes of the one before."""
+    return _message(change.verb >> 16, _REQUEST | flags | change.verb & 0xFFFF, change.family, 0, _elements(change))
 
 
 def _elements(change: Change) -> bytes:

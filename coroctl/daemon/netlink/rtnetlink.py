@@ -43,7 +43,6 @@ _HEADER = struct.Struct("=IHHII")
 _IFADDR = struct.Struct("=BBBBI")
 _IFINFO = struct.Struct("=BxHiII")
 _DATAGRAM = 65536
-_PATIENCE_S = 5.0
 
 
 class Held(NamedTuple):
@@ -126,10 +125,10 @@ def _exchange(kind: int, flags: int, body: bytes) -> Iterator[Message]:
     """Send a request, and yield the kernel's answers until it reports the end."""
     request = _HEADER.pack(_HEADER.size + len(body), kind, _REQUEST | flags, 1, 0) + body
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, NETLINK_ROUTE) as route:
-        route.settimeout(_PATIENCE_S)
         route.send(request)
         while True:
-            for one in messages(route.recv(_DATAGRAM)):
+            # The kernel answers within `send`, and goes on with a dump within `recv`: there is nothing to wait for.
+            for one in messages(route.recv(_DATAGRAM, socket.MSG_DONTWAIT)):
                 if one.kind == _NLMSG_DONE:
                     return
                 if one.kind == _NLMSG_ERROR:

@@ -7,7 +7,6 @@ that names the field.
 from __future__ import annotations
 
 import struct
-from functools import lru_cache
 from itertools import pairwise
 from struct import Struct
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
@@ -126,16 +125,17 @@ class Sparse(Generic[T]):
 
 
 class Recurring(Generic[T]):
-    """The last value of a message, mostly equal to the one written before, or read before from the same sender.
+    """A value that mostly equals the one written before, or one that was read lately.
 
     Such a value is neither encoded nor decoded again, which would be most of an idle daemon's work. Reading returns the
-    very same object.
+    very same object. No codec looks beyond its value's end, so bytes that were a whole value once are that value again.
     """
 
     def __init__(self, codec: Codec[T]) -> None:
         self._codec = codec
         self._written: tuple[T, bytes] | None = None
-        self._read = lru_cache(RECURRING_KEPT)(lambda rest: codec.read(rest, 0))
+        self._read: dict[bytes, T] = {}
+        self._lengths: set[int] = set()
 
     def write(self, value: T) -> bytes:
         if self._written is None or value != self._written[0]:
@@ -143,12 +143,17 @@ class Recurring(Generic[T]):
         return self._written[1]
 
     def read(self, data: bytes, at: int) -> tuple[T, int]:
-        """Return the value. A long one is not cached, because it changes with what it describes."""
-        rest = data[at:]
-        if len(rest) > RECURRING_MAX:
-            return self._codec.read(data, at)
-        value, length = self._read(rest)
-        return value, at + length
+        """Return the value and its end. A long one is not cached, because it changes with what it describes."""
+        for length in self._lengths:
+            if (encoded := data[at : at + length]) in self._read:
+                return self._read[encoded], at + len(encoded)
+        value, end = self._codec.read(data, at)
+        if end - at <= RECURRING_MAX:
+            if len(self._read) >= RECURRING_KEPT:
+                self._read, self._lengths = {}, set()
+            self._read[data[at:end]] = value
+            self._lengths.add(end - at)
+        return value, end
 
 
 class Text:

@@ -256,9 +256,10 @@ def _decoded(opened: Opened) -> tuple[Event, tuple[int, ForPeople] | None]:
         case Type.HEARTBEAT:
             if len(opened.body) < _WALL.size:
                 raise WireError("wall clock", "there is none")
-            for_people, at = ForPeople(hears=None), _WALL.size
             if opened.version > OLDEST:
-                for_people, at = FOR_PEOPLE.read(opened.body, at)
+                for_people, at = FOR_PEOPLE.read(opened.body, _WALL.size)
+            else:
+                for_people, at = ForPeople(hears=None), _WALL.size
             heartbeat = decode_heartbeat(opened.body[at:], opened.version)
             if (heartbeat.sender, heartbeat.incarnation) != (opened.sender, opened.incarnation):
                 raise WireError("sender", "another one than it was sealed by")

@@ -6,6 +6,7 @@ Senders, incarnations, counters and links are only numbers here.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from enum import Enum
 
 INCARNATIONS_MAX = 8
@@ -54,11 +55,11 @@ class ReplayFilter:
 
     def judge(self, sender: int, incarnation: int, counter: int, link: int) -> Freshness:
         incarnations = self._windows.setdefault(sender, {})
-        windows = incarnations.pop(incarnation, {})
+        windows = incarnations.pop(incarnation, None) or defaultdict(Window)
         if len(incarnations) >= INCARNATIONS_MAX:
             del incarnations[next(iter(incarnations))]
         incarnations[incarnation] = windows  # at the end, so that the first one is the one that was silent longest
-        on_link = windows.setdefault(link, Window()).take(counter)
-        if windows.setdefault(_ALL_LINKS, Window()).take(counter):
+        on_link = windows[link].take(counter)
+        if windows[_ALL_LINKS].take(counter):
             return Freshness.NEW
         return Freshness.DUPLICATE if on_link else Freshness.REPLAYED

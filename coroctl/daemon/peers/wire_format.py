@@ -258,7 +258,7 @@ class ForPeople(NamedTuple):
     """The nodes that the sender has heard within the last second; None if the sender does not report them."""
 
 
-FOR_PEOPLE = Record(ForPeople, alarms=ALARMS, hears=NODES)
+FOR_PEOPLE = Recurring(Record(ForPeople, alarms=ALARMS, hears=NODES))
 
 
 class FormerFormat:
@@ -307,7 +307,7 @@ def _heartbeat(advertised: Codec[AdvertisedState]) -> Record[Heartbeat]:
         incarnation=COUNT,
         sequence=COUNT,
         echo=MessageIds(),
-        hello=MessageIds(),
+        hello=Recurring(MessageIds()),
         advertised=Recurring(advertised),
     )
 

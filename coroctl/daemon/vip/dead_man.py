@@ -22,6 +22,7 @@ import re
 import socket
 import struct
 from contextlib import suppress
+from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.clock import now_us
@@ -117,15 +118,7 @@ class DeadManTables:
         milliseconds = remaining_us // 1000
         if milliseconds < SHORTEST_MS:
             return False
-        key = socket.inet_aton(self.address)
-        # This replaces any timeout: the element is deleted and added anew. The first ADD is there because deleting a
-        # missing element fails.
-        again = (
-            Change(verb, family, TABLE, "lease", key, timeout)
-            for family in Family
-            for verb, timeout in ((Verb.ADD, 0), (Verb.DELETE, 0), (Verb.ADD, milliseconds))
-        )
-        return self._elements.change(_ticket(Verb.DELETE, number), *again)
+        return self._elements.change(_ticket(Verb.DELETE, number), *_new_timeout(self.address, milliseconds))
 
     def silence(self) -> bool:
         """Silence the address and void all tickets. Return True if the kernel confirms that the rules do silence it."""
@@ -216,6 +209,19 @@ _OURS = TABLE.encode() + b"\0"
 
 def _ticket(verb: Verb, number: int) -> Change:
     return Change(verb, Family.INET, TABLE, "ticket", struct.pack("=I", number % 2**32))
+
+
+@lru_cache(16)
+def _new_timeout(address: str, milliseconds: int) -> tuple[Change, ...]:
+    """Return the changes that replace any timeout of the address: its element is deleted and added anew.
+
+    The first ADD is there because deleting a missing element fails.
+    """
+    return tuple(
+        Change(verb, family, TABLE, "lease", socket.inet_aton(address), timeout)
+        for family in Family
+        for verb, timeout in ((Verb.ADD, 0), (Verb.DELETE, 0), (Verb.ADD, milliseconds))
+    )
 
 
 def _set(family: str, name: str, kind: str) -> str:
