@@ -194,8 +194,12 @@ class CoreLoop:
             self.post_event(Done(action.number, action.step))
 
     def _ring(self) -> None:
-        late = now_us() - self._timer.at
+        due = self._timer.at
+        late = now_us() - due
         if late > STALL_US:
             self.stalls += 1
             self.longest_stall_us = max(self.longest_stall_us, late)
-        self.post_event(Tick())
+        if self._adapters is not None:
+            self._adapters.master.catch_up()
+        if self._timer.at == due:  # Otherwise the step for a waiting event has just done what was due.
+            self.post_event(Tick())

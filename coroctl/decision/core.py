@@ -42,8 +42,8 @@ from coroctl.decision.events import (
     VmCoreAnswered,
     VmStatusChanged,
 )
-from coroctl.decision.fast_path import is_unchanged
-from coroctl.decision.heartbeat import send_if_due
+from coroctl.decision.fast_path import is_idle, is_unchanged
+from coroctl.decision.heartbeat import send_again, send_if_due
 from coroctl.decision.lease import cleanup, eligibility, former_holders, holder, peers, persistence, promotion, voter
 from coroctl.decision.lease.survey import survey_peers
 from coroctl.decision.lease_types import FIRST, Entry, LeaseState, PersistentState, RuntimeState
@@ -73,15 +73,21 @@ def step(state: State, given: Input) -> tuple[State, list[Action]]:
     ctx = StepContext(state, given.now, given.draw)
     holder.check_clock(ctx)
     absorb(ctx, given.event)
-    if not is_unchanged(ctx, state, given.event):
-        return conclude(ctx)
+    return repeat(ctx, state) if is_unchanged(ctx, state, given.event) else conclude(ctx, state)
+
+
+def repeat(ctx: StepContext, before: State) -> tuple[State, list[Action]]:
+    """End a step on the fast path: renew the lease, and send the last advertised state again if a heartbeat is due."""
     holder.renew(ctx)
-    ctx.wake = min(ctx.wake, state.wake)
+    if ctx.now < before.wake:
+        ctx.wake_at(before.wake)
+    else:
+        send_again(ctx)
     ctx.do(Wake(ctx.wake))
     return ctx.close(), ctx.actions
 
 
-def conclude(ctx: StepContext) -> tuple[State, list[Action]]:
+def conclude(ctx: StepContext, before: State) -> tuple[State, list[Action]]:
     """Draw every conclusion from what is known now, and end the step."""
     peers.find_heard(ctx)
     if ctx.alarms:
@@ -100,6 +106,7 @@ def conclude(ctx: StepContext) -> tuple[State, list[Action]]:
     if ctx.role_change.cleaning:
         cleanup.retry_clean(ctx)
     persistence.flush(ctx)
+    ctx.idle_until = ctx.wake if is_idle(ctx, before) else 0
     if ctx.instance.counter_stored:
         send_if_due(ctx, survey)
     ctx.do(Wake(ctx.wake))
@@ -229,7 +236,7 @@ def boot(start: Start) -> tuple[State, list[Action]]:
     else:
         ctx.role_change = ctx.role_change._replace(guard_until=start.run.guard_until if start.run is not None else 0)
         cleanup.clean(ctx, cleanup.CLEAN_UP)
-    return conclude(ctx)
+    return conclude(ctx, ctx.close())
 
 
 def older(run: RuntimeState | None, record: PersistentState, boot_id: int) -> bool:

@@ -6,12 +6,18 @@ their sender's previous state. Why the rest of such a step can be skipped safely
 - No information is lost: the peer, and with it what the peer echoes, is in the state.
 - The conclusions of a step depend on what peers send, on who is heard, and on the time. The first two are unchanged.
   For the time there is a Tick. It was requested when less was known, so it comes too early rather than too late; and
-  once it is due, no step is cut short.
+  once it is due, only the step of an idle holder is cut short (see below).
 - An echo may raise s. If a holder has no step to take, only its lease depends on s, and `holder.renew` prolongs that
   at once. The same holds when the kernel has confirmed a renewal of the dead-man. Other holders, and candidates, always
   take the whole step: they wait for what others echo.
 
 At worst, the effect is as if the event had come together with the next one, and datagrams may always come late.
+
+An idle holder also sends its next heartbeat without a whole step (`is_only_heartbeat_due`). Its last whole step has
+changed nothing, so another one would change nothing either before an event brings news or a rule's deadline comes.
+News always lead to a whole step, and so does the last heartbeat before the earliest deadline. The end of the lease is
+such a deadline: a holder takes at least one whole step within each lease, and `holder.check_clock` runs in every step.
+
 `test_quiet` compares each such step of random schedules with the whole step.
 """
 
@@ -20,6 +26,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.events import DeadManCommitted, Heard, Tick
+from coroctl.decision.heartbeat import holders_beat
 from coroctl.decision.lease import holder
 from coroctl.decision.lease_types import CLAIMS
 
@@ -30,7 +37,7 @@ if TYPE_CHECKING:
 
 
 def is_unchanged(ctx: StepContext, before: State, event: Event) -> bool:
-    """Return True if nothing but a renewal of the lease can follow from the event that was just taken in."""
+    """Return True if nothing but a renewal and a heartbeat can follow from the event that was just taken in."""
     match event:
         case Heard(heartbeat):
             claims = ctx.claim.lease_state in CLAIMS
@@ -38,12 +45,12 @@ def is_unchanged(ctx: StepContext, before: State, event: Event) -> bool:
         case DeadManCommitted():
             repeated = holder.is_settled(ctx)
         case Tick():
-            repeated = True  # A step since the timer went off has done what was due.
+            repeated = True
         case _:
             return False
     return (
         repeated
-        and ctx.now < before.wake
+        and (ctx.now < before.wake or is_only_heartbeat_due(ctx))
         and not ctx.actions
         and ctx.voter_state is before.voter_state
         and ctx.claim is before.claim
@@ -59,3 +66,20 @@ def repeats(ctx: StepContext, before: State, sender: NodeId) -> bool:
         return False
     heard = known.echoed >= ctx.now - ctx.files.settings.lease_us
     return heard and known.advertised is not None and known.advertised == peer.advertised
+
+
+def is_only_heartbeat_due(ctx: StepContext) -> bool:
+    """Return True if the heartbeat of an idle holder is due, and no rule has a deadline before the following one."""
+    return ctx.heartbeat.due <= ctx.now < ctx.idle_until - holders_beat(ctx)
+
+
+def is_idle(ctx: StepContext, before: State) -> bool:
+    """Return True if the rules of a whole step have changed nothing for a settled holder, and wait for nothing.
+
+    Alarms, requests, changes and a refused renewal end after some time without a deadline: they need every step.
+    """
+    waits = ctx.alarms or ctx.operations.pending_requests or ctx.operations.change or ctx.dead_man.refused_since
+    if waits or ctx.actions or not holder.is_settled(ctx):
+        return False
+    environment = before.environment._replace(majority_at=ctx.environment.majority_at)
+    return ctx.close() == before._replace(environment=environment, dead_man=ctx.dead_man, wake=ctx.wake)

@@ -50,6 +50,13 @@ def send_if_due(ctx: StepContext, survey: Survey) -> None:
     ctx.wake_at(ctx.heartbeat.due)
 
 
+def send_again(ctx: StepContext) -> None:
+    """Send the heartbeat that is due, with new echoes and the same advertised state as the last one."""
+    assert ctx.heartbeat.advertised is not None
+    send(ctx, ctx.heartbeat.advertised, regular=True, left_out=frozenset())
+    ctx.wake_at(ctx.heartbeat.due)
+
+
 def not_in_turn(ctx: StepContext) -> frozenset[NodeId]:
     """Return the nodes that an answer leaves out: on one beat of the holder those with a higher nodeid than this node,
     on the next beat those with a lower one. A node that has just started is never left out.

@@ -331,6 +331,8 @@ class State(NamedTuple):
     alarms: frozenset[Alarm] = frozenset()
     numbers: int = 0
     """The last number given to an operation."""
+    idle_until: int = 0
+    """The earliest deadline of any rule, if this node is an idle holder (fast_path.py); else 0."""
     wake: int = 0
     """The time at which the core wants a Tick."""
 
@@ -357,6 +359,7 @@ class StepContext(StepContextBase[Action]):
             self.vm_status,
             self.alarms,
             numbers,
+            self.idle_until,
             _,
         ) = state
         super().__init__(now, numbers)

@@ -312,4 +312,4 @@ def flat(state: State) -> Hashable:
         state.dead_man,
         state.role_change,
     )
-    return (rest, hash(peers), state.heartbeat)
+    return (rest, hash(peers), state.heartbeat, state.idle_until)

@@ -1,4 +1,4 @@
-"""What `decision.quiet` leaves out follows from the time alone: held against whole steps, over random schedules."""
+"""What the fast path leaves out follows from the time alone: held against whole steps, over random schedules."""
 
 from __future__ import annotations
 
@@ -25,12 +25,13 @@ class Compared:
 
     And a third one, in which the lease was renewed and nothing else had come but the time: what the two conclude must
     be the same. And without the renewal, too, the time must make this node do the same. (A step need not conclude
-    everything that it could: the next one goes on.)
+    everything that it could: the next one goes on.) An idle holder's heartbeat must equal the whole step's.
     """
 
     def __init__(self) -> None:
         self.steps = 0
         self.left_out = 0
+        self.heartbeats = 0
 
     def __call__(self, ctx: StepContext, before: State, event: Event) -> bool:
         self.steps += 1
@@ -38,6 +39,12 @@ class Compared:
             return False
         self.left_out += 1
         state, actions, wake = whole(ctx, before, event)
+        if ctx.now >= before.wake:
+            self.heartbeats += 1
+            repeated, sent = core.repeat(taken_in(ctx, before, event), before)
+            assert sent == core.conclude(taken_in(ctx, before, event), before)[1]
+            assert timeless(repeated) == state
+            return True
         renewed, renewal = short(ctx, before, event)
         expected, others, soonest = whole(ctx, renewed._replace(peers=before.peers), Tick())
         assert state == expected
@@ -47,25 +54,32 @@ class Compared:
         return True
 
 
-def short(ctx: StepContext, before: State, event: Event) -> tuple[State, list[Action]]:
-    """State and actions of the step that leaves the conclusions out."""
+def taken_in(ctx: StepContext, before: State, event: Event) -> StepContext:
     made = StepContext(before, ctx.now, ctx.draw)
     holder.check_clock(made)
     core.absorb(made, event)
+    return made
+
+
+def short(ctx: StepContext, before: State, event: Event) -> tuple[State, list[Action]]:
+    """State and actions of the step that leaves the conclusions out."""
+    made = taken_in(ctx, before, event)
     holder.renew(made)
     return made.close(), made.actions
 
 
 def whole(ctx: StepContext, before: State, event: Event) -> tuple[State, list[Action], int]:
     """State, actions and wake-up of a step that leaves nothing out, but for what only the peers' times make of them."""
-    made = StepContext(before, ctx.now, ctx.draw)
-    holder.check_clock(made)
-    core.absorb(made, event)
-    state, actions = core.conclude(made)
+    made = taken_in(ctx, before, event)
+    state, actions = core.conclude(made, before)
     said = [bare(one) for one in actions if not isinstance(one, Wake)]
+    return timeless(state), said, state.wake
+
+
+def timeless(state: State) -> State:
     # When a majority was last heard is in the peers' times, and looked for with the next step.
     environment = state.environment._replace(majority_at=0)
-    return state._replace(peers={}, environment=environment, wake=0), said, state.wake
+    return state._replace(peers={}, environment=environment, wake=0, idle_until=0)
 
 
 def besides_renewal(actions: list[Action]) -> list[Action]:
@@ -91,3 +105,4 @@ def test_what_is_left_out_does_not_follow_from_what_was_heard(
     schedule.run(drawn)
     print(f"{compared.left_out} of {compared.steps} steps")
     assert compared.left_out > compared.steps // 20
+    assert compared.heartbeats > 0
