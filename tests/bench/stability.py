@@ -11,6 +11,7 @@ import argparse
 import os
 import subprocess
 import sys
+import time
 from contextlib import ExitStack
 
 from coroctl.lab import lifecycle as labs
@@ -55,11 +56,11 @@ def main() -> int:
     with ExitStack() as stack:
         running = {lease_ms: disturbed_lab(stack, lease_ms) for lease_ms in args.lease_ms}
         before = {lease_ms: leases(lab) for lease_ms, lab in running.items()}
-        keep_cores_busy(args.minutes * 60)
+        minutes = keep_cores_busy(args.minutes * 60) / 60
         moves = {lease_ms: leases(lab) - before[lease_ms] for lease_ms, lab in running.items()}
         for lease_ms, lab in running.items():
             wait_master(lab)  # A cluster that has lost its master for good has no new leases either.
-            print(f"lease_ms {lease_ms}: {moves[lease_ms]} needless failovers in {args.minutes:g} minutes")
+            print(f"lease_ms {lease_ms}: {moves[lease_ms]} needless failovers in {minutes:.0f} minutes")
     return 1 if any(moves.values()) else 0
 
 
@@ -90,10 +91,13 @@ def leases(lab: Lab) -> int:
     return len([lease for node in lab.names for lease in terms.leases(lab.log(node))])
 
 
-def keep_cores_busy(seconds: float) -> None:
+def keep_cores_busy(seconds: float) -> float:
+    """Return for how many seconds the busy processes have really run."""
+    began = time.monotonic()
     command = (sys.executable, "-c", BUSY, str(seconds))
     for process in [subprocess.Popen(command) for _ in range(BUSY_PER_CORE * (os.cpu_count() or 1))]:
         process.wait()
+    return time.monotonic() - began
 
 
 if __name__ == "__main__":
