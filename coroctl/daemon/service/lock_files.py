@@ -25,7 +25,6 @@ SERVICE_LOCK = ".lock.vmmgr.service"
 RELOCATED = ".lock.vmmgr.relocated"
 ROOT = 0
 MODE = 0o600
-INSTANCE_MODE = 0o644
 ATTEMPTS = 100
 """How often another user may put something back before we give up."""
 CREATE = os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_NOFOLLOW | os.O_CLOEXEC
@@ -182,10 +181,10 @@ def single_instance(path: Path) -> FileIO:
     """Take the daemon's lock, until the returned file is closed, or the process ends in any way.
 
     Raises AlreadyRunning, with the other's process id, or LockError for other failures. The file is never removed:
-    without it, two daemons could lock two files of one name.
+    without it, two daemons could lock two files of one name. Only root may read it: whoever can open it can lock it.
     """
     try:
-        lock = FileIO(os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, INSTANCE_MODE), "r+")
+        lock = FileIO(os.open(path, os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW | os.O_CLOEXEC, MODE), "r+")
     except OSError as error:
         raise LockError(f"{path}: {error.strerror}") from error
     try:

@@ -225,3 +225,8 @@ def test_an_instance_lock_that_cannot_be_opened_is_one_line(tmp_path: Path) -> N
     with pytest.raises(LockError, match=r"link: Too many levels of symbolic links$"):
         single_instance(tmp_path / "link")
     assert not (tmp_path / "victim").exists()
+
+
+def test_no_other_user_can_open_the_daemons_lock(tmp_path: Path) -> None:
+    with single_instance(tmp_path / "daemon.lock"):
+        assert not (tmp_path / "daemon.lock").stat().st_mode & 0o077
