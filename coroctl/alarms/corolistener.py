@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from coroctl.alarms.alarm import Alarm, Kind, Severity, serves, which
-from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, label, named
+from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, Trouble, label, named
 
 SKEW_MS: Final = 1000
 """If wall clocks differ by more than this, logs are hard to compare."""
@@ -46,9 +46,15 @@ _WARNINGS: Final = {
         Kind.LISTENER,
         "have the program on every node, changeable by root only; until then only unit and ports are watched",
     ),
-    "NETWORK": (Kind.LISTENER, "look at that link's address on this node, and at the names in corosync.conf"),
+    "NETWORK": (
+        Kind.LISTENER,
+        "look at the link's address, at the names in corosync.conf, and at who has the port (ss -tuap)",
+    ),
 }
-"""Kind and advice by the code of the daemon's warning. Its text is in coroctl/daemon/, beside the code."""
+"""Kind and advice by the code of the daemon's warning. Its text is in coroctl/daemon/, beside the code.
+
+Every warning needs a row: other nodes take a code that is missing here for an alarm.
+"""
 
 
 def missing_here(snapshot: Snapshot) -> Iterator[Alarm]:
@@ -102,20 +108,28 @@ def _waited_for(snapshot: Snapshot, mastership: Mastership) -> tuple[NodeId, ...
 
 def _own_words(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
     """Yield the daemons' own alarms and warnings, but no waiting takeover: `_master` reports it and names the node."""
-    critical, listener = Severity.CRITICAL, Kind.LISTENER
     for trouble in mastership.alarms:
         if trouble.code != _TAKEOVER:
-            yield Alarm(
-                critical, listener, trouble.text, ADVICE.get(trouble.code, _LOOK), snapshot.local, which(trouble.code)
-            )
+            yield _reported(trouble, snapshot.local, warning=False)
+    for trouble in mastership.warnings:
+        yield _reported(trouble, snapshot.local, warning=True)
+    yield from of_other_nodes(snapshot)
+
+
+def of_other_nodes(snapshot: Snapshot) -> Iterator[Alarm]:
+    """Yield the alarms and warnings that came with heartbeats, each as severe as it is on its own node."""
     for node in snapshot.nodes:
         for trouble in node.alarms:
             if trouble.code != _TAKEOVER:
-                text, todo = f"{label(node)}: {trouble.text}", f"there: {ADVICE.get(trouble.code, _LOOK)}"
-                yield Alarm(critical, listener, text, todo, node.nodeid, which(trouble.code))
-    for trouble in mastership.warnings:
-        kind, todo = _WARNINGS.get(trouble.code, (listener, _LOOK))
-        yield Alarm(Severity.WARNING, kind, trouble.text, todo, snapshot.local, which(trouble.code))
+                alarm = _reported(trouble, node.nodeid, warning=trouble.code in _WARNINGS)
+                yield alarm._replace(text=f"{label(node)}: {alarm.text}", todo=f"there: {alarm.todo}")
+
+
+def _reported(trouble: Trouble, node: NodeId | None, *, warning: bool) -> Alarm:
+    kind, todo = _WARNINGS.get(trouble.code, (Kind.LISTENER, ADVICE.get(trouble.code, _LOOK)))
+    return Alarm(
+        Severity.WARNING if warning else Severity.CRITICAL, kind, trouble.text, todo, node, which(trouble.code)
+    )
 
 
 def _lease(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
@@ -203,7 +217,7 @@ def _failover(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
 def _voters(snapshot: Snapshot) -> Iterator[Alarm]:
     """Yield other nodes that run but cannot vote, unless they have raised an alarm themselves."""
     for node in snapshot.nodes:
-        silent = node.nodeid != snapshot.local and not node.alarms
+        silent = node.nodeid != snapshot.local and all(trouble.code in _WARNINGS for trouble in node.alarms)
         if node.role is not None and node.can_vote is False and silent:
             text = f"{label(node)} cannot vote for a master, nor be one: {node.reason}"
             todo = "there: is the file system of /var/lib/corolistener read-only or broken? journalctl -u corolistener"

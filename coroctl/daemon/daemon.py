@@ -34,7 +34,7 @@ from coroctl.daemon.reporter import Reporter
 from coroctl.daemon.service.supervisors import GuardLink, Systemd
 from coroctl.daemon.state import state_file
 from coroctl.daemon.state.runtime_file import read_facts, read_run
-from coroctl.daemon.status.daemon_facts import facts_of
+from coroctl.daemon.status.daemon_facts import facts_of, warnings_of
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.snapshot import status, visible
 from coroctl.daemon.worker_thread import Tasks
@@ -56,6 +56,8 @@ BEATS_A_WATCHDOG = 4
 SHORT_OF = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
 END_S = 20
 """Most seconds that a clean shutdown takes, apart from stopping the service."""
+WARNINGS_US = 3_000_000
+"""The other nodes learn of a warning within this time, and of an alarm with the next heartbeat."""
 COROSYNC_S = 0.3
 """Seconds that the start waits for corosync's first report; a lease that must be renewed cannot wait longer."""
 
@@ -69,7 +71,8 @@ class Daemon:
         self._role: Role | None = None
         self._contacts_from: tuple[object, ...] = ()
         """The part of the state from which the contacts were last computed."""
-        self._sent_alarms: dict[Alarm, tuple[float, str]] = {}
+        self._shared_alarms: dict[Alarm, tuple[float, str]] = {}
+        self._share_at = 0
         self._seen: tuple[object, ...] = ()
         node, self.loop = ready.node, asyncio.get_running_loop()
 
@@ -271,9 +274,8 @@ class Daemon:
         if (source := (state.files, state.disk.wanted)) != self._contacts_from:
             self._contacts_from = source
             self.peer_network.keep(contacts(state))
-        if (alarms := self.recent_history.alarms) != self._sent_alarms:
-            self._sent_alarms = dict(alarms)
-            self.peer_network.transport.set_alarms((alarm.name, detail) for alarm, (_, detail) in alarms.items())
+        if self.recent_history.alarms != self._shared_alarms or clock.now_us() >= self._share_at:
+            self._share_alarms()
         if self._sockets.snapshots.watchers:
             seen = (*visible(state), self.peer_network.transport.alarms)
             if seen != self._seen:
@@ -284,6 +286,12 @@ class Daemon:
             self._role = state.environment.role
             self._systemd.status(f"{self._role.value}, term {state.voter_state.term}")
         self.master.stepped(state.role_change)
+
+    def _share_alarms(self) -> None:
+        """Have the next heartbeats tell the other nodes this node's alarms and warnings."""
+        self._shared_alarms, self._share_at = dict(self.recent_history.alarms), clock.now_us() + WARNINGS_US
+        alarms = ((alarm.name, detail) for alarm, (_, detail) in self._shared_alarms.items())
+        self.peer_network.transport.set_alarms((*alarms, *warnings_of(self)))
 
     async def _answer(self, question: Question) -> Reply:
         match question.about:

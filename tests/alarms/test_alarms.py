@@ -295,6 +295,15 @@ def test_what_the_daemon_has_found() -> None:
     assert only(snapshot, Kind.GUARD).todo.startswith("systemctl start corolistener-guard")
 
 
+@pytest.mark.parametrize("code", ["NO_DEAD_MAN", "NO_GUARD", "SERVICE_CHECK", "NETWORK"])
+def test_a_warning_is_the_same_warning_on_every_node(code: str) -> None:
+    warnings = (Trouble("something is unsafe", code=code),)
+    nodes = tuple(node._replace(alarms=warnings) if node.nodeid == TWO else node for node in WELL.nodes)
+    [own], [told] = alarms(served(warnings=warnings), 0), alarms(WELL._replace(nodes=nodes), 0)
+    assert (told.severity, told.code, told.node) == (Severity.WARNING, own.code, TWO)
+    assert (told.text, told.todo) == (f"n2: {own.text}", f"there: {own.todo}")
+
+
 def waiting(waits_for: WaitsFor, until: float | None = None, why: str = "") -> Snapshot:
     by_hand = waits_for not in BY_ITSELF
     return WELL._replace(vm_summary=VmSummary(3, (Wait(TWO, waits_for.value, until, why, by_hand),), (), ()))

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from coroctl.daemon.status.daemon_facts import DeadMan, Facts, Names, Votes, Warned
+from coroctl.daemon.status.daemon_facts import DeadMan, Facts, Names, Votes, Warned, safety_warnings
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.snapshot import status, visible
 from coroctl.decision.actions import Alarm, Log, LogEvent, RaiseAlarm, RenewDeadMan, Step
@@ -285,13 +285,13 @@ def test_alarms_until_they_are_over() -> None:
 
 def test_what_is_not_safe_is_said() -> None:
     node = Watched()
-    received = (Warned("NETWORK", "a stranger"),)
+    received = (Warned("NETWORK", "a stranger"), *safety_warnings(DeadMan.LIFETIME, guard=False))
     safety = node.status(dead_man=DeadMan.LIFETIME, guard=False, warnings=received)["safety"]
     assert safety["warning_codes"] == ["NETWORK", "NO_DEAD_MAN", "NO_GUARD"]
     assert safety["warnings"][0] == "a stranger"
     assert "not safe against a frozen process" in safety["warnings"][1]
     assert "no guard" in safety["warnings"][2]
-    assert node.status()["safety"]["warnings"] == []
+    assert not list(safety_warnings(DeadMan.NFTABLES, guard=True))
 
 
 def test_transitions_are_the_last_ones() -> None:

@@ -5,9 +5,10 @@ from __future__ import annotations
 import argparse
 import time
 
-from coroctl.alarms import Kind, alarms, judge
+from coroctl.alarms import Kind, Severity, alarms, judge
 from coroctl.alarms.alarm import to_json as alarm_to_json
 from coroctl.alarms.cluster import described
+from coroctl.alarms.corolistener import of_other_nodes
 from coroctl.alarms.verdict import to_json as verdict_to_json
 from coroctl.alarms.vms import about_vms
 from coroctl.cli import snapshot_output
@@ -153,6 +154,10 @@ def _mastership(snapshot: Snapshot) -> list[tuple[str, str]]:
         *(("RECOVERY", plain(alarm.text)) for alarm in about_vms(snapshot, time.time()) if alarm.kind is Kind.RECOVERY),
         *(("WARNING", plain(trouble.text)) for trouble in mastership.warnings),
         *(("ALARM", plain(one.text)) for one in mastership.alarms),
+        *(
+            ("WARNING" if one.severity is Severity.WARNING else "ALARM", plain(one.text))
+            for one in of_other_nodes(snapshot)
+        ),
     ]
 
 

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 NAMES_S = 0.5
 """Seconds that a start waits for names to be resolved. Numeric addresses need no time."""
 LOOK_AGAIN_S = 3.0
-LISTEN_AGAIN_S = 5.0
+LISTEN_AGAIN_S = 1.0
 HEARD_US = 1_000_000
 
 
@@ -65,6 +65,8 @@ class PeerNetwork:
         self.pull = PullClient(self._keys, self._cluster_name, ready.loaded.identity)
         self._server: PullServer | None = None
         self._listening: asyncio.Task[None] | None = None
+        self._not_listening = ""
+        """Why the TCP port could not be opened; empty if it is open."""
         self._exchange = asyncio.Lock()
         self.keys_changed: Callable[[], Awaitable[None]] | None = None
         """Called after the keys have changed: the state file has a tag made from the key, and must be written again."""
@@ -180,11 +182,12 @@ class PeerNetwork:
         return tuple(node for node, age_us in ages.items() if age_us < HEARD_US)
 
     def troubles(self) -> tuple[str, ...]:
-        """Return one line for each unusable link and each unresolved name."""
+        """Return one line for each unusable link, each unresolved name, and a TCP port that is not open."""
         missing = self._transport.links.missing() if self._transport is not None else {}
         unusable = tuple(f"link {link} is not usable: {why}" for link, why in missing.items())
         unknown = tuple(f"{name} is not known to any name server: nobody is heard there" for name in self._unknown())
-        return unusable + unknown
+        closed = (f"other nodes cannot fetch changes by TCP: {self._not_listening}",) if self._not_listening else ()
+        return unusable + unknown + closed
 
     # Internals
 
@@ -253,16 +256,16 @@ class PeerNetwork:
         self._listening = self._tasks.begin(self._listen(server))
 
     async def _listen(self, server: PullServer) -> None:
-        warned = False
         while True:
             own = self._links.get(self._node, ("",))
             try:
                 await server.start([one for one in own if one], self._port)
             except PullError as error:
-                if not warned:
+                if not self._not_listening:
                     self._note(Level.WARNING, "pull", why=str(error))
-                warned = True
+                self._not_listening = str(error)
             else:
+                self._not_listening = ""
                 if "" not in own:
                     return
             await asyncio.sleep(LISTEN_AGAIN_S)

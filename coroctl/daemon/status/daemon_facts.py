@@ -13,7 +13,7 @@ from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.model import Load, NodeId, NodeStatus
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
 
     from coroctl.daemon.daemon import Daemon
     from coroctl.daemon.master_resources import MasterResources
@@ -77,7 +77,7 @@ class Facts(NamedTuple):
     reachability: Mapping[NodeId, Mapping[NodeId, int]] = {}
     """For each node, this one included, how many microseconds ago it heard each other node."""
     alarms: Mapping[NodeId, tuple[tuple[str, str], ...]] = {}
-    """Codes and details of the alarms that other nodes report."""
+    """Codes and details of the alarms and warnings that other nodes report."""
     loads: Mapping[NodeId, Load] = {}
     """The load of each node that has reported it lately, this one included."""
     vms: Mapping[str, Any] | None = None
@@ -121,9 +121,21 @@ def facts_of(daemon: Daemon) -> Facts:
 
 
 def warnings_of(daemon: Daemon) -> tuple[Warned, ...]:
-    watch = daemon.master.resources.service_watch
-    network = (Warned("NETWORK", text) for text in daemon.peer_network.troubles())
-    return (*network, *([Warned("SERVICE_CHECK", watch.problem)] if watch is not None and watch.problem else []))
+    """Return this node's warnings, for its own status and for its heartbeats."""
+    resources = daemon.master.resources
+    found = [Warned("NETWORK", text) for text in daemon.peer_network.troubles()]
+    if resources.service_watch is not None and resources.service_watch.problem:
+        found.append(Warned("SERVICE_CHECK", resources.service_watch.problem))
+    return (*found, *safety_warnings(dead_man_of(resources), guard=daemon.guard.is_there()))
+
+
+def safety_warnings(dead_man: DeadMan, *, guard: bool) -> Iterator[Warned]:
+    """Yield what would not protect the cluster if this process froze."""
+    if dead_man is DeadMan.LIFETIME:
+        text = "not safe against a frozen process: nftables is not usable, only the address's lifetime serves"
+        yield Warned("NO_DEAD_MAN", text)
+    if not guard:
+        yield Warned("NO_GUARD", "no guard: the service would outlive its lease if corolistener froze")
 
 
 def dead_man_of(resources: MasterResources) -> DeadMan:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from coroctl.daemon.status.daemon_facts import DeadMan, Facts, Names, Warned
+from coroctl.daemon.status.daemon_facts import Facts, Names
 from coroctl.daemon.status.node_roles import Holder, holder_of, role, why_not_master
 from coroctl.decision.actions import Alarm
 from coroctl.decision.lease import peers
@@ -193,18 +193,12 @@ def _mastership(ctx: StepContext, facts: Facts, holder: Holder | None) -> Json:
 def _safety(ctx: StepContext, facts: Facts) -> Json:
     """Report what protects the cluster if this process freezes."""
     left = ctx.dead_man.until - ctx.now
-    found = list(facts.warnings)
-    if facts.dead_man is DeadMan.LIFETIME:
-        text = "not safe against a frozen process: nftables is not usable, only the address's lifetime serves"
-        found.append(Warned("NO_DEAD_MAN", text))
-    if not facts.guard:
-        found.append(Warned("NO_GUARD", "no guard: the service would outlive its lease if corolistener froze"))
     return {
         "dead_man": facts.dead_man.value,
         "dead_man_ms": max(left, 0) // 1000 if ctx.dead_man.until else None,
         "guard": facts.guard,
-        "warnings": [one.text for one in found],
-        "warning_codes": [one.code for one in found],
+        "warnings": [one.text for one in facts.warnings],
+        "warning_codes": [one.code for one in facts.warnings],
     }
 
 
@@ -223,9 +217,11 @@ def _configuration(ctx: StepContext, facts: Facts) -> Json:
 
 
 def _alarm(code: str, detail: str) -> Json:
-    """Describe an alarm. One that this release does not know, from another node, is described by its code."""
+    """Describe an alarm. Another node's warning, or an alarm that this release does not know, brings its text."""
     known = Alarm.__members__.get(code)
-    return {"code": code, "alarm": known.value if known else code, "detail": detail}
+    if known is None:
+        return {"code": code, "alarm": detail or code, "detail": ""}
+    return {"code": code, "alarm": known.value, "detail": detail}
 
 
 def _alarms(state: State, facts: Facts) -> list[Json]:

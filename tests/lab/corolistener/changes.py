@@ -139,3 +139,22 @@ class Later:
 
 def _now_us() -> int:
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1000
+
+
+def settled_master(cluster: Cluster) -> str:
+    """Return the master as soon as it accepts changes."""
+    master = cluster.settle()
+    until(lambda: cluster.best() == master, 60, "the master to raise its own priority: it refuses changes meanwhile")
+    return master
+
+
+def change_took_s(cluster: Cluster, at: str) -> float:
+    """The priority of the last node changes, and stays the lowest."""
+    files = Files(cluster)
+    newest = max(map(files.version, cluster.lab.names))
+    for name in cluster.lab.names:
+        Asking(cluster, name).wait_loaded(newest)
+    prio, last = min((prio, name) for name, prio in cluster.priorities().items())
+    change = Asking(cluster, at).set_priority(f"timed-{_now_us()}", cluster.nodeid(last), 2 if prio == 1 else 1)
+    assert change.verdict is Verdict.OK
+    return cluster.checker.own_s(change.asked_us, change.answered_us)

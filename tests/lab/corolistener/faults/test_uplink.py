@@ -8,6 +8,7 @@ import pytest
 
 from coroctl.lab.lifecycle import Wanted
 from tests.checker import proof
+from tests.lab.corolistener.changes import change_took_s, settled_master
 
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
@@ -15,12 +16,29 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.lab
 
 HAND_OVER_MS = 5000
+LATER_S = 1.5
+"""Waiting for a dead link would take 2 s or more; the next link is tried after 0.2 s."""
 
 
 @pytest.fixture(scope="module")
 def wanted() -> Wanted:
     """Two networks; the address is on the first."""
     return Wanted(token_ms=1000, networks=2)
+
+
+def test_a_dead_first_link_holds_no_change_up(cluster: Cluster) -> None:
+    """The master's first link swallows all TCP, so both slaves must fetch the new file over the second one."""
+    master = settled_master(cluster)
+    undisturbed = change_took_s(cluster, master)
+    rule = "type filter hook input priority 0; iifname eth0 tcp dport 5420 counter drop;"
+    cluster.lab.run(master, "nft", f"table inet dead {{ chain input {{ {rule} }}; }}")
+    try:
+        assert change_took_s(cluster, master) <= undisturbed + LATER_S
+        assert "packets 0 " not in cluster.lab.run(master, "nft", "list table inet dead")
+    finally:
+        cluster.lab.run(master, "nft", "delete table inet dead")
+    cluster.checker.prove("the first link has dropped connections")
+    cluster.finish(answered=(master,))
 
 
 def test_row_29_the_uplink_of_the_master_loses_carrier(cluster: Cluster) -> None:

@@ -13,8 +13,7 @@ from coroctl.lab.host.run import until
 from tests.checker.intervals import FOREVER, Interval, levels
 from tests.checker.recorder import now_us
 from tests.checker.records import Held, Open
-from tests.checker.register import Verdict
-from tests.lab.corolistener.changes import Asking, Files
+from tests.lab.corolistener.changes import change_took_s, settled_master
 from tests.lab.corolistener.cluster import LAST_S, LEASE_S
 
 if TYPE_CHECKING:
@@ -39,6 +38,19 @@ while True:
     opened[-1].connect_ex((sys.argv[1], 5420))
     if len(opened) > 900:
         opened.pop(0).close()
+"""
+IDLE_AT_COROSYNC = """
+import resource, signal, socket
+resource.setrlimit(resource.RLIMIT_NOFILE, (4000, 4000))
+opened = [socket.socket(socket.AF_UNIX) for _ in range(1500)]
+for one in opened:
+    one.connect((bytes(1) + b"cfg").ljust(108, bytes(1)))
+signal.pause()
+"""
+TAKE_PORT = """
+import signal, socket
+with socket.create_server(("", 5420)):
+    signal.pause()
 """
 
 
@@ -134,9 +146,8 @@ def test_row_28_the_address_is_removed_by_somebody_else(cluster: Cluster) -> Non
 
 
 def test_an_ordinary_users_connections_hold_no_change_up(cluster: Cluster) -> None:
-    master = cluster.settle()
+    master = settled_master(cluster)
     user_at = cluster.best(without=master)
-    until(lambda: cluster.best() == master, 60, "the master to raise its own priority: it refuses changes meanwhile")
     undisturbed = change_took_s(cluster, user_at)
     with flooded(cluster, user_at, master):
         took = [change_took_s(cluster, user_at) for _ in range(3)]
@@ -145,28 +156,55 @@ def test_an_ordinary_users_connections_hold_no_change_up(cluster: Cluster) -> No
     cluster.finish(silence_ms=FLOODED_MS, answered=(master,))
 
 
-def change_took_s(cluster: Cluster, at: str) -> float:
-    """The priority of the last node changes, and stays the lowest."""
-    files = Files(cluster)
-    newest = max(map(files.version, cluster.lab.names))
-    for name in cluster.lab.names:
-        Asking(cluster, name).wait_loaded(newest)
-    prio, last = min((prio, name) for name, prio in cluster.priorities().items())
-    change = Asking(cluster, at).set_priority(f"flood-{now_us()}", cluster.nodeid(last), 2 if prio == 1 else 1)
-    assert change.verdict is Verdict.OK
-    return cluster.checker.own_s(change.asked_us, change.answered_us)
+def test_an_ordinary_users_connections_to_corosync_hold_no_change_up(cluster: Cluster) -> None:
+    master = settled_master(cluster)
+    undisturbed = change_took_s(cluster, master)
+    files = f"ls /proc/{cluster.main_pid(master, 'corosync')}/fd | wc -l"
+    with run_by_nobody(cluster, master, IDLE_AT_COROSYNC):
+        until(
+            lambda: int(cluster.shell(master, files)) >= 1024, 60, "corosync to have as many files as is usual at most"
+        )
+        assert change_took_s(cluster, master) <= undisturbed + LATER_S
+        cluster.checker.prove(f"corosync had {cluster.shell(master, files).strip()} open files")
+    cluster.finish(answered=(master,))
+
+
+def test_every_node_warns_while_an_ordinary_user_has_the_port_of_one_daemon(cluster: Cluster) -> None:
+    master, lab = settled_master(cluster), cluster.lab
+    slave = cluster.best(without=master)
+
+    def warning() -> set[str]:
+        return {name for name in lab.names if "Address already in use" in str(lab.snapshot(name))}
+
+    lab.run(slave, "systemctl", "stop", "corolistener")
+    with run_by_nobody(cluster, slave, TAKE_PORT):
+        until(lambda: ":5420" in lab.run(slave, "ss", "--tcp", "--listening", "--numeric"), 60, "the port to be taken")
+        lab.run(slave, "systemctl", "start", "corolistener")
+        until(lambda: warning() == set(lab.names), 60, "all nodes to warn")
+        checked = lab.ask(master, "coroctl", "check", "-v").stdout
+        assert f"warning [corolistener.network] {slave}: other nodes cannot fetch changes" in checked
+        assert f"WARNING   {slave}: other nodes cannot fetch changes" in lab.run(master, "coroctl", "status")
+        cluster.checker.prove(checked)
+    until(lambda: not warning(), 60, "the warning to end")
+    cluster.finish(answered=(master,))
+
+
+@contextmanager
+def run_by_nobody(cluster: Cluster, name: str, script: str, *arguments: str) -> Iterator[None]:
+    """Run a Python script on a node as a user without any rights, until the block ends."""
+    user = ("nice", "-n", "19", "runuser", "-u", "nobody", "--", "python3", "-c", script, *arguments)
+    cluster.lab.run(name, "systemd-run", "--quiet", "--collect", "--unit=intruder", *user)
+    try:
+        yield
+    finally:
+        cluster.lab.run(name, "systemctl", "stop", "intruder")
 
 
 @contextmanager
 def flooded(cluster: Cluster, name: str, target: str) -> Iterator[None]:
     """Somebody without any rights on one node connects to the daemon of another one as fast as possible."""
-    address = cluster.lab.plan.node(target).addresses[0]
-    user = ("nice", "-n", "19", "runuser", "-u", "nobody", "--", "python3", "-c", FLOOD, address)
-    cluster.lab.run(name, "systemd-run", "--quiet", "--unit=flood", *user)
-    try:
+    with run_by_nobody(cluster, name, FLOOD, cluster.lab.plan.node(target).addresses[0]):
         sockets = ("ss", "--no-header", "--tcp", "--numeric", "--all", "dport", "=", "5420")
         until(lambda: len(cluster.lab.run(name, *sockets).splitlines()) > 500, 60, "the connections")
         yield
         cluster.checker.prove(f"{len(cluster.lab.run(name, *sockets).splitlines())} connections of nobody")
-    finally:
-        cluster.lab.run(name, "systemctl", "stop", "flood")
