@@ -53,7 +53,7 @@ _WARNINGS: Final = {
 }
 """Kind and advice by the code of the daemon's warning. Its text is in coroctl/daemon/, beside the code.
 
-Every warning needs a row: other nodes take a code that is missing here for an alarm.
+Every warning needs a row; without one, other nodes show it as critical.
 """
 
 

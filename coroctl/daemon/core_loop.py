@@ -7,7 +7,7 @@ kind of action. An unexpected error ends the process: systemd restarts it, and t
 from __future__ import annotations
 
 import asyncio
-import os
+import secrets
 from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
@@ -117,7 +117,7 @@ class CoreLoop:
     def _take(self, event: Event, adapters: Adapters) -> None:
         before = self.state
         assert before is not None
-        self.state, to_do = step(before, Input(now_us(), int.from_bytes(os.urandom(8)) >> 1, event))
+        self.state, to_do = step(before, Input(now_us(), secrets.randbits(63), event))
         self._carry_out(to_do)
         adapters.vms.after(before, self.state)
         if isinstance(event, ConfigurationLoaded):
@@ -199,7 +199,8 @@ class CoreLoop:
         if late > STALL_US:
             self.stalls += 1
             self.longest_stall_us = max(self.longest_stall_us, late)
+        # The kernel's confirmation of the last renewal comes first. If its step sets the timer anew, no Tick is needed.
         if self._adapters is not None:
             self._adapters.master.catch_up()
-        if self._timer.at == due:  # Otherwise the step for a waiting event has just done what was due.
+        if self._timer.at == due:
             self.post_event(Tick())

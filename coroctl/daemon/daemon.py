@@ -57,7 +57,7 @@ SHORT_OF = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
 END_S = 20
 """Most seconds that a clean shutdown takes, apart from stopping the service."""
 WARNINGS_US = 3_000_000
-"""The other nodes learn of a warning within this time, and of an alarm with the next heartbeat."""
+"""Time between two looks at the warnings that go with heartbeats. A new alarm goes with the next heartbeat."""
 COROSYNC_S = 0.3
 """Seconds that the start waits for corosync's first report; a lease that must be renewed cannot wait longer."""
 
@@ -291,7 +291,9 @@ class Daemon:
         """Have the next heartbeats tell the other nodes this node's alarms and warnings."""
         self._shared_alarms, self._share_at = dict(self.recent_history.alarms), clock.now_us() + WARNINGS_US
         alarms = ((alarm.name, detail) for alarm, (_, detail) in self._shared_alarms.items())
-        self.peer_network.transport.set_alarms((*alarms, *warnings_of(self)))
+        # One warning of each code is enough: a heartbeat should fit into one packet.
+        warnings = {one.code: one.text for one in warnings_of(self)}
+        self.peer_network.transport.set_alarms((*alarms, *warnings.items()))
 
     async def _answer(self, question: Question) -> Reply:
         match question.about:

@@ -42,7 +42,7 @@ from coroctl.decision.events import (
     VmCoreAnswered,
     VmStatusChanged,
 )
-from coroctl.decision.fast_path import is_idle, is_unchanged
+from coroctl.decision.fast_path import can_take_fast_path, is_idle
 from coroctl.decision.heartbeat import send_again, send_if_due
 from coroctl.decision.lease import cleanup, eligibility, former_holders, holder, peers, persistence, promotion, voter
 from coroctl.decision.lease.survey import survey_peers
@@ -73,7 +73,7 @@ def step(state: State, given: Input) -> tuple[State, list[Action]]:
     ctx = StepContext(state, given.now, given.draw)
     holder.check_clock(ctx)
     absorb(ctx, given.event)
-    return repeat(ctx, state) if is_unchanged(ctx, state, given.event) else conclude(ctx, state)
+    return repeat(ctx, state) if can_take_fast_path(ctx, state, given.event) else conclude(ctx, state)
 
 
 def repeat(ctx: StepContext, before: State) -> tuple[State, list[Action]]:
@@ -106,7 +106,7 @@ def conclude(ctx: StepContext, before: State) -> tuple[State, list[Action]]:
     if ctx.role_change.cleaning:
         cleanup.retry_clean(ctx)
     persistence.flush(ctx)
-    ctx.idle_until = ctx.wake if is_idle(ctx, before) else 0
+    ctx.idle_until = ctx.wake if is_idle(ctx, before) else 0  # `send_if_due` adds the heartbeat's deadline.
     if ctx.instance.counter_stored:
         send_if_due(ctx, survey)
     ctx.do(Wake(ctx.wake))
@@ -236,7 +236,7 @@ def boot(start: Start) -> tuple[State, list[Action]]:
     else:
         ctx.role_change = ctx.role_change._replace(guard_until=start.run.guard_until if start.run is not None else 0)
         cleanup.clean(ctx, cleanup.CLEAN_UP)
-    return conclude(ctx, ctx.close())
+    return conclude(ctx, before=ctx.close())  # There is no earlier state.
 
 
 def older(run: RuntimeState | None, record: PersistentState, boot_id: int) -> bool:

@@ -7,18 +7,18 @@ their sender's previous state. Why the rest of such a step can be skipped safely
 - The conclusions of a step depend on what peers send, on who is heard, and on the time. The first two are unchanged.
   For the time there is a Tick. It was requested when less was known, so it comes too early rather than too late; and
   once it is due, only the step of an idle holder is cut short (see below).
-- An echo may raise s. If a holder has no step to take, only its lease depends on s, and `holder.renew` prolongs that
-  at once. The same holds when the kernel has confirmed a renewal of the dead-man. Other holders, and candidates, always
-  take the whole step: they wait for what others echo.
+- An echo may raise s. A holder is settled if no change of its role is in progress. Then only its lease depends on s,
+  and `holder.renew` prolongs that at once. The same holds when the kernel has confirmed a renewal of the dead-man.
+  Other holders, and candidates, always take the whole step: they wait for what others echo.
 
 At worst, the effect is as if the event had come together with the next one, and datagrams may always come late.
 
-An idle holder also sends its next heartbeat without a whole step (`is_only_heartbeat_due`). Its last whole step has
-changed nothing, so another one would change nothing either before an event brings news or a rule's deadline comes.
-News always lead to a whole step, and so does the last heartbeat before the earliest deadline. The end of the lease is
-such a deadline: a holder takes at least one whole step within each lease, and `holder.check_clock` runs in every step.
+A settled holder is idle if its last whole step has changed nothing. Another one would change nothing either, until an
+event changes something or a rule's deadline comes. So an idle holder sends its heartbeats without whole steps, except
+the last one before the earliest deadline. The end of the lease is such a deadline: a holder takes at least one whole
+step within each lease. `holder.check_clock` runs in every step.
 
-`test_quiet` compares each such step of random schedules with the whole step.
+`test_fast_path` compares each such step of random schedules with the whole step.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from coroctl.model import NodeId
 
 
-def is_unchanged(ctx: StepContext, before: State, event: Event) -> bool:
+def can_take_fast_path(ctx: StepContext, before: State, event: Event) -> bool:
     """Return True if nothing but a renewal and a heartbeat can follow from the event that was just taken in."""
     match event:
         case Heard(heartbeat):
@@ -76,7 +76,8 @@ def is_only_heartbeat_due(ctx: StepContext) -> bool:
 def is_idle(ctx: StepContext, before: State) -> bool:
     """Return True if the rules of a whole step have changed nothing for a settled holder, and wait for nothing.
 
-    Alarms, requests, changes and a refused renewal end after some time without a deadline: they need every step.
+    Alarms, requests, changes and a refused renewal request no Tick for their timeouts, so they need whole steps.
+    The comparison ignores `majority_at`, `dead_man` and `wake`, which advance while the holder is idle, too.
     """
     waits = ctx.alarms or ctx.operations.pending_requests or ctx.operations.change or ctx.dead_man.refused_since
     if waits or ctx.actions or not holder.is_settled(ctx):

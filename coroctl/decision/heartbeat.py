@@ -27,8 +27,8 @@ if TYPE_CHECKING:
 ANNOUNCES_HAND_OVER = frozenset({LeaseState.RELEASING, LeaseState.VOTER})
 HOLDER_LEAD = 16
 """A holder sends heartbeat_ms / 16 early: by more than timers are late on a host that is not busy."""
-MOST_VOTERS = 5
-"""With so many voters at most, every voter hears each answer: a small cluster sends few datagrams."""
+SMALL_CLUSTER_VOTERS = 5
+"""With so many voters at most, every voter gets each answer and all echoes: they are few."""
 LEAST_BEATS = 5
 """If a lease has fewer heartbeats, every voter hears each answer: one lost datagram would part two voters."""
 LONGEST_BEAT_US = 300_000
@@ -63,7 +63,7 @@ def not_in_turn(ctx: StepContext) -> frozenset[NodeId]:
     """
     vote, settings = ctx.disk.durable.vote, ctx.files.settings
     slow = settings.heartbeat_us > min(settings.lease_us // LEAST_BEATS, LONGEST_BEAT_US)
-    if vote is None or slow or ctx.instance.stopping or len(ctx.files.voters.weights) <= MOST_VOTERS:
+    if vote is None or slow or ctx.instance.stopping or len(ctx.files.voters.weights) <= SMALL_CLUSTER_VOTERS:
         return frozenset()
     odd = ctx.peers[vote.node].sequence // holders_beat(ctx) % 2 == 1
     return frozenset(
@@ -84,7 +84,7 @@ def send(ctx: StepContext, advertised: AdvertisedState, *, regular: bool, left_o
     peers = ctx.peers.items()
     # Holders, and who has this vote, get all echoes: before a holder fences a node, it checks whom others hear.
     # In a small cluster everybody gets them: one datagram for all costs less than a shorter one for each.
-    small = len(ctx.files.voters.weights) <= MOST_VOTERS
+    small = len(ctx.files.voters.weights) <= SMALL_CLUSTER_VOTERS
     get_all_echoes = {
         node
         for node, peer in peers

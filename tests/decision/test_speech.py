@@ -92,7 +92,7 @@ def left_out(node: Node, sender: NodeId, said: AdvertisedState, after_us: int = 
 @pytest.fixture
 def settled(monkeypatch: pytest.MonkeyPatch) -> Node:
     """It follows node 2, and has heard node 3 for longer than a promise. Three nodes count as a large cluster."""
-    monkeypatch.setattr(heartbeat, "MOST_VOTERS", 2)
+    monkeypatch.setattr(heartbeat, "SMALL_CLUSTER_VOTERS", 2)
     node = follower()
     node.now += P
     node.feed(Tick())

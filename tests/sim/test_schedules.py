@@ -40,7 +40,7 @@ def test_random_schedules(batch: int) -> None:
 @pytest.mark.thorough
 def test_random_schedules_in_which_voters_take_turns(monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise they do so only in clusters that are larger than those of random schedules."""
-    monkeypatch.setattr(heartbeat, "MOST_VOTERS", 0)
+    monkeypatch.setattr(heartbeat, "SMALL_CLUSTER_VOTERS", 0)
     for seed in range(BUDGET, BUDGET + 5):
         result, _ = schedule.run(random_schedule.draw(seed))
         assert not result.violations, f"seed {seed}: {result.violations[0]}"

@@ -125,7 +125,7 @@ class Transport:
             self._send([node], Type.HEARTBEAT, partial(stamped, heartbeat.only_for(node), for_people))
 
     def set_alarms(self, alarms: Iterable[tuple[str, str]]) -> None:
-        """Set the alarms (codes and details) that go with each heartbeat from now on, cut to the size that fits."""
+        """Set the alarms and warnings (codes and details) that go with each heartbeat from now on, cut to fit."""
         short = ((code, detail.encode(errors="replace")[:NAME_MAX].decode(errors="ignore")) for code, detail in alarms)
         self._own_alarms = tuple(short)[:ALARMS_MAX]
 

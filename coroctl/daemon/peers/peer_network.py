@@ -58,6 +58,8 @@ class PeerNetwork:
         """Ring addresses of every node that was listed since this daemon started, or in a former file."""
         self._contacts: frozenset[NodeId] = frozenset()
         self._found: dict[str, str] = {}
+        self._not_found: set[str] = set()
+        """Names whose lookup has failed at some time. A name that is still being looked up is no trouble."""
         self._links: Mapping[NodeId, tuple[str, ...]] = {}
         """Numeric addresses of the nodes to exchange datagrams with, by link; empty where one is not known yet."""
         self._looking: asyncio.Task[None] | None = None
@@ -185,7 +187,8 @@ class PeerNetwork:
         """Return one line for each unusable link, each unresolved name, and a TCP port that is not open."""
         missing = self._transport.links.missing() if self._transport is not None else {}
         unusable = tuple(f"link {link} is not usable: {why}" for link, why in missing.items())
-        unknown = tuple(f"{name} is not known to any name server: nobody is heard there" for name in self._unknown())
+        names = sorted(self._not_found & self._unknown()) if self._not_found else ()
+        unknown = tuple(f"{name} is not known to any name server: nobody is heard there" for name in names)
         closed = (f"other nodes cannot fetch changes by TCP: {self._not_listening}",) if self._not_listening else ()
         return unusable + unknown + closed
 
@@ -205,6 +208,8 @@ class PeerNetwork:
                 if address := await asyncio.to_thread(numeric, name):
                     self._found[name] = address
                     self._use()
+                else:
+                    self._not_found.add(name)
             names = self._unknown()
             if not names or looking is not self._looking:
                 return

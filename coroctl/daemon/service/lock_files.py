@@ -189,6 +189,7 @@ def single_instance(path: Path) -> FileIO:
         raise LockError(f"{path}: {error.strerror}") from error
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        os.fchmod(lock.fileno(), MODE)  # Release 0.1 may have left the file readable.
         lock.truncate(0)
         lock.write(f"{os.getpid()}\n".encode())
     except BlockingIOError as error:

@@ -83,21 +83,18 @@ class GuardLink:
         self._path = str(path)
         self._grace_us = grace_us
         self._answered_at: int | None = None
-        self._there = False
         self._look_at = 0
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
 
     def is_there(self) -> bool:
-        """Return True if the guard runs, for the status. Checked every 5 s only, as each check wakes the guard."""
+        """Return True if the guard runs, for the status. An answer counts for 5 s, as each check wakes the guard."""
         if now_us() >= self._look_at:
-            self._look_at = now_us() + LOOKS_US
             try:
                 self.nudge()
             except GuardMissing:
-                self._there = False
-            else:
-                self._there = True
-        return self._there
+                return False
+            self._look_at = now_us() + LOOKS_US
+        return True
 
     def nudge(self) -> None:
         """Make the guard read the run file. Raises GuardMissing if no guard runs.

@@ -217,7 +217,7 @@ def _configuration(ctx: StepContext, facts: Facts) -> Json:
 
 
 def _alarm(code: str, detail: str) -> Json:
-    """Describe an alarm. Another node's warning, or an alarm that this release does not know, brings its text."""
+    """Describe an alarm or a warning. The detail is the whole text of a warning, and of a later release's alarm."""
     known = Alarm.__members__.get(code)
     if known is None:
         return {"code": code, "alarm": detail or code, "detail": ""}

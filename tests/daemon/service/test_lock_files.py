@@ -228,5 +228,6 @@ def test_an_instance_lock_that_cannot_be_opened_is_one_line(tmp_path: Path) -> N
 
 
 def test_no_other_user_can_open_the_daemons_lock(tmp_path: Path) -> None:
+    (tmp_path / "daemon.lock").touch(0o644)
     with single_instance(tmp_path / "daemon.lock"):
         assert not (tmp_path / "daemon.lock").stat().st_mode & 0o077

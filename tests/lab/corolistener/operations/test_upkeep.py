@@ -186,6 +186,7 @@ def test_every_node_warns_while_an_ordinary_user_has_the_port_of_one_daemon(clus
         assert f"WARNING   {slave}: other nodes cannot fetch changes" in lab.run(master, "coroctl", "status")
         cluster.checker.prove(checked)
     until(lambda: not warning(), 60, "the warning to end")
+    cluster.wait_eligible(slave)
     cluster.finish(answered=(master,))
 
 
@@ -197,7 +198,7 @@ def run_by_nobody(cluster: Cluster, name: str, script: str, *arguments: str) -> 
     try:
         yield
     finally:
-        cluster.lab.run(name, "systemctl", "stop", "intruder")
+        cluster.lab.ask(name, "systemctl", "stop", "intruder")
 
 
 @contextmanager

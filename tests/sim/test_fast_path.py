@@ -9,7 +9,7 @@ import pytest
 from coroctl.decision import core
 from coroctl.decision.actions import RenewDeadMan, Send, Wake, WriteRun
 from coroctl.decision.events import Tick
-from coroctl.decision.fast_path import is_unchanged
+from coroctl.decision.fast_path import can_take_fast_path
 from coroctl.decision.lease import holder
 from coroctl.decision.state import StepContext
 from tests.schedules import fence_schedule, random_schedule, schedule
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 
 class Compared:
-    """In the place of `is_unchanged`: each time it leaves something out, the whole step is made on the side.
+    """In the place of `can_take_fast_path`: each time it leaves something out, the whole step is made on the side.
 
     And a third one, in which the lease was renewed and nothing else had come but the time: what the two conclude must
     be the same. And without the renewal, too, the time must make this node do the same. (A step need not conclude
@@ -35,7 +35,7 @@ class Compared:
 
     def __call__(self, ctx: StepContext, before: State, event: Event) -> bool:
         self.steps += 1
-        if not is_unchanged(ctx, before, event):
+        if not can_take_fast_path(ctx, before, event):
             return False
         self.left_out += 1
         state, actions, wake = whole(ctx, before, event)
@@ -101,7 +101,7 @@ def test_what_is_left_out_does_not_follow_from_what_was_heard(
     drawn: schedule.Schedule, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     compared = Compared()
-    monkeypatch.setattr(core, "is_unchanged", compared)
+    monkeypatch.setattr(core, "can_take_fast_path", compared)
     schedule.run(drawn)
     print(f"{compared.left_out} of {compared.steps} steps")
     assert compared.left_out > compared.steps // 20
