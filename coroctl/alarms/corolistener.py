@@ -110,9 +110,9 @@ def _own_words(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
     """Yield the daemons' own alarms and warnings, but no waiting takeover: `_master` reports it and names the node."""
     for trouble in mastership.alarms:
         if trouble.code != _TAKEOVER:
-            yield _reported(trouble, snapshot.local, warning=False)
+            yield _reported(snapshot, snapshot.local, trouble, Severity.CRITICAL)
     for trouble in mastership.warnings:
-        yield _reported(trouble, snapshot.local, warning=True)
+        yield _reported(snapshot, snapshot.local, trouble, Severity.WARNING)
     yield from of_other_nodes(snapshot)
 
 
@@ -121,15 +121,15 @@ def of_other_nodes(snapshot: Snapshot) -> Iterator[Alarm]:
     for node in snapshot.nodes:
         for trouble in node.alarms:
             if trouble.code != _TAKEOVER:
-                alarm = _reported(trouble, node.nodeid, warning=trouble.code in _WARNINGS)
-                yield alarm._replace(text=f"{label(node)}: {alarm.text}", todo=f"there: {alarm.todo}")
+                severity = Severity.WARNING if trouble.code in _WARNINGS else Severity.CRITICAL
+                yield _reported(snapshot, node.nodeid, trouble, severity)
 
 
-def _reported(trouble: Trouble, node: NodeId | None, *, warning: bool) -> Alarm:
+def _reported(snapshot: Snapshot, node: NodeId | None, trouble: Trouble, severity: Severity) -> Alarm:
+    """Return a daemon's alarm or warning. Its text names the node, so that it reads the same on every node."""
     kind, todo = _WARNINGS.get(trouble.code, (Kind.LISTENER, ADVICE.get(trouble.code, _LOOK)))
-    return Alarm(
-        Severity.WARNING if warning else Severity.CRITICAL, kind, trouble.text, todo, node, which(trouble.code)
-    )
+    text = trouble.text if node is None else f"{named(snapshot, node)}: {trouble.text}"
+    return Alarm(severity, kind, text, todo if node == snapshot.local else f"there: {todo}", node, which(trouble.code))
 
 
 def _lease(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:

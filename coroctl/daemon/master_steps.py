@@ -35,6 +35,8 @@ if TYPE_CHECKING:
 
 STARTS = {Step.START_SERVICE: True, Step.STOP_SERVICE: False, Step.KILL_SERVICE: False}
 """Whether the service may be started from that step on."""
+AT_ONCE = ("ports", "service_check", "service_start_s", "service_stop_s", "service_kill_ms")
+"""The fields of MasterConfig that change while the service runs."""
 NUDGE_US = 1_000_000
 ABOUT_ADDRESS = frozenset({Step.ADD_ADDRESS, Step.REMOVE_ADDRESS, Step.SILENCE_ADDRESS, Step.RESTORE_DEAD_MAN})
 LOCKS = WorkerThread("lock files")
@@ -88,8 +90,16 @@ class Master:
     # The configuration
 
     def configure(self, config: MasterConfig) -> None:
-        """Use another configuration, as soon as nothing of the present one is in use."""
-        self._next = config if config != self.resources.config else None
+        """Use another configuration, as soon as nothing of the present one is in use.
+
+        The service's checks and time limits change at once, unless they are meant for another service or address.
+        """
+        present, watch = self.resources.config, self.resources.service_watch
+        if watch is not None and (config.service, config.address) == (present.service, present.address):
+            present = present._replace(**{key: getattr(config, key) for key in AT_ONCE})
+            self.resources = self.resources._replace(config=present)
+            watch.configure(present)
+        self._next = config if config != present else None
 
     def stepped(self, role_change: RoleChange) -> None:
         """Watch the service while this node serves, and switch to another configuration when that is possible."""

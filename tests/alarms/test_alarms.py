@@ -301,7 +301,8 @@ def test_a_warning_is_the_same_warning_on_every_node(code: str) -> None:
     nodes = tuple(node._replace(alarms=warnings) if node.nodeid == TWO else node for node in WELL.nodes)
     [own], [told] = alarms(served(warnings=warnings), 0), alarms(WELL._replace(nodes=nodes), 0)
     assert (told.severity, told.code, told.node) == (Severity.WARNING, own.code, TWO)
-    assert (told.text, told.todo) == (f"n2: {own.text}", f"there: {own.todo}")
+    assert (own.text, told.text) == ("n1: something is unsafe", "n2: something is unsafe")
+    assert told.todo == f"there: {own.todo}"
 
 
 def waiting(waits_for: WaitsFor, until: float | None = None, why: str = "") -> Snapshot:

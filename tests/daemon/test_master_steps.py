@@ -69,3 +69,15 @@ async def test_a_configuration_that_is_taken_back_is_never_used(tmp_path: Path) 
     assert master.resources.config == second
     await tasks.close()
     guard.close()
+
+
+async def test_new_checks_count_at_once_unless_they_are_for_another_service(tmp_path: Path) -> None:
+    first = MasterConfig("", 32, "", "a.service", 30, 30, 500, (), str(tmp_path), "")
+    checked = first._replace(ports=(80,), service_check="/bin/true", service_stop_s=5)
+    guard = GuardLink(tmp_path / "guard")
+    master = Master(first, unposted, tmp_path / "run.json", guard, unheard, unasked, Tasks())
+    master.configure(checked._replace(service="b.service"))
+    assert master.resources.config == first
+    master.configure(checked._replace(lock_dir="/elsewhere"))
+    assert master.resources.config == checked
+    guard.close()

@@ -90,6 +90,13 @@ class ServiceWatch:
         self.problem = ""
         """Why `service_check` could not be run the last time."""
 
+    def configure(self, config: MasterConfig) -> None:
+        """Check by another configuration from now on. A check that is under way no longer counts."""
+        if config != self._config:
+            self._config, watching = config, bool(self._tasks)
+            self.watch(on=False)
+            self.watch(on=watching)
+
     def watch(self, *, on: bool) -> None:
         """Start or stop watching; repeated calls do no harm."""
         if on and not self._tasks:

@@ -13,7 +13,7 @@ from coroctl.lab.host.run import until
 from tests.checker.intervals import FOREVER, Interval, levels
 from tests.checker.recorder import now_us
 from tests.checker.records import Held, Open
-from tests.lab.corolistener.changes import change_took_s, settled_master
+from tests.lab.corolistener.changes import Files, change_took_s, settled_master
 from tests.lab.corolistener.cluster import LAST_S, LEASE_S
 
 if TYPE_CHECKING:
@@ -209,3 +209,15 @@ def flooded(cluster: Cluster, name: str, target: str) -> Iterator[None]:
         until(lambda: len(cluster.lab.run(name, *sockets).splitlines()) > 500, 60, "the connections")
         yield
         cluster.checker.prove(f"{len(cluster.lab.run(name, *sockets).splitlines())} connections of nobody")
+
+
+def test_a_service_check_that_is_added_counts_on_the_master_that_serves(cluster: Cluster) -> None:
+    master, lab = settled_master(cluster), cluster.lab
+    cluster.shell(master, r"printf '#!/bin/sh\ntouch /run/checked\n' > /etc/check && chmod 755 /etc/check")
+    until(lambda: len({Files(cluster).version(name) for name in lab.names}) == 1, 60, "all nodes to have one file")
+    line = "\nservice_check: /etc/check"
+    cluster.edit(lambda text: text.replace("corolistener {", "corolistener {" + line))
+    until(lambda: lab.ask(master, "rm", "/run/checked").returncode == 0, 60, "the check to be run")
+    cluster.checker.prove("the check was run")
+    cluster.finish(answered=(master,))
+    cluster.edit(lambda text: text.replace(line, ""))
