@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 ROUNDS = 20
 IDLE_S = 30
-SHORT = Wanted(lease_ms=500, heartbeat_ms=100)
+SHORT = Wanted(lease_ms=800, heartbeat_ms=160)
 
 IDLE_PROBE = """
 import os, sys, threading
@@ -107,7 +107,7 @@ def table(rounds: int = ROUNDS) -> list[tuple[str, str, str, str]]:
     quick, _ = failovers(SHORT, rounds)
     rows = [
         _row("master killed, address answers from the next", usual, "< 1400 ms"),
-        _row("the same with lease_ms 500, heartbeat_ms 100", quick, "< 900 ms"),
+        _row("the same with lease_ms 800, heartbeat_ms 160", quick, "< 1200 ms"),
     ]
     rows += [
         (

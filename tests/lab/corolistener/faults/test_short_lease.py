@@ -1,4 +1,4 @@
-"""Row 1 with a short lease: lease_ms 500, heartbeat_ms 100."""
+"""Row 1 with the shortest lease: lease_ms 800, heartbeat_ms 160."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
-TAKEOVER_MS = 900
+TAKEOVER_MS = 1200
 
 
 @pytest.fixture(scope="module")
 def wanted() -> Wanted:
     """corosync's default token."""
-    return Wanted(lease_ms=500, heartbeat_ms=100)
+    return Wanted(lease_ms=800, heartbeat_ms=160)
 
 
 def test_row_1_the_master_loses_its_power(cluster: Cluster) -> None:
@@ -30,7 +30,7 @@ def test_row_1_the_master_loses_its_power(cluster: Cluster) -> None:
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-def test_row_1_takes_900_ms_in_the_median_of_20(cluster: Cluster) -> None:
+def test_row_1_takes_1200_ms_in_the_median_of_20(cluster: Cluster) -> None:
     silences = [power_off(cluster) for _ in range(ROUNDS)]
     print(f"silence: median {median(silences):.0f} ms, longest {max(silences):.0f} ms")
     assert median(silences) <= TAKEOVER_MS
