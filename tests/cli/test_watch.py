@@ -242,4 +242,4 @@ def test_an_alarm_of_corolistener_is_told_once() -> None:
     alarmed = WELL._replace(mastership=WELL.mastership._replace(alarms=(Trouble("the disk is full", code="STORE"),)))
     news = watch.News()
     lines = [event.line for one in (WELL, alarmed, alarmed) for event in news.look(Update(one, 0.0), NOW)]
-    assert [line.partition(". To do")[0] for line in lines if "disk" in line] == ["ALARM: the disk is full"]
+    assert [line.partition(". To do")[0] for line in lines if "disk" in line] == ["ALARM: n1: the disk is full"]

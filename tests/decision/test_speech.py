@@ -135,8 +135,15 @@ def test_slow_heartbeats_leave_nobody_out(settled: Node, lease_us: int, heartbea
     assert [left_out(settled, TWO, holding(), beat) for _ in range(2)] == [[set()]] * 2
 
 
-def test_the_holder_and_whoever_gets_the_vote_hear_whom_else_this_node_hears() -> None:
-    """The next holder needs it before it may fence anybody."""
+def test_in_a_small_cluster_all_nodes_get_the_same_heartbeat() -> None:
+    node = follower()
+    node.hear(THREE, advertised())
+    assert [one.whole for one in node.feed(Tick(), BEAT) if isinstance(one, Send)] == [{TWO, THREE}]
+
+
+def test_the_holder_and_whoever_gets_the_vote_hear_whom_else_this_node_hears(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The next holder needs it before it may fence anybody, also in a large cluster."""
+    monkeypatch.setattr(heartbeat, "SMALL_CLUSTER_VOTERS", 2)
     node = follower()
     sends = [one for one in node.feed(Tick(), BEAT) if isinstance(one, Send)]
     assert [one.whole for one in sends] == [{TWO}]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 import subprocess
@@ -29,6 +30,8 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 PROGRAM = Path(coroctl.__file__).parent
 RELEASE_0_1 = "8f3fd1b"
 """The last commit of that release."""
+GIT_ENVIRONMENT = dict(os.environ)
+"""It still has SUDO_UID, without which git refuses root the checkout of the user who has called sudo."""
 ORDERS = pytest.mark.parametrize("order", tuple(permutations(range(3))), ids=lambda order: "-".join(map(str, order)))
 """0 is the master at the beginning, 1 the next one."""
 
@@ -96,7 +99,7 @@ def test_two_upgrades_to_a_newer_protocol(cluster: Cluster, order: tuple[int, ..
 def release_0_1(cluster: Cluster, tmp_path: Path) -> Iterator[None]:
     """All nodes begin with it, and without any state."""
     archive = ["git", "-C", str(PROGRAM.parent), "archive", RELEASE_0_1, "coroctl"]
-    found = subprocess.run(archive, capture_output=True, check=False)
+    found = subprocess.run(archive, env=GIT_ENVIRONMENT, capture_output=True, check=False)
     if found.returncode:
         pytest.skip(f"release 0.1 is not here: {found.stderr.decode()}")
     subprocess.run(["tar", "-x", "-C", tmp_path], input=found.stdout, check=True)
