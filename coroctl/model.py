@@ -137,7 +137,7 @@ class Node(NamedTuple):
     load: Load | None = None
     """None if the node's corolistener has not reported its load lately."""
     alarms: tuple[Trouble, ...] = ()
-    """The alarms and warnings of the node's corolistener; those of the local node are in `Mastership.alarms`."""
+    """The alarms and warnings of the node's corolistener; those of the local node are in `Mastership`."""
     can_vote: bool | None = None
     """Whether the node's corolistener could vote for a master now; None if not known."""
     key: str = ""

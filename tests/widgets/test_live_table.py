@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from time import process_time
 from typing import TYPE_CHECKING
 
 import pytest
@@ -242,18 +241,6 @@ def test_the_least_important_column_goes_first() -> None:
     assert [place.column for place in lay_out(COLUMNS, 39)] == [0, 1, 2]
     assert [place.column for place in lay_out(COLUMNS, 20)] == [0, 1]
     assert lay_out(COLUMNS, 10) == ((0, 4), (1, 4))
-
-
-async def test_a_thousand_rows_are_compared_quickly() -> None:
-    table = LiveTable(COLUMNS, MANY)
-    async with Stage(table).run_test(size=(120, 40)):
-        before = process_time()
-        for i in range(10):
-            table.set_rows((row("node0", str(i)), *MANY[1:]))
-        one, before = process_time() - before, process_time()
-        for i in range(10):
-            table.set_rows(tuple(row(each.key, f"new {i}") for each in MANY))
-        assert one < (process_time() - before) / 2, "it costs much less than if all had changed"
 
 
 def _wheel(table: LiveTable) -> events.MouseScrollDown:

@@ -69,7 +69,8 @@ async def test_since_goes_on_from_a_number(tmp_path: Path) -> None:
         assert await event_log.since(1000, 100) == []
         assert len(event_log.tail()) == TAIL
         async with asyncio.timeout(100):
-            while not read_since(tmp_path / "events.db", 999, 1):  # else the rest begins a new one
+            # Until the writer has stored all rows, and has forgotten them.
+            while not read_since(tmp_path / "events.db", 999, 1) or event_log._stored.waiting():
                 await asyncio.sleep(0)
         # The newest are in memory, where there is no database to ask.
         (tmp_path / "events.db").rename(tmp_path / "elsewhere")

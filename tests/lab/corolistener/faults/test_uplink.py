@@ -27,16 +27,21 @@ def wanted() -> Wanted:
 
 
 def test_a_dead_first_link_holds_no_change_up(cluster: Cluster) -> None:
-    """The master's first link swallows all TCP, so both slaves must fetch the new file over the second one."""
+    """One link of the master swallows all TCP, so both slaves must fetch the new file over the other one.
+
+    Slaves try the link that answered last. So the second link dies first: after that they surely try the first one.
+    """
     master = settled_master(cluster)
     undisturbed = change_took_s(cluster, master)
-    rule = "type filter hook input priority 0; iifname eth0 tcp dport 5420 counter drop;"
-    cluster.lab.run(master, "nft", f"table inet dead {{ chain input {{ {rule} }}; }}")
-    try:
-        assert change_took_s(cluster, master) <= undisturbed + LATER_S
-        assert "packets 0 " not in cluster.lab.run(master, "nft", "list table inet dead")
-    finally:
-        cluster.lab.run(master, "nft", "delete table inet dead")
+    for device in ("eth1", "eth0"):
+        rule = f"type filter hook input priority 0; iifname {device} tcp dport 5420 counter drop;"
+        cluster.lab.run(master, "nft", f"table inet dead {{ chain input {{ {rule} }}; }}")
+        try:
+            assert change_took_s(cluster, master) <= undisturbed + LATER_S
+            counted = cluster.lab.run(master, "nft", "list table inet dead")
+        finally:
+            cluster.lab.run(master, "nft", "delete table inet dead")
+    assert "packets 0 " not in counted
     cluster.checker.prove("the first link has dropped connections")
     cluster.finish(answered=(master,))
 
