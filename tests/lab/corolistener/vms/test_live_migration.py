@@ -190,10 +190,10 @@ def start(vm_cluster: VmCluster, dead: Dead) -> None:
 def test_the_master_dies_while_a_machine_is_copied(vm_cluster: VmCluster) -> None:
     """The next one grants it to its target: what had been asked for was acknowledged."""
     cluster, one = vm_cluster.cluster, case(vm_cluster)
-    master = cluster.wait_master()
+    master, marks = cluster.wait_master(), cluster.marks()
     operator, said = begin(vm_cluster, one, asked=one.target)
     dead = kill(vm_cluster, master)
-    assert not cluster.lines(one.source, "machine-migrated", f"machine={one.name}")
+    assert not cluster.lines(one.source, "machine-migrated", f"machine={one.name}", since=marks)
     cluster.checker.prove(f"{master} was switched off while {one.name} was copied")
     operator.join(200)
     print(*said)
