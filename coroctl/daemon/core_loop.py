@@ -7,7 +7,7 @@ kind of action. An unexpected error ends the process: systemd restarts it, and t
 from __future__ import annotations
 
 import asyncio
-import secrets
+import os
 from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
@@ -117,7 +117,8 @@ class CoreLoop:
     def _take(self, event: Event, adapters: Adapters) -> None:
         before = self.state
         assert before is not None
-        self.state, to_do = step(before, Input(now_us(), secrets.randbits(63), event))
+        random_63_bits = int.from_bytes(os.urandom(8)) >> 1
+        self.state, to_do = step(before, Input(now_us(), random_63_bits, event))
         self._carry_out(to_do)
         adapters.vms.after(before, self.state)
         if isinstance(event, ConfigurationLoaded):

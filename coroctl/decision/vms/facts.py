@@ -181,7 +181,10 @@ def differs(before: State, after: State) -> bool:
             if (
                 known is None
                 or known.incarnation != peer.incarnation
-                or vm_facts_in(known.advertised) != vm_facts_in(peer.advertised)
+                or (
+                    known.advertised is not peer.advertised
+                    and vm_facts_in(known.advertised) != vm_facts_in(peer.advertised)
+                )
             ):
                 return True
             if peer.heard_at - known.heard_at > after.files.settings.lease_us:
