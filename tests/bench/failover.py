@@ -112,7 +112,7 @@ def table(rounds: int = ROUNDS) -> list[tuple[str, str, str, str]]:
     rows += [
         (
             f"corolistener idle, {role}: CPU of one core over {IDLE_S} s, memory (PSS)",
-            f"{cost.cpu_percent:.1f} %, {cost.pss_mib:.0f} MiB",
+            f"{cost.cpu_percent:.2f} %, {cost.pss_mib:.0f} MiB",
             f"corosync {cost.corosync_percent:.1f} %",
             "< 1 %, < 60 MiB",
         )
