@@ -153,6 +153,7 @@ async def test_a_killed_qemu_is_an_event() -> None:
 async def test_a_killed_libvirtd_leaves_machines_and_count_alone() -> None:
     async with running() as node:
         pid = qemu()
+        subprocess.run(["systemctl", "reset-failed", "libvirtd"], check=True)  # systemd allows five starts in 10 s.
         subprocess.run(["systemctl", "kill", "--signal=KILL", "--kill-whom=main", "libvirtd"], check=True)
         await node.until(lambda: any(isinstance(one, Gone) for one in node.told))
         assert qemu_processes.Qemu(pid, NAME) in qemu_processes.running()
