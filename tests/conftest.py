@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import inspect
+import resource
 import signal
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -83,3 +84,10 @@ def default_signals() -> None:
     for number in signal.valid_signals() - by_python:
         if signal.getsignal(number) is signal.SIG_IGN:
             signal.signal(number, lambda *_: None)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def enough_open_files() -> None:
+    """Tests may open as many files as corolistener's unit allows it. sudo and most login shells allow only 1024."""
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(4096, hard)), hard))
