@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from coroctl.daemon.hypervisor.interface import Domain, HypervisorAway, HypervisorError, HypervisorUnknown, State
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from coroctl.errors import CoroctlError
 
@@ -96,6 +96,8 @@ class Session:
         self._reasons = _reasons(self._virt)
         self._uri = uri
         self._connection = self._virt.open(uri)
+        self._calls = 0
+        self._calls_changed = threading.Condition()
         self._changed = changed
         self._lost = lost
         # A driver without a server (test:///) has no close and no keepalive.
@@ -117,16 +119,38 @@ class Session:
         ends = (
             lambda: self._connection.domainEventDeregisterAny(self._callback),
             self._connection.unregisterCloseCallback,
-            self._connection.close,
+            self._close_when_unused,
         )
         for end in ends:
             with contextlib.suppress(self._virt.libvirtError):
                 end()
 
+    def _close_when_unused(self) -> None:
+        with self._calls_changed:
+            self._calls_changed.wait_for(lambda: not self._calls)
+            self._connection.close()
+
+    @contextlib.contextmanager
+    def _kept_open(self) -> Iterator[Any]:
+        """Yield the connection for a call. If another thread closed it meanwhile, libvirt would use freed memory.
+
+        Calls on a domain need no such care: each domain has its own reference to the connection.
+        """
+        with self._calls_changed:
+            self._calls += 1
+        try:
+            yield self._connection
+        finally:
+            with self._calls_changed:
+                self._calls -= 1
+                self._calls_changed.notify_all()
+
     # Reading
 
     def read_all(self) -> dict[str, Domain]:
-        found = (self._describe(domain) for domain in self._connection.listAllDomains())
+        with self._kept_open() as connection:
+            domains = connection.listAllDomains()
+        found = (self._describe(domain) for domain in domains)
         return {one.name: one for one in found if one is not None}
 
     def read_each(self, names: set[str]) -> dict[str, Domain | None]:
@@ -160,7 +184,7 @@ class Session:
 
     def _find(self, name: str) -> Any | None:
         try:
-            return self._connection.lookupByName(name)
+            return self._need(name)
         except self._virt.libvirtError as error:
             if error.get_error_code() == self._virt.VIR_ERR_NO_DOMAIN:
                 return None
@@ -168,7 +192,8 @@ class Session:
 
     def _need(self, name: str) -> Any:
         """Return libvirt's object for the VM. Raises libvirt's own error if there is none of that name."""
-        return self._connection.lookupByName(name)
+        with self._kept_open() as connection:
+            return connection.lookupByName(name)
 
     def _state(self, domain: Any) -> State:
         return self._states.get(domain.state()[0], State.UNKNOWN)
@@ -186,7 +211,8 @@ class Session:
     # Changes
 
     def define(self, xml: str) -> None:
-        self._connection.defineXML(xml)
+        with self._kept_open() as connection:
+            connection.defineXML(xml)
 
     def undefine(self, name: str) -> None:
         domain = self._find(name)

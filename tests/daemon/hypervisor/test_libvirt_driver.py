@@ -12,6 +12,7 @@ import socket
 import subprocess
 import sys
 import threading
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -28,6 +29,7 @@ from coroctl.daemon.hypervisor.interface import (
     free_mib,
 )
 from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
+from coroctl.daemon.hypervisor.libvirt_session import Session
 from coroctl.lab.host.run import until
 from tests.on_node.machines import qemu_processes
 
@@ -243,3 +245,19 @@ def test_memory_is_what_is_left_of_all_promises(tmp_path: Path) -> None:
     assert free_mib((domain, off), meminfo) == 5000
     assert free_mib((domain, domain, domain), meminfo) == 0
     assert 0 < free_mib(()) < os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") // 2**20
+
+
+def test_a_connection_is_not_closed_under_a_call(monkeypatch: pytest.MonkeyPatch) -> None:
+    session = Session(URI, lambda _name: None, lambda _why: None)
+    closing, look_up = threading.Thread(target=session.close), libvirt.virConnect.lookupByName
+
+    def while_closing(connection: object, name: str) -> object:
+        closing.start()
+        closing.join(0.2)
+        return look_up(connection, name)
+
+    monkeypatch.setattr(session._connection, "lookupByName", partial(while_closing, session._connection))
+    assert session.read("test") is not None
+    closing.join()
+    with pytest.raises(libvirt.libvirtError):
+        session.read_all()
