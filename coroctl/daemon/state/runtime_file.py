@@ -7,12 +7,11 @@ so its keys must not change.
 from __future__ import annotations
 
 import json
-from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.daemon.state.atomic_files import read, replace
 from coroctl.daemon.state.state_format import lease_id_from_json, number
-from coroctl.decision.lease_types import LeaseId, RuntimeState
+from coroctl.decision.lease_types import RuntimeState
 from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
@@ -43,19 +42,11 @@ NO_FACTS = GuardFacts("", "", 0, "")
 
 def write_run(path: Path, run: RuntimeState, facts: GuardFacts) -> None:
     """Replace the file; a reader sees the old one or the new one. Raises RunFileError if it cannot be written."""
-    lasting = _lasting_members(run.boot, run.counter, run.vote, run.lease_us, facts)
-    text = b'{%b, "lease_until": %d, "guard_until": %d}\n' % (lasting, run.lease_until, run.guard_until)
+    text = json.dumps(run._asdict() | facts._asdict()).encode("ascii") + b"\n"
     try:
         replace(path, text, durable=False)
     except OSError as error:
         raise RunFileError(f"{path}: {error.strerror}") from error
-
-
-@lru_cache(1)
-def _lasting_members(boot: int, counter: int, vote: LeaseId | None, lease_us: int, facts: GuardFacts) -> bytes:
-    """Return the members of the JSON object that a renewal does not change, without braces."""
-    members = {"boot": boot, "counter": counter, "vote": vote, "lease_us": lease_us, **facts._asdict()}
-    return json.dumps(members)[1:-1].encode("ascii")
 
 
 def read_run(path: Path) -> RuntimeState | None:
