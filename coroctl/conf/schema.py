@@ -8,6 +8,11 @@ from __future__ import annotations
 from enum import Enum
 from typing import NamedTuple
 
+PRIVILEGED_PORT = 420
+"""The `corolistener.port` that new clusters get. Only root can bind it, so no user can take it from a daemon that
+restarts. It is not the key's default: during an upgrade, old and new daemons must read the same port from a file.
+"""
+
 
 class Type(Enum):
     U8 = "u8"

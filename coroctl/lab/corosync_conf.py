@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.conf.schema import PRIVILEGED_PORT
 from coroctl.errors import ConfigError
 from coroctl.lab import manager_stub
 from coroctl.lab.fencing import fencing
@@ -77,7 +78,7 @@ def _sections(wanted: Wanted, plan: Plan) -> str:
 def _listener_keys(wanted: Wanted, plan: Plan) -> str:
     given = {"lease_ms": wanted.lease_ms, "heartbeat_ms": wanted.heartbeat_ms}
     timing = {name: value for name, value in given.items() if value is not None}
-    pairs = {"service": manager_stub.UNIT, **timing, **fencing.keys(plan), **vms.keys(plan)}
+    pairs = {"service": manager_stub.UNIT, "port": PRIVILEGED_PORT, **timing, **fencing.keys(plan), **vms.keys(plan)}
     return "".join(f"  {key}: {value}\n" for key, value in pairs.items())
 
 

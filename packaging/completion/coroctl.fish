@@ -136,7 +136,7 @@ complete -c coroctl -n '_shtab_coroctl_using init' -l ping-target -x -d 'a node 
 complete -c coroctl -n '_shtab_coroctl_using init' -l failback -x -d 'whether the node with the largest priority takes the role back'
 complete -c coroctl -n '_shtab_coroctl_using init' -l lease-ms -x -d 'how long a dead master is waited for; default 1000'
 complete -c coroctl -n '_shtab_coroctl_using init' -l heartbeat-ms -x -d 'default 200'
-complete -c coroctl -n '_shtab_coroctl_using init' -l port -x -d 'UDP and TCP between the nodes; default 5420'
+complete -c coroctl -n '_shtab_coroctl_using init' -l port -x -d 'UDP and TCP between the nodes; default 420, which only root can bind'
 complete -c coroctl -n '_shtab_coroctl_using init' -l prio -x -d 'of one node, 0: never master; may be given again'
 complete -c coroctl -n '_shtab_coroctl_using init' -l ihttpd-port -x -d 'where the manager answers; may be given again'
 complete -c coroctl -n '_shtab_coroctl_using init' -l yes -d 'ask nothing'

@@ -14,6 +14,7 @@ import sys
 import time
 from contextlib import ExitStack
 
+from coroctl.conf.schema import PRIVILEGED_PORT
 from coroctl.lab import lifecycle as labs
 from coroctl.lab.host.processes import this_process
 from coroctl.lab.lifecycle import Wanted
@@ -27,7 +28,7 @@ end = time.monotonic() + float(sys.argv[1])
 while time.monotonic() < end:
     pass
 """
-DISTURB = """
+DISTURB = f"""
 cd /opt/coroctl/lib/python3*/site-packages
 echo 'import collect_garbage' > collect_garbage.pth
 cat > collect_garbage.py <<END
@@ -39,9 +40,9 @@ threading.Thread(target=collect, daemon=True).start()
 END
 systemctl restart corolistener
 nft -f - <<END
-table inet loss {
-    chain input { type filter hook input priority 0; udp dport 5420 numgen random mod 100 < 5 drop; }
-}
+table inet loss {{
+    chain input {{ type filter hook input priority 0; udp dport {PRIVILEGED_PORT} numgen random mod 100 < 5 drop; }}
+}}
 END
 """
 """corosync loses no packets: on shared cores it would drop members, and a node without quorum must not be master."""

@@ -16,7 +16,7 @@ from coroctl.conf.diff import diff, in_lines
 from coroctl.conf.document import Document
 from coroctl.conf.files import DEFAULT_FILE, load
 from coroctl.conf.lint import Severity, lint
-from coroctl.conf.schema import default_of
+from coroctl.conf.schema import PRIVILEGED_PORT, default_of
 from coroctl.daemon.node_config import Loaded, parsed
 from coroctl.errors import ConfigError, CoroctlError
 from coroctl.model import NodeId
@@ -32,7 +32,7 @@ OPTIONS = {
     "failback": ("on|off", "whether the node with the largest priority takes the role back"),
     "lease_ms": ("MS", f"how long a dead master is waited for; default {default_of(SECTION, 'lease_ms')}"),
     "heartbeat_ms": ("MS", f"default {default_of(SECTION, 'heartbeat_ms')}"),
-    "port": ("PORT", f"UDP and TCP between the nodes; default {default_of(SECTION, 'port')}"),
+    "port": ("PORT", f"UDP and TCP between the nodes; default {PRIVILEGED_PORT}, which only root can bind"),
 }
 """The section's keys that this command has options for; the manual lists all keys."""
 _ASKED = ("cloud_ip", "cloud_ip_dev", "service")
@@ -53,6 +53,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--file", type=Path, metavar="FILE", default=Path(DEFAULT_FILE), help=f"default {DEFAULT_FILE}")
     for key, (metavar, text) in OPTIONS.items():
         parser.add_argument(f"--{key.replace('_', '-')}", dest=key, metavar=metavar, help=text)
+    parser.set_defaults(port=str(PRIVILEGED_PORT))
     parser.add_argument(
         "--prio",
         metavar="NODE=N",
@@ -220,7 +221,8 @@ def next_steps(file: Path, loaded: Loaded, manager: FileManager | None) -> list[
     start = [f"systemctl disable --now {plain(service)}"] if service else []
     start.append("systemctl enable --now corolistener")
     return [
-        f"{conf} is written, version {cluster.config_version}, and not loaded yet. Run here, as root:",
+        f"{conf} is written, version {cluster.config_version}, and not loaded yet.",
+        f"Open UDP and TCP port {cluster.listener.port} between the nodes. Then run here, as root:",
         *([] if Path(key).exists() else ["  coroctl keygen"]),
         f"  for node in {others}; do",
         *([] if manager else [f"    ssh root@$node install -m 0644 /dev/stdin {conf} < {conf}"]),

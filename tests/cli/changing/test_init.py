@@ -38,7 +38,7 @@ def test_the_section_is_added_and_nothing_else_touched(conf: Path, capsys: pytes
     words = ["--cloud-ip", "10.0.0.100", "--service", "vmmgr.service", "--ihttpd-port", "1500", "--ihttpd-port", "1501"]
     assert main(["init", "--file", str(conf), *words, "--yes"]) == 0
     added = "ihttpd {\n  count: 2\n  port0: 1500\n  port1: 1501\n}\n"
-    added += "corolistener {\n  cloud_ip: 10.0.0.100\n  service: vmmgr.service\n}\n"
+    added += "corolistener {\n  cloud_ip: 10.0.0.100\n  service: vmmgr.service\n  port: 420\n}\n"
     assert conf.read_bytes() == changed("config_version: 7", "config_version: 8", PLAIN) + added.encode()
     assert conf.stat().st_mode & 0o777 == 0o640
     assert [entry.name for entry in conf.parent.iterdir()] == ["corosync.conf"]
@@ -46,6 +46,12 @@ def test_the_section_is_added_and_nothing_else_touched(conf: Path, capsys: pytes
     assert "corolistener.cloud_ip: (not given) -> 10.0.0.100" in said
     assert "for node in 10.0.0.7 10.0.0.9 10.0.0.13; do" in said
     assert "systemctl disable --now vmmgr.service" in said
+
+
+def test_a_given_port_is_written_and_named_for_the_firewall(conf: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["init", "--file", str(conf), "--port", "5420", "--yes"]) == 0
+    assert b"port: 5420\n" in conf.read_bytes()
+    assert "Open UDP and TCP port 5420 between the nodes." in capsys.readouterr().out
 
 
 def test_nodes_without_a_priority_get_one_by_their_place(conf: Path) -> None:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from coroctl.conf.schema import PRIVILEGED_PORT
 from coroctl.lab.lifecycle import Wanted
 from tests.checker import proof
 from tests.lab.corolistener.changes import change_took_s, settled_master
@@ -34,7 +35,7 @@ def test_a_dead_first_link_holds_no_change_up(cluster: Cluster) -> None:
     master = settled_master(cluster)
     undisturbed = change_took_s(cluster, master)
     for device in ("eth1", "eth0"):
-        rule = f"type filter hook input priority 0; iifname {device} tcp dport 5420 counter drop;"
+        rule = f"type filter hook input priority 0; iifname {device} tcp dport {PRIVILEGED_PORT} counter drop;"
         cluster.lab.run(master, "nft", f"table inet dead {{ chain input {{ {rule} }}; }}")
         try:
             assert change_took_s(cluster, master) <= undisturbed + LATER_S

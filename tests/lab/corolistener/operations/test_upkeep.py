@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from coroctl.conf.schema import PRIVILEGED_PORT
 from coroctl.lab.host.run import until
 from tests.checker.intervals import FOREVER, Interval, levels
 from tests.checker.recorder import now_us
@@ -29,13 +30,13 @@ FLOODED_MS = 200
 """The kernel of the master is busy with thousands of connections, too."""
 LATER_S = 1.0
 """By how much ordinary users may delay a change."""
-FLOOD = """
+FLOOD = f"""
 import socket, sys
 opened = []
 while True:
     opened.append(socket.socket())
     opened[-1].setblocking(False)
-    opened[-1].connect_ex((sys.argv[1], 5420))
+    opened[-1].connect_ex((sys.argv[1], {PRIVILEGED_PORT}))
     if len(opened) > 900:
         opened.pop(0).close()
 """
@@ -47,9 +48,9 @@ for one in opened:
     one.connect((bytes(1) + b"cfg").ljust(108, bytes(1)))
 signal.pause()
 """
-TAKE_PORT = """
+TAKE_PORT = f"""
 import signal, socket
-with socket.create_server(("", 5420)):
+with socket.create_server(("", {PRIVILEGED_PORT})):
     signal.pause()
 """
 
@@ -160,7 +161,7 @@ def test_an_ordinary_users_connections_to_corosync_hold_no_change_up(cluster: Cl
     master = settled_master(cluster)
     undisturbed = change_took_s(cluster, master)
     files = f"ls /proc/{cluster.main_pid(master, 'corosync')}/fd | wc -l"
-    with run_by_nobody(cluster, master, IDLE_AT_COROSYNC):
+    with run_by("nobody", cluster, master, IDLE_AT_COROSYNC):
         until(
             lambda: int(cluster.shell(master, files)) >= 1024, 60, "corosync to have as many files as is usual at most"
         )
@@ -169,7 +170,7 @@ def test_an_ordinary_users_connections_to_corosync_hold_no_change_up(cluster: Cl
     cluster.finish(answered=(master,))
 
 
-def test_every_node_warns_while_an_ordinary_user_has_the_port_of_one_daemon(cluster: Cluster) -> None:
+def test_only_root_can_take_a_stopped_daemons_port_and_then_every_node_warns(cluster: Cluster) -> None:
     master, lab = settled_master(cluster), cluster.lab
     slave = cluster.best(without=master)
 
@@ -177,8 +178,9 @@ def test_every_node_warns_while_an_ordinary_user_has_the_port_of_one_daemon(clus
         return {name for name in lab.names if "Address already in use" in str(lab.snapshot(name))}
 
     lab.run(slave, "systemctl", "stop", "corolistener")
-    with run_by_nobody(cluster, slave, TAKE_PORT):
-        until(lambda: ":5420" in lab.run(slave, "ss", "--tcp", "--listening", "--numeric"), 60, "the port to be taken")
+    assert "PermissionError" in lab.ask(slave, "runuser", "-u", "nobody", "--", "python3", "-c", TAKE_PORT).stderr
+    with run_by("root", cluster, slave, TAKE_PORT):
+        until(lambda: f":{PRIVILEGED_PORT} " in lab.run(slave, "ss", "-tln"), 60, "the port to be taken")
         lab.run(slave, "systemctl", "start", "corolistener")
         until(lambda: warning() == set(lab.names), 60, "all nodes to warn")
         checked = lab.ask(master, "coroctl", "check", "-v").stdout
@@ -191,10 +193,10 @@ def test_every_node_warns_while_an_ordinary_user_has_the_port_of_one_daemon(clus
 
 
 @contextmanager
-def run_by_nobody(cluster: Cluster, name: str, script: str, *arguments: str) -> Iterator[None]:
-    """Run a Python script on a node as a user without any rights, until the block ends."""
-    user = ("nice", "-n", "19", "runuser", "-u", "nobody", "--", "python3", "-c", script, *arguments)
-    cluster.lab.run(name, "systemd-run", "--quiet", "--collect", "--unit=intruder", *user)
+def run_by(user: str, cluster: Cluster, name: str, script: str, *arguments: str) -> Iterator[None]:
+    """Run a Python script on a node as that user, until the block ends."""
+    command = ("nice", "-n", "19", "runuser", "-u", user, "--", "python3", "-c", script, *arguments)
+    cluster.lab.run(name, "systemd-run", "--quiet", "--collect", "--unit=intruder", *command)
     try:
         yield
     finally:
@@ -204,8 +206,8 @@ def run_by_nobody(cluster: Cluster, name: str, script: str, *arguments: str) -> 
 @contextmanager
 def flooded(cluster: Cluster, name: str, target: str) -> Iterator[None]:
     """Somebody without any rights on one node connects to the daemon of another one as fast as possible."""
-    with run_by_nobody(cluster, name, FLOOD, cluster.lab.plan.node(target).addresses[0]):
-        sockets = ("ss", "--no-header", "--tcp", "--numeric", "--all", "dport", "=", "5420")
+    with run_by("nobody", cluster, name, FLOOD, cluster.lab.plan.node(target).addresses[0]):
+        sockets = ("ss", "--no-header", "--tcp", "--numeric", "--all", "dport", "=", str(PRIVILEGED_PORT))
         until(lambda: len(cluster.lab.run(name, *sockets).splitlines()) > 500, 60, "the connections")
         yield
         cluster.checker.prove(f"{len(cluster.lab.run(name, *sockets).splitlines())} connections of nobody")
