@@ -44,7 +44,7 @@ _WARNINGS: Final = {
     "NO_GUARD": (Kind.GUARD, "systemctl start corolistener-guard, and look why it was not running"),
     "SERVICE_CHECK": (
         Kind.LISTENER,
-        "have the program on every node, changeable by root only; until then only unit and ports are watched",
+        "remove the cause (only root may be able to change a program); until then only unit and ports are watched",
     ),
     "NETWORK": (
         Kind.LISTENER,

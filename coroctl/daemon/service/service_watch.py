@@ -6,12 +6,14 @@ The unit is not polled: the kernel reports the end of its main process, and then
 from __future__ import annotations
 
 import asyncio
+import errno
 import os
 import socket
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from coroctl.daemon.netlink import privileged_ports
 from coroctl.daemon.programs import hooks
 from coroctl.daemon.service import service_watch
 from coroctl.daemon.service.systemd_unit import ServiceError, SystemdUnit
@@ -70,9 +72,19 @@ async def _until_open(address: str, port: int, missing: dict[int, str]) -> None:
 
 
 async def _connect(address: str, port: int) -> None:
-    with socket.socket() as connection:
-        connection.setblocking(False)
-        await asyncio.get_running_loop().sock_connect(connection, (address, port))
+    """Connect, and close. Any local user can take all ephemeral ports: then connect from a privileged one.
+
+    That is the second choice, since such a connection ends with a reset, which some services log.
+    """
+    try:
+        with socket.socket() as connection:
+            connection.setblocking(False)
+            await asyncio.get_running_loop().sock_connect(connection, (address, port))
+    except OSError as error:
+        if error.errno != errno.EADDRNOTAVAIL:
+            raise
+        _, writer = await privileged_ports.connect(address, port)
+        writer.close()
 
 
 class CheckUnusableError(CoroctlError):
@@ -169,7 +181,7 @@ async def lasting_failure(check: str, patience_s: float) -> str:
 async def check_failure(check: str) -> str:
     """Run `service_check` once. Return its error, or "" if it succeeds or is not configured.
 
-    Raises CheckUnusableError if it is a program that cannot, or must not, be run.
+    Raises CheckUnusableError if it is a program that cannot, or must not, be run, or if no port is free to ask a URL.
     """
     if not check:
         return ""
@@ -192,4 +204,17 @@ def _page(url: str) -> str:
         with urllib.request.urlopen(url, timeout=PATIENCE_S):  # noqa: S310  (http only: lint has seen to that)
             return ""
     except (OSError, ValueError, HTTPException) as error:
+        cause = getattr(error, "reason", None)
+        if isinstance(cause, OSError) and cause.errno == errno.EADDRNOTAVAIL and _all_ports_taken():
+            raise CheckUnusableError(f"service_check cannot be run: no local port is free to ask {url}") from error
         return f"{url}: {error}"
+
+
+def _all_ports_taken() -> bool:
+    """Return True if no ephemeral port is free. EADDRNOTAVAIL alone may also mean that IPv6 is off."""
+    try:
+        with socket.socket() as trial:
+            trial.bind(("", 0))
+    except OSError as error:
+        return error.errno == errno.EADDRINUSE
+    return False

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
@@ -13,11 +15,11 @@ from coroctl.daemon.programs import outside_program
 from coroctl.daemon.service import service_watch
 from coroctl.daemon.service.service_watch import CheckUnusableError, check_failure, lasting_failure
 from tests.daemon.test_hooks import put
+from tests.daemon.vip.namespaces import in_namespace
 from tests.somebody import as_root
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from pathlib import Path
 
 
 class Page(BaseHTTPRequestHandler):
@@ -84,3 +86,14 @@ async def test_a_program(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
     for program in (put(folder, "open", "exit 0", 0o777), folder / "none", folder / "no folder" / "none"):
         with pytest.raises(CheckUnusableError, match=r"cannot be run: .*(others than root|No such file)"):
             await check_failure(str(program))
+
+
+@in_namespace
+async def test_the_service_is_not_blamed_if_somebody_has_all_ephemeral_ports() -> None:
+    Path("/proc/sys/net/ipv4/ip_local_port_range").write_text("40000 40001")
+    with socket.create_server(("", 1500)), socket.create_server(("", 40000)), socket.create_server(("", 40001)):
+        await service_watch.check("127.0.0.1", [1500], 60)
+        with pytest.raises(service_watch.PortsError):
+            await service_watch.check("127.0.0.1", [1501], 0.1)
+        with pytest.raises(service_watch.CheckUnusableError, match="no local port is free"):
+            await service_watch.check_failure("http://127.0.0.1:1500/")
