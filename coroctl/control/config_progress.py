@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from coroctl.changes import ChangeKind
 from coroctl.control.client import Client, Json, Stream
 from coroctl.errors import CoroctlError
-from coroctl.model import NodeId
+from coroctl.model import NodeId, NodeStatus
 
 if TYPE_CHECKING:
     from coroctl.control.operations import OperationRequest
@@ -83,9 +83,9 @@ class ConfigProgress:
         """Return what has not happened yet; empty if everything has."""
         if self._snapshot is None:
             return "this node's corolistener does not tell what has become of it"
-        concerned = {row["nodeid"] for row in self._snapshot["nodes"] if self._concerns(row)}
+        awaited = {row["nodeid"] for row in self._snapshot["nodes"] if self._is_awaited(row)}
         late = [
-            node.name for node in self.nodes(made=True) if node.loaded and not node.current and node.node in concerned
+            node.name for node in self.nodes(made=True) if node.loaded and not node.current and node.node in awaited
         ]
         if late:
             return f"not loaded by {', '.join(late)}"
@@ -171,6 +171,11 @@ class ConfigProgress:
         """Whether the change concerns the node: adopting concerns this node only, other changes all listed nodes."""
         assert self._snapshot is not None
         return row["nodeid"] == self._snapshot["node"] if self._adopts else row["prio"] is not None
+
+    def _is_awaited(self, row: Json) -> bool:
+        """Whether to wait until the node has loaded the file. A node that is no member loads it when it comes back."""
+        may_be_member = NodeStatus(row["status"]) in (NodeStatus.JOINED, NodeStatus.UNKNOWN)
+        return self._concerns(row) and (self._adopts or may_be_member)
 
     def _reached(self, row: Json, found: Json) -> bool:
         """Whether the file `found` is the one that the change made, or a newer one."""

@@ -170,6 +170,19 @@ def test_an_ordinary_users_connections_to_corosync_hold_no_change_up(cluster: Cl
     cluster.finish(answered=(master,))
 
 
+def test_a_change_does_not_wait_for_a_node_whose_corosync_is_stopped(cluster: Cluster) -> None:
+    master, lab = settled_master(cluster), cluster.lab
+    prio, last = min((prio, name) for name, prio in cluster.priorities().items())
+    lab.run(last, "systemctl", "stop", "corosync")
+    until(lambda: last not in lab.run(master, "corosync-quorumtool", "-l"), 60, "the node to leave")
+    said = lab.run(master, "coroctl", "priority", last, "2" if prio == 1 else "1", "--yes", timeout_s=90)
+    assert any(line.split()[:1] == [last] and " old " in line for line in said.splitlines()), said
+    cluster.checker.prove(said)
+    lab.run(last, "systemctl", "start", "corosync", timeout_s=60)
+    cluster.wait_eligible(last)
+    cluster.finish(answered=(master,))
+
+
 def test_only_root_can_take_a_stopped_daemons_port_and_then_every_node_warns(cluster: Cluster) -> None:
     master, lab = settled_master(cluster), cluster.lab
     slave = cluster.best(without=master)
