@@ -72,7 +72,7 @@ def presence(snapshot: Snapshot) -> Iterator[Alarm]:
     for node in snapshot.nodes:
         if node.status is NodeStatus.JOINED and node.nodeid != snapshot.local and node.role is None:
             text = f"{label(node)}: {node.reason}" if node.reason else f"the corolistener of {label(node)} is not heard"
-            todo = "there: systemctl status corolistener, coroctl keygen --show (the key), and the firewall (UDP)"
+            todo = "there: systemctl status corolistener, coroctl keygen --show (the key), its UDP port and nftables"
             yield Alarm(Severity.WARNING, Kind.DAEMON, text, todo, node.nodeid)
         if node.skew_ms is not None and abs(node.skew_ms) >= SKEW_MS:
             way = "ahead of" if node.skew_ms > 0 else "behind"

@@ -64,6 +64,8 @@ class PeerNetwork:
         """Numeric addresses of the nodes to exchange datagrams with, by link; empty where one is not known yet."""
         self._looking: asyncio.Task[None] | None = None
         self._port = ready.loaded.cluster.listener.port
+        self._next_port = self._port
+        """The port in the loaded file, which the daemon uses from its next start."""
         self.pull = PullClient(self._keys, self._cluster_name, ready.loaded.identity)
         self._server: PullServer | None = None
         self._listening: asyncio.Task[None] | None = None
@@ -95,6 +97,7 @@ class PeerNetwork:
     def configure(self, loaded: Loaded) -> asyncio.Task[None]:
         """Use another list of nodes, but keep the port. The returned task ends when all names are resolved."""
         self.pull.own = loaded.identity
+        self._next_port = loaded.cluster.listener.port
         self._listed = _ring_addresses(loaded)
         self._known.update(self._listed)
         return self._look_up()
@@ -184,13 +187,15 @@ class PeerNetwork:
         return tuple(node for node, age_us in ages.items() if age_us < HEARD_US)
 
     def troubles(self) -> tuple[str, ...]:
-        """Return one line for each unusable link, each unresolved name, and a TCP port that is not open."""
+        """Return one line for each unusable link, each unresolved name, and a port that is closed or outdated."""
         missing = self._transport.links.missing() if self._transport is not None else {}
         unusable = tuple(f"link {link} is not usable: {why}" for link, why in missing.items())
         names = sorted(self._not_found & self._unknown()) if self._not_found else ()
         unknown = tuple(f"{name} is not known to any name server: nobody is heard there" for name in names)
         closed = (f"other nodes cannot fetch changes by TCP: {self._not_listening}",) if self._not_listening else ()
-        return unusable + unknown + closed
+        restart = f"corolistener still uses port {self._port}: restart it on all nodes to use port {self._next_port}"
+        outdated = (restart,) if self._next_port != self._port else ()
+        return unusable + unknown + closed + outdated
 
     # Internals
 

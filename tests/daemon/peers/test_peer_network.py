@@ -129,3 +129,13 @@ async def test_a_new_address_of_this_node_is_listened_on() -> None:
             while address not in {one.getsockname()[0] for one in them._server.listening}:
                 await asyncio.sleep(0)
     await them.close()
+
+
+async def test_another_port_in_the_file_asks_for_a_restart() -> None:
+    first = of_version(1)
+    them = PeerNetwork(Ready(first, NodeId(1), "node1", (make_key(b"x" * 32),), ()), lambda _event: None, unheard)
+    await them.configure(parsed(first.data.replace(b"corolistener {", b"corolistener {\nport: 420")))
+    assert them.troubles() == ("corolistener still uses port 5420: restart it on all nodes to use port 420",)
+    await them.configure(first)
+    assert them.troubles() == ()
+    await them.close()
