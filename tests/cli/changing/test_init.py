@@ -45,6 +45,8 @@ def test_the_section_is_added_and_nothing_else_touched(conf: Path, capsys: pytes
     said = capsys.readouterr().out
     assert "corolistener.cloud_ip: (not given) -> 10.0.0.100" in said
     assert "for node in 10.0.0.7 10.0.0.9 10.0.0.13; do" in said
+    assert f"cp {conf} /etc/corosync/corosync.conf" in said
+    assert f"/dev/stdin /etc/corosync/corosync.conf < {conf}" in said
     assert "systemctl disable --now vmmgr.service" in said
 
 
