@@ -90,7 +90,7 @@ class Master:
     # The configuration
 
     def configure(self, config: MasterConfig) -> None:
-        """Use another configuration, as soon as nothing of the present one is in use.
+        """Use another configuration. `stepped` switches to it once this node has neither address nor service.
 
         The service's checks and time limits change at once, unless they are meant for another service or address.
         """

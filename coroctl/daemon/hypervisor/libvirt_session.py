@@ -115,7 +115,7 @@ class Session:
         self._changed(domain.name())
 
     def close(self) -> None:
-        """End the connection. Registered callbacks would keep it open, so they are removed first."""
+        """End the connection once no call uses it. Callbacks would keep it open, so they are removed first."""
         ends = (
             lambda: self._connection.domainEventDeregisterAny(self._callback),
             self._connection.unregisterCloseCallback,
@@ -132,7 +132,7 @@ class Session:
 
     @contextlib.contextmanager
     def _kept_open(self) -> Iterator[Any]:
-        """Yield the connection for a call. If another thread closed it meanwhile, libvirt would use freed memory.
+        """Yield the connection for a call. `close` waits for the block, or libvirt would use freed memory.
 
         Calls on a domain need no such care: each domain has its own reference to the connection.
         """

@@ -212,14 +212,16 @@ asyncio.run(main())
 
 def test_killed_while_writing_it_goes_on(tmp_path: Path) -> None:
     log = tmp_path / "log"
+    log.touch()
     chance = random.Random(3)  # noqa: S311
     for _ in range(10):
+        size = log.stat().st_size
         command = [sys.executable, "-c", WRITER, str(tmp_path)]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as writer:
             assert writer.stdout is not None
             for _ in range(chance.randrange(20, 400)):
                 number = int(writer.stdout.readline())
-            while not (log.exists() and log.stat().st_size):  # On a busy machine the thread that writes begins late.
+            while log.stat().st_size == size:  # On a busy machine the thread that writes begins late.
                 number = int(writer.stdout.readline())
             writer.send_signal(signal.SIGKILL)
         rows = rows_in(tmp_path)
