@@ -58,6 +58,7 @@ def marked(number: int) -> tuple[pytest.MarkDecorator, ...]:
 @pytest.mark.parametrize(
     "junk", [pytest.param(junk, marks=marked(number), id=junk.name) for number, junk in enumerate(JUNK)]
 )
+@pytest.mark.thorough
 def test_the_largest_file_of_junk_is_judged_soon(junk: Junk) -> None:
     data = junk.data()
     assert SIZE_MAX * 0.98 < len(data) <= SIZE_MAX

@@ -92,6 +92,7 @@ def test_ports_that_count_does_not_reach_are_not_read() -> None:
 
 
 @given(strategies.files)
+@pytest.mark.thorough
 def test_reading_never_raises(data: bytes) -> None:
     read_cluster(Document.parse(data))
 

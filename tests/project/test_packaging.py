@@ -17,6 +17,8 @@ from coroctl import __version__
 from hatch_build import description, links
 from tests.wheels import build_wheel
 
+pytestmark = pytest.mark.thorough
+
 TOP = Path(__file__).parents[2]
 
 

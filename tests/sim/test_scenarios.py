@@ -10,6 +10,7 @@ from tests.sim.scenarios import FOLDER, names, played
 
 
 @pytest.mark.parametrize("name", names())
+@pytest.mark.thorough
 def test_log_is_as_expected(name: str) -> None:
     good, log = played(name)
     assert good

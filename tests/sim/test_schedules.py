@@ -85,6 +85,7 @@ def test_shrinking_keeps_only_what_is_needed() -> None:
     assert small.faults == (needed,)
 
 
+@pytest.mark.thorough
 def test_a_broken_core_is_found_and_shrunk() -> None:
     broken = NO_MUTATION._replace(majority=False)
     split = Fault(8 * SECOND, Kind.SPLIT, 0, 15 * SECOND, (1, 2))

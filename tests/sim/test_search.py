@@ -19,6 +19,7 @@ def test_it_begins_with_a_holder_that_all_have_voted_for() -> None:
     assert len({site.record.vote for site in place.sites}) == 1
 
 
+@pytest.mark.thorough
 def test_a_small_search_finds_nothing() -> None:
     found = search(8000)
     assert (found.complete, found.broken) == (True, "")

@@ -24,6 +24,8 @@ from coroctl.tui.terminal.tty import RESTORE_TITLE
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+pytestmark = pytest.mark.thorough
+
 COMMAND = (sys.executable, "-m", "coroctl", "demo", "--simulated")
 ALTERNATE, BACK, CURSOR = b"\x1b[?1049h", b"\x1b[?1049l", b"\x1b[?25h"
 DEADLINE_S = 100
@@ -137,7 +139,6 @@ def stall(console: OnATerminal) -> None:
         select.select([], [], [], 0.05)
 
 
-@pytest.mark.thorough
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
 def test_a_signal_ends_it_also_while_the_terminal_reads_nothing(console: OnATerminal, number: signal.Signals) -> None:
     stall(console)
@@ -161,7 +162,6 @@ def memory(console: OnATerminal) -> int:
     return int(Path(f"/proc/{console.process.pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGESIZE")
 
 
-@pytest.mark.thorough
 def test_what_is_typed_while_the_terminal_reads_nothing_costs_no_memory(console: OnATerminal) -> None:
     stall(console)
     before = memory(console)
@@ -169,7 +169,6 @@ def test_what_is_typed_while_the_terminal_reads_nothing_costs_no_memory(console:
     assert memory(console) - before < 20 << 20
 
 
-@pytest.mark.thorough
 def test_it_goes_on_when_the_terminal_reads_again(console: OnATerminal) -> None:
     stall(console)
     console.until(b"Links")
@@ -181,7 +180,6 @@ def test_it_goes_on_when_the_terminal_reads_again(console: OnATerminal) -> None:
     assert console.settings() == console.before[:4]
 
 
-@pytest.mark.thorough
 @pytest.mark.parametrize("term", ["linux", "screen"])
 def test_it_starts_and_ends_on_other_terminals(term: str) -> None:
     running = OnATerminal(term=term)
