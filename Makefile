@@ -52,7 +52,7 @@ packages-building:
 	@scripts/debian-packages building
 
 packages-soak:
-	@scripts/debian-packages lab test machines monitoring ssh building
+	@scripts/debian-packages lab test machines monitoring ssh building upgrade
 
 demo: venv ## a real three-node cluster on this machine, in the live console
 	@scripts/debian-packages lab || echo "Going on without them." >&2

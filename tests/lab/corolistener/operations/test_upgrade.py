@@ -30,6 +30,8 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 PROGRAM = Path(coroctl.__file__).parent
 RELEASE_0_1 = "8f3fd1b"
 """The last commit of that release."""
+NFTABLES = Path("/usr/lib/python3/dist-packages/nftables")
+"""That release imports this module; `scripts/debian-packages upgrade` installs it."""
 GIT_ENVIRONMENT = dict(os.environ)
 """It still has SUDO_UID, without which git refuses root the checkout of the user who has called sudo."""
 ORDERS = pytest.mark.parametrize("order", tuple(permutations(range(3))), ids=lambda order: "-".join(map(str, order)))
@@ -103,6 +105,8 @@ def release_0_1(cluster: Cluster, tmp_path: Path) -> Iterator[None]:
     if found.returncode:
         pytest.skip(f"release 0.1 is not here: {found.stderr.decode()}")
     subprocess.run(["tar", "-x", "-C", tmp_path], input=found.stdout, check=True)
+    for name in cluster.lab.names:
+        shutil.copytree(NFTABLES, installed(cluster, name).with_name("nftables"), dirs_exist_ok=True)
     begin_with(cluster, tmp_path / "coroctl")
     yield
     begin_with(cluster, PROGRAM)
