@@ -11,7 +11,6 @@ import fcntl
 import json
 import os
 import pty
-import re
 import select
 import signal
 import struct
@@ -21,6 +20,8 @@ import termios
 import time
 from pathlib import Path
 from typing import TYPE_CHECKING
+
+import pyte
 
 from pycorosync.corotypes import Track
 from pycorosync.quorum import NodelistNotification, Quorum
@@ -36,6 +37,7 @@ class OnAPty:
 
     def __init__(self, command: Sequence[str] = ("coroctl", "console")) -> None:
         self.begin = time.monotonic()
+        self.written: list[tuple[float, bytes]] = []
         self.master, slave = pty.openpty()
         fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", 40, 120, 0, 0))
         environment = os.environ | {"TERM": "xterm-256color"}
@@ -47,7 +49,19 @@ class OnAPty:
     def read(self, seconds: float) -> bytes:
         """What it writes next; empty if nothing comes in time."""
         ready, _, _ = select.select([self.master], [], [], max(seconds, 0))
-        return os.read(self.master, 1 << 20) if ready else b""
+        data = os.read(self.master, 1 << 20) if ready else b""
+        self.written.append((time.monotonic(), data))
+        return data
+
+    def first_shown(self, text: str) -> float:
+        """When the screen first showed the text. The bytes alone do not tell: only cells that change are written."""
+        screen = pyte.Screen(120, 40)
+        stream = pyte.ByteStream(screen)
+        for at, data in self.written:
+            stream.feed(data)
+            if any(text in line for line in screen.display):
+                return at
+        raise AssertionError("\n".join((f"the screen never showed {text!r}:", *screen.display)))
 
     def until(self, wanted: bytes, seconds: float = DEADLINE_S) -> float:
         """The moment at which it had written that (time.monotonic)."""
@@ -104,29 +118,26 @@ def live() -> None:
     with Quorum.initialize() as quorum:
         quorum.trackstart(Track.CHANGES)
         print(json.dumps(quiet), flush=True)
-        known: dict[int, float] = {}
         for _ in range(3):
-            print(json.dumps({"delay_ms": _one_leaves(console, quorum, known) * 1000}), flush=True)
+            print(json.dumps({"delay_ms": _one_leaves(console, quorum) * 1000}), flush=True)
     console.close()
 
 
-def _one_leaves(console: OnAPty, quorum: Quorum, shown: dict[int, float]) -> float:
-    """Seconds between the callback here and "nodeN has left" on the screen; `shown`: when each was first written."""
+def _one_leaves(console: OnAPty, quorum: Quorum) -> float:
+    """Seconds between the callback here and "nodeN has left" on the screen."""
     answer: dict[int, float] = {}
-    seen, end = b"", time.monotonic() + DEADLINE_S
-    while not answer or not answer.keys() <= shown.keys():
-        assert time.monotonic() < end, (answer, shown)
+    end = time.monotonic() + DEADLINE_S
+    while not answer:
+        assert time.monotonic() < end, "corosync has reported no node that left"
         ready, _, _ = select.select([quorum.fd_get(), console.master], [], [], end - time.monotonic())
         if console.master in ready:
-            seen += console.read(0)
-            for node in re.findall(rb"node(\d+) has left", seen):
-                shown.setdefault(int(node), time.monotonic())
+            console.read(0)
         if quorum.fd_get() in ready:
             for event in quorum.dispatch():
                 if isinstance(event, NodelistNotification):
                     answer |= {int(node): time.monotonic() for node in event.left if node not in answer}
     console.drain(2)
-    return max(shown[node] - answer[node] for node in answer)
+    return max(console.first_shown(f"node{node} has left") - answer[node] for node in answer)
 
 
 if __name__ == "__main__":
