@@ -428,6 +428,15 @@ class Snapshot(NamedTuple):
         return max(0, min(self.votes_can_lose, _spare(votes, sum(votes), majority), able - 1))
 
     @property
+    def hears_majority(self) -> bool:
+        """Whether there is quorum, and the corolisteners that are heard here have most votes.
+
+        If not, a master may serve that is not known here.
+        """
+        unheard = sum(node.votes or 0 for node in self.nodes if node.role is None)
+        return bool(self.quorate) and (not unheard or 2 * unheard < sum(node.votes or 0 for node in self.nodes))
+
+    @property
     def is_for_corolistener(self) -> bool:
         """Whether corolistener runs here, or is meant to: clusters of Pacemaker and Proxmox VE have no priorities."""
         return self.mastership is not None or any(node.prio is not None or node.role is not None for node in self.nodes)

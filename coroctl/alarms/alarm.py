@@ -5,7 +5,7 @@ from __future__ import annotations
 from enum import Enum, IntEnum
 from typing import NamedTuple
 
-from coroctl.model import Mastership, NodeId
+from coroctl.model import Mastership, NodeId, Snapshot
 
 
 class Severity(Enum):
@@ -113,3 +113,8 @@ def serves(who: str, mastership: Mastership | None) -> str:
     """Return ``n1 serves 10.0.0.100``; without the address if none is known."""
     address = mastership.address.partition("/")[0] if mastership else ""
     return f"{who} serves {address}" if address else f"{who} serves"
+
+
+def nobody_serves(snapshot: Snapshot) -> str:
+    """Return the sentence that no master is known. It claims only as much as this node can know."""
+    return serves("nobody" if snapshot.hears_majority else "nobody heard here", snapshot.mastership)

@@ -77,6 +77,8 @@ def _to_gain_reserve(snapshot: Snapshot) -> str:
         return _fault_of(device)[1]
     if vote and expected and vote.expected > expected:
         return f"let corosync expect {expected} votes"
+    if silent := [label(node) for node in snapshot.nodes if node.can_vote is False]:
+        return f"let the corolistener of {', '.join(silent)} vote again: see systemctl status corolistener there"
     if snapshot.is_for_corolistener:
         return "let three nodes vote: then one may fail (coroctl node add)"
     return "let three nodes vote, or two and a quorum device: then one may fail"

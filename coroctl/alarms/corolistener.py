@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from coroctl.alarms.alarm import Alarm, Kind, Severity, serves, which
+from coroctl.alarms.alarm import Alarm, Kind, Severity, nobody_serves, which
 from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, Trouble, label, named
 
 SKEW_MS: Final = 1000
 """If wall clocks differ by more than this, logs are hard to compare."""
 
+_STAYS: Final = "on a slave the alarm stays until systemctl restart corolistener"
 ADVICE: Final = {
     "OLDER_STATE": "two hosts may have one nodeid, or an old disk was restored: see the log",
     "TWINS": "stop one of the two, and give it another nodeid",
@@ -26,13 +27,11 @@ ADVICE: Final = {
     "TAKEOVER": (
         "its fence agent is being called; if it surely has no power: coroctl confirm-dead NODE (takeover_waits: fence)"
     ),
-    "SERVICE": (
-        "see journalctl -u its unit, and run service_check by hand; if new starts do not help, another node takes over"
-    ),
-    "PROMOTION": "journalctl -u corolistener and the service's unit say which step",
+    "SERVICE": f"journalctl -u {{service}} says why; {_STAYS}",
+    "PROMOTION": f"journalctl -u corolistener -u {{service}} says why; {_STAYS}",
     "NOT_STAGED": "look at that node's disk and at its corolistener; it takes the file later by itself",
 }
-"""Advice by the code of the daemon's alarm (coroctl.decision.actions.Alarm)."""
+"""Advice by the code of the daemon's alarm (coroctl.decision.actions.Alarm). {service} is the service's unit."""
 _TAKEOVER: Final = "TAKEOVER"
 _LOOK: Final = "journalctl -u corolistener says more"
 
@@ -128,6 +127,7 @@ def of_other_nodes(snapshot: Snapshot) -> Iterator[Alarm]:
 def _reported(snapshot: Snapshot, node: NodeId | None, trouble: Trouble, severity: Severity) -> Alarm:
     """Return a daemon's alarm or warning. Its text names the node, so that it reads the same on every node."""
     kind, todo = _WARNINGS.get(trouble.code, (Kind.LISTENER, ADVICE.get(trouble.code, _LOOK)))
+    todo = todo.format(service=(snapshot.mastership and snapshot.mastership.service) or "UNIT")
     text = trouble.text if node is None else f"{named(snapshot, node)}: {trouble.text}"
     return Alarm(severity, kind, text, todo if node == snapshot.local else f"there: {todo}", node, which(trouble.code))
 
@@ -146,7 +146,7 @@ def _master(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
     if mastership.master is not None:
         return
     holder = snapshot.node(mastership.lease.holder) if mastership.lease else None
-    nobody = serves("nobody", mastership)
+    nobody = nobody_serves(snapshot)
     if waited_for := _waited_for(snapshot, mastership):
         former = " and ".join(named(snapshot, node) for node in waited_for)
         text = f"{nobody}: the next master waits until {former} surely has no power (takeover_waits: fence)"
@@ -158,6 +158,8 @@ def _master(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
     elif holder is None:
         why = "; ".join(f"{label(node)}: {node.reason}" for node in snapshot.nodes if node.reason) or "no node says why"
         todo = "wait for an election if a node has just failed; else see why none of them may"
+        if not snapshot.hears_majority:
+            todo = "run coroctl status on another node, where a master may be known; then mend what these reasons say"
         yield Alarm(Severity.CRITICAL, Kind.MASTER, f"{nobody}: {why}", todo, which="none")
     elif holder.eligible is False:
         yield _none_may(snapshot, nobody, holder)

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from enum import Enum
 from typing import Final, NamedTuple
 
-from coroctl.alarms.alarm import Alarm, Kind, Rank, serves
+from coroctl.alarms.alarm import Alarm, Kind, Rank, nobody_serves, serves
 from coroctl.model import NodeId, Snapshot, named
 
 
@@ -104,8 +104,7 @@ def _fact(snapshot: Snapshot) -> tuple[State, str]:
     if snapshot.master is not None:
         return State.SERVING, serves(named(snapshot, snapshot.master), mastership)
     if mastership is not None or any(node.role for node in snapshot.nodes):
-        # Without quorum here, another node may serve beyond a cut.
-        return State.DOWN, serves("nobody" if snapshot.quorate else "nobody heard here", mastership)
+        return State.DOWN, nobody_serves(snapshot)
     if snapshot.quorate is None:
         return State.UNKNOWN, "" if snapshot.reason else "corosync does not tell whether there is quorum"
     return (State.QUORATE, "there is quorum") if snapshot.quorate else (State.NO_QUORUM, "")

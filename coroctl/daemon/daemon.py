@@ -39,7 +39,7 @@ from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.snapshot import status, visible
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.core import Start
-from coroctl.decision.events import CorosyncGone, Membership, Stop
+from coroctl.decision.events import CorosyncGone, Guard, Membership, Stop
 from coroctl.decision.lease.peers import contacts
 from coroctl.decision.lease_types import LeaseState
 
@@ -69,6 +69,7 @@ class Daemon:
         self.view: View | None = None
         self._first_report = asyncio.Event()
         self._role: Role | None = None
+        self._term = 0
         self._contacts_from: tuple[object, ...] = ()
         """The part of the state from which the contacts were last computed."""
         self._shared_alarms: dict[Alarm, tuple[float, str]] = {}
@@ -282,10 +283,12 @@ class Daemon:
                 self._seen = seen
                 self._sockets.snapshots.changed()
         self._files.has_loaded(state.files.settings.identity)
-        if state.environment.role is not self._role:
-            self._role = state.environment.role
-            self._systemd.status(f"{self._role.value}, term {state.voter_state.term}")
+        if (state.environment.role, state.voter_state.term) != (self._role, self._term):
+            self._role, self._term = state.environment.role, state.voter_state.term
+            self._systemd.status(f"{self._role.value}, term {self._term}")
         self.master.stepped(state.role_change)
+        if (runs := self.guard.is_there()) != state.environment.guard_runs:
+            self.core_loop.post_event(Guard(runs))
 
     def _share_alarms(self) -> None:
         """Have the next heartbeats tell the other nodes this node's alarms and warnings."""

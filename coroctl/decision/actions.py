@@ -76,6 +76,7 @@ class LogEvent(Enum):
     GIVEN_UP = "given-up"
     STEP = "step"
     STEP_FAILED = "step-failed"
+    SERVICE_BACK = "service-back"
     MASTER = "master"
     COORDINATOR = "coordinator"
     SLAVE = "slave"

@@ -27,6 +27,7 @@ from coroctl.decision.events import (
     FileFailed,
     FileFetched,
     FileStaged,
+    Guard,
     Heard,
     Input,
     Late,
@@ -127,6 +128,8 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
             ctx.environment = ctx.environment._replace(gone_at=ctx.environment.gone_at or ctx.now)
         case Uplink(carrier, ping):
             ctx.environment = ctx.environment._replace(carrier=carrier, ping=ping)
+        case Guard(runs):
+            ctx.environment = ctx.environment._replace(guard_runs=runs)
         case Stored(number):
             persistence.stored(ctx, number)
         case StoreFailed(number, why):

@@ -44,6 +44,12 @@ class Uplink(NamedTuple):
     ping: bool = True
 
 
+class Guard(NamedTuple):
+    """The guard has started or stopped. Until the first such event, it counts as running."""
+
+    runs: bool
+
+
 class Stored(NamedTuple):
     """fsync has returned for the Store with this number."""
 
@@ -183,6 +189,7 @@ Event = (
     | Membership
     | CorosyncGone
     | Uplink
+    | Guard
     | Stored
     | StoreFailed
     | DeadManCommitted

@@ -141,11 +141,12 @@ class Reason(Enum):
     PRIO_ZERO = "priority 0"
     UPLINK = "the device of the cluster address is down"
     PING = "ping_target does not answer"
-    PROMOTION_FAILED = "its last promotion failed"
+    PROMOTION_FAILED = "it has recently failed as master"
+    NO_GUARD = "corolistener-guard does not run there"
 
 
 ONLY_COORDINATOR = frozenset(
-    {Reason.SUSPENDED, Reason.PRIO_ZERO, Reason.UPLINK, Reason.PING, Reason.PROMOTION_FAILED},
+    {Reason.SUSPENDED, Reason.PRIO_ZERO, Reason.UPLINK, Reason.PING, Reason.NO_GUARD, Reason.PROMOTION_FAILED},
 )
 """A node with one of these reasons may hold the lease, but not the address. Every other reason bars both."""
 

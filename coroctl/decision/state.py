@@ -53,7 +53,7 @@ class DaemonInstance(NamedTuple):
 
 
 class Environment(NamedTuple):
-    """What corosync and the network device report, and what follows from it for this node's role."""
+    """What corosync and the host report, and what follows from it for this node's role."""
 
     members: frozenset[NodeId] = frozenset()
     quorate: bool = False
@@ -61,6 +61,7 @@ class Environment(NamedTuple):
     """When the connection to corosync was lost; 0 while there is a connection."""
     carrier: bool = True
     ping: bool = True
+    guard_runs: bool = True
     majority_at: int = 0
     """When this node last heard a majority."""
     paused: bool | None = None

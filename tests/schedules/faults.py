@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import LoadFile, RenewDeadMan, RunStep, Send, StageFile, Step, Store
-from coroctl.decision.events import AddressGone, CorosyncGone, DeadManGone, ServiceLost, Uplink
+from coroctl.decision.events import AddressGone, CorosyncGone, DeadManGone, Guard, ServiceLost, Uplink
 from coroctl.decision.operator_requests import ABOUT_VMS, COLD, ChangeKind
 from coroctl.decision.settings import Member
 from coroctl.decision.vms.actions import Command, StoreOperations
@@ -359,6 +359,14 @@ def uplink(cluster: Cluster, fault: Fault) -> None:
     later(cluster, fault, sim_node.deliver, Uplink(carrier=True))
 
 
+def guard_stops(cluster: Cluster, fault: Fault) -> None:
+    """Stop the node's guard: its daemon reports that, and refuses to start the service."""
+    sim_node = cluster.sim_nodes[NodeId(fault.node)]
+    break_step(cluster, fault._replace(extra=(Step.START_SERVICE.name,)))
+    sim_node.deliver(Guard(runs=False))
+    later(cluster, fault, sim_node.deliver, Guard(runs=True))
+
+
 def service_ends(cluster: Cluster, fault: Fault) -> None:
     """End the service's processes, as if by themselves."""
     sim_node = cluster.sim_nodes[NodeId(fault.node)]
@@ -502,6 +510,7 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.DISK_SLOW: disk_slow,
     Kind.BREAK: break_step,
     Kind.UPLINK: uplink,
+    Kind.GUARD_STOPS: guard_stops,
     Kind.ADDRESS_GONE: address_gone,
     Kind.SERVICE_ENDS: service_ends,
     Kind.FLUSH: flush,

@@ -74,7 +74,7 @@ def test_the_generator_draws_every_kind_of_fault() -> None:
     about_machines = {Kind.DEFINE_VM, Kind.VM_GONE, Kind.REPLICA_LOST, Kind.REPLICA_OLD}
     about_machines |= {Kind.COMMAND_FAILS, Kind.COMMAND_SLOW, Kind.ARRIVES, Kind.PULL_SLOW, Kind.MIGRATION}
     about_fences = {Kind.AGENT, Kind.ON, Kind.SHUTDOWN, Kind.HALT}
-    assert drawn == set(Kind) - about_machines - about_fences - {Kind.SERVES}
+    assert drawn == set(Kind) - about_machines - about_fences - {Kind.SERVES, Kind.GUARD_STOPS}
 
 
 def test_shrinking_keeps_only_what_is_needed() -> None:

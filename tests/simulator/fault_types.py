@@ -54,6 +54,7 @@ class Kind(Enum):
     DISK_SLOW = "disk-slow"
     BREAK = "break"
     UPLINK = "uplink"
+    GUARD_STOPS = "guard-stops"
     ADDRESS_GONE = "address-gone"
     SERVICE_ENDS = "service-ends"
     FLUSH = "flush"

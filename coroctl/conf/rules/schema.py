@@ -318,7 +318,13 @@ def _check(key: Key, value: str) -> str:
         return "a program is named without arguments: put them into a script" if " " in value else ""
     if not value.isascii() or not value.isprintable() or " " in value or len(value) > URI_MAX:
         return f"a URI has at most {URI_MAX} printable ASCII characters, and no blanks"
-    return "" if urlsplit(value).hostname else "the address names no host"
+    try:
+        host, port = urlsplit(value).hostname, urlsplit(value).port
+    except ValueError as error:
+        return f"the address is malformed: {error}"
+    if port == 0:
+        return "no service answers on port 0"
+    return "" if host else "the address names no host"
 
 
 def _device(_: Key, value: str) -> str:

@@ -123,6 +123,7 @@ def _level(action: Log) -> Level:
             | LogEvent.CLAIMED
             | LogEvent.LEASE
             | LogEvent.RENEWED_AFTER_RESTART
+            | LogEvent.SERVICE_BACK
             | LogEvent.MASTER
             | LogEvent.COORDINATOR
             | LogEvent.SLAVE

@@ -41,6 +41,11 @@ class DropCounter:
         if last is None or now - last > QUIET_US:
             self._warn(key[0], text)
 
+    def senders(self, what: str, within_us: int) -> frozenset[NodeId]:
+        """Return the nodes that have had this problem within that time."""
+        since = now_us() - within_us
+        return frozenset(node for (node, kind), at in self._last.items() if kind == what and at >= since)
+
     def well(self, who: NodeId, what: str) -> None:
         """Record that a problem is over, so that it is reported at once if it comes back."""
         self._last.pop((who, what), None)

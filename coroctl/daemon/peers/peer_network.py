@@ -13,7 +13,7 @@ from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.node_config import Loaded, numeric, parsed
 from coroctl.daemon.peers.cluster_keys import Key, KeyFileError, load_keys, make_key, write
 from coroctl.daemon.peers.datagrams import Transport
-from coroctl.daemon.peers.encryption import state_tag
+from coroctl.daemon.peers.encryption import Reason, state_tag
 from coroctl.daemon.peers.tcp_client import PullClient
 from coroctl.daemon.peers.tcp_protocol import About, NewKeys, PullError, Question, Reply
 from coroctl.daemon.peers.tcp_server import PullServer
@@ -181,6 +181,10 @@ class PeerNetwork:
     def key_fingerprints(self) -> Mapping[NodeId, str]:
         """Return the fingerprint of the key that each node encrypts with, this node included."""
         return {**self.transport.key_fingerprints, self._node: self._keys[0].fingerprint}
+
+    def with_another_key(self) -> frozenset[NodeId]:
+        """Return the nodes from whose addresses datagrams come that are encrypted with an unknown key."""
+        return self.transport.drops.senders(Reason.KEY_MISMATCH.name.lower(), HEARD_US)
 
     def heard(self) -> tuple[NodeId, ...]:
         ages = self.transport.reachability().get(self._node, {})

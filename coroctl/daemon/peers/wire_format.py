@@ -89,6 +89,7 @@ REASON = Choice(
     Reason.UPLINK,
     Reason.PING,
     Reason.PROMOTION_FAILED,
+    Reason.NO_GUARD,
 )
 VERB = Choice(*ChangeKind)
 VERDICT = Choice(Verdict.OK, Verdict.REFUSED, Verdict.UNKNOWN)
@@ -287,6 +288,8 @@ class FormerFormat:
     )
 
     def write(self, value: AdvertisedState) -> bytes:
+        if value.reason is Reason.NO_GUARD:  # Release 0.1 does not know it; the other reason bars the same.
+            value = value._replace(reason=Reason.PROMOTION_FAILED)
         *state, staged, proposal = to_release_0_1(value)
         common = value[: len(COMMON)]
         return self._codec.write((*common, *state, value.serving, value.stopping, staged, proposal, value.vm_status))

@@ -230,7 +230,7 @@ def _device(subject: Subject) -> Iterator[Check]:
     where = f"{device} of {subject.label(node)}" if own else f"the address's device of {subject.label(node)}"
     if (own and not ctx.environment.carrier) or reason is Reason.UPLINK:
         yield Check("device", _grave(subject), f"{where} is missing or has no carrier")
-    elif own or (advertised is not None and reason in (None, Reason.PING, Reason.PROMOTION_FAILED)):
+    elif own or (advertised is not None and reason in (None, Reason.PING, Reason.NO_GUARD, Reason.PROMOTION_FAILED)):
         yield Check("device", Verdict.PASS, f"{where} has carrier")
     else:
         first = "it is not heard" if reason is None else f"it names only what bars it first: {reason.value}"

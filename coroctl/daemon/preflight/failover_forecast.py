@@ -114,7 +114,7 @@ def _reason_after(ctx: StepContext, plan: Plan, node: NodeId) -> Reason | None:
         return Reason.SUSPENDED
     if prio_after(plan, node) == 0:
         return Reason.PRIO_ZERO
-    return reason if reason in (Reason.UPLINK, Reason.PING, Reason.PROMOTION_FAILED) else None
+    return reason if reason in ONLY_COORDINATOR - {Reason.SUSPENDED, Reason.PRIO_ZERO} else None
 
 
 def _candidates(ctx: StepContext, plan: Plan) -> set[NodeId]:

@@ -87,7 +87,7 @@ class GuardLink:
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK)
 
     def is_there(self) -> bool:
-        """Return True if the guard runs, for the status. An answer counts for 5 s, as each check wakes the guard."""
+        """Return True if the guard runs. An answer counts for 5 s, as each check wakes the guard."""
         if now_us() >= self._look_at:
             try:
                 self.nudge()

@@ -74,6 +74,8 @@ class Facts(NamedTuple):
     """By how many milliseconds each peer's wall clock is ahead of this node's, for peers that have reported it."""
     key_fingerprints: Mapping[NodeId, str] = {}
     """The fingerprint of the key that each node encrypts with."""
+    with_another_key: frozenset[NodeId] = frozenset()
+    """The nodes that encrypt with a key that this node does not have."""
     reachability: Mapping[NodeId, Mapping[NodeId, int]] = {}
     """For each node, this one included, how many microseconds ago it heard each other node."""
     alarms: Mapping[NodeId, tuple[tuple[str, str], ...]] = {}
@@ -109,6 +111,7 @@ def facts_of(daemon: Daemon) -> Facts:
         dropped=daemon.peer_network.dropped(),
         skew_ms=daemon.peer_network.transport.skew_ms,
         key_fingerprints=daemon.peer_network.key_fingerprints(),
+        with_another_key=daemon.peer_network.with_another_key(),
         reachability=daemon.peer_network.transport.reachability(),
         alarms=daemon.peer_network.transport.alarms,
         loads=daemon.node_info.loads.latest(daemon.ready.node),
@@ -135,7 +138,9 @@ def safety_warnings(dead_man: DeadMan, *, guard: bool) -> Iterator[Warned]:
         text = "not safe against a frozen process: nftables is not usable, only the address's lifetime serves"
         yield Warned("NO_DEAD_MAN", text)
     if not guard:
-        yield Warned("NO_GUARD", "no guard: the service would outlive its lease if corolistener froze")
+        yield Warned(
+            "NO_GUARD", "no guard: the service is not started there, and one that runs could outlive its lease"
+        )
 
 
 def dead_man_of(resources: MasterResources) -> DeadMan:

@@ -98,6 +98,7 @@ def _node(ctx: StepContext, facts: Facts, node: NodeId, holder: Holder | None) -
     contact = facts.past.contacts.get(node)
     reason = ctx.environment.reason if own else advertised.reason if advertised else None
     lease_state = ctx.claim.lease_state if own else advertised.lease_state if advertised else None
+    other_key = node in facts.with_another_key and not own and advertised is None
     return {
         "nodeid": node,
         "name": names.name,
@@ -105,7 +106,7 @@ def _node(ctx: StepContext, facts: Facts, node: NodeId, holder: Holder | None) -
         "status": _status(ctx, facts, node).value,
         "role": acts_as.value if acts_as else None,
         "office": lease_state.value if lease_state else None,
-        "reason": why_not_master(ctx, facts.past, node, holder),
+        "reason": "its corolistener uses another key" if other_key else why_not_master(ctx, facts.past, node, holder),
         "barred": reason.name.lower().replace("_", "-") if reason else None,
         "may_be": eligibility_of(reason).name.lower() if own or advertised else None,
         "can_vote": (own or advertised is not None) and reason not in CANNOT_VOTE,

@@ -61,8 +61,13 @@ def removed(ctx: StepContext) -> bool:
     return behind and member is not None and member.votes > 0 and ctx.instance.node not in files.voters.weights
 
 
+def lacks_guard(ctx: StepContext) -> bool:
+    """Return True if a promotion would fail, because no service is started without the guard. A master stays."""
+    return not ctx.environment.guard_runs and bool(ctx.files.settings.service) and not ctx.role_change.has_resources
+
+
 def gave_up(ctx: StepContext) -> bool:
-    """Return True if this node's last promotion failed lately. The wait is shorter if no other node can serve."""
+    """Return True if this node has recently failed as master. The wait is shorter if no other node can serve."""
     role_change = ctx.role_change
     if not role_change.failures:
         return False
@@ -92,6 +97,7 @@ ADDRESS_CHECKS: Checks = (
     (Reason.PRIO_ZERO, without_priority),
     (Reason.UPLINK, lambda ctx: not ctx.environment.carrier),
     (Reason.PING, lambda ctx: not ctx.environment.ping),
+    (Reason.NO_GUARD, lacks_guard),
     (Reason.PROMOTION_FAILED, gave_up),
 )
 """What bars only the address (lease_types.ONLY_COORDINATOR). Judged separately, since it binds a holder in any case."""

@@ -108,9 +108,10 @@ def finish(ctx: StepContext) -> None:
     """End the sequence, all of whose steps have succeeded."""
     role_change = ctx.role_change
     if not role_change.demoting:
-        if role_change.serving:
+        if role_change.serving and Alarm.SERVICE in ctx.alarms:
             over(ctx, Alarm.SERVICE)
-        elif role_change.has_resources:
+            log(ctx, LogEvent.SERVICE_BACK)
+        elif role_change.has_resources and not role_change.serving:
             ctx.role_change = role_change._replace(serving=True, failures=0)
             over(ctx, Alarm.PROMOTION)
             log(ctx, LogEvent.LEASE, "serving", ctx.now - role_change.started)
@@ -184,10 +185,11 @@ def service_lost(ctx: StepContext, why: str) -> None:
     ):
         return
     recent = tuple(at for at in role_change.restarts if at > ctx.now - RESTARTS_US)
-    if len(recent) >= ctx.files.settings.service_restarts:
-        step_down(ctx, why, Alarm.SERVICE)
+    allowed = ctx.files.settings.service_restarts
+    if len(recent) >= allowed:
+        step_down(ctx, f"{why}; no restart is left, so the node has stepped down", Alarm.SERVICE)
     else:
-        alarm(ctx, Alarm.SERVICE, why)
+        alarm(ctx, Alarm.SERVICE, f"{why}; restart {len(recent) + 1} of {allowed}")
         ctx.role_change = role_change._replace(steps=needed(ctx, SERVICE_AGAIN), restarts=(*recent, ctx.now), starts=1)
 
 

@@ -15,6 +15,7 @@ TEMPLATES = {
     "corosync-lost": (Level.WARNING, "corosync does not run on {who} any more"),
     "lease-lost": (Level.WARNING, "{who} gave up serving: {why}"),
     "alarm": (Level.BAD, "{who}: {text}"),
+    "service-back": (Level.INFO, "the service works again on {who}"),
     "fencing-failed": (Level.BAD, "{of} could not be fenced: {text}"),
     "node-failed": (Level.WARNING, "{of} surely runs nothing any more: {text}"),
     "machine-stayed": (Level.WARNING, "{machine} was not moved: {text}"),

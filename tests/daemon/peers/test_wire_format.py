@@ -194,6 +194,8 @@ def test_a_node_of_release_0_1_can_be_told_everything_but_the_configuration(sent
         name: getattr(sent.advertised, name)
         for name in (*wire_format.COMMON, "identity", "serving", "stopping", "vm_status")
     }
+    if sent.advertised.reason is Reason.NO_GUARD:
+        unchanged["reason"] = Reason.PROMOTION_FAILED
     assert found.advertised == found.advertised._replace(**unchanged)
 
 
@@ -212,8 +214,10 @@ def test_a_node_of_release_0_1_is_understood() -> None:
 
 
 def test_release_0_1_knows_every_word_of_a_heartbeat() -> None:
-    """It takes no heartbeat with an unknown number: `FormerNews` has to tell a new word as one that it knows."""
-    assert [len(one.members) for one in (wire_format.LEASE_STATE, wire_format.REASON)] == [5, 17]
+    """It takes no heartbeat with an unknown number: `FormerFormat` has to tell a new word as one that it knows."""
+    told = {decode_heartbeat(encode_heartbeat(heartbeat(reason=one), 2), 2).advertised.reason for one in Reason}
+    assert told == set(wire_format.REASON.members[:17])
+    assert len(wire_format.LEASE_STATE.members) == 5
     assert [len(enum) for enum in (Seen, WaitsFor)] == [6, 6]
 
 

@@ -166,7 +166,7 @@ class Cluster:
         self.checker.prove(f"{name} was rebooted (its first process was {before}, is {self.lab.init_pid(name)})")
 
     def forget_failures(self) -> None:
-        """New lives of the slaves' daemons: none of them waits any more because its last promotion failed."""
+        """New lives of the slaves' daemons: none of them waits any more because it has failed as master."""
         for name in self.on():
             if not self.has_address(name):
                 self.lab.run(name, "systemctl", "restart", "corolistener", timeout_s=60)

@@ -102,6 +102,28 @@ def test_row_22_a_manager_that_does_not_stop(cluster: Cluster) -> None:
     cluster.finish(answered=(master, following))
 
 
+def test_a_node_without_its_guard_is_passed_over_and_every_node_says_so(cluster: Cluster) -> None:
+    master, lab = cluster.settle(), cluster.lab
+    second = cluster.best(without=master)
+    (third,) = set(lab.names) - {master, second}
+    lab.run(second, "systemctl", "stop", "corolistener-guard")
+
+    def says_why(name: str) -> bool:
+        return "corolistener-guard does not run there" in lab.run(name, "coroctl", "status")
+
+    until(lambda: all(map(says_why, lab.names)), 60, "all nodes to know that it cannot take over")
+    refused = lab.ask(master, "coroctl", "promote", second, "--yes")
+    assert refused.returncode == 4, refused
+    cluster.checker.prove(refused.stdout)
+    cluster.wait_eligible(third)
+    lab.run(master, "systemctl", "restart", "corolistener", timeout_s=60)
+    cluster.checker.wait_answer(third)
+    assert cluster.settle() == third
+    cluster.finish(answered=(master, third))
+    lab.run(second, "systemctl", "start", "corolistener-guard")
+    cluster.wait_eligible(second)
+
+
 def test_row_21_an_address_that_cannot_be_added(cluster: Cluster) -> None:
     """A mask that would take the node's own address away with it is refused, on that node; the next one takes over."""
     master = cluster.settle()
