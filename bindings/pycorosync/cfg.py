@@ -220,6 +220,7 @@ class Cfg(Connection[ShutdownRequest]):
 
     _library = _LIBRARY
     _prefix = "corosync_cfg_"
+    _service = "cfg"
 
     @classmethod
     def initialize(cls) -> Self:
@@ -229,7 +230,7 @@ class Cfg(Connection[ShutdownRequest]):
         """
         handle, inbox = ctypes.c_uint64(), Inbox[ShutdownRequest]()
         callbacks = Callbacks(inbox.callback(_SHUTDOWN, _shutdown_request))
-        _LIBRARY.call("corosync_cfg_initialize", ctypes.byref(handle), ctypes.byref(callbacks))
+        cls._connect("corosync_cfg_initialize", ctypes.byref(handle), ctypes.byref(callbacks))
         return cls(handle, inbox)
 
     def local_get(self) -> int:

@@ -180,6 +180,7 @@ class Cmap(Connection[Notification]):
 
     _library = _LIBRARY
     _prefix = "cmap_"
+    _service = "cmap"
 
     def __init__(self, handle: ctypes.c_uint64, inbox: Inbox[Notification]) -> None:
         """Use ``initialize`` or ``initialize_map``."""
@@ -196,14 +197,14 @@ class Cmap(Connection[Notification]):
         Raises CorosyncLost if corosync is not running, CorosyncDenied if this user has no access.
         """
         handle = ctypes.c_uint64()
-        _LIBRARY.call("cmap_initialize", ctypes.byref(handle))
+        cls._connect("cmap_initialize", ctypes.byref(handle))
         return cls(handle, Inbox())
 
     @classmethod
     def initialize_map(cls, which: Map) -> Self:
         """Connect to a map (cmap_initialize_map(3)). Raises like ``initialize``, and LibraryTooOld before 3.0."""
         handle = ctypes.c_uint64()
-        _LIBRARY.call("cmap_initialize_map", ctypes.byref(handle), which)
+        cls._connect("cmap_initialize_map", ctypes.byref(handle), which)
         return cls(handle, Inbox())
 
     def get(self, key: str) -> Value:

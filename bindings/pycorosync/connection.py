@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar
 
 from pycorosync.corotypes import Dispatch, Status
 from pycorosync.library import check
+from pycorosync.listener import check_listener
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -64,6 +65,7 @@ class Connection(Generic[E]):
 
     _library: ClassVar[Library]
     _prefix: ClassVar[str]
+    _service: ClassVar[str]
 
     def __init__(self, handle: ctypes.c_uint64, inbox: Inbox[E]) -> None:
         """Use ``initialize``."""
@@ -133,6 +135,13 @@ class Connection(Generic[E]):
                     await readable.wait()
                 finally:
                     loop.remove_reader(fd)
+
+    @classmethod
+    def _connect(cls, verb: str, *arguments: object) -> None:
+        """Call the C function that opens a connection, unless another user listens in corosync's place."""
+        function = cls._library.function(verb)
+        check_listener(cls._service, verb)
+        check(function(*arguments), verb)
 
     def _call(self, verb: str, *arguments: object, subject: str = "") -> None:
         self._library.call(verb, self._open_handle(verb), *arguments, subject=subject)

@@ -255,6 +255,7 @@ class Cpg(Connection[Event]):
 
     _library = _LIBRARY
     _prefix = "cpg_"
+    _service = "cpg"
 
     _group: str | None = None
     _has_joined = False
@@ -274,7 +275,7 @@ class Cpg(Connection[Event]):
             inbox.callback(_TOTEM_CONFCHG, _totem_confchg),
             DELIVER_INITIAL_TOTEM_CONF if initial_totem_conf else 0,
         )
-        _LIBRARY.call("cpg_model_initialize", ctypes.byref(handle), Model.V1, ctypes.byref(data), None)
+        cls._connect("cpg_model_initialize", ctypes.byref(handle), Model.V1, ctypes.byref(data), None)
         return cls(handle, inbox)
 
     def join(self, group: str) -> None:

@@ -45,6 +45,10 @@ class CorosyncLost(CorosyncError):
     """The connection is lost (LIBRARY, BAD_HANDLE), because corosync ended or was restarted. Connect again."""
 
 
+class CorosyncImpostor(CorosyncLost):
+    """Another user's process listens in corosync's place (SECURITY). No connection was made."""
+
+
 class CorosyncBusy(CorosyncError):
     """corosync cannot answer now (TRY_AGAIN): a ring is forming, or a queue is full. The call may succeed later."""
 

@@ -98,8 +98,11 @@ class Library:
 
     def status(self, verb: str, *arguments: object) -> int:
         """Call the C function ``verb`` and return its status."""
-        function = self._functions.get(verb) or self._look_up(verb)
-        return function(*arguments)
+        return self.function(verb)(*arguments)
+
+    def function(self, verb: str) -> Callable[..., int]:
+        """Return the C function ``verb``. Raises LibraryMissing and LibraryTooOld."""
+        return self._functions.get(verb) or self._look_up(verb)
 
     def _look_up(self, verb: str) -> Callable[..., int]:
         soname, library = self._load()

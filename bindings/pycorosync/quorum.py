@@ -117,6 +117,7 @@ class Quorum(Connection[Event]):
 
     _library = _LIBRARY
     _prefix = "quorum_"
+    _service = "quorum"
 
     quorum_type: QuorumType
 
@@ -134,7 +135,7 @@ class Quorum(Connection[Event]):
             inbox.callback(_NODELIST_NOTIFY, _nodelist_notification),
         )
         references = ctypes.byref(data), ctypes.byref(kind)
-        _LIBRARY.call("quorum_model_initialize", ctypes.byref(handle), Model.V1, *references, None)
+        cls._connect("quorum_model_initialize", ctypes.byref(handle), Model.V1, *references, None)
         connection = cls(handle, inbox)
         connection.quorum_type = QuorumType(kind.value)
         return connection

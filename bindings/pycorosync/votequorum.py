@@ -178,6 +178,7 @@ class Votequorum(Connection[Event]):
 
     _library = _LIBRARY
     _prefix = "votequorum_"
+    _service = "votequorum"
 
     @classmethod
     def initialize(cls) -> Self:
@@ -191,7 +192,7 @@ class Votequorum(Connection[Event]):
             inbox.callback(_EXPECTEDVOTES_NOTIFY, _expectedvotes_notification),
             inbox.callback(_NODELIST_NOTIFY, _nodelist_notification),
         )
-        _LIBRARY.call("votequorum_initialize", ctypes.byref(handle), ctypes.byref(callbacks))
+        cls._connect("votequorum_initialize", ctypes.byref(handle), ctypes.byref(callbacks))
         return cls(handle, inbox)
 
     def getinfo(self, nodeid: int) -> Info:

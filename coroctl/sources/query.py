@@ -15,7 +15,15 @@ from typing import TYPE_CHECKING
 from coroctl.conf.files import load_document
 from coroctl.errors import ConfigError, CoroctlError
 from coroctl.model import Availability, Snapshot
-from pycorosync.errors import CorosyncBusy, CorosyncDenied, CorosyncLost, LibraryMissing, LibraryTooOld, PycorosyncError
+from pycorosync.errors import (
+    CorosyncBusy,
+    CorosyncDenied,
+    CorosyncImpostor,
+    CorosyncLost,
+    LibraryMissing,
+    LibraryTooOld,
+    PycorosyncError,
+)
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -79,10 +87,13 @@ def from_commands(deadline: float, missing: LibraryMissing | LibraryTooOld) -> S
     """Ask corosync's tools, which do not need that library. The snapshot's gaps name it."""
     from coroctl.model import MissingData
     from coroctl.sources.corosync import tools
+    from pycorosync.listener import check_listener
 
     try:
+        for service in tools.SERVICES:
+            check_listener(service, "connect")
         snapshot = tools.ask(deadline - time.monotonic())
-    except CorosyncLost as error:
+    except (CorosyncLost, CorosyncBusy) as error:
         return error
     except CoroctlError as error:
         return CoroctlError(f"{missing}; {error}")
@@ -122,6 +133,8 @@ def explain(error: Exception | None) -> tuple[Availability, str]:
             return Availability.SILENT, f"corosync does not answer (waited {ANSWER_S:g} s): frozen or starved"
         case CorosyncBusy():
             return Availability.SILENT, NO_RING
+        case CorosyncImpostor():
+            return Availability.DOWN, str(error).removeprefix(f"{error.verb}: ")
         case CorosyncLost():
             return Availability.DOWN, "corosync is not running on this node (systemctl status corosync)"
         case CorosyncDenied():

@@ -5,17 +5,20 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import subprocess
 import threading
+import time
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 import pytest
 
+from coroctl.sources import query
 from pycorosync.cfg import Cfg
 from pycorosync.cmap import Cmap, Notification, TrackType, ValueType
 from pycorosync.corotypes import Track
 from pycorosync.cpg import Cpg
-from pycorosync.errors import CorosyncLost, PycorosyncError
+from pycorosync.errors import CorosyncImpostor, CorosyncLost, LibraryMissing, PycorosyncError
 from pycorosync.quorum import Quorum
 from pycorosync.votequorum import Votequorum
 from tests.on_node import corosync_control
@@ -156,6 +159,38 @@ def test_a_clean_stop_is_seen_too(connections: dict[str, Any]) -> None:
             corosync_control.events(connection, lambda _seen: False)
         with pytest.raises(CorosyncLost):
             asyncio.run(next_event(connection))
+
+
+IMPOSTOR = """
+import socket, sys
+listeners = [socket.socket(socket.AF_UNIX) for _ in sys.argv[1:]]
+for listener, name in zip(listeners, sys.argv[1:]):
+    listener.bind(f"\\0{name}".ljust(108, "\\0"))
+    listener.listen()
+print(flush=True)
+sys.stdin.read()
+for listener in listeners:
+    listener.setblocking(False)
+    print(len(listener.accept()[0].recv(100)))
+"""
+"""Takes corosync's names. When its input ends, it prints how many bytes the first connection to each has sent."""
+
+
+def test_another_user_who_listens_in_corosyncs_place_is_sent_nothing() -> None:
+    """libqb would resize any file that the answer names, and wait for ever for an answer."""
+    subprocess.run(["systemctl", "stop", "corosync"], check=True)
+    command = ["runuser", "-u", "nobody", "--", "python3", "-c", IMPOSTOR, *LIBRARIES]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as impostor:
+        assert impostor.stdout is not None
+        impostor.stdout.readline()
+        for library in LIBRARIES.values():
+            with pytest.raises(CorosyncImpostor, match="of user 65534 has taken corosync's socket"):
+                library.initialize()
+        assert "of user 65534 has taken corosync's socket @cmap" in query.node_list().reason
+        by_tools = query.from_commands(time.monotonic() + 60, LibraryMissing("libcmap.so.4", "libcmap4"))
+        assert isinstance(by_tools, CorosyncImpostor)
+        assert impostor.communicate()[0].split() == ["0"] * len(LIBRARIES)
+    corosync_control.restart()
 
 
 def test_who_is_not_root_is_denied() -> None:
