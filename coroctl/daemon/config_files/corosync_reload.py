@@ -10,6 +10,7 @@ from __future__ import annotations
 import subprocess
 import threading
 import time
+from tempfile import NamedTemporaryFile
 from typing import TYPE_CHECKING
 
 from coroctl.errors import CoroctlError
@@ -24,6 +25,8 @@ APPROVE_S = 5.0
 RELOAD_S = 5.0
 _RETRY_S = 0.05
 _VERSION = "totem.config_version"
+_NO_BLACKBOX = b"\nlogging {\nblackbox: off\n}\n"
+"""The blackbox is a file in /dev/shm whose name any user can foresee and take. Then `corosync -t` aborts."""
 
 
 class NotApproved(CoroctlError):
@@ -34,9 +37,16 @@ class NotReloaded(CoroctlError):
     """corosync did not read its file again, or did not accept it."""
 
 
-def approve(path: Path) -> None:
-    """Raise NotApproved if `corosync -t` rejects the file. It accepts more files than a real start does."""
-    command = ["corosync", "-t", "-c", str(path)]
+def approve(data: bytes, folder: Path) -> None:
+    """Raise NotApproved if `corosync -t` rejects a copy of the file in `folder`. It accepts more than a start does."""
+    with NamedTemporaryFile(dir=folder, prefix="candidate-", suffix=".conf") as copy:
+        copy.write(data + _NO_BLACKBOX)
+        copy.flush()
+        _test(copy.name)
+
+
+def _test(path: str) -> None:
+    command = ["corosync", "-t", "-c", path]
     try:
         ended = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=APPROVE_S, check=False)
     except subprocess.TimeoutExpired:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from tempfile import NamedTemporaryFile
 from typing import TYPE_CHECKING, TypeVar
 
 from coroctl.conf.escape import plain
@@ -199,10 +198,7 @@ class Files:
         else:
             data = edited(own.data, action.edit, str(conf), action.above)
         insist_sound(data, str(conf))
-        with NamedTemporaryFile(dir=self._state, prefix="candidate-", suffix=".conf") as copy:
-            copy.write(data)
-            copy.flush()
-            approve(Path(copy.name))
+        approve(data, self._state)
         return File(identity_of(data), data, _actor(action.edit, self._node)), self._settings_of(data)
 
     def _put_in_force(self, identity: Identity) -> Settings:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import subprocess
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
@@ -108,6 +109,19 @@ class Node:
     async def staged(self, identity: Identity) -> None:
         self.files.handle(StageFile(2, entry(identity)))
         await self.event(FileStaged)
+
+
+async def test_an_edit_is_approved_though_a_user_has_taken_the_names_of_corosyncs_blackbox(tmp_path: Path) -> None:
+    last_pid = int(Path("/proc/loadavg").read_text().split()[-1])
+    taken = [Path(f"/dev/shm/qb-corosync-{last_pid + ahead}-blackbox-header") for ahead in range(1, 500)]
+    for path in taken:
+        os.mkfifo(path)
+        os.chown(path, 65534, 65534)
+    try:
+        assert (await Node(tmp_path).edited(4711)).version == version(CONF.read_bytes()) + 1
+    finally:
+        for path in taken:
+            path.unlink(missing_ok=True)
 
 
 async def test_a_change_from_edit_to_reload(tmp_path: Path) -> None:
