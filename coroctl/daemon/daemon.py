@@ -53,6 +53,8 @@ if TYPE_CHECKING:
     from coroctl.model import Role
 
 BEATS_A_WATCHDOG = 4
+BEAT_AGAIN_S = 0.01
+"""Seconds until a sign of life is sent again if systemd's queue was full. Any local user can fill it."""
 SHORT_OF = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
 END_S = 20
 """Most seconds that a clean shutdown takes, apart from stopping the service."""
@@ -340,5 +342,5 @@ class Daemon:
     def _beat(self) -> None:
         """Tell systemd's watchdog that the loop runs, several times per watchdog period."""
         if self._systemd.watchdog_us and not self.core_loop.ended.is_set():
-            self._systemd.alive()
-            self.loop.call_later(self._systemd.watchdog_us / 1_000_000 / BEATS_A_WATCHDOG, self._beat)
+            usual_s = self._systemd.watchdog_us / 1_000_000 / BEATS_A_WATCHDOG
+            self.loop.call_later(usual_s if self._systemd.alive() else BEAT_AGAIN_S, self._beat)

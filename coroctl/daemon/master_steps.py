@@ -33,8 +33,6 @@ if TYPE_CHECKING:
     from coroctl.decision.state import RoleChange
     from coroctl.errors import CoroctlError
 
-STARTS = {Step.START_SERVICE: True, Step.STOP_SERVICE: False, Step.KILL_SERVICE: False}
-"""Whether the service may be started from that step on."""
 AT_ONCE = ("ports", "service_check", "service_start_s", "service_stop_s", "service_kill_ms")
 """The fields of MasterConfig that change while the service runs."""
 NUDGE_US = 1_000_000
@@ -70,7 +68,7 @@ class Master:
         """Whether the guard has been notified of the present lease."""
         self._run: RuntimeState | None = None
         self._may_start = False
-        """True from the step that starts the service to the one that ends it."""
+        """True from the request to start the service until the step that ends it."""
         self._run_file = run_file
         self._guard = guard
         self._note = note
@@ -213,8 +211,8 @@ class Master:
 
     async def _to_service(self, service: SystemdUnit, step: Step, before: int) -> None:
         config = self.resources.config
-        if step in STARTS:
-            self._let_start(STARTS[step])
+        if step in (Step.STOP_SERVICE, Step.KILL_SERVICE):
+            self._let_start(False)
         match step:
             case Step.START_SERVICE:
                 await self._start_service(service, before)
@@ -238,7 +236,7 @@ class Master:
         if not self.guarded:
             self._guard.nudge()
             self.guarded = True
-        await service.start(before, self.resources.config.service_start_s)
+        await service.start(before, self.resources.config.service_start_s, partial(self._let_start, True))
 
     async def add_address(self, vip: AddressResources, before: int) -> None:
         """Add the address until the lease ends; renewals extend it. After a restart (L15) it is here and stays."""

@@ -85,6 +85,22 @@ def test_quorum_and_its_margin() -> None:
     assert not found(lost, Kind.MARGIN)
 
 
+def test_without_a_daemon_the_advice_is_to_mend_it_and_not_to_add_a_node() -> None:
+    silent = changed(THREE, role=None, can_vote=False, eligible=None)
+    assert only(silent, Kind.MARGIN).todo.startswith("let the corolistener of n3 vote again")
+
+
+def test_a_node_that_hears_no_majority_of_daemons_does_not_claim_that_nobody_serves() -> None:
+    unserved = changed(THREE, served(master=None, lease=None), role=None)
+    assert only(unserved, Kind.MASTER).text.startswith("nobody serves")
+    assert only(changed(TWO, unserved, role=None), Kind.MASTER).text.startswith("nobody heard here serves")
+
+
+def test_the_advice_about_the_service_names_its_unit() -> None:
+    ended = served(service="web.service", alarms=(Trouble("it has ended", code="SERVICE"),))
+    assert only(ended, Kind.LISTENER).todo.startswith("journalctl -u web.service says why")
+
+
 def test_a_node_that_is_gone_is_one_alarm_not_one_for_each_of_its_links() -> None:
     down = link(0, THREE)._replace(connected=False)
     gone = changed(THREE, ALONE, links=(down, down))
@@ -285,7 +301,7 @@ def test_what_the_daemon_has_found() -> None:
         ),
     )
     assert [alarm.severity for alarm in found(snapshot, Kind.LISTENER)] == [Severity.CRITICAL] * 2 + [Severity.WARNING]
-    assert "service's unit" in found(snapshot, Kind.LISTENER)[0].todo
+    assert "-u m.service" in found(snapshot, Kind.LISTENER)[0].todo
     assert [alarm.code for alarm in found(snapshot, Kind.LISTENER)] == [
         "corolistener.promotion",
         "corolistener",

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 import re
 import sys
+from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
@@ -70,6 +71,10 @@ class SystemdUnit:
         """The number of systemctl processes that wait for a start, or have not requested it yet."""
         self._ends = 0
         """How often `stop` or `kill` was called. They win over a start that was requested before."""
+        self._permits = 0
+        """How often a start was permitted."""
+        self._ended_after: int | None = None
+        """The value of `_permits` when systemd last confirmed the unit's end; None if it never has."""
 
     async def prepare(self) -> None:
         """Make systemd check the lease before every start of the unit. Takes as long as a daemon-reload.
@@ -95,9 +100,9 @@ class SystemdUnit:
             self._drop_in.parent.rmdir()
         await _systemctl("daemon-reload", timeout_s=_RELOAD_S)
 
-    async def start(self, before: int, timeout_s: float) -> None:
+    async def start(self, before: int, timeout_s: float, permit: Callable[[], None] = lambda: None) -> None:
         """Start the unit, and return when it runs. It is not started at or after ``before`` (CLOCK_BOOTTIME, us; 0: no
-        limit), nor if this node has no lease.
+        limit), nor if this node has no lease. `permit` is called just before, and must let `guard.py may-start` pass.
 
         Raises TooLate in these cases, and ServiceError if the start was refused, failed, or took too long. In the last
         case the start is still under way: another `start` waits for it, `stop` or `kill` ends it.
@@ -110,6 +115,8 @@ class SystemdUnit:
                     raise TooLate(f"{self.unit}: start refused: the lease has ended")
                 if ends != self._ends:
                     raise ServiceError(f"{self.unit}: start refused: it was to be stopped meanwhile")
+                self._permits += 1
+                permit()
                 code, _ = await self._start()
         except TimeoutError:
             raise ServiceError(f"{self.unit} did not start within {timeout_s:g} s") from None
@@ -174,7 +181,15 @@ class SystemdUnit:
             self._starts -= 1
 
     async def _end(self, timeout_s: float, *, kill: bool) -> None:
+        """End the unit. The caller has withdrawn the permission to start it.
+
+        If systemd has confirmed the end since the last permission, no start can have passed the unit's condition. Then
+        systemd is not needed: so a node whose systemd hangs, and that could not start the service, can hand over.
+        """
         self._ends += 1
+        permits = self._permits
+        if permits == self._ended_after and not guard.processes(self.unit):
+            return
         try:
             async with asyncio.timeout(timeout_s):
                 await self._stop_once(kill=kill)
@@ -183,6 +198,7 @@ class SystemdUnit:
         except TimeoutError:
             left = len(guard.processes(self.unit))
             raise ServiceError(f"{self.unit} has not ended in {timeout_s:g} s; processes left: {left}") from None
+        self._ended_after = permits
 
     async def _stop_once(self, *, kill: bool) -> None:
         if kill:

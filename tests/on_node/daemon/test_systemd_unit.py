@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from coroctl.daemon.clock import TooLate, now_us
-from coroctl.daemon.service import guard
+from coroctl.daemon.service import guard, systemd_unit
 from coroctl.daemon.service.systemd_unit import ServiceError, SystemdUnit
 
 if TYPE_CHECKING:
@@ -81,6 +81,41 @@ async def test_it_starts_and_stops() -> None:
     assert is_dead()
     await unit.stop(60)
     print(f"start {(started - began) * 1000:.0f} ms")
+
+
+async def test_without_systemd_it_has_ended_only_if_no_start_was_permitted(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    unit = await ready(SLEEP)
+    permits: list[None] = []
+
+    async def silent(*words: str, **_limit: object) -> tuple[int, str]:
+        raise ServiceError(f"systemd does not answer: systemctl {words[0]}")
+
+    await unit.kill(PATIENCE_MS)
+    with monkeypatch.context() as hanging:
+        hanging.setattr(systemd_unit, "_systemctl", silent)
+        with pytest.raises(ServiceError, match="does not answer"):
+            await unit.start(0, 60, lambda: permits.append(None))
+        assert not permits
+        await unit.kill(PATIENCE_MS)
+        await unit.stop(60)
+    await unit.start(0, 60, lambda: permits.append(None))
+    assert len(permits) == 1
+    guard.kill_group(UNIT)
+    while guard.processes(UNIT):
+        await asyncio.sleep(0)
+    monkeypatch.setattr(systemd_unit, "_systemctl", silent)
+    with pytest.raises(ServiceError, match="does not answer"):
+        await unit.kill(PATIENCE_MS)
+
+
+async def test_what_somebody_else_has_started_is_ended_too() -> None:
+    unit = await ready(SLEEP)
+    await unit.kill(PATIENCE_MS)
+    systemctl("start", UNIT)
+    await unit.kill(PATIENCE_MS)
+    assert is_dead()
 
 
 @pytest.mark.parametrize("left_s", [-0.001, -100])

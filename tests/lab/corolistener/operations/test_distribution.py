@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from coroctl.daemon.peers.cluster_keys import content_of, fresh_key
 from coroctl.lab import node
 from coroctl.lab.host.run import until
 from tests.checker.recorder import now_us
@@ -277,6 +278,27 @@ def test_the_key_is_exchanged_on_all_nodes(cluster: Cluster) -> None:
     assert "line 1 is no key" in cluster.wait_line(master, "keys-unusable", since=marks)
     keep(cluster, master, [new])
     cluster.finish(silence_ms=200, answered=(master,))
+
+
+def test_a_node_with_another_key_says_so_and_the_others_do_too(cluster: Cluster) -> None:
+    master, lab = cluster.settle(), cluster.lab
+    slave = cluster.best(without=master)
+    right = key_lines(cluster, slave)
+
+    def use(lines: list[str]) -> None:
+        keep(cluster, slave, lines)
+        lab.run(slave, "systemctl", "reload", "corolistener")
+
+    def wait_for(name: str, *texts: str) -> None:
+        until(lambda: all(text in lab.ask(name, "coroctl", "check", "-v").stdout for text in texts), 60, str(texts))
+
+    use([content_of([fresh_key()]).decode().splitlines()[-1]])
+    wait_for(master, f"{slave}: its corolistener uses another key")
+    wait_for(slave, "nobody heard here serves", f"{master}: its corolistener uses another key")
+    cluster.checker.prove(lab.ask(slave, "coroctl", "check", "-v").stdout)
+    use(right)
+    assert cluster.settle() == master
+    cluster.finish(answered=(master,))
 
 
 def key_lines(cluster: Cluster, name: str, file: str = KEY) -> list[str]:

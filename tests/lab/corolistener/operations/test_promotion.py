@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import signal
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -100,6 +102,26 @@ def test_row_22_a_manager_that_does_not_stop(cluster: Cluster) -> None:
     assert not cluster.service_on(master)
     cluster.checker.prove(cluster.wait_line(master, "step", "kill the manager", since=marks))
     cluster.finish(answered=(master, following))
+
+
+def test_a_node_whose_systemd_hangs_hands_the_role_on(cluster: Cluster) -> None:
+    """Any local user can hold systemd up, by a flood of its notify socket."""
+    master = cluster.settle()
+    second = cluster.best(without=master)
+    (third,) = set(cluster.lab.names) - {master, second}
+    systemd = cluster.lab.init_pid(second)
+    assert systemd is not None
+    marks = cluster.marks()
+    os.kill(systemd, signal.SIGSTOP)
+    try:
+        cluster.lab.kill(master)
+        cluster.checker.wait_answer(third, timeout_s=60)
+        cluster.wait_service(third, running=True)
+    finally:
+        os.kill(systemd, signal.SIGCONT)
+    cluster.checker.prove(cluster.wait_line(second, "alarm", "what=promotion", since=marks))
+    assert cluster.settle() == third
+    cluster.finish()
 
 
 def test_a_node_without_its_guard_is_passed_over_and_every_node_says_so(cluster: Cluster) -> None:
