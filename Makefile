@@ -94,8 +94,9 @@ test-clusters: venv
 	$(SUDO) env PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 $(BIN)/pytest -p xdist.plugin -p pytest_timeout tests/lab \
 		-m "lab and not slow" -n 3 --dist loadfile --no-loadscope-reorder --durations=15 $(PYTEST_ARGS)
 
+# With nice 19 they ran seventy times slower at times, and time limits of the code under test ended them.
 test-others: compiled
-	$(SUDO) nice -n 19 $(BIN)/pytest -n $$((2 * $$(nproc))) -m "not lab and not slow" -q -p no:cacheprovider --timeout=900 $(PYTEST_ARGS)
+	$(SUDO) nice -n 10 $(BIN)/pytest -n $$((2 * $$(nproc))) -m "not lab and not slow" -q -p no:cacheprovider --timeout=900 $(PYTEST_ARGS)
 
 test-lint:
 	nice -n 19 $(MAKE) --no-print-directory lint

@@ -29,10 +29,10 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
 
 
 def claim(item: pytest.Item) -> str:
-    """The test's docstring, else its name as a sentence."""
+    """Return the test's name as a sentence, and its docstring, which mostly goes on from there."""
     said = inspect.getdoc(getattr(item, "obj", None)) if isinstance(item, pytest.Function) else None
     name = getattr(item, "originalname", item.name).removeprefix("test_").replace("_", " ")
-    return said or f"{name[:1].upper()}{name[1:]}."
+    return f"{name[:1].upper()}{name[1:]}. {said or ''}".rstrip()
 
 
 def command(item: pytest.Item) -> str:

@@ -103,7 +103,7 @@ def served(monkeypatch: pytest.MonkeyPatch) -> str:
     monkeypatch.setattr(metrics, "current", partial(shown, BROKEN))
     where = f"127.0.0.1:{free_port()}"
     threading.Thread(target=metrics.serve, args=(where,), daemon=True).start()
-    until(lambda: answers(where, "/metrics") != "", 10, "metrics")
+    until(lambda: answers(where, "/metrics") != "", 100, "metrics")
     return where
 
 

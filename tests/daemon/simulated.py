@@ -203,7 +203,7 @@ async def simulated(
         await asyncio.gather(going, return_exceptions=True)
         for served in cluster.served.values():
             await served.sockets.close()
-            assert await served.event_log.close()
+            assert await served.event_log.close(within_s=100)
         assert not cluster.checker.violations, cluster.checker.violations
 
 

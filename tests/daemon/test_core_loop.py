@@ -16,6 +16,7 @@ from coroctl.decision.lease_types import Identity, LeaseState, PersistentState
 from coroctl.decision.settings import Member, Settings
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, Role
+from tests.daemon.virtual_time import virtual_time  # noqa: F401  (a fixture for all tests)
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -79,7 +79,12 @@ async def test_programs_run_in_order_and_know_what_happened(tmp_path: Path) -> N
 
 
 async def test_one_that_fails_and_one_that_hangs_stop_nobody(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(hooks, "TIMEOUT_S", 0.3)
+    def check_and_set_limit(program: Path) -> str:
+        monkeypatch.setattr(hooks, "TIMEOUT_S", 0.3 if program.name == "2-hangs" else 100)
+        return objection(program)
+
+    objection = hooks.objection
+    monkeypatch.setattr(hooks, "objection", check_and_set_limit)
     folder = tmp_path / "hooks.d"
     put(folder, "1-fails", "echo no >&2; exit 3")
     put(folder, "2-hangs", "read forever < /dev/zero")

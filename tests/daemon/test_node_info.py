@@ -186,10 +186,10 @@ async def test_an_expression_that_is_none_and_one_that_takes_for_ever(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "1.log").write_text("a" * 64 + "!\n")
-    monkeypatch.setattr(node_info, "SILENCE_S", 1.0)
     async with paired(tmp_path) as pair:
         with pytest.raises(ReaderError, match="not a regular expression"):
             await log_lines(pair, LogWanted(LOG, grep="("), HERE)
+        monkeypatch.setattr(node_info, "SILENCE_S", 1.0)
         beat = Beat()
         with pytest.raises(ReaderError, match=r"has led to nothing for 1 s"):
             await log_lines(pair, LogWanted(LOG, grep="(a+)+$"), HERE)

@@ -74,7 +74,7 @@ async def test_an_error_that_nobody_expects_reaches_the_loops_handler() -> None:
     thread, caught = WorkerThread("test"), asyncio.get_running_loop().create_future()
     asyncio.get_running_loop().set_exception_handler(lambda _, context: caught.set_result(context["exception"]))
     thread.begin(lambda: 1 // 0)
-    assert isinstance(await asyncio.wait_for(caught, 10), ZeroDivisionError)
+    assert isinstance(await asyncio.wait_for(caught, 100), ZeroDivisionError)
 
 
 async def test_the_thread_ends_after_the_calls_that_it_has() -> None:
@@ -82,5 +82,5 @@ async def test_the_thread_ends_after_the_calls_that_it_has() -> None:
     last = thread(threading.current_thread)
     thread.end()
     worker = await asyncio.wait_for(last, 100)
-    worker.join(10)
+    worker.join(100)
     assert not worker.is_alive()

@@ -41,13 +41,17 @@ def pytest_runtest_makereport(
     report = yield
     began = item.stash.setdefault(_BEGAN, call.start)
     if report.failed:
-        report.sections.append(("Events of the cluster's nodes during this test", events(began)))
+        report.sections.append(("Events of the cluster's nodes during this test", events(began, call)))
     return report
 
 
-def events(since: float) -> str:
-    """Of every lab of this process."""
-    begin = datetime.fromtimestamp(since, UTC).isoformat(timespec="milliseconds")
+def events(since: float, failed: pytest.CallInfo[None]) -> str:
+    """Return the events of every lab of this process, with a mark where the failed phase of the test began."""
     labs = [Lab(plan) for plan in plans() if plan.owner == this_process()]
-    lines = sorted(line for lab in labs for name in lab.names for line in lab.log(name) if line >= begin)
-    return "\n".join(lines[-_MOST:]) or "none"
+    lines = [line for lab in labs for name in lab.names for line in lab.log(name) if line >= stamp(since)]
+    mark = f"{stamp(failed.start)} ======== the test's {failed.when} begins"
+    return "\n".join(sorted([*lines, mark])[-_MOST:])
+
+
+def stamp(moment: float) -> str:
+    return datetime.fromtimestamp(moment, UTC).isoformat(timespec="milliseconds")

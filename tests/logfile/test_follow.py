@@ -85,7 +85,7 @@ def test_a_change_ends_the_wait(path: Path, change: str) -> None:
         if change == "is replaced":
             path.rename(path.with_suffix(".1"))
         append(path, "two\n")
-        waiting.join(10)
+        waiting.join(100)
         assert not waiting.is_alive()
 
 

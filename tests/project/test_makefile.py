@@ -36,7 +36,7 @@ def test_ci_runs_what_the_readme_says() -> None:
 
 def test_packages_are_refused_by_an_unknown_group() -> None:
     run = subprocess.run(
-        [TOP / "scripts/debian-packages", "nonsense"], capture_output=True, text=True, check=False, timeout=10
+        [TOP / "scripts/debian-packages", "nonsense"], capture_output=True, text=True, check=False, timeout=100
     )
     assert run.returncode == 2
     assert "no group named 'nonsense'" in run.stderr

@@ -149,7 +149,7 @@ def test_a_full_disk_is_said_and_what_waited_is_written_later(
         small_disk.free()
         wait_for("record-works place=database lost=0")
         daemon.stdin.close()
-        assert daemon.wait(20) == 0
+        assert daemon.wait(100) == 0
     rows = events_inside(small_disk)
     texts = ((small_disk.path / "log") if log_too else log).read_text().splitlines()
     names = [text.split()[4].split("=")[0] for text in texts]

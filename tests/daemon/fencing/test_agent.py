@@ -51,7 +51,7 @@ def make_device(tmp_path: Path) -> Callable[[str], Device]:
         agent = tmp_path / "fence_test"
         agent.write_text(program)
         agent.chmod(0o755)
-        return Device(agent, 1, (("file", str(power)), ("password", "pass=word and blanks")))
+        return Device(agent, 100, (("file", str(power)), ("password", "pass=word and blanks")))
 
     return make
 
@@ -113,17 +113,17 @@ def test_everything_else_proves_nothing(
 
 
 def test_an_agent_that_hangs_is_ended_with_what_it_started(make_device: Callable[[str], Device]) -> None:
-    device = make_device('#!/bin/sh\necho $$ >"$0.pid"; sleep 600 & sleep 600')
+    device = make_device('#!/bin/sh\necho $$ >"$0.pid"; sleep 600 & sleep 600')._replace(timeout_s=1)
     outcome = run_fence(device)
     assert (outcome.off, outcome.power) == (False, Power.UNKNOWN)
     assert "no end within 1 s" in outcome.why
     group = int(Path(f"{device.agent}.pid").read_text())
-    until(lambda: not alive(group), 5, "the agent's processes to end")
+    until(lambda: not alive(group), 100, "the agent's processes to end")
 
 
 def test_the_loop_goes_on_meanwhile(make_device: Callable[[str], Device]) -> None:
     async def look() -> int:
-        task = asyncio.create_task(fence(NODE, make_device("#!/bin/sh\nexec sleep 600")))
+        task = asyncio.create_task(fence(NODE, make_device("#!/bin/sh\nexec sleep 600")._replace(timeout_s=1)))
         turns = 0
         while not task.done():
             await asyncio.sleep(0)

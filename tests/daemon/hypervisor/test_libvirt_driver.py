@@ -218,7 +218,7 @@ def test_qemu_is_counted_by_its_processes() -> None:
     before = qemu_processes.running()
     words = ["/usr/bin/qemu-system-x86_64", "-c", "input()", "-name", "guest=a,,b,debug-threads=on"]
     with subprocess.Popen(words, executable=sys.executable, stdin=subprocess.PIPE) as nspawn:
-        found = until(lambda: set(qemu_processes.running()) - set(before) or None, 5, "the process to be seen")
+        found = until(lambda: set(qemu_processes.running()) - set(before) or None, 100, "the process to be seen")
         assert found == {qemu_processes.Qemu(nspawn.pid, "a,b")}
         nspawn.communicate(b"\n")
     assert not set(qemu_processes.running()) - set(before)
@@ -227,7 +227,7 @@ def test_qemu_is_counted_by_its_processes() -> None:
 def test_a_process_that_only_speaks_of_qemu_is_none() -> None:
     words = ["watcher", "-c", "input()", "qemu-system-x86_64"]
     with subprocess.Popen(words, executable=sys.executable, stdin=subprocess.PIPE) as other:
-        until(lambda: b"watcher" in cmdline(other.pid), 5, "the program to run")
+        until(lambda: b"watcher" in cmdline(other.pid), 100, "the program to run")
         assert other.pid not in {one.pid for one in qemu_processes.running()}
         other.communicate(b"\n")
 

@@ -231,7 +231,7 @@ async def test_a_store_that_fails_says_so_and_the_next_one_may_succeed(tmp_path:
     keeper = StorageThread(folder, received.put_nowait)
     keeper.load()
     keeper.submit(StoreWhole(1, folded(LIFE)))
-    assert isinstance(await asyncio.wait_for(received.get(), 10), StoreFailed)
+    assert isinstance(await asyncio.wait_for(received.get(), 100), StoreFailed)
     folder.mkdir()
     keeper.submit(StoreWhole(2, folded(LIFE)))
     assert await asyncio.wait_for(received.get(), 100) == Stored(2)

@@ -172,7 +172,7 @@ async def test_a_dead_link_is_passed_over() -> None:
 
 async def test_a_silent_link_is_passed_over_in_time(monkeypatch: pytest.MonkeyPatch) -> None:
     for end in (tcp_client, tcp_server):
-        monkeypatch.setattr(end, "PULL_S", 1.0)
+        monkeypatch.setattr(end, "PULL_S", DEADLINE_S)
     async with served() as server:
         with socket.create_server(("127.0.0.2", port(server))):
             assert await client(server, "127.0.0.2", "127.0.0.1").pull(N2, WANTED, OWN) == FOUND

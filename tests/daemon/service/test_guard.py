@@ -136,7 +136,7 @@ class GuardNotify:
     def __init__(self, path: Path) -> None:
         path.unlink(missing_ok=True)
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
-        self._socket.settimeout(10)
+        self._socket.settimeout(100)
         self._socket.bind(str(path))
 
     def __enter__(self) -> GuardNotify:

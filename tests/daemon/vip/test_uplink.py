@@ -10,6 +10,7 @@ from pathlib import Path
 from coroctl.daemon.vip.address import Address, AddressWatch
 from coroctl.daemon.vip.uplink import Uplink
 from coroctl.decision import events
+from tests.daemon.loop_delay import waited_s
 from tests.daemon.vip.namespaces import ADDRESS, DEVICE, FAR, NEIGHBOUR, bench, cable, in_namespace, ip
 
 
@@ -47,9 +48,9 @@ async def test_ping_is_told_with_the_first_answer_and_with_three_seconds_of_sile
         uplink.carrier(True)
         assert await asyncio.wait_for(received.get(), 100) == events.Uplink(carrier=True, ping=True)
         ip(f"ip route add blackhole {NEIGHBOUR}/32")
-        began = asyncio.get_running_loop().time()
+        began = asyncio.get_running_loop().time() - waited_s()
         assert await asyncio.wait_for(received.get(), 100) == events.Uplink(carrier=True, ping=False)
-        assert asyncio.get_running_loop().time() - began < 4
+        assert asyncio.get_running_loop().time() - waited_s() - began < 4
         ip(f"ip route del blackhole {NEIGHBOUR}/32")
         assert await asyncio.wait_for(received.get(), 100) == events.Uplink(carrier=True, ping=True)
         assert len(pings()) == 1
