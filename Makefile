@@ -94,7 +94,7 @@ test-clusters: venv
 	$(SUDO) env PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 $(BIN)/pytest -p xdist.plugin -p pytest_timeout tests/lab \
 		-m "lab and not slow" -n 3 --dist loadfile --no-loadscope-reorder --durations=15 $(PYTEST_ARGS)
 
-# With nice 19 they ran seventy times slower at times, and time limits of the code under test ended them.
+# With nice 19 these tests got so little of the processor at times that they hit time limits of the code under test.
 test-others: compiled
 	$(SUDO) nice -n 10 $(BIN)/pytest -n $$((2 * $$(nproc))) -m "not lab and not slow" -q -p no:cacheprovider --timeout=900 $(PYTEST_ARGS)
 

@@ -428,10 +428,10 @@ class Snapshot(NamedTuple):
         return max(0, min(self.votes_can_lose, _spare(votes, sum(votes), majority), able - 1))
 
     @property
-    def hears_majority(self) -> bool:
-        """Whether there is quorum, and the corolisteners that are heard here have most votes.
+    def would_know_master(self) -> bool:
+        """Whether there is quorum, and the corolisteners that are heard here have a majority of the votes.
 
-        If not, a master may serve that is not known here.
+        If not, a master may serve that is not known here. If the votes are not known, the quorum decides alone.
         """
         unheard = sum(node.votes or 0 for node in self.nodes if node.role is None)
         return bool(self.quorate) and (not unheard or 2 * unheard < sum(node.votes or 0 for node in self.nodes))

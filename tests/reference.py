@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 BINDINGS = Path(__file__).parents[1] / "bindings"
-MODULES = ("quorum", "votequorum", "cmap", "cpg", "cfg", "connection", "listener", "corotypes", "errors")
+MODULES = ("quorum", "votequorum", "cmap", "cpg", "cfg", "connection", "socket_owner", "corotypes", "errors")
 
 
 def pages() -> dict[str, str]:

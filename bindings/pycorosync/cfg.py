@@ -220,7 +220,7 @@ class Cfg(Connection[ShutdownRequest]):
 
     _library = _LIBRARY
     _prefix = "corosync_cfg_"
-    _service = "cfg"
+    _socket_name = "cfg"
 
     @classmethod
     def initialize(cls) -> Self:

@@ -180,7 +180,7 @@ class Cmap(Connection[Notification]):
 
     _library = _LIBRARY
     _prefix = "cmap_"
-    _service = "cmap"
+    _socket_name = "cmap"
 
     def __init__(self, handle: ctypes.c_uint64, inbox: Inbox[Notification]) -> None:
         """Use ``initialize`` or ``initialize_map``."""

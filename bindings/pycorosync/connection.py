@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Generic, TypeVar
 
 from pycorosync.corotypes import Dispatch, Status
 from pycorosync.library import check
-from pycorosync.listener import check_listener
+from pycorosync.socket_owner import check_owner
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
@@ -65,7 +65,7 @@ class Connection(Generic[E]):
 
     _library: ClassVar[Library]
     _prefix: ClassVar[str]
-    _service: ClassVar[str]
+    _socket_name: ClassVar[str]
 
     def __init__(self, handle: ctypes.c_uint64, inbox: Inbox[E]) -> None:
         """Use ``initialize``."""
@@ -139,8 +139,8 @@ class Connection(Generic[E]):
     @classmethod
     def _connect(cls, verb: str, *arguments: object) -> None:
         """Call the C function that opens a connection, unless another user listens in corosync's place."""
-        function = cls._library.function(verb)
-        check_listener(cls._service, verb)
+        function = cls._library.function(verb)  # first: a missing library is reported even if corosync is down
+        check_owner(cls._socket_name, verb)
         check(function(*arguments), verb)
 
     def _call(self, verb: str, *arguments: object, subject: str = "") -> None:

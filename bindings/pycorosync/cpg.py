@@ -255,7 +255,7 @@ class Cpg(Connection[Event]):
 
     _library = _LIBRARY
     _prefix = "cpg_"
-    _service = "cpg"
+    _socket_name = "cpg"
 
     _group: str | None = None
     _has_joined = False

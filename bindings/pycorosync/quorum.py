@@ -117,7 +117,7 @@ class Quorum(Connection[Event]):
 
     _library = _LIBRARY
     _prefix = "quorum_"
-    _service = "quorum"
+    _socket_name = "quorum"
 
     quorum_type: QuorumType
 

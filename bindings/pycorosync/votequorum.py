@@ -178,7 +178,7 @@ class Votequorum(Connection[Event]):
 
     _library = _LIBRARY
     _prefix = "votequorum_"
-    _service = "votequorum"
+    _socket_name = "votequorum"
 
     @classmethod
     def initialize(cls) -> Self:

@@ -117,4 +117,4 @@ def serves(who: str, mastership: Mastership | None) -> str:
 
 def nobody_serves(snapshot: Snapshot) -> str:
     """Return the sentence that no master is known. It claims only as much as this node can know."""
-    return serves("nobody" if snapshot.hears_majority else "nobody heard here", snapshot.mastership)
+    return serves("nobody" if snapshot.would_know_master else "nobody heard here", snapshot.mastership)

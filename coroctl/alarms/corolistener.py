@@ -11,7 +11,7 @@ from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, 
 SKEW_MS: Final = 1000
 """If wall clocks differ by more than this, logs are hard to compare."""
 
-_STAYS: Final = "on a slave the alarm stays until systemctl restart corolistener"
+_STAYS: Final = "the alarm ends when that node serves again, or when you restart its corolistener"
 ADVICE: Final = {
     "OLDER_STATE": "two hosts may have one nodeid, or an old disk was restored: see the log",
     "TWINS": "stop one of the two, and give it another nodeid",
@@ -27,8 +27,8 @@ ADVICE: Final = {
     "TAKEOVER": (
         "its fence agent is being called; if it surely has no power: coroctl confirm-dead NODE (takeover_waits: fence)"
     ),
-    "SERVICE": f"journalctl -u {{service}} says why; {_STAYS}",
-    "PROMOTION": f"journalctl -u corolistener -u {{service}} says why; {_STAYS}",
+    "SERVICE": f"see journalctl -u {{service}}, and try service_check if there is one; {_STAYS}",
+    "PROMOTION": f"journalctl -u corolistener and the service's unit say which step; {_STAYS}",
     "NOT_STAGED": "look at that node's disk and at its corolistener; it takes the file later by itself",
 }
 """Advice by the code of the daemon's alarm (coroctl.decision.actions.Alarm). {service} is the service's unit."""
@@ -158,8 +158,8 @@ def _master(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
     elif holder is None:
         why = "; ".join(f"{label(node)}: {node.reason}" for node in snapshot.nodes if node.reason) or "no node says why"
         todo = "wait for an election if a node has just failed; else see why none of them may"
-        if not snapshot.hears_majority:
-            todo = "run coroctl status on another node, where a master may be known; then mend what these reasons say"
+        if not snapshot.would_know_master:
+            todo = "run coroctl status on another node, which may know a master; then remove the listed causes"
         yield Alarm(Severity.CRITICAL, Kind.MASTER, f"{nobody}: {why}", todo, which="none")
     elif holder.eligible is False:
         yield _none_may(snapshot, nobody, holder)

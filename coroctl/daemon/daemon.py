@@ -54,7 +54,7 @@ if TYPE_CHECKING:
 
 BEATS_A_WATCHDOG = 4
 BEAT_AGAIN_S = 0.01
-"""Seconds until a sign of life is sent again if systemd's queue was full. Any local user can fill it."""
+"""Seconds until a sign of life is sent again if systemd did not take it: any local user can fill its queue."""
 SHORT_OF = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
 END_S = 20
 """Most seconds that a clean shutdown takes, apart from stopping the service."""

@@ -87,11 +87,11 @@ def from_commands(deadline: float, missing: LibraryMissing | LibraryTooOld) -> S
     """Ask corosync's tools, which do not need that library. The snapshot's gaps name it."""
     from coroctl.model import MissingData
     from coroctl.sources.corosync import tools
-    from pycorosync.listener import check_listener
+    from pycorosync.socket_owner import check_owner
 
     try:
-        for service in tools.SERVICES:
-            check_listener(service, "connect")
+        for name in tools.SOCKETS:
+            check_owner(name, "connect")
         snapshot = tools.ask(deadline - time.monotonic())
     except (CorosyncLost, CorosyncBusy) as error:
         return error

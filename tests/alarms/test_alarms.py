@@ -98,7 +98,7 @@ def test_a_node_that_hears_no_majority_of_daemons_does_not_claim_that_nobody_ser
 
 def test_the_advice_about_the_service_names_its_unit() -> None:
     ended = served(service="web.service", alarms=(Trouble("it has ended", code="SERVICE"),))
-    assert only(ended, Kind.LISTENER).todo.startswith("journalctl -u web.service says why")
+    assert only(ended, Kind.LISTENER).todo.startswith("see journalctl -u web.service,")
 
 
 def test_a_node_that_is_gone_is_one_alarm_not_one_for_each_of_its_links() -> None:
@@ -301,7 +301,7 @@ def test_what_the_daemon_has_found() -> None:
         ),
     )
     assert [alarm.severity for alarm in found(snapshot, Kind.LISTENER)] == [Severity.CRITICAL] * 2 + [Severity.WARNING]
-    assert "-u m.service" in found(snapshot, Kind.LISTENER)[0].todo
+    assert "service's unit" in found(snapshot, Kind.LISTENER)[0].todo
     assert [alarm.code for alarm in found(snapshot, Kind.LISTENER)] == [
         "corolistener.promotion",
         "corolistener",

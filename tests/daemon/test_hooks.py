@@ -79,11 +79,13 @@ async def test_programs_run_in_order_and_know_what_happened(tmp_path: Path) -> N
 
 
 async def test_one_that_fails_and_one_that_hangs_stop_nobody(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    objection = hooks.objection
+
     def check_and_set_limit(program: Path) -> str:
+        """Give only the hook that hangs a short limit: on a busy machine the others might exceed it, too."""
         monkeypatch.setattr(hooks, "TIMEOUT_S", 0.3 if program.name == "2-hangs" else 100)
         return objection(program)
 
-    objection = hooks.objection
     monkeypatch.setattr(hooks, "objection", check_and_set_limit)
     folder = tmp_path / "hooks.d"
     put(folder, "1-fails", "echo no >&2; exit 3")

@@ -75,7 +75,7 @@ def failing(error: Exception) -> Callable[[], Snapshot]:
 def test_the_tools_answer_where_a_library_cannot(
     error: PycorosyncError, conf: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(tools, "SERVICES", ())
+    monkeypatch.setattr(tools, "SOCKETS", ())
     monkeypatch.setattr(tools, "ask", lambda _: WELL._replace(source=Source.COMMANDS))
     answer = query._within(failing(error), str(conf))
     assert (answer.source, answer.gaps[-1].reason) == (Source.COMMANDS, str(error))

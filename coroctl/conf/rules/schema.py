@@ -319,7 +319,8 @@ def _check(key: Key, value: str) -> str:
     if not value.isascii() or not value.isprintable() or " " in value or len(value) > URI_MAX:
         return f"a URI has at most {URI_MAX} printable ASCII characters, and no blanks"
     try:
-        host, port = urlsplit(value).hostname, urlsplit(value).port
+        parts = urlsplit(value)
+        host, port = parts.hostname, parts.port
     except ValueError as error:
         return f"the address is malformed: {error}"
     if port == 0:

@@ -288,7 +288,7 @@ class FormerFormat:
     )
 
     def write(self, value: AdvertisedState) -> bytes:
-        if value.reason is Reason.NO_GUARD:  # Release 0.1 does not know it; the other reason bars the same.
+        if value.reason is Reason.NO_GUARD:  # Release 0.1 does not know it. Both reasons allow only a coordinator.
             value = value._replace(reason=Reason.PROMOTION_FAILED)
         *state, staged, proposal = to_release_0_1(value)
         common = value[: len(COMMON)]

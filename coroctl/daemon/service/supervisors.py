@@ -19,7 +19,7 @@ GUARD_UNIT = "corolistener-guard.service"
 
 
 class GuardMissing(CoroctlError):
-    """No guard runs on this node: the node must not act as master."""
+    """No guard runs on this node, so the service must not be started."""
 
 
 class Systemd:
@@ -77,7 +77,7 @@ LOOKS_US = 5_000_000
 
 
 class GuardLink:
-    """Wakes the guard. If the guard cannot be woken, nothing that a master does may begin."""
+    """Wakes the guard. If the guard cannot be woken, the service must not be started."""
 
     def __init__(self, path: Path, grace_us: int = 1_000_000) -> None:
         self._path = str(path)

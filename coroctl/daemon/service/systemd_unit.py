@@ -73,7 +73,7 @@ class SystemdUnit:
         """How often `stop` or `kill` was called. They win over a start that was requested before."""
         self._permits = 0
         """How often a start was permitted."""
-        self._ended_after: int | None = None
+        self._permits_at_last_end: int | None = None
         """The value of `_permits` when systemd last confirmed the unit's end; None if it never has."""
 
     async def prepare(self) -> None:
@@ -102,7 +102,7 @@ class SystemdUnit:
 
     async def start(self, before: int, timeout_s: float, permit: Callable[[], None] = lambda: None) -> None:
         """Start the unit, and return when it runs. It is not started at or after ``before`` (CLOCK_BOOTTIME, us; 0: no
-        limit), nor if this node has no lease. `permit` is called just before, and must let `guard.py may-start` pass.
+        limit), nor if this node has no lease. `permit` is called just before, to let `guard.py may-start` pass.
 
         Raises TooLate in these cases, and ServiceError if the start was refused, failed, or took too long. In the last
         case the start is still under way: another `start` waits for it, `stop` or `kill` ends it.
@@ -183,12 +183,12 @@ class SystemdUnit:
     async def _end(self, timeout_s: float, *, kill: bool) -> None:
         """End the unit. The caller has withdrawn the permission to start it.
 
-        If systemd has confirmed the end since the last permission, no start can have passed the unit's condition. Then
-        systemd is not needed: so a node whose systemd hangs, and that could not start the service, can hand over.
+        If no start was permitted since systemd last confirmed the unit's end, none can have passed the ExecCondition.
+        Then systemd is not called, so that a node whose systemd hangs can hand the role on.
         """
         self._ends += 1
         permits = self._permits
-        if permits == self._ended_after and not guard.processes(self.unit):
+        if permits == self._permits_at_last_end and not guard.processes(self.unit):
             return
         try:
             async with asyncio.timeout(timeout_s):
@@ -198,7 +198,7 @@ class SystemdUnit:
         except TimeoutError:
             left = len(guard.processes(self.unit))
             raise ServiceError(f"{self.unit} has not ended in {timeout_s:g} s; processes left: {left}") from None
-        self._ended_after = permits
+        self._permits_at_last_end = permits
 
     async def _stop_once(self, *, kill: bool) -> None:
         if kill:

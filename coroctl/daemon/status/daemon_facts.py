@@ -138,9 +138,7 @@ def safety_warnings(dead_man: DeadMan, *, guard: bool) -> Iterator[Warned]:
         text = "not safe against a frozen process: nftables is not usable, only the address's lifetime serves"
         yield Warned("NO_DEAD_MAN", text)
     if not guard:
-        yield Warned(
-            "NO_GUARD", "no guard: the service is not started there, and one that runs could outlive its lease"
-        )
+        yield Warned("NO_GUARD", "no guard: the service cannot be started, and a running one could outlive its lease")
 
 
 def dead_man_of(resources: MasterResources) -> DeadMan:

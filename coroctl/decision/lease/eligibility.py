@@ -62,7 +62,7 @@ def removed(ctx: StepContext) -> bool:
 
 
 def lacks_guard(ctx: StepContext) -> bool:
-    """Return True if a promotion would fail, because no service is started without the guard. A master stays."""
+    """Return True if this node needs a guard to become master, and has none. A master keeps its role."""
     return not ctx.environment.guard_runs and bool(ctx.files.settings.service) and not ctx.role_change.has_resources
 
 

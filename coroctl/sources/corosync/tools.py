@@ -30,8 +30,8 @@ if TYPE_CHECKING:
     from coroctl.model import Node, Qdevice
     from coroctl.sources.corosync.keys import Value
 
-SERVICES = ("cmap", "cfg", "quorum")
-"""The services of every corosync that the tools connect to. The tools do not check who answers."""
+SOCKETS = ("cmap", "cfg", "quorum")
+"""The tools connect to these, and do not check who answers. They use votequorum only if corosync provides it."""
 _TOTEM_2 = "runtime.totem.pg.mrp.srp."
 """Below this prefix corosync 2.4 has the members and what corosync 3 has below ``stats.srp.``."""
 _MEMBERS_2 = f"{_TOTEM_2}members."

@@ -171,6 +171,7 @@ async def test_a_dead_link_is_passed_over() -> None:
 
 
 async def test_a_silent_link_is_passed_over_in_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    assert tcp_client.NEXT_S <= 0.2
     for end in (tcp_client, tcp_server):
         monkeypatch.setattr(end, "PULL_S", DEADLINE_S)
     async with served() as server:

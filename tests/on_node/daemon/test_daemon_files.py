@@ -118,6 +118,7 @@ async def test_an_edit_is_approved_though_a_user_has_taken_the_names_of_corosync
         os.mkfifo(path)
         os.chown(path, 65534, 65534)
     try:
+        assert subprocess.run(["corosync", "-t"], capture_output=True, check=False).returncode, "the fault does no harm"
         assert (await Node(tmp_path).edited(4711)).version == version(CONF.read_bytes()) + 1
     finally:
         for path in taken:

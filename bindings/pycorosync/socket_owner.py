@@ -25,8 +25,8 @@ _CREDENTIALS = struct.Struct("iII")
 """struct ucred: pid, uid, gid."""
 
 
-def check_listener(service: str, verb: str) -> None:
-    """Return if corosync may be trusted to answer for ``service`` (cmap, cfg, cpg, quorum or votequorum).
+def check_owner(name: str, verb: str) -> None:
+    """Check who listens on the socket ``name``: cmap, cfg, cpg, quorum or votequorum.
 
     Raises CorosyncImpostor if another user listens, CorosyncLost if nobody does, and CorosyncBusy if too many
     connections wait to be accepted. ``verb`` names the call in the error. Does not block.
@@ -34,18 +34,18 @@ def check_listener(service: str, verb: str) -> None:
     if os.access(_IN_FILE_SYSTEM, os.F_OK):
         return
     try:
-        pid, uid = _listener(service)
+        pid, uid = _owner(name)
     except OSError as error:
         check(Status.TRY_AGAIN if isinstance(error, BlockingIOError) else Status.LIBRARY, verb)
     else:
         if uid not in (0, os.geteuid()):
-            taken = f"process {pid} of user {uid} has taken corosync's socket @{service}"
+            taken = f"process {pid} of user {uid} has taken corosync's socket @{name}"
             raise CorosyncImpostor(verb, Status.SECURITY.name, f"{taken}: end it, then restart corosync")
 
 
-def _listener(service: str) -> tuple[int, int]:
+def _owner(name: str) -> tuple[int, int]:
     """Return the pid and uid of the process that listens. Nothing is sent to it. Raises OSError."""
     with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK) as probe:
-        probe.connect(f"\0{service}".ljust(_NAME_BYTES, "\0"))
+        probe.connect(f"\0{name}".ljust(_NAME_BYTES, "\0"))
         pid, uid, _ = _CREDENTIALS.unpack(probe.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size))
     return pid, uid
