@@ -203,7 +203,8 @@ class Daemon:
         if vip is not None and state.claim.lease_state is LeaseState.HOLDER and state.role_change.serving:
             with contextlib.suppress(clock.TooLate):
                 await self.master.add_address(vip, lease_until)
-        await master_resources.start(self.master.resources, self.reporter.note)
+        await master_resources.start(self.master.resources)
+        await master_resources.prepare(self.master.resources.service, self.reporter.note)
         self.peer_network.serve(self._answer)
         self._tasks.begin(self.node_info.loads.ask_on())
         await self._sockets.start()

@@ -49,9 +49,15 @@ class MasterResources(NamedTuple):
     service_watch: ServiceWatch | None = None
 
 
-def make(config: MasterConfig, post_event: Callable[[Event], None], note: Note) -> MasterResources:
-    """Create the objects. This installs the dead-man in the kernel, and changes nothing else."""
-    service = SystemdUnit(config.service) if config.service else None
+def make(
+    config: MasterConfig, service: SystemdUnit | None, post_event: Callable[[Event], None], note: Note
+) -> MasterResources:
+    """Create the objects. This installs the dead-man in the kernel, and changes nothing else.
+
+    `service` is the unit used so far. If the configuration still names it, it is kept: it knows whether it has ended.
+    """
+    if service is None or service.unit != config.service:
+        service = SystemdUnit(config.service) if config.service else None
     watch = ServiceWatch(service, config, post_event) if service else None
     return MasterResources(
         config, _address_resources(config, post_event, note) if config.address else None, service, watch
@@ -106,16 +112,20 @@ async def clear_former(former: GuardFacts, config: MasterConfig, note: Note) -> 
         note(Level.WARNING, "leftovers", why=str(error))
 
 
-async def start(resources: MasterResources, note: Note) -> None:
-    """Start watching, and make the service's unit check the lease before it starts. Takes as long as systemd does."""
+async def start(resources: MasterResources) -> None:
+    """Start watching the dead-man, the uplink and the address."""
     if resources.vip is not None:
         if resources.vip.dead_man_watch is not None:
             resources.vip.dead_man_watch.start()
         resources.vip.uplink.start()
         await resources.vip.watch.start()
-    if resources.service is not None:
-        await resources.service.prepare()
-        for warning in await resources.service.preflight():
+
+
+async def prepare(service: SystemdUnit | None, note: Note) -> None:
+    """Make the unit check the lease before it starts. Takes as long as systemd does; raises ServiceError."""
+    if service is not None:
+        await service.prepare()
+        for warning in await service.preflight():
             note(Level.WARNING, "manager", text=warning)
 
 

@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 AT_ONCE = ("ports", "service_check", "service_start_s", "service_stop_s", "service_kill_ms")
 """The fields of MasterConfig that change while the service runs."""
 NUDGE_US = 1_000_000
+PREPARE_AGAIN_S = 5.0
 ABOUT_ADDRESS = frozenset({Step.ADD_ADDRESS, Step.REMOVE_ADDRESS, Step.SILENCE_ADDRESS, Step.RESTORE_DEAD_MAN})
 LOCKS = WorkerThread("lock files")
 """A thread of its own: requests from other nodes for files on a hung disk could occupy the loop's few threads."""
@@ -58,7 +59,7 @@ class Master:
         tasks: Tasks,
     ) -> None:
         self._make = partial(master_resources.make, post_event=post_event, note=note)
-        self.resources = self._make(config)
+        self.resources = self._make(config, None)
         self._next: MasterConfig | None = None
         """The configuration to switch to as soon as no resource of the present one is in use."""
         self._tasks = tasks
@@ -106,15 +107,31 @@ class Master:
                 on=role_change.serving and not role_change.demoting and not role_change.steps
             )
         if self._next is not None and not role_change.has_resources and not role_change.cleaning:
-            former, self.resources, self._next = self.resources, self._make(self._next), None
+            former, self.resources, self._next = self.resources, self._make(self._next, self.resources.service), None
             self._tasks.begin(self._replace(former))
 
     async def _replace(self, former: MasterResources) -> None:
         """Stop the unused former resources and start the new ones, whose dead-man rules are in place already."""
         await master_resources.stop(former)
-        if former.service is not None and former.config.service != self.resources.config.service:
-            await former.service.withdraw()
-        await master_resources.start(self.resources, self._note)
+        await master_resources.start(self.resources)
+        if former.service is not self.resources.service:
+            await self._change_unit(former.service, self.resources.service)
+
+    async def _change_unit(self, former: SystemdUnit | None, service: SystemdUnit | None) -> None:
+        """Move the check of the lease to another unit. Try again until systemd does that, or the unit changes again."""
+        warned = ""
+        while service is self.resources.service:
+            try:
+                if former is not None:
+                    await former.withdraw()
+                await master_resources.prepare(service, self._note)
+            except ServiceError as error:
+                if str(error) != warned:
+                    warned = str(error)
+                    self._note(Level.WARNING, "manager", text=warned)
+                await asyncio.sleep(PREPARE_AGAIN_S)
+            else:
+                return
 
     # The dead-man. The kernel thread makes its calls in the order in which they were requested (kernel_threads.py).
 

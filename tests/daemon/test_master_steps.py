@@ -6,16 +6,20 @@ import asyncio
 import threading
 from typing import TYPE_CHECKING
 
+from coroctl.daemon import master_resources, master_steps
 from coroctl.daemon.master_steps import Master
 from coroctl.daemon.node_config import MasterConfig
 from coroctl.daemon.service.lock_files import SERVICE_LOCK
 from coroctl.daemon.service.supervisors import GuardLink
+from coroctl.daemon.service.systemd_unit import ServiceError, SystemdUnit
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.actions import Step
 from coroctl.decision.state import RoleChange
 
 if TYPE_CHECKING:
     from pathlib import Path
+
+    import pytest
 
     from coroctl.daemon.event_log.entries import Level, Value
     from coroctl.decision.events import Event
@@ -80,4 +84,38 @@ async def test_new_checks_count_at_once_unless_they_are_for_another_service(tmp_
     assert master.resources.config == first
     master.configure(checked._replace(lock_dir="/elsewhere"))
     assert master.resources.config == checked
+    guard.close()
+
+
+async def test_a_new_configuration_needs_systemd_only_for_a_new_unit_and_waits_for_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    asked: list[str] = []
+    warnings: list[Value] = []
+    prepared = asyncio.Event()
+
+    async def answers_the_third_time(service: SystemdUnit, _note: object) -> None:
+        asked.append(service.unit)
+        if len(asked) < 3:
+            raise ServiceError("systemd does not answer")
+        prepared.set()
+
+    def note(level: Level, name: str, **details: Value) -> None:
+        warnings.append(details["text"])
+
+    monkeypatch.setattr(master_resources, "prepare", answers_the_third_time)
+    monkeypatch.setattr(master_steps, "PREPARE_AGAIN_S", 0)
+    first = MasterConfig("", 32, "", "coroctl-a.service", 30, 30, 500, (), str(tmp_path), "")
+    guard, tasks = GuardLink(tmp_path / "guard"), Tasks()
+    master = Master(first, unposted, tmp_path / "run.json", guard, note, unasked, tasks)
+    unit = master.resources.service
+    master.configure(first._replace(lock_dir="/elsewhere"))
+    master.stepped(RoleChange())
+    await asyncio.gather(*tasks._tasks)
+    assert (master.resources.config.lock_dir, master.resources.service, asked) == ("/elsewhere", unit, [])
+    master.configure(first._replace(service="coroctl-b.service"))
+    master.stepped(RoleChange())
+    await asyncio.wait_for(prepared.wait(), DEADLINE_S)
+    assert (asked, warnings) == (["coroctl-b.service"] * 3, ["systemd does not answer"])
+    await tasks.close()
     guard.close()
