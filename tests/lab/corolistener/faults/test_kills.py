@@ -117,6 +117,7 @@ def tells(cluster: Cluster, name: str, what: str) -> bool:
 def test_the_service_ends_again_and_again(cluster: Cluster) -> None:
     """It is started again twice. Then another node takes the role."""
     master = cluster.settle()
+    cluster.wait_hold_offs()
     before = cluster.leases()
     for _ in range(2):
         kill_and_wait(cluster, master, "vmmgr")
