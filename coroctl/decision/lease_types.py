@@ -142,7 +142,7 @@ class Reason(Enum):
     UPLINK = "the device of the cluster address is down"
     PING = "ping_target does not answer"
     PROMOTION_FAILED = "it has recently failed as master"
-    NO_GUARD = "corolistener-guard does not run there"
+    NO_GUARD = "no guard runs there"
 
 
 ONLY_COORDINATOR = frozenset(

@@ -131,7 +131,7 @@ def test_a_node_without_its_guard_is_passed_over_and_every_node_says_so(cluster:
     lab.run(second, "systemctl", "stop", "corolistener-guard")
 
     def says_why(name: str) -> bool:
-        return "corolistener-guard does not run there" in lab.run(name, "coroctl", "status")
+        return "no guard runs there" in lab.run(name, "coroctl", "status")
 
     until(lambda: all(map(says_why, lab.names)), 60, "all nodes to know that it cannot take over")
     refused = lab.ask(master, "coroctl", "promote", second, "--yes")
