@@ -41,6 +41,10 @@ _WARNINGS: Final = {
         "make nftables usable (kernel module nf_tables, package libnftables1), then restart corolistener",
     ),
     "NO_GUARD": (Kind.GUARD, "systemctl start corolistener-guard, and look why it was not running"),
+    "NO_SYSTEMD": (
+        Kind.LISTENER,
+        "see with top what keeps systemd busy, and end it: any user can flood /run/systemd/notify",
+    ),
     "SERVICE_CHECK": (
         Kind.LISTENER,
         "remove the cause (only root may be able to change a program); until then only unit and ports are watched",

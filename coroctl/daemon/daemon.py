@@ -31,15 +31,15 @@ from coroctl.daemon.peers.peer_network import PeerNetwork
 from coroctl.daemon.peers.tcp_protocol import About, Question, Reply
 from coroctl.daemon.preflight.draft_config import drafted
 from coroctl.daemon.reporter import Reporter
-from coroctl.daemon.service.supervisors import GuardLink, Systemd
+from coroctl.daemon.service.supervisors import GuardLink, Systemd, SystemdProbe
 from coroctl.daemon.state import state_file
 from coroctl.daemon.state.runtime_file import read_facts, read_run
 from coroctl.daemon.status.daemon_facts import facts_of, warnings_of
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.snapshot import status, visible
 from coroctl.daemon.worker_thread import Tasks
+from coroctl.decision import events
 from coroctl.decision.core import Start
-from coroctl.decision.events import CorosyncGone, Guard, Membership, Stop
 from coroctl.decision.lease.peers import contacts
 from coroctl.decision.lease_types import LeaseState
 
@@ -88,6 +88,7 @@ class Daemon:
         self.reporter = Reporter(event_log, self.recent_history, self._configured, self._stepped)
         note = self.reporter.note
         self._systemd = Systemd()
+        self._systemd_probe = SystemdProbe()
 
         # corosync, its file, and the other nodes
         self._corosync = Corosync(self.loop, self._heard_corosync)
@@ -240,6 +241,7 @@ class Daemon:
         await self.reporter.hooks.close()
         await self._event_log.close()
         self.guard.close()
+        self._systemd_probe.close()
         self._systemd.close()
 
     # News from corosync, from the core, and from other nodes
@@ -250,12 +252,12 @@ class Daemon:
             case View():
                 self.view = event
                 self._first_report.set()
-                self.core_loop.post_event(Membership(event.members, event.quorate))
+                self.core_loop.post_event(events.Membership(event.members, event.quorate))
             case Gone(why):
                 if self.view is not None:
                     self.reporter.note(Level.WARNING, "corosync-lost", why=why)
                 self.view = None
-                self.core_loop.post_event(CorosyncGone())
+                self.core_loop.post_event(events.CorosyncGone())
             case Reloaded():
                 self._tasks.begin(self.file.reread(event))
             case Links():
@@ -291,7 +293,11 @@ class Daemon:
             self._systemd.status(f"{self._role.value}, term {self._term}")
         self.master.stepped(state.role_change)
         if (runs := self.guard.is_there()) != state.environment.guard_runs:
-            self.core_loop.post_event(Guard(runs))
+            self.core_loop.post_event(events.Guard(runs))
+        answers = self.master.resources.service is None or self._systemd_probe.answers()
+        if answers != state.environment.systemd_answers:
+            self._share_at = 0
+            self.core_loop.post_event(events.Systemd(answers))
 
     def _share_alarms(self) -> None:
         """Have the next heartbeats tell the other nodes this node's alarms and warnings."""
@@ -330,7 +336,7 @@ class Daemon:
 
     async def _leave(self) -> None:
         await self.vm_service.leave()
-        self.core_loop.post_event(Stop())
+        self.core_loop.post_event(events.Stop())
 
     def _unexpected(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         """Log a lack of descriptors or memory: it passes, and the failed call is retried. Any other error is a bug."""

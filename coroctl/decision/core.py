@@ -38,6 +38,7 @@ from coroctl.decision.events import (
     Stop,
     Stored,
     StoreFailed,
+    Systemd,
     Tick,
     Uplink,
     VmCoreAnswered,
@@ -130,6 +131,8 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
             ctx.environment = ctx.environment._replace(carrier=carrier, ping=ping)
         case Guard(runs):
             ctx.environment = ctx.environment._replace(guard_runs=runs)
+        case Systemd(answers):
+            ctx.environment = ctx.environment._replace(systemd_answers=answers)
         case Stored(number):
             persistence.stored(ctx, number)
         case StoreFailed(number, why):

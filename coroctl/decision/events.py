@@ -50,6 +50,12 @@ class Guard(NamedTuple):
     runs: bool
 
 
+class Systemd(NamedTuple):
+    """systemd has stopped answering, or answers again. Until the first such event, it counts as answering."""
+
+    answers: bool
+
+
 class Stored(NamedTuple):
     """fsync has returned for the Store with this number."""
 
@@ -190,6 +196,7 @@ Event = (
     | CorosyncGone
     | Uplink
     | Guard
+    | Systemd
     | Stored
     | StoreFailed
     | DeadManCommitted

@@ -143,10 +143,13 @@ class Reason(Enum):
     PING = "ping_target does not answer"
     PROMOTION_FAILED = "it has recently failed as master"
     NO_GUARD = "no guard runs there"
+    NO_SYSTEMD = "its systemd does not answer"
 
 
+CANNOT_START = frozenset({Reason.NO_GUARD, Reason.NO_SYSTEMD})
+"""A node with one of these reasons could not start the service."""
 ONLY_COORDINATOR = frozenset(
-    {Reason.SUSPENDED, Reason.PRIO_ZERO, Reason.UPLINK, Reason.PING, Reason.NO_GUARD, Reason.PROMOTION_FAILED},
+    {Reason.SUSPENDED, Reason.PRIO_ZERO, Reason.UPLINK, Reason.PING, Reason.PROMOTION_FAILED, *CANNOT_START},
 )
 """A node with one of these reasons may hold the lease, but not the address. Every other reason bars both."""
 

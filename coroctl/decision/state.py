@@ -62,6 +62,7 @@ class Environment(NamedTuple):
     carrier: bool = True
     ping: bool = True
     guard_runs: bool = True
+    systemd_answers: bool = True
     majority_at: int = 0
     """When this node last heard a majority."""
     paused: bool | None = None

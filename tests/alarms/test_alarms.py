@@ -311,7 +311,7 @@ def test_what_the_daemon_has_found() -> None:
     assert only(snapshot, Kind.GUARD).todo.startswith("systemctl start corolistener-guard")
 
 
-@pytest.mark.parametrize("code", ["NO_DEAD_MAN", "NO_GUARD", "SERVICE_CHECK", "NETWORK"])
+@pytest.mark.parametrize("code", ["NO_DEAD_MAN", "NO_GUARD", "NO_SYSTEMD", "SERVICE_CHECK", "NETWORK"])
 def test_a_warning_is_the_same_warning_on_every_node(code: str) -> None:
     warnings = (Trouble("something is unsafe", code=code),)
     nodes = tuple(node._replace(alarms=warnings) if node.nodeid == TWO else node for node in WELL.nodes)

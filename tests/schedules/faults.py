@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.daemon.service.supervisors import PROBE_US
 from coroctl.decision.actions import LoadFile, RenewDeadMan, RunStep, Send, StageFile, Step, Store
-from coroctl.decision.events import AddressGone, CorosyncGone, DeadManGone, Guard, ServiceLost, Uplink
+from coroctl.decision.events import AddressGone, CorosyncGone, DeadManGone, Guard, ServiceLost, Systemd, Uplink
 from coroctl.decision.operator_requests import ABOUT_VMS, COLD, ChangeKind
 from coroctl.decision.settings import Member
 from coroctl.decision.vms.actions import Command, StoreOperations
@@ -367,6 +368,17 @@ def guard_stops(cluster: Cluster, fault: Fault) -> None:
     later(cluster, fault, sim_node.deliver, Guard(runs=True))
 
 
+def systemd_hangs(cluster: Cluster, fault: Fault) -> None:
+    """Let the node's systemd hang. The daemon notices that after one probe; a start or a stop fails after two."""
+    sim_node = cluster.sim_nodes[NodeId(fault.node)]
+    for step in (Step.START_SERVICE, Step.STOP_SERVICE) if sim_node.services.service_runs else (Step.START_SERVICE,):
+        break_step(cluster, fault._replace(extra=(step.name,)))
+        break_step(cluster, fault._replace(extra=(step.name, 2 * PROBE_US // MS)))
+    if fault.us > PROBE_US:
+        cluster.timeline.after(PROBE_US, sim_node.deliver, Systemd(answers=False))
+        later(cluster, fault, sim_node.deliver, Systemd(answers=True))
+
+
 def service_ends(cluster: Cluster, fault: Fault) -> None:
     """End the service's processes, as if by themselves."""
     sim_node = cluster.sim_nodes[NodeId(fault.node)]
@@ -511,6 +523,7 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.BREAK: break_step,
     Kind.UPLINK: uplink,
     Kind.GUARD_STOPS: guard_stops,
+    Kind.SYSTEMD_HANGS: systemd_hangs,
     Kind.ADDRESS_GONE: address_gone,
     Kind.SERVICE_ENDS: service_ends,
     Kind.FLUSH: flush,

@@ -74,8 +74,8 @@ def test_the_generator_draws_every_kind_of_fault() -> None:
     about_machines = {Kind.DEFINE_VM, Kind.VM_GONE, Kind.REPLICA_LOST, Kind.REPLICA_OLD}
     about_machines |= {Kind.COMMAND_FAILS, Kind.COMMAND_SLOW, Kind.ARRIVES, Kind.PULL_SLOW, Kind.MIGRATION}
     about_fences = {Kind.AGENT, Kind.ON, Kind.SHUTDOWN, Kind.HALT}
-    # To the core a stopped guard is what a lost uplink is; a further kind would change the schedule of every seed.
-    assert drawn == set(Kind) - about_machines - about_fences - {Kind.SERVES, Kind.GUARD_STOPS}
+    # To the core a stopped guard or a hung systemd is much like a lost uplink; a further kind would change every seed.
+    assert drawn == set(Kind) - about_machines - about_fences - {Kind.SERVES, Kind.GUARD_STOPS, Kind.SYSTEMD_HANGS}
 
 
 def test_shrinking_keeps_only_what_is_needed() -> None:

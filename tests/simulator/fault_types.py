@@ -55,6 +55,7 @@ class Kind(Enum):
     BREAK = "break"
     UPLINK = "uplink"
     GUARD_STOPS = "guard-stops"
+    SYSTEMD_HANGS = "systemd-hangs"
     ADDRESS_GONE = "address-gone"
     SERVICE_ENDS = "service-ends"
     FLUSH = "flush"

@@ -16,7 +16,7 @@ from coroctl.daemon.event_log.entries import Level, Value
 from coroctl.daemon.peers.change_author import ChangeAuthor
 from coroctl.daemon.peers.tcp_protocol import Fit
 from coroctl.daemon.preflight.inputs import Draft, LookedUp, Lookup, Plan
-from coroctl.daemon.preflight.preflight import refusal, run_checks
+from coroctl.daemon.preflight.preflight import makes_master, refusal, run_checks
 from coroctl.decision.events import Asked
 from coroctl.decision.operator_requests import ABOUT_VMS, Answer, ChangeKind, Edit, Request, Verdict
 
@@ -36,8 +36,6 @@ FAILBACK = "failback"
 """The check whose override is also passed on to the lease holder."""
 DENIED_EVERY_US = 1_000_000
 """Microseconds between two logged refusals of one user, so that they leave room for other events in the log."""
-TAKERS = frozenset({ChangeKind.PRIORITY, ChangeKind.PROMOTE, ChangeKind.RESUME})
-"""Changes that may make a node master: the service on that node is checked first."""
 
 
 class DaemonParts(NamedTuple):
@@ -120,16 +118,15 @@ class ChangeRequests:
         draft, fit, vm = Draft(), Fit("", "not asked"), Lookup()
         if edit.verb is ChangeKind.VM_ADOPT:
             vm = await daemon.vms.find(edit.node, edit.text)
-        elif edit.verb in TAKERS:
-            draft, fit = await asyncio.gather(
-                daemon.draft(edit._replace(request="asked"), wanted), daemon.fit(edit.node)
-            )
         elif edit.verb not in ABOUT_VMS:
             draft = await daemon.draft(edit._replace(request="asked"), wanted)
-        wanted, state = self._wanted(edit), self._state()
-        plan = Plan(edit, self._node(edit), draft.settings or state.files.settings, wanted)
-        looked_up = LookedUp(draft, fit, vm)
-        return run_checks(state, daemon.clock(), daemon.facts(), plan, seen, looked_up, daemon.vms.known())
+            if makes_master(self._state(), daemon.clock(), self._plan(edit, draft)):
+                fit = await daemon.fit(edit.node)
+        plan, looked_up = self._plan(edit, draft), LookedUp(draft, fit, vm)
+        return run_checks(self._state(), daemon.clock(), daemon.facts(), plan, seen, looked_up, daemon.vms.known())
+
+    def _plan(self, edit: Edit, draft: Draft) -> Plan:
+        return Plan(edit, self._node(edit), draft.settings or self._state().files.settings, self._wanted(edit))
 
     def _node(self, edit: Edit) -> NodeId:
         return self._state().instance.node if edit.verb is ChangeKind.ADOPT else edit.node

@@ -27,6 +27,7 @@ from coroctl.daemon.peers.codec import (
     optional,
 )
 from coroctl.decision.lease_types import (
+    CANNOT_START,
     AdvertisedState,
     Ballot,
     Entry,
@@ -90,6 +91,7 @@ REASON = Choice(
     Reason.PING,
     Reason.PROMOTION_FAILED,
     Reason.NO_GUARD,
+    Reason.NO_SYSTEMD,
 )
 VERB = Choice(*ChangeKind)
 VERDICT = Choice(Verdict.OK, Verdict.REFUSED, Verdict.UNKNOWN)
@@ -288,7 +290,7 @@ class FormerFormat:
     )
 
     def write(self, value: AdvertisedState) -> bytes:
-        if value.reason is Reason.NO_GUARD:  # Release 0.1 does not know it. Both reasons allow only a coordinator.
+        if value.reason in CANNOT_START:  # Release 0.1 does not know these reasons, but one with the same effect.
             value = value._replace(reason=Reason.PROMOTION_FAILED)
         *state, staged, proposal = to_release_0_1(value)
         common = value[: len(COMMON)]

@@ -12,11 +12,12 @@ from typing import TYPE_CHECKING
 from coroctl.changes import ChangeKind, Check, Verdict
 from coroctl.daemon.preflight.failover_forecast import PASSING, master_of, reason_of, surveyed_holder
 from coroctl.daemon.preflight.votes import afterwards, changes_list, margin, quorum_at_risk, votes_in_words
+from coroctl.daemon.status.daemon_facts import NO_SYSTEMD
 from coroctl.daemon.status.node_roles import why_not_master
 from coroctl.decision.config import adopt
 from coroctl.decision.lease import peers
 from coroctl.decision.lease.eligibility import quorate
-from coroctl.decision.lease_types import NOBODY, Identity, Reason
+from coroctl.decision.lease_types import CANNOT_START, NOBODY, Identity, Reason
 from coroctl.decision.operator_requests import Request
 from coroctl.decision.settings import SECOND
 
@@ -230,7 +231,7 @@ def _device(subject: Subject) -> Iterator[Check]:
     where = f"{device} of {subject.label(node)}" if own else f"the address's device of {subject.label(node)}"
     if (own and not ctx.environment.carrier) or reason is Reason.UPLINK:
         yield Check("device", _grave(subject), f"{where} is missing or has no carrier")
-    elif own or (advertised is not None and reason in (None, Reason.PING, Reason.NO_GUARD, Reason.PROMOTION_FAILED)):
+    elif own or (advertised is not None and reason in (None, Reason.PING, Reason.PROMOTION_FAILED, *CANNOT_START)):
         yield Check("device", Verdict.PASS, f"{where} has carrier")
     else:
         first = "it is not heard" if reason is None else f"it names only what bars it first: {reason.value}"
@@ -265,6 +266,16 @@ def _failback(subject: Subject) -> Iterator[Check]:
         yield Check("failback", Verdict.WARN, text)
 
 
+def _can_stop(subject: Subject) -> Iterator[Check]:
+    """Check that the node which loses the role can stop the service: the next one may not start it before."""
+    loses, facts = subject.forecast.loses, subject.facts
+    if loses is None:
+        return
+    if NO_SYSTEMD in dict(facts.warnings if loses == subject.ctx.instance.node else facts.alarms.get(loses, ())):
+        text = f"systemd does not answer on {subject.label(loses)}, so {facts.service} cannot be stopped there"
+        yield Check("systemd", Verdict.FAIL, text)
+
+
 def _successor(subject: Subject) -> Iterator[Check]:
     whole = subject.plan.verb is ChangeKind.RESTORE
     if not subject.leaves and not whole:
@@ -293,11 +304,21 @@ def _quorum(subject: Subject) -> Iterator[Check]:
 
 Finder = Callable[["Subject"], "Iterator[Check]"]
 SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _current, _file, _members, _own_files, _releases, _idle, view)
-ROLE: tuple[Finder, ...] = (_joined, _eligible, _configuration, _device, _service, _failback, _successor, _quorum)
+ROLE: tuple[Finder, ...] = (
+    _joined,
+    _eligible,
+    _configuration,
+    _device,
+    _service,
+    _failback,
+    _can_stop,
+    _successor,
+    _quorum,
+)
 CHECKS: Mapping[ChangeKind, tuple[Finder, ...]] = {
     ChangeKind.NODE_ADD: (*SAFETY, _newcomer, _quorum),
-    ChangeKind.NODE_REMOVE: (*SAFETY, _leaver, _vms, _successor, _quorum),
-    ChangeKind.RESTORE: (*SAFETY, _failback, _successor, _quorum),
+    ChangeKind.NODE_REMOVE: (*SAFETY, _leaver, _vms, _can_stop, _successor, _quorum),
+    ChangeKind.RESTORE: (*SAFETY, _failback, _can_stop, _successor, _quorum),
     ChangeKind.ADOPT: (_source, _file, _idle, view),
 }
 """The checks of a change, in the order in which people read them; of all other changes: SAFETY and ROLE."""

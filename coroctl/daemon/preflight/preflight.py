@@ -55,6 +55,13 @@ def run_checks(
     )
 
 
+def makes_master(state: State, now: int, plan: Plan) -> bool:
+    """Return True if the change gives the role to its node. Only then does that node's service need a check."""
+    ctx = StepContext(state, now, 0)
+    peers.find_heard(ctx)
+    return forecast_failover(ctx, plan).gains == plan.edit.node or plan.verb is ChangeKind.PROMOTE
+
+
 def refusal(found: PreflightResult, forced: Collection[str]) -> str:
     """Return why the change must not be made: failed checks that cannot be, or were not, forced. Empty: it may."""
     wrong = found.failing(forced)

@@ -1,6 +1,6 @@
-"""Sends the daemon's signs of life to systemd (readiness, watchdog), and wakes the guard.
+"""Sends the daemon's signs of life to systemd (readiness, watchdog), checks that systemd answers, and wakes the guard.
 
-Both get datagrams, and sending never blocks. Knows neither the lease nor why messages are sent.
+No call blocks. Knows neither the lease nor why messages are sent.
 """
 
 from __future__ import annotations
@@ -16,6 +16,12 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 GUARD_UNIT = "corolistener-guard.service"
+SYSTEMD_BUS = "/run/systemd/private"
+"""The socket on which systemctl speaks D-Bus with systemd. Only root can connect to it."""
+PROBE_US = 2_000_000
+"""Time between two questions to systemd, within which it must have answered."""
+RECOVERY_US = 6_000_000
+"""Time for which systemd must answer in time before it counts again: a flooded one answers now and then."""
 
 
 class GuardMissing(CoroctlError):
@@ -71,6 +77,57 @@ class Systemd:
             # systemd is restarting itself, or its queue is full. The next sign of life makes up for it.
             return False
         return True
+
+
+class SystemdProbe:
+    """Finds out whether systemd takes requests. Any local user can keep it from that, by a flood of its notify socket.
+
+    The question is the first line of D-Bus's authentication, which has no effect. It waits in systemd's event loop just
+    as a request of systemctl would, and costs far less.
+    """
+
+    def __init__(self, path: str = SYSTEMD_BUS) -> None:
+        self._path = path
+        self._question: socket.socket | None = None
+        self._due = 0
+        self._recovered_at = 0
+
+    def answers(self) -> bool:
+        """Return False while an answer is overdue, and for RECOVERY_US after. Call it often: the calls ask systemd.
+
+        Where there is no systemd to ask, return True: then the start of the service says what is wrong.
+        """
+        now = now_us()
+        if now >= self._due:
+            if self._is_unanswered():
+                self._recovered_at = now + RECOVERY_US
+            else:
+                self._ask()
+                self._due = now + PROBE_US
+        return now >= self._recovered_at
+
+    def close(self) -> None:
+        if self._question is not None:
+            self._question.close()
+            self._question = None
+
+    def _ask(self) -> None:
+        self.close()
+        try:
+            self._question = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
+            self._question.connect(self._path)
+            self._question.send(b"\0AUTH\r\n")
+        except OSError:
+            self.close()
+
+    def _is_unanswered(self) -> bool:
+        """A connection that systemd has closed, as when it executes itself anew, counts as an answer."""
+        try:
+            if self._question is not None:
+                self._question.recv(64)
+        except OSError as error:
+            return isinstance(error, BlockingIOError)
+        return False
 
 
 LOOKS_US = 5_000_000

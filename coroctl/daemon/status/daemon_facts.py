@@ -18,6 +18,9 @@ if TYPE_CHECKING:
     from coroctl.daemon.daemon import Daemon
     from coroctl.daemon.master_resources import MasterResources
 
+NO_SYSTEMD = "NO_SYSTEMD"
+"""The code of a warning that the preflight reads, too."""
+
 
 class DeadMan(Enum):
     """What silences the cluster address if this process stops running."""
@@ -129,6 +132,8 @@ def warnings_of(daemon: Daemon) -> tuple[Warned, ...]:
     found = [Warned("NETWORK", text) for text in daemon.peer_network.troubles()]
     if resources.service_watch is not None and resources.service_watch.problem:
         found.append(Warned("SERVICE_CHECK", resources.service_watch.problem))
+    if (state := daemon.core_loop.state) is not None and not state.environment.systemd_answers:
+        found.append(Warned(NO_SYSTEMD, "systemd does not answer: the service can be neither started nor stopped"))
     return (*found, *safety_warnings(dead_man_of(resources), guard=daemon.guard.is_there()))
 
 

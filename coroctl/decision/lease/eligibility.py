@@ -66,6 +66,11 @@ def lacks_guard(ctx: StepContext) -> bool:
     return not ctx.environment.guard_runs and bool(ctx.files.settings.service) and not ctx.role_change.has_resources
 
 
+def lacks_systemd(ctx: StepContext) -> bool:
+    """Return True if systemd does not answer. A holder is exempt: it serves, or tries because no better node exists."""
+    return not ctx.environment.systemd_answers and ctx.claim.lease_state is not LeaseState.HOLDER
+
+
 def gave_up(ctx: StepContext) -> bool:
     """Return True if this node has recently failed as master. The wait is shorter if no other node can serve."""
     role_change = ctx.role_change
@@ -98,6 +103,7 @@ ADDRESS_CHECKS: Checks = (
     (Reason.UPLINK, lambda ctx: not ctx.environment.carrier),
     (Reason.PING, lambda ctx: not ctx.environment.ping),
     (Reason.NO_GUARD, lacks_guard),
+    (Reason.NO_SYSTEMD, lacks_systemd),
     (Reason.PROMOTION_FAILED, gave_up),
 )
 """What bars only the address (lease_types.ONLY_COORDINATOR). Judged separately, since it binds a holder in any case."""

@@ -163,9 +163,9 @@ def failed(ctx: StepContext, number: int, step: Step, why: str) -> None:
 
 
 def restart_service(ctx: StepContext, why: str) -> None:
-    """Start the service again; after three starts, step down."""
+    """Start the service again; step down after three starts, or at once if systemd does not answer."""
     role_change = ctx.role_change
-    if role_change.starts >= SERVICE_STARTS:
+    if role_change.starts >= SERVICE_STARTS or not ctx.environment.systemd_answers:
         step_down(ctx, why)
         return
     rest = tuple(step for step in role_change.steps if step not in ABOUT_SERVICE)

@@ -194,7 +194,7 @@ def test_a_node_of_release_0_1_can_be_told_everything_but_the_configuration(sent
         name: getattr(sent.advertised, name)
         for name in (*wire_format.COMMON, "identity", "serving", "stopping", "vm_status")
     }
-    if sent.advertised.reason is Reason.NO_GUARD:
+    if sent.advertised.reason in (Reason.NO_GUARD, Reason.NO_SYSTEMD):
         unchanged["reason"] = Reason.PROMOTION_FAILED
     assert found.advertised == found.advertised._replace(**unchanged)
 

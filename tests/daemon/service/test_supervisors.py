@@ -1,14 +1,16 @@
-"""The messages to systemd, over real datagram sockets."""
+"""The messages to systemd, over real sockets."""
 
 from __future__ import annotations
 
 import os
 import socket
+from contextlib import closing
 from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.daemon.service.supervisors import Systemd
+from coroctl.daemon.service import supervisors
+from coroctl.daemon.service.supervisors import PROBE_US, RECOVERY_US, Systemd, SystemdProbe
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -61,3 +63,40 @@ def test_without_systemd_nothing_is_sent(tmp_path: Path) -> None:
         assert not systemd.ready()
         systemd.close()
         assert not systemd.alive()
+
+
+@pytest.fixture
+def moments(monkeypatch: pytest.MonkeyPatch) -> list[int]:
+    """The probe's clock shows the last of these moments."""
+    found = [0]
+    monkeypatch.setattr(supervisors, "now_us", lambda: found[-1])
+    return found
+
+
+@pytest.mark.parametrize("answer", [b"REJECTED EXTERNAL\r\n", b""], ids=["answers", "executes itself anew"])
+def test_systemd_hangs_from_a_late_answer_until_it_has_recovered(
+    tmp_path: Path, moments: list[int], answer: bytes
+) -> None:
+    path = str(tmp_path / "private")
+    with socket.create_server(path, family=socket.AF_UNIX) as bus, closing(SystemdProbe(path)) as probe:
+        seen = []
+        for moment in (0, PROBE_US - 1, PROBE_US, 5 * PROBE_US):
+            moments.append(moment)
+            seen.append(probe.answers())
+        assert seen == [True, True, False, False]
+        seen = []
+        for moment in range(5 * PROBE_US, 5 * PROBE_US + RECOVERY_US + 1, PROBE_US):
+            with bus.accept()[0] as question:
+                if answer:
+                    assert question.recv(100) == b"\0AUTH\r\n"
+                    question.send(answer)
+            moments.append(moment)
+            seen.append(probe.answers())
+        assert seen == [False, False, False, True]
+
+
+def test_a_systemd_that_does_not_exist_does_not_hang(tmp_path: Path, moments: list[int]) -> None:
+    probe = SystemdProbe(str(tmp_path / "private"))
+    assert probe.answers()
+    moments.append(PROBE_US)
+    assert probe.answers()

@@ -141,6 +141,10 @@ def _now_us() -> int:
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1000
 
 
+LATER_S = 1.0
+"""By how much ordinary users may delay a change."""
+
+
 def settled_master(cluster: Cluster) -> str:
     """Return the master as soon as it accepts changes."""
     master = cluster.settle()

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import os
 import signal
+from collections.abc import Callable
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -11,6 +13,7 @@ import pytest
 
 from coroctl.lab.host.run import attempt, run, until
 from tests.checker.records import Spoken
+from tests.lab.corolistener.changes import LATER_S, change_took_s, settled_master
 from tests.lab.corolistener.cluster import edit
 
 if TYPE_CHECKING:
@@ -25,6 +28,15 @@ FORWARDING = "3"
 """Of a bridge's port."""
 SHORT_TIMES = "  service_start_s: 2\n  service_stop_s: 2"
 DROP_IN = "/run/systemd/system/vmmgr.service.d/fault.conf"
+NOTIFY_FLOOD = """
+import os, socket
+for _ in range(3):
+    os.fork()
+notify = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+while True:
+    notify.sendto(bytes([97, 10]) * 2000, "/run/systemd/notify")
+"""
+HoldUp = Callable[["Lab", str], AbstractContextManager[None]]
 
 
 @pytest.fixture(scope="module")
@@ -104,24 +116,86 @@ def test_row_22_a_manager_that_does_not_stop(cluster: Cluster) -> None:
     cluster.finish(answered=(master, following))
 
 
-def test_a_node_whose_systemd_hangs_hands_the_role_on(cluster: Cluster) -> None:
-    """Any local user can hold systemd up, by a flood of its notify socket."""
+@contextmanager
+def stopped_systemd(lab: Lab, name: str) -> Iterator[None]:
+    systemd = lab.init_pid(name)
+    assert systemd is not None
+    os.kill(systemd, signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        os.kill(systemd, signal.SIGCONT)
+
+
+@contextmanager
+def flooded_systemd(lab: Lab, name: str) -> Iterator[None]:
+    """A user without rights keeps the node's systemd from doing anything else. That takes a whole core."""
+    flood = f"setsid runuser -u nobody -- python3 -c '{NOTIFY_FLOOD}' >/dev/null 2>&1 & echo $!"
+    session = lab.run(name, "sh", "-c", flood).strip()
+    try:
+        yield
+    finally:
+        lab.run(name, "bash", "-c", f"kill -KILL -- -{session}")
+
+
+HOLD_UP = pytest.mark.parametrize("hold_up", [stopped_systemd, pytest.param(flooded_systemd, marks=pytest.mark.slow)])
+
+
+def wait_until_all_warn(cluster: Cluster, name: str, *, warn: bool = True) -> None:
+    def warns(at: str) -> bool:
+        return f"{name}: systemd does not answer" in cluster.lab.ask(at, "coroctl", "check", "-v").stdout
+
+    until(lambda: all(warns(at) is warn for at in cluster.lab.names), 60, "all nodes to know whether systemd answers")
+
+
+def test_a_node_whose_systemd_hangs_as_it_is_elected_hands_the_role_on(cluster: Cluster) -> None:
     master = cluster.settle()
     second = cluster.best(without=master)
     (third,) = set(cluster.lab.names) - {master, second}
-    systemd = cluster.lab.init_pid(second)
-    assert systemd is not None
-    marks = cluster.marks()
-    os.kill(systemd, signal.SIGSTOP)
-    try:
-        cluster.lab.kill(master)
+    cluster.lab.isolate(master)
+    with stopped_systemd(cluster.lab, second):
         cluster.checker.wait_answer(third, timeout_s=60)
         cluster.wait_service(third, running=True)
-    finally:
-        os.kill(systemd, signal.SIGCONT)
-    cluster.checker.prove(cluster.wait_line(second, "alarm", "what=promotion", since=marks))
+        cluster.checker.prove(f"systemd was stopped on {second}, and {third} serves")
+    cluster.lab.heal()
     assert cluster.settle() == third
     cluster.finish()
+
+
+@HOLD_UP
+def test_a_node_whose_systemd_hangs_delays_no_change_and_no_failover(cluster: Cluster, hold_up: HoldUp) -> None:
+    master, lab = settled_master(cluster), cluster.lab
+    second = cluster.best(without=master)
+    (third,) = set(lab.names) - {master, second}
+    undisturbed = change_took_s(cluster, second)
+    with hold_up(lab, second):
+        wait_until_all_warn(cluster, second)
+        assert change_took_s(cluster, second) <= undisturbed + LATER_S
+        refused = lab.ask(master, "coroctl", "promote", second, "--yes")
+        assert (refused.returncode, "its systemd does not answer" in refused.stdout) == (4, True), refused
+        cluster.checker.prove(refused.stdout)
+        cluster.wait_eligible(third)
+        lab.kill(master)
+        cluster.checker.wait_answer(third)
+        cluster.wait_service(third, running=True)
+    cluster.wait_eligible(second)
+    cluster.finish(answered=(master, third))
+
+
+@HOLD_UP
+def test_a_master_whose_systemd_hangs_goes_on_serving_and_makes_changes(cluster: Cluster, hold_up: HoldUp) -> None:
+    master, lab = settled_master(cluster), cluster.lab
+    second, undisturbed = cluster.best(without=master), change_took_s(cluster, master)
+    cluster.wait_eligible(second)
+    with hold_up(lab, master):
+        wait_until_all_warn(cluster, master)
+        for at in (master, second):
+            refused = lab.ask(at, "coroctl", "promote", second, "--yes")
+            assert (refused.returncode, "cannot be stopped there" in refused.stdout) == (4, True), refused
+        cluster.checker.prove(refused.stdout)
+        assert change_took_s(cluster, master) <= undisturbed + LATER_S
+    wait_until_all_warn(cluster, master, warn=False)
+    cluster.finish(answered=(master,))
 
 
 def test_a_node_without_its_guard_is_passed_over_and_every_node_says_so(cluster: Cluster) -> None:

@@ -14,7 +14,7 @@ from coroctl.lab.host.run import until
 from tests.checker.intervals import FOREVER, Interval, levels
 from tests.checker.recorder import now_us
 from tests.checker.records import Held, Open
-from tests.lab.corolistener.changes import Files, change_took_s, settled_master
+from tests.lab.corolistener.changes import LATER_S, Files, change_took_s, settled_master
 from tests.lab.corolistener.cluster import LAST_S, LEASE_S
 
 if TYPE_CHECKING:
@@ -28,8 +28,6 @@ HAND_OVER_MS = 400
 DEAD_MAN_BACK_MS = 200
 FLOODED_MS = 200
 """The kernel of the master is busy with thousands of connections, too."""
-LATER_S = 1.0
-"""By how much ordinary users may delay a change."""
 FLOOD = f"""
 import socket, sys
 opened = []
