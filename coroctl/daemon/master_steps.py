@@ -18,7 +18,7 @@ from coroctl.daemon.netlink.kernel_threads import NFTABLES
 from coroctl.daemon.service import lock_files, service_watch
 from coroctl.daemon.service.supervisors import GuardLink, GuardMissing
 from coroctl.daemon.service.systemd_unit import ServiceError, SystemdUnit
-from coroctl.daemon.state.runtime_file import GuardFacts, RunFileError, write_run
+from coroctl.daemon.state.runtime_file import GuardFacts, RunFile, RunFileError
 from coroctl.daemon.worker_thread import Tasks, WorkerThread
 from coroctl.decision.actions import STEPS_ABOUT_VMS, Step
 
@@ -70,7 +70,7 @@ class Master:
         self._run: RuntimeState | None = None
         self._may_start = False
         """True from the request to start the service until the step that ends it."""
-        self._run_file = run_file
+        self._run_file = RunFile(run_file)
         self._guard = guard
         self._note = note
         self._nudge_at = 0
@@ -171,7 +171,7 @@ class Master:
         lock = f"{config.lock_dir}/{lock_files.SERVICE_LOCK}"
         facts = GuardFacts(config.service, config.address, config.prefix, config.device, lock, self._may_start)
         try:
-            write_run(self._run_file, run, facts)
+            self._run_file.write(run, facts)
         except RunFileError as error:
             self.guarded = False
             self._note(Level.ALERT, "run-file", why=str(error))

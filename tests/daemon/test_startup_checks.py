@@ -16,7 +16,7 @@ from coroctl.daemon.main import until_ready
 from coroctl.daemon.paths import Paths
 from coroctl.daemon.peers.cluster_keys import content_of, fresh_key
 from coroctl.daemon.startup_checks import StartRefused, check, check_within_lease
-from coroctl.daemon.state.runtime_file import NO_FACTS, write_run
+from coroctl.daemon.state.runtime_file import NO_FACTS, RunFile
 from coroctl.decision.lease_types import RuntimeState
 from tests.conf.samples import GOOD
 
@@ -45,7 +45,7 @@ def paths(tmp_path: Path) -> Paths:
 
 def leased(paths: Paths, until: int) -> None:
     """As a master leaves it that is killed."""
-    write_run(paths.run_file, RuntimeState(1, 1, None, 2_000_000, until, until), NO_FACTS)
+    RunFile(paths.run_file).write(RuntimeState(1, 1, None, 2_000_000, until, until), NO_FACTS)
 
 
 async def test_a_start_waits_and_tells_each_reason_once(

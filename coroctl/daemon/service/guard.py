@@ -69,8 +69,13 @@ def _word(value: object) -> str:
 def read(folder: str) -> Facts | None:
     """Read the run file. Return None if it is missing or cannot be understood."""
     try:
-        with open(f"{folder}/{RUN_FILE}", encoding="utf-8") as file:  # noqa: PTH123 - pathlib costs 10 ms
-            values = json.load(file)
+        with open(f"{folder}/{RUN_FILE}", "rb", buffering=0) as file:  # noqa: PTH123 - pathlib costs 10 ms
+            # A renewal overwrites the times in place. What is read twice was not read in the middle of that.
+            before, text = None, file.read()
+            while text != before:
+                file.seek(0)
+                before, text = text, file.read()
+        values = json.loads(text)
     except (OSError, ValueError):
         return None
     return Facts(values) if isinstance(values, dict) else None

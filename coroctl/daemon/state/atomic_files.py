@@ -11,7 +11,6 @@ import errno
 import os
 import stat
 from contextlib import suppress
-from functools import lru_cache
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -40,7 +39,7 @@ def replace(path: Path, data: bytes, *, durable: bool) -> None:
     On OSError the old file is still in place, unless the directory's own fsync failed after the rename. Nothing of the
     new file is left beside it.
     """
-    beside = _beside(path)
+    beside = path.with_name(path.name + ".new")
     write(beside, data, durable=durable)
     try:
         os.replace(beside, path)  # noqa: PTH105 (Path.replace returns a path that nobody needs)
@@ -52,21 +51,16 @@ def replace(path: Path, data: bytes, *, durable: bool) -> None:
         sync_directory(path.parent)
 
 
-def overwrite(path: Path, data: bytes, at: int) -> None:
-    """Overwrite a part of a file, durably. A crash may leave that part half written. Raises OSError."""
+def overwrite(path: Path, data: bytes, at: int, *, durable: bool = True) -> None:
+    """Overwrite a part of a file. A crash may leave that part half written. Raises OSError."""
     descriptor = os.open(path, os.O_WRONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
     try:
         os.lseek(descriptor, at, os.SEEK_SET)
         _write_all(descriptor, data)
-        os.fsync(descriptor)
+        if durable:
+            os.fsync(descriptor)
     finally:
         os.close(descriptor)
-
-
-@lru_cache(16)
-def _beside(path: Path) -> Path:
-    """Return the path of the temporary file. Cached, because a master writes a file in /run with every heartbeat."""
-    return path.with_name(path.name + ".new")
 
 
 def read(path: Path) -> bytes:

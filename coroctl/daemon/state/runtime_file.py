@@ -7,11 +7,13 @@ so its keys must not change.
 from __future__ import annotations
 
 import json
+from contextlib import suppress
+from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from coroctl.daemon.state.atomic_files import read, replace
+from coroctl.daemon.state.atomic_files import overwrite, read, replace
 from coroctl.daemon.state.state_format import lease_id_from_json, number
-from coroctl.decision.lease_types import RuntimeState
+from coroctl.decision.lease_types import LeaseId, RuntimeState
 from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
@@ -19,6 +21,8 @@ if TYPE_CHECKING:
 
 RUN_FILE = "/run/corolistener/run.json"
 MOST_PREFIX = 32
+_TIMES = b'{"lease_until": %20d, "guard_until": %20d, '
+"""The beginning of the file, which always has the same length."""
 
 
 class RunFileError(CoroctlError):
@@ -40,13 +44,38 @@ class GuardFacts(NamedTuple):
 NO_FACTS = GuardFacts("", "", 0, "")
 
 
-def write_run(path: Path, run: RuntimeState, facts: GuardFacts) -> None:
-    """Replace the file; a reader sees the old one or the new one. Raises RunFileError if it cannot be written."""
-    text = json.dumps(run._asdict() | facts._asdict()).encode("ascii") + b"\n"
-    try:
-        replace(path, text, durable=False)
-    except OSError as error:
-        raise RunFileError(f"{path}: {error.strerror}") from error
+class RunFile:
+    """Writes the file. Mostly it is replaced, so that a reader sees the old one or the new one.
+
+    A renewal of the lease changes only two times, and is written in place, at a third of the cost. A reader that comes
+    at that very moment can see old and new digits mixed, so the guard reads until it has seen the same text twice.
+    """
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+        self._renewable = b""
+        """The text after the times, as it was last written with a lease; empty if the file names no lease."""
+
+    def write(self, run: RuntimeState, facts: GuardFacts) -> None:
+        """Raise RunFileError if the file cannot be written."""
+        rest = _rest(run.boot, run.counter, run.vote, run.lease_us, facts)
+        text = _TIMES % (run.lease_until, run.guard_until) + rest
+        if run.lease_until and rest == self._renewable:
+            with suppress(OSError):  # mostly: somebody has removed the file
+                overwrite(self._path, text, 0, durable=False)
+                return
+        self._renewable = b""
+        try:
+            replace(self._path, text, durable=False)
+        except OSError as error:
+            raise RunFileError(f"{self._path}: {error.strerror}") from error
+        self._renewable = rest if run.lease_until else b""
+
+
+@lru_cache(1)
+def _rest(boot: int, counter: int, vote: LeaseId | None, lease_us: int, facts: GuardFacts) -> bytes:
+    values = {"boot": boot, "counter": counter, "vote": vote, "lease_us": lease_us, **facts._asdict()}
+    return json.dumps(values).removeprefix("{").encode("ascii") + b"\n"
 
 
 def read_run(path: Path) -> RuntimeState | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import subprocess
@@ -14,13 +15,22 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from coroctl.daemon.state.runtime_file import NO_FACTS, GuardFacts, RunFileError, read_facts, read_run, write_run
+from coroctl.daemon.service import guard
+from coroctl.daemon.state.atomic_files import overwrite
+from coroctl.daemon.state.runtime_file import (
+    NO_FACTS,
+    GuardFacts,
+    RunFile,
+    RunFileError,
+    read_facts,
+    read_run,
+)
 from coroctl.daemon.state.state_format import MOST
 from coroctl.decision.lease_types import LeaseId, RuntimeState
 from coroctl.model import NodeId
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
 RUN = RuntimeState(99, 12, LeaseId(41, NodeId(7), 99, 5), 2_000_000, 123_456_789, 123_456_790)
 FACTS = GuardFacts("vmmgr.service", "10.0.0.100", 24, "vmbr0", "/tmp/.lock.vmmgr.service")
@@ -32,13 +42,13 @@ tenures = st.none() | st.builds(LeaseId, st.integers(1, MOST), st.integers(1, 1 
 @given(st.builds(RuntimeState, numbers, numbers, tenures, numbers, numbers, numbers))
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
 def test_what_is_written_is_read(tmp_path: Path, run: RuntimeState) -> None:
-    write_run(tmp_path / "run.json", run, FACTS)
+    RunFile(tmp_path / "run.json").write(run, FACTS)
     assert read_run(tmp_path / "run.json") == run
     assert read_facts(tmp_path / "run.json") == FACTS
 
 
 def test_the_keys_are_those_that_the_guard_knows(tmp_path: Path) -> None:
-    write_run(tmp_path / "run.json", RUN, FACTS)
+    RunFile(tmp_path / "run.json").write(RUN, FACTS)
     assert json.loads((tmp_path / "run.json").read_bytes()) == {
         "boot": 99,
         "counter": 12,
@@ -60,7 +70,7 @@ def test_damaged_or_missing_is_none(tmp_path: Path) -> None:
     path = tmp_path / "run.json"
     assert read_run(path) is None
     assert read_facts(path) == NO_FACTS
-    write_run(path, RUN, FACTS)
+    RunFile(path).write(RUN, FACTS)
     good = path.read_bytes()
     # The end of the line may be missing; nothing else may.
     for length in range(len(good) - 1):
@@ -75,7 +85,7 @@ def test_damaged_or_missing_is_none(tmp_path: Path) -> None:
 )
 def test_a_value_of_another_type_is_none(tmp_path: Path, key: str, value: object) -> None:
     path = tmp_path / "run.json"
-    write_run(path, RUN, FACTS)
+    RunFile(path).write(RUN, FACTS)
     path.write_text(json.dumps({**json.loads(path.read_bytes()), key: value}))
     assert read_run(path) is None
     assert read_facts(path) == FACTS
@@ -84,7 +94,7 @@ def test_a_value_of_another_type_is_none(tmp_path: Path, key: str, value: object
 @pytest.mark.parametrize(("key", "value"), [("service", None), ("prefix", 33), ("prefix", True), ("device", 1)])
 def test_facts_are_known_whole_or_not_at_all(tmp_path: Path, key: str, value: object) -> None:
     path = tmp_path / "run.json"
-    write_run(path, RUN, FACTS)
+    RunFile(path).write(RUN, FACTS)
     path.write_text(json.dumps({**json.loads(path.read_bytes()), key: value}))
     assert read_run(path) == RUN
     assert read_facts(path) == NO_FACTS
@@ -92,7 +102,7 @@ def test_facts_are_known_whole_or_not_at_all(tmp_path: Path, key: str, value: ob
 
 def test_what_cannot_be_written_is_one_line(tmp_path: Path) -> None:
     with pytest.raises(RunFileError, match=r"none/run\.json: No such file or directory$"):
-        write_run(tmp_path / "none" / "run.json", RUN, FACTS)
+        RunFile(tmp_path / "none" / "run.json").write(RUN, FACTS)
 
 
 @pytest.fixture
@@ -113,10 +123,57 @@ while len(seen) < 200:
 
 def test_a_reader_never_sees_half(memory: Path) -> None:
     path = memory / "run.json"
-    write_run(path, RUN, FACTS)
+    RunFile(path).write(RUN, FACTS)
     with subprocess.Popen([sys.executable, "-IS", "-c", READER, os.fspath(path)]) as reader:
         counter = 0
         while reader.poll() is None:
             counter += 1
-            write_run(path, RUN._replace(counter=counter), FACTS)
+            RunFile(path).write(RUN._replace(counter=counter), FACTS)
     assert reader.returncode == 0
+
+
+def test_only_a_renewal_is_written_in_place(tmp_path: Path) -> None:
+    path = tmp_path / "run.json"
+    run_file, renewed = RunFile(path), RUN._replace(lease_until=MOST, guard_until=MOST)
+
+    def is_in_place(run: RuntimeState, facts: GuardFacts = FACTS) -> bool:
+        with path.open() as before:
+            run_file.write(run, facts)
+            assert (read_run(path), json.loads(path.read_bytes())["may_start"]) == (run, facts.may_start)
+            return os.fstat(before.fileno()).st_nlink == 1
+
+    run_file.write(RUN, FACTS)
+    assert is_in_place(renewed)
+    assert is_in_place(RUN)
+    assert not is_in_place(RUN, FACTS._replace(may_start=True))
+    assert not is_in_place(RUN)
+    assert not is_in_place(RUN._replace(lease_until=0))
+    assert not is_in_place(RUN)
+    assert not is_in_place(RUN._replace(vote=None))
+
+
+@pytest.mark.parametrize("damage", [Path.unlink, lambda path: path.write_text("")], ids=["removed", "emptied"])
+def test_a_renewal_brings_the_file_back(tmp_path: Path, damage: Callable[[Path], object]) -> None:
+    run_file = RunFile(tmp_path / "run.json")
+    run_file.write(RUN, FACTS)
+    damage(tmp_path / "run.json")
+    run_file.write(RUN, FACTS)
+    assert read_run(tmp_path / "run.json") == RUN
+
+
+def test_the_guard_does_not_believe_what_it_reads_during_a_renewal(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path = tmp_path / "run.json"
+    RunFile(path).write(RUN._replace(guard_until=100_187_499), FACTS)  # the old first digit, and the other new ones
+
+    class Renewed(io.FileIO):
+        def read(self, size: int | None = -1) -> bytes:
+            found = super().read(size)
+            overwrite(path, path.read_bytes().replace(b"100187499", b"200187499"), 0)
+            return found
+
+    monkeypatch.setattr(guard, "open", lambda *_, **__: Renewed(path), raising=False)
+    facts = guard.read(str(tmp_path))
+    assert facts is not None
+    assert facts.guard_until == 200_187_499
