@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.clock import TooLate, WakeTimer, expired, now_us
 from coroctl.daemon.worker_thread import Tasks
-from coroctl.decision import actions
+from coroctl.decision import actions, fast_path
 from coroctl.decision.actions import Action, RunStep, Step
 from coroctl.decision.core import Start, boot, step
 from coroctl.decision.events import (
@@ -47,6 +47,8 @@ if TYPE_CHECKING:
 STALL_US = 100_000
 """A timer that fires this late means that the loop was held up: by the host, or by a bug."""
 EVENTS_A_TURN = 32
+OBSERVE_US = 1_000_000
+"""A step on the fast path changes only times. The other parts look at all of the state after one such step a second."""
 
 
 class Adapters(NamedTuple):
@@ -71,6 +73,7 @@ class CoreLoop:
         self._adapters: Adapters | None = None
         self._inbox: deque[Event] = deque()
         self._working = False
+        self._observe_at = 0
         self._timer = WakeTimer(loop, self._ring)
         self._steps = Tasks(self.fail)
 
@@ -118,8 +121,14 @@ class CoreLoop:
         before = self.state
         assert before is not None
         random_63_bits = int.from_bytes(os.urandom(8)) >> 1
-        self.state, to_do = step(before, Input(now_us(), random_63_bits, event))
+        now = now_us()
+        self.state, to_do = step(before, Input(now, random_63_bits, event))
         self._carry_out(to_do)
+        if fast_path.was_taken(before, self.state) and now < self._observe_at:
+            adapters.vms.repeated(self.state)
+            adapters.observer.repeated(self.state, now)
+            return
+        self._observe_at = now + OBSERVE_US
         adapters.vms.after(before, self.state)
         if isinstance(event, ConfigurationLoaded):
             adapters.observer.configured(self.state.files.settings)

@@ -102,8 +102,11 @@ class Reporter:
         self._file_trouble = ""
         self._configured(settings)
 
+    def repeated(self, state: State, now: int) -> None:
+        self._recent_history.repeated(state, now)
+
     def stepped(self, state: State) -> None:
-        """Record what has changed in the core's state; called after every step."""
+        """Record what has changed in the core's state."""
         self._term = state.voter_state.term
         self._recent_history.stepped(state, now_us(), time.time())
         if state.environment.role is not self._role:

@@ -59,6 +59,11 @@ def can_take_fast_path(ctx: StepContext, before: State, event: Event) -> bool:
     )
 
 
+def was_taken(before: State, after: State) -> bool:
+    """Return True if a step took the fast path: only a whole step makes a new `environment` (`eligibility.judge`)."""
+    return after.environment is before.environment
+
+
 def repeats(ctx: StepContext, before: State, sender: NodeId) -> bool:
     """Return True if the sender is heard as before and its advertised state is the same as before."""
     known, peer = before.peers.get(sender), ctx.peers.get(sender)

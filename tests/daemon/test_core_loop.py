@@ -76,6 +76,8 @@ class Tool:
 
     def after(self, _before: object, _now: object) -> None: ...
 
+    def repeated(self, _state: State, _now: int = 0) -> None: ...
+
     async def carry_out(self, step: Step, _before: int) -> None:
         self.calls.append(step.value)
         if step is self.bug:

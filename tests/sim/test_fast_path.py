@@ -9,7 +9,7 @@ import pytest
 from coroctl.decision import core
 from coroctl.decision.actions import RenewDeadMan, Send, Wake, WriteRun
 from coroctl.decision.events import Tick
-from coroctl.decision.fast_path import can_take_fast_path
+from coroctl.decision.fast_path import can_take_fast_path, was_taken
 from coroctl.decision.lease import holder
 from coroctl.decision.state import StepContext
 from tests.schedules import fence_schedule, random_schedule, schedule
@@ -38,6 +38,8 @@ class Compared:
         if not can_take_fast_path(ctx, before, event):
             return False
         self.left_out += 1
+        assert was_taken(before, core.repeat(taken_in(ctx, before, event), before)[0])
+        assert not was_taken(before, core.conclude(taken_in(ctx, before, event), before)[0])
         state, actions, wake = whole(ctx, before, event)
         if ctx.now >= before.wake:
             self.heartbeats += 1

@@ -82,7 +82,7 @@ class Files:
     def has_loaded(self, identity: Identity) -> None:
         """Note which file corosync has loaded, whoever loaded it: report it to other nodes, and keep it in the history.
 
-        Called on the loop after every step; it costs nothing if the file is the same.
+        Called on the loop after the core's steps; it costs nothing if the file is the same.
         """
         if identity != self._loaded:
             self._loaded = identity

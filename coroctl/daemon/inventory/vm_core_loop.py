@@ -97,6 +97,10 @@ class VmCoreLoop:
         if before is None or differs(before, now):
             self.post_event(events.Tick())
 
+    def repeated(self, now: State) -> None:
+        """Keep the state after a step on the fast path, which is no reason to call the VM core."""
+        self._lease = now
+
     def reach(self) -> None:
         """Allow the connection to libvirt (loading it takes 50 ms), now that the daemon has started."""
         self._reaching = True

@@ -78,13 +78,19 @@ class RecentHistory:
         """Whether the newest news of any node say that it serves."""
 
     def stepped(self, state: State, now: int, wall: float) -> None:
-        """Record what has changed. Call this after every step of the core."""
+        """Record what has changed. Call this, or `repeated`, after every step of the core."""
         self._note_contacts(state, now)
         self._note_service(state, now, wall)
         if not state.environment.members <= self.seen:
             self.seen |= state.environment.members
         if self.alarms.keys() - state.alarms:
             self.alarms = {alarm: raised for alarm, raised in self.alarms.items() if alarm in state.alarms}
+
+    def repeated(self, state: State, now: int) -> None:
+        """Record the times that a step on the fast path has changed."""
+        self._note_contacts(state, now)
+        if state.role_change.serving:
+            self._served_at = now
 
     def logged(self, action: Log, wall: float) -> None:
         """Record a line of the log if it belongs to a change of this node's role."""
