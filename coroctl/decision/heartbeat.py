@@ -6,6 +6,7 @@ nodes would by themselves; a node that does not hear the holder sends every hear
 
 In a large cluster most datagrams go from one voter to another. While there is a holder, they only keep the two heard
 (L4). So the voters of a large cluster take turns when they answer a holder: docs/lease.md, "Heartbeats between voters".
+In every cluster they take turns in answering the holder itself, which needs only a majority: "Answers to the holder".
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ from coroctl.decision.actions import Send
 from coroctl.decision.config import requests
 from coroctl.decision.lease import voter
 from coroctl.decision.lease.duplicate_nodeids import established
-from coroctl.decision.lease_types import CLAIMS, NOBODY, AdvertisedState, Heartbeat, LeaseState, MessageId
+from coroctl.decision.lease_types import CLAIMS, NOBODY, AdvertisedState, Heartbeat, LeaseId, LeaseState, MessageId
 from coroctl.decision.state import HeartbeatState
 
 if TYPE_CHECKING:
@@ -30,9 +31,9 @@ HOLDER_LEAD = 16
 SMALL_CLUSTER_VOTERS = 5
 """With so many voters at most, every voter gets each answer and all echoes: they are few."""
 LEAST_BEATS = 5
-"""If a lease has fewer heartbeats, every voter hears each answer: one lost datagram would part two voters."""
+"""If a lease has fewer heartbeats, every node gets each answer: one lost datagram would part two nodes."""
 LONGEST_BEAT_US = 300_000
-"""If heartbeat_ms is longer, every voter hears each answer: status output shows who was heard within a second."""
+"""If heartbeat_ms is longer, every node gets each answer: status output shows who was heard within a second."""
 
 
 def send_if_due(ctx: StepContext, survey: Survey) -> None:
@@ -46,29 +47,51 @@ def send_if_due(ctx: StepContext, survey: Survey) -> None:
         requests.follow_up(ctx, beat=due)
     if due or advertised != heartbeat.advertised:
         only_answers = ctx.now < heartbeat.due and advertised == heartbeat.advertised
-        send(ctx, advertised, regular=due, left_out=not_in_turn(ctx) if only_answers else frozenset())
+        send(ctx, advertised, regular=due, only_answers=only_answers)
     ctx.wake_at(ctx.heartbeat.due)
 
 
 def send_again(ctx: StepContext) -> None:
     """Send the heartbeat that is due, with new echoes and the same advertised state as the last one."""
     assert ctx.heartbeat.advertised is not None
-    send(ctx, ctx.heartbeat.advertised, regular=True, left_out=frozenset())
+    send(ctx, ctx.heartbeat.advertised, regular=True, only_answers=False)
     ctx.wake_at(ctx.heartbeat.due)
 
 
-def not_in_turn(ctx: StepContext) -> frozenset[NodeId]:
-    """Return the nodes that an answer leaves out: on one beat of the holder those with a higher nodeid than this node,
-    on the next beat those with a lower one. A node that has just started is never left out.
-    """
+def left_out_of_answer(ctx: StepContext) -> frozenset[NodeId]:
+    """Return the nodes that do not get this voter's answer to a beat of its holder."""
     vote, settings = ctx.disk.durable.vote, ctx.files.settings
     slow = settings.heartbeat_us > min(settings.lease_us // LEAST_BEATS, LONGEST_BEAT_US)
-    if vote is None or slow or ctx.instance.stopping or len(ctx.files.voters.weights) <= SMALL_CLUSTER_VOTERS:
+    if vote is None or slow or ctx.instance.stopping:
         return frozenset()
-    odd = ctx.peers[vote.node].sequence // holders_beat(ctx) % 2 == 1
+    turn = ctx.peers[vote.node].sequence // holders_beat(ctx) % 2
+    found = voters_not_in_turn(ctx, turn) - {vote.node}
+    return found | {vote.node} if is_answer_needless(ctx, vote, turn) else found
+
+
+def voters_not_in_turn(ctx: StepContext, turn: int) -> frozenset[NodeId]:
+    """Return, in a large cluster, on one beat the nodes with a higher nodeid than this node, on the next beat those
+    with a lower one. Holders, and nodes that have just started, are never among them.
+    """
+    if len(ctx.files.voters.weights) <= SMALL_CLUSTER_VOTERS:
+        return frozenset()
     return frozenset(
-        node for node in ctx.heard if (node > ctx.instance.node) is odd and established(ctx, ctx.peers[node])
+        node
+        for node, advertised in ctx.heard.items()
+        if (node > ctx.instance.node) == turn
+        and advertised.lease_state is not LeaseState.HOLDER
+        and established(ctx, ctx.peers[node])
     )
+
+
+def is_answer_needless(ctx: StepContext, vote: LeaseId, turn: int) -> bool:
+    """Return True if the holder got this node's answer to the beat before, and others renew its lease on this beat."""
+    holder, voters = ctx.peers[vote.node], ctx.files.voters
+    if not ctx.heartbeat.was_answer or holder.echoed != ctx.heartbeat.sequence or not established(ctx, holder):
+        return False
+    in_turn = sorted(voters.weights.keys() - {vote.node})[turn::2]
+    answering = {node for node in in_turn if node in ctx.heard and ctx.heard[node].vote == vote}
+    return ctx.instance.node not in in_turn and voters.has_majority(answering | {vote.node})
 
 
 def holders_beat(ctx: StepContext) -> int:
@@ -77,7 +100,7 @@ def holders_beat(ctx: StepContext) -> int:
     return interval_us - interval_us // HOLDER_LEAD
 
 
-def send(ctx: StepContext, advertised: AdvertisedState, *, regular: bool, left_out: frozenset[NodeId]) -> None:
+def send(ctx: StepContext, advertised: AdvertisedState, *, regular: bool, only_answers: bool) -> None:
     """Send a heartbeat. Its sequence is the clock, made strictly rising: s is read before the datagram leaves (L5)."""
     sequence = max(ctx.heartbeat.sequence + 1, ctx.now)
     interval_us = holders_beat(ctx) if ctx.claim.lease_state is LeaseState.HOLDER else ctx.files.settings.heartbeat_us
@@ -92,7 +115,8 @@ def send(ctx: StepContext, advertised: AdvertisedState, *, regular: bool, left_o
     }
     if advertised.vote is not None:
         get_all_echoes.add(advertised.vote.node)
-    ctx.heartbeat = HeartbeatState(sequence, ctx.now + interval_us, advertised)
+    left_out = left_out_of_answer(ctx) if only_answers else frozenset()
+    ctx.heartbeat = HeartbeatState(sequence, ctx.now + interval_us, advertised, only_answers)
     heartbeat = Heartbeat(
         ctx.instance.node,
         ctx.instance.incarnation,
@@ -101,7 +125,7 @@ def send(ctx: StepContext, advertised: AdvertisedState, *, regular: bool, left_o
         {node: peer.stranger for node, peer in peers if peer.stranger is not None},
         advertised,
     )
-    ctx.do(Send(heartbeat, frozenset(get_all_echoes), left_out - get_all_echoes))
+    ctx.do(Send(heartbeat, frozenset(get_all_echoes), left_out))
     voter.renew(ctx, advertised)
     if ctx.instance.stopping and ctx.claim.lease_state is LeaseState.VOTER and ctx.instance.beats_left > 0 and regular:
         ctx.instance = ctx.instance._replace(beats_left=ctx.instance.beats_left - 1)

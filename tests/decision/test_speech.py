@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 P = 2_200_000
 BEAT = SETTINGS.heartbeat_us
+HOLDERS_BEAT = BEAT - BEAT // 16
 LEASE_ID = LeaseId(1, TWO, 9, 77)
 
 
@@ -55,7 +56,7 @@ def heard(node: Node, sender: NodeId, said: AdvertisedState, after_us: int) -> l
 
 def test_the_holder_is_answered_in_place_of_speaking_by_itself() -> None:
     node = follower()
-    answers = heard(node, TWO, holding(), BEAT - BEAT // 16)
+    answers = heard(node, TWO, holding(), HOLDERS_BEAT)
     assert len(answers) == 1
     assert answers[0].echo[TWO].sequence == node.now
     assert node.state.heartbeat.due == node.now + BEAT
@@ -83,7 +84,7 @@ def test_without_a_holder_to_be_heard_it_speaks_every_heartbeat() -> None:
     assert len(sent(node.feed(Tick(), 1))) == 1
 
 
-def left_out(node: Node, sender: NodeId, said: AdvertisedState, after_us: int = BEAT - BEAT // 16) -> list[set[NodeId]]:
+def left_out(node: Node, sender: NodeId, said: AdvertisedState, after_us: int = HOLDERS_BEAT) -> list[set[NodeId]]:
     """Whom each heartbeat leaves out that follows from one of that peer."""
     beat = Heartbeat(sender, INCARNATION, node.now + after_us, {ME: node.message_id()}, {}, said)
     return [set(one.left_out) for one in node.feed(Heard(beat), after_us) if isinstance(one, Send)]
@@ -154,3 +155,52 @@ def test_the_holder_and_whoever_gets_the_vote_hear_whom_else_this_node_hears(mon
     assert voted(node.state) == later
     told = [one for one in node.feed(Tick(), BEAT) if isinstance(one, Send)][-1]
     assert THREE in told.whole
+
+
+@pytest.fixture
+def one_of_two_voters(settled: Node, monkeypatch: pytest.MonkeyPatch) -> Node:
+    """In a small cluster it follows node 2, for which node 3 votes, too."""
+    monkeypatch.undo()
+    left_out(settled, TWO, holding())
+    return settled
+
+
+def answers(node: Node, beats: int, *, echoed: bool = True, other_vote: LeaseId | None = LEASE_ID) -> list[bool]:
+    """Whether the holder gets the answer to each of so many beats. `echoed`: it gets what is sent to it."""
+    found, known = [], node.message_id()
+    for _ in range(beats):
+        node.feed(Heard(Heartbeat(THREE, INCARNATION, node.now, {ME: known}, {}, advertised(vote=other_vote))), 0)
+        beat = Heartbeat(TWO, INCARNATION, node.now + HOLDERS_BEAT, {ME: known}, {}, holding())
+        [sent] = [one for one in node.feed(Heard(beat), HOLDERS_BEAT) if isinstance(one, Send)]
+        assert THREE not in sent.left_out
+        found.append(TWO not in sent.left_out)
+        known = node.message_id() if found[-1] and echoed else known
+    return found
+
+
+def test_the_holder_gets_every_other_answer_while_another_voter_gives_the_rest(one_of_two_voters: Node) -> None:
+    assert answers(one_of_two_voters, 7)[1:] in ([True, False] * 3, [False, True] * 3)
+
+
+def test_the_holder_gets_every_answer_if_it_needs_it_for_a_majority(one_of_two_voters: Node) -> None:
+    assert all(answers(one_of_two_voters, 4, other_vote=None))
+
+
+def test_the_holder_gets_every_answer_after_one_was_lost(one_of_two_voters: Node) -> None:
+    assert all(answers(one_of_two_voters, 5, echoed=False)[1:])
+
+
+@pytest.mark.parametrize("beats_before", [2, 3], ids=["one turn", "the other turn"])
+def test_the_holder_gets_the_answer_after_a_beat_was_lost(one_of_two_voters: Node, beats_before: int) -> None:
+    answers(one_of_two_voters, beats_before)
+    assert sent(one_of_two_voters.feed(Tick(), BEAT))
+    assert answers(one_of_two_voters, 1) == [True]
+
+
+@pytest.mark.parametrize("beats_before", [2, 3], ids=["one turn", "the other turn"])
+def test_a_holder_that_was_just_started_gets_every_answer(one_of_two_voters: Node, beats_before: int) -> None:
+    answers(one_of_two_voters, beats_before)
+    peers = one_of_two_voters.state.peers
+    started = peers[TWO]._replace(since=one_of_two_voters.now)
+    one_of_two_voters.state = one_of_two_voters.state._replace(peers={**peers, TWO: started})
+    assert all(answers(one_of_two_voters, 3))

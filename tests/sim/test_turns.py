@@ -1,9 +1,11 @@
-"""Who sends heartbeats to whom in a large cluster: while nothing happens, and after the master has died (L2)."""
+"""Who sends heartbeats to whom in a cluster: while nothing happens, and after the master has died (L2)."""
 
 from __future__ import annotations
 
 from itertools import combinations, pairwise
 from typing import TYPE_CHECKING
+
+import pytest
 
 from coroctl.decision.events import Heard
 from coroctl.sim.clock import MS, SECOND
@@ -22,9 +24,9 @@ BEAT_US = 200 * MS
 class Noted(Cluster):
     """A simulated cluster that notes each heartbeat: when, from whom, to whom."""
 
-    def __init__(self) -> None:
+    def __init__(self, nodes: int = NODES) -> None:
         self.sent: list[tuple[int, NodeId, NodeId]] = []
-        super().__init__(1, NODES, settings_of(Schedule(1, NODES, 1000, 200, ())))
+        super().__init__(1, nodes, settings_of(Schedule(1, nodes, 1000, 200, ())))
 
     def post(self, source: SimNode, node: NodeId, event: Event) -> None:
         """Note it, and send it."""
@@ -51,7 +53,7 @@ def test_voters_take_turns_and_all_speak_to_everybody_when_the_master_is_gone() 
             assert first != second
             assert after - before < BEAT_US
     for node in voters:
-        assert len(cluster.between(master.node, node)) >= 2 * 4 * SECOND // BEAT_US
+        assert [source for _, source in cluster.between(master.node, node)].count(master.node) >= 4 * SECOND // BEAT_US
 
     master.power_off()
     cluster.run(BEAT_US + 10 * MS)
@@ -61,3 +63,26 @@ def test_voters_take_turns_and_all_speak_to_everybody_when_the_master_is_gone() 
         spoke = [source for _, source in cluster.between(one, other)]
         assert spoke.count(one) >= 2
         assert spoke.count(other) >= 2
+
+
+@pytest.mark.parametrize(
+    ("nodes", "off", "answers"), [(3, 0, 1), (3, 1, 1), (4, 0, 2.5), (5, 0, 2), (5, 2, 2), (7, 0, 3)]
+)
+def test_the_holder_gets_few_answers_and_renews_its_lease_on_every_beat(nodes: int, off: int, answers: float) -> None:
+    cluster = Noted(nodes)
+    cluster.start()
+    cluster.run(8 * SECOND)
+    master = cluster.holder()
+    assert master is not None
+    for sim_node in [one for one in cluster.sim_nodes.values() if one is not master][:off]:
+        sim_node.power_off()
+    cluster.run(8 * SECOND)
+    cluster.sent.clear()
+    renewals = set()
+    for _ in range(400):
+        cluster.run(10 * MS)
+        assert master.state is not None
+        renewals.add(master.state.claim.sent_at)
+    assert max(after - before for before, after in pairwise(sorted(renewals))) < BEAT_US
+    received = sum(node == master.node for _, _, node in cluster.sent)
+    assert received / (len(renewals) - 1) == pytest.approx(answers, abs=0.2)

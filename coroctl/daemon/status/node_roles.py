@@ -30,7 +30,7 @@ class Holder(NamedTuple):
     serving: bool
     lease_us: int
     age_us: int
-    """Since this node sent its newest heartbeat that the holder has echoed; for its own lease, that a majority has."""
+    """Since the holder was last heard; for this node's own lease, since the newest heartbeat that a majority echoed."""
 
 
 def holder_of(ctx: StepContext) -> Holder | None:
@@ -40,7 +40,7 @@ def holder_of(ctx: StepContext) -> Holder | None:
         age = ctx.now - (claim.sent_at or claim.until - claim.promise_us)
         return Holder(ctx.instance.node, claim.lease_id, ctx.role_change.serving, claim.lease_us, age)
     found = [
-        Holder(node, advertised.lease_id, advertised.serving, advertised.lease_us, ctx.now - ctx.peers[node].echoed)
+        Holder(node, advertised.lease_id, advertised.serving, advertised.lease_us, ctx.now - ctx.peers[node].heard_at)
         for node, advertised in ctx.heard.items()
         if advertised.lease_state is LeaseState.HOLDER and advertised.lease_id is not None
     ]
