@@ -48,7 +48,8 @@ STALL_US = 100_000
 """A timer that fires this late means that the loop was held up: by the host, or by a bug."""
 EVENTS_A_TURN = 32
 OBSERVE_US = 1_000_000
-"""A step on the fast path changes only times. The other parts look at all of the state after one such step a second."""
+"""A step on the fast path changes only times, and the other parts only record these. But at least this often they are
+called as after a whole step: it is also their time to check the guard, systemd and this node's warnings."""
 
 
 class Adapters(NamedTuple):

@@ -219,9 +219,9 @@ def consider_handover(ctx: StepContext, survey: Survey, *, urgent: bool) -> None
     else:
         # A higher priority alone is no reason during a promotion, nor before this holder's own was raised.
         worthwhile = not ctx.role_change.steps and (ctx.operations.priority_raised or settings.failback)
-    # Without systemd the service cannot be stopped in order, and would be off until systemd has confirmed its end.
-    stuck = ctx.role_change.serving and not ctx.environment.systemd_answers
-    if not worthwhile or (stuck and not urgent):
+    # Without systemd the service cannot be stopped cleanly, and would be off until systemd has confirmed its end.
+    cannot_stop = ctx.role_change.serving and not ctx.environment.systemd_answers
+    if not worthwhile or (cannot_stop and not urgent):
         return
     moment = claim.better_since + (0 if urgent else BETTER_US)
     if survey.eligibility is Eligibility.MASTER and not forced:

@@ -64,12 +64,12 @@ def left_out_of_answer(ctx: StepContext) -> frozenset[NodeId]:
     slow = settings.heartbeat_us > min(settings.lease_us // LEAST_BEATS, LONGEST_BEAT_US)
     if vote is None or slow or ctx.instance.stopping:
         return frozenset()
-    turn = ctx.peers[vote.node].sequence // holders_beat(ctx) % 2
-    found = voters_not_in_turn(ctx, turn) - {vote.node}
-    return found | {vote.node} if is_answer_needless(ctx, vote, turn) else found
+    odd_beat = ctx.peers[vote.node].sequence // holders_beat(ctx) % 2 == 1
+    found = voters_left_out(ctx, odd_beat=odd_beat) - {vote.node}
+    return found | {vote.node} if is_answer_needless(ctx, vote, odd_beat=odd_beat) else found
 
 
-def voters_not_in_turn(ctx: StepContext, turn: int) -> frozenset[NodeId]:
+def voters_left_out(ctx: StepContext, *, odd_beat: bool) -> frozenset[NodeId]:
     """Return, in a large cluster, on one beat the nodes with a higher nodeid than this node, on the next beat those
     with a lower one. Holders, and nodes that have just started, are never among them.
     """
@@ -78,18 +78,18 @@ def voters_not_in_turn(ctx: StepContext, turn: int) -> frozenset[NodeId]:
     return frozenset(
         node
         for node, advertised in ctx.heard.items()
-        if (node > ctx.instance.node) == turn
+        if (node > ctx.instance.node) is odd_beat
         and advertised.lease_state is not LeaseState.HOLDER
         and established(ctx, ctx.peers[node])
     )
 
 
-def is_answer_needless(ctx: StepContext, vote: LeaseId, turn: int) -> bool:
+def is_answer_needless(ctx: StepContext, vote: LeaseId, *, odd_beat: bool) -> bool:
     """Return True if the holder got this node's answer to the beat before, and others renew its lease on this beat."""
     holder, voters = ctx.peers[vote.node], ctx.files.voters
-    if not ctx.heartbeat.was_answer or holder.echoed != ctx.heartbeat.sequence or not established(ctx, holder):
+    if not ctx.heartbeat.only_answered or holder.echoed != ctx.heartbeat.sequence or not established(ctx, holder):
         return False
-    in_turn = sorted(voters.weights.keys() - {vote.node})[turn::2]
+    in_turn = sorted(voters.weights.keys() - {vote.node})[int(odd_beat) :: 2]
     answering = {node for node in in_turn if node in ctx.heard and ctx.heard[node].vote == vote}
     return ctx.instance.node not in in_turn and voters.has_majority(answering | {vote.node})
 

@@ -70,6 +70,8 @@ class Served:
         self.event_log = event_log
         self.recent_history = RecentHistory()
         self.fit = Fit("")
+        self.told: dict[str, Any] = {}
+        """Further fields of its facts."""
         self.file_problem = ""
         self.run = cluster.folder / f"node{sim_node.node}"
         self._cluster = cluster
@@ -115,6 +117,7 @@ class Served:
             votes=Votes(present, total // 2 + 1, total),
             vms=summary_json(*known) if (known := self.known()) is not None else None,
             past=self.recent_history,
+            **self.told,
         )
 
     def known(self) -> Known | None:

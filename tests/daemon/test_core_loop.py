@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.clock import now_us
-from coroctl.daemon.core_loop import Adapters, CoreLoop
+from coroctl.daemon.core_loop import OBSERVE_US, Adapters, CoreLoop
 from coroctl.decision.actions import RenewDeadMan, RunStep, Step
 from coroctl.decision.core import Start
 from coroctl.decision.events import DeadManGone, Late, Membership, Stop, Stored, StoreFailed
@@ -42,6 +42,7 @@ class Tool:
         self.broken: set[Step] = set()
         self.bug: Step | None = None
         self.dead_man_works = True
+        self.repeats = 0
         self.hurries: list[bool] = []
         self.leisure: deque[Callable[[], None]] = deque()
         self.until: Callable[[State], bool] = lambda _state: False
@@ -76,7 +77,8 @@ class Tool:
 
     def after(self, _before: object, _now: object) -> None: ...
 
-    def repeated(self, _state: State, _now: int = 0) -> None: ...
+    def repeated(self, _state: State, _now: int = 0) -> None:
+        self.repeats += 1
 
     async def carry_out(self, step: Step, _before: int) -> None:
         self.calls.append(step.value)
@@ -291,3 +293,17 @@ async def test_membership_before_the_beginning_waits() -> None:
     assert core_loop.state is not None
     assert core_loop.state.environment.members == {ALONE, 2}
     core_loop.close()
+
+
+async def test_the_other_parts_see_an_idle_holders_whole_state_once_a_second() -> None:
+    """Its lease is long, so it takes no whole step for many seconds."""
+    core_loop = CoreLoop(ALONE, asyncio.get_running_loop())
+    tool = Tool(core_loop)
+    start(core_loop, tool, SETTINGS._replace(lease_us=30_000_000, address=False, failback=True))
+    await tool.wait(serving)
+    await tool.wait(lambda state: state.idle_until > 0)
+    began, repeats = now_us(), tool.repeats
+    await tool.wait(serving)
+    core_loop.close()
+    assert OBSERVE_US - 1000 <= now_us() - began <= OBSERVE_US + SETTINGS.heartbeat_us
+    assert tool.repeats > repeats

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from coroctl.daemon import master_resources, master_steps
 from coroctl.daemon.master_steps import Master
 from coroctl.daemon.node_config import MasterConfig
+from coroctl.daemon.service import systemd_unit
 from coroctl.daemon.service.lock_files import SERVICE_LOCK
 from coroctl.daemon.service.supervisors import GuardLink
 from coroctl.daemon.service.systemd_unit import ServiceError, SystemdUnit
@@ -119,3 +120,30 @@ async def test_a_new_configuration_needs_systemd_only_for_a_new_unit_and_waits_f
     assert (asked, warnings) == (["coroctl-b.service"] * 3, ["systemd does not answer"])
     await tasks.close()
     guard.close()
+
+
+async def test_a_former_unit_is_freed_although_the_first_reload_fails(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    calls: list[str] = []
+
+    async def systemctl(*words: str, timeout_s: float | None) -> tuple[int, str]:
+        calls.append(words[0])
+        if len(calls) == 1:
+            raise ServiceError(f"systemd does not answer within {timeout_s} s")
+        return 0, ""
+
+    monkeypatch.setattr(systemd_unit, "_systemctl", systemctl)
+    monkeypatch.setattr(master_steps, "PREPARE_AGAIN_S", 0)
+    drop_in = tmp_path / "a.service.d" / systemd_unit.DROP_IN
+    drop_in.parent.mkdir()
+    drop_in.touch()
+    first = MasterConfig("", 32, "", "a.service", 30, 30, 500, (), str(tmp_path), "")
+    guard, tasks = GuardLink(tmp_path / "guard"), Tasks()
+    master = Master(first, unposted, tmp_path / "run.json", guard, lambda *_, **__: None, unasked, tasks)
+    master.resources = master.resources._replace(service=SystemdUnit("a.service", tmp_path))
+    master.configure(first._replace(service=""))
+    master.stepped(RoleChange())
+    await asyncio.gather(*tasks._tasks)
+    guard.close()
+    assert (calls, drop_in.parent.exists()) == (["daemon-reload"] * 2, False)

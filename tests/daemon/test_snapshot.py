@@ -12,6 +12,7 @@ from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.snapshot import status, visible
 from coroctl.decision.actions import Alarm, Log, LogEvent, RaiseAlarm, RenewDeadMan, Step
 from coroctl.decision.events import CorosyncGone, DeadManCommitted, Heard, Membership, Tick
+from coroctl.decision.fast_path import was_taken
 from coroctl.decision.lease_types import AdvertisedState, Heartbeat, Identity, LeaseId, LeaseState, MessageId, Reason
 from coroctl.decision.settings import SECOND, Member
 from coroctl.model import NodeId, NodeStatus
@@ -21,6 +22,7 @@ from tests.simulator import Cluster
 
 if TYPE_CHECKING:
     from coroctl.decision.actions import Action
+    from coroctl.decision.state import State
 
 WALL = 1_700_000_000.0
 T = LeaseId(4, TWO, 9, 99)
@@ -39,6 +41,7 @@ class Watched(Node):
 
     def __init__(self, **how: Any) -> None:
         self.recent_history = RecentHistory()
+        self._before: State | None = None
         super().__init__(**how)
 
     def take(self, actions: list[Action]) -> list[Action]:
@@ -47,7 +50,11 @@ class Watched(Node):
                 self.recent_history.logged(action, WALL + self.now / SECOND)
             elif isinstance(action, RaiseAlarm):
                 self.recent_history.alarm_raised(action, WALL + self.now / SECOND)
-        self.recent_history.stepped(self.state, self.now, WALL + self.now / SECOND)
+        before, self._before = self._before, self.state
+        if before is not None and was_taken(before, self.state):
+            self.recent_history.repeated(self.state, self.now)
+        else:
+            self.recent_history.stepped(self.state, self.now, WALL + self.now / SECOND)
         found = super().take(actions)
         for action in actions:
             if isinstance(action, RenewDeadMan):
@@ -279,7 +286,7 @@ def test_alarms_until_they_are_over() -> None:
     assert alarm["since"] >= WALL
     node.state = node.state._replace(alarms=frozenset())
     assert node.status()["alarms"] == []
-    node.feed(Tick())
+    node.feed(Tick(), SECOND)
     assert node.recent_history.alarms == {}
 
 
@@ -352,3 +359,25 @@ def test_who_hears_whom_is_told_while_the_hearer_itself_is_heard() -> None:
     assert answer[ME] == [{"node": 2, "ms": 10}, {"node": 3, "ms": 5000}]
     assert answer[TWO] == [{"node": 1, "ms": 20}]
     assert answer[THREE] is None
+
+
+def test_another_nodes_lease_is_as_old_as_its_last_heartbeat() -> None:
+    """Voters take turns in answering, so the holder's echo can be older than half a lease."""
+    node = Watched()
+    node.hear(TWO, HOLDER._replace(serving=True))
+    answer = node.message_id()
+    node.now += SECOND
+    node.hear_deaf(TWO, HOLDER._replace(serving=True), answer)
+    assert node.status()["mastership"]["lease"]["age_ms"] == 0
+
+
+def test_a_repeated_heartbeat_counts_as_heard() -> None:
+    node = Watched()
+    node.become_master()
+    said = node.state.peers[TWO].advertised
+    assert said is not None
+    node.hear(TWO, said)
+    before, node.now = node.state, node.now + 5000
+    node.hear(TWO, said)
+    assert was_taken(before, node.state)
+    assert (node.row(TWO)["heard_ms"], node.recent_history.silent_us(node.now)) == (0, 0)

@@ -374,6 +374,8 @@ def systemd_hangs(cluster: Cluster, fault: Fault) -> None:
     for step in (Step.START_SERVICE, Step.STOP_SERVICE) if sim_node.services.service_runs else (Step.START_SERVICE,):
         break_step(cluster, fault._replace(extra=(step.name,)))
         break_step(cluster, fault._replace(extra=(step.name, 2 * PROBE_US // MS)))
+    if sim_node.services.service_runs:
+        sim_node.services.systemd_hangs_until = cluster.timeline.now + fault.us
     if fault.us > PROBE_US:
         cluster.timeline.after(PROBE_US, sim_node.deliver, Systemd(answers=False))
         later(cluster, fault, sim_node.deliver, Systemd(answers=True))

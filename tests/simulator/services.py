@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 GUARD_US = 100 * MS
 RESTART_US = 200 * MS
+CONFIRMATION_US = 500 * MS
 
 
 class Disk(services.Disk):
@@ -62,6 +63,7 @@ class Services(services.Services):
         self.runs = 0
         """How often the service has begun to run."""
         self.guarded = 0
+        self.systemd_hangs_until = 0
 
     def begin(self, action: RunStep) -> None:
         sim_node = self.sim_node
@@ -73,7 +75,12 @@ class Services(services.Services):
         return self.slow.get(step, super().takes(step))
 
     def end(self, incarnation: int, action: RunStep, attempt: int) -> None:
-        if self.sim_node.powered and action.step in self.broken:
+        timeline = self.sim_node.cluster.timeline
+        if action.step is Step.KILL_SERVICE and timeline.now < self.systemd_hangs_until:
+            # A kill needs no systemd, but its confirmation does.
+            failed = Failed(action.number, action.step, "not confirmed")
+            timeline.after(CONFIRMATION_US, self.sim_node.deliver_to, incarnation, failed)
+        elif self.sim_node.powered and action.step in self.broken:
             self.sim_node.deliver_to(incarnation, Failed(action.number, action.step, "broken"))
         else:
             super().end(incarnation, action, attempt)

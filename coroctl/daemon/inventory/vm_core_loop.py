@@ -1,6 +1,6 @@
 """Runs the VM core on the daemon's event loop: passes events to it, one after the other, and carries out its actions.
 
-After each step of the lease core, the VM core is called only if it is concerned and a fact has changed for it: a
+After a step of the lease core, the VM core is called only if it is concerned and a fact has changed for it: a
 cluster without VMs pays for a comparison. Decides nothing; what blocks runs on the storage thread or on a worker's.
 """
 

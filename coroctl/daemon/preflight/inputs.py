@@ -46,6 +46,10 @@ class Plan(NamedTuple):
     def verb(self) -> ChangeKind:
         return self.edit.verb
 
+    def gives_role(self, forecast: FailoverForecast) -> bool:
+        """Return True if the change is to make its node the master."""
+        return self.verb is ChangeKind.PROMOTE or forecast.gains == self.node
+
 
 class Draft(NamedTuple):
     problem: str = ""
@@ -101,7 +105,7 @@ class Subject(NamedTuple):
 
     @property
     def takes(self) -> bool:
-        return self.plan.verb is ChangeKind.PROMOTE or self.forecast.gains == self.node
+        return self.plan.gives_role(self.forecast)
 
     @property
     def leaves(self) -> bool:

@@ -59,7 +59,7 @@ def makes_master(state: State, now: int, plan: Plan) -> bool:
     """Return True if the change gives the role to its node. Only then does that node's service need a check."""
     ctx = StepContext(state, now, 0)
     peers.find_heard(ctx)
-    return forecast_failover(ctx, plan).gains == plan.edit.node or plan.verb is ChangeKind.PROMOTE
+    return plan.gives_role(forecast_failover(ctx, plan))
 
 
 def refusal(found: PreflightResult, forced: Collection[str]) -> str:

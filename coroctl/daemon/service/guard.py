@@ -70,7 +70,7 @@ def read(folder: str) -> Facts | None:
     """Read the run file. Return None if it is missing or cannot be understood."""
     try:
         with open(f"{folder}/{RUN_FILE}", "rb", buffering=0) as file:  # noqa: PTH123 - pathlib costs 10 ms
-            # A renewal overwrites the times in place. What is read twice was not read in the middle of that.
+            # A renewal overwrites the times in place, and one read could mix old and new digits (docs/decisions.md).
             before, text = None, file.read()
             while text != before:
                 file.seek(0)

@@ -11,6 +11,7 @@ import asyncio
 import re
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
@@ -67,6 +68,7 @@ class SystemdUnit:
         self.unit = unit
         self._drop_in = units / f"{unit}.d" / DROP_IN
         self._command = (sys.executable, "-IS", str(Path(guard.__file__)), "may-start")
+        self._needs_reload = False
         self._starts = 0
         """The number of systemctl processes that wait for a start, or have not requested it yet."""
         self._ends = 0
@@ -92,13 +94,17 @@ class SystemdUnit:
             raise ServiceError(f"{self.unit}: systemd does not heed {self._drop_in} ({text or code})")
 
     async def withdraw(self) -> None:
-        """Undo `prepare`, as another unit is the service from now on."""
-        if not self._drop_in.exists():
-            return
-        self._drop_in.unlink()
-        if not any(self._drop_in.parent.iterdir()):
+        """Undo `prepare`, as another unit is the service from now on. After a ServiceError it can be called again."""
+        self._needs_reload |= self._drop_in.exists()
+        try:
+            self._drop_in.unlink(missing_ok=True)
+        except OSError as error:
+            raise ServiceError(f"{self._drop_in}: {error.strerror}") from None
+        with suppress(OSError):  # it has other drop-ins, or is gone
             self._drop_in.parent.rmdir()
-        await _systemctl("daemon-reload", timeout_s=_RELOAD_S)
+        if self._needs_reload:
+            await _systemctl("daemon-reload", timeout_s=_RELOAD_S)
+            self._needs_reload = False
 
     async def start(self, before: int, timeout_s: float, permit: Callable[[], None] = lambda: None) -> None:
         """Start the unit, and return when it runs. It is not started at or after ``before`` (CLOCK_BOOTTIME, us; 0: no

@@ -1,8 +1,8 @@
 """Write files as a whole: a reader sees the old content or the new one, nothing between, also after a crash.
 
-The exception is `overwrite`, whose caller has its own way to recognize complete data. `replace` and `read` are for the
+The exception is `overwrite`, whose readers must cope with half-written data. `replace` and `read` are for the
 daemon's own small files (mode 0600); the other functions are for files that copy another file's owner and mode. All
-functions block until the disk has finished.
+functions block until the disk has finished, unless `durable` is False.
 """
 
 from __future__ import annotations

@@ -53,23 +53,23 @@ class RunFile:
 
     def __init__(self, path: Path) -> None:
         self._path = path
-        self._renewable = b""
+        self._rest_with_lease = b""
         """The text after the times, as it was last written with a lease; empty if the file names no lease."""
 
     def write(self, run: RuntimeState, facts: GuardFacts) -> None:
         """Raise RunFileError if the file cannot be written."""
         rest = _rest(run.boot, run.counter, run.vote, run.lease_us, facts)
         text = _TIMES % (run.lease_until, run.guard_until) + rest
-        if run.lease_until and rest == self._renewable:
+        if run.lease_until and rest == self._rest_with_lease:
             with suppress(OSError):  # mostly: somebody has removed the file
                 overwrite(self._path, text, 0, durable=False)
                 return
-        self._renewable = b""
+        self._rest_with_lease = b""
         try:
             replace(self._path, text, durable=False)
         except OSError as error:
             raise RunFileError(f"{self._path}: {error.strerror}") from error
-        self._renewable = rest if run.lease_until else b""
+        self._rest_with_lease = rest if run.lease_until else b""
 
 
 @lru_cache(1)

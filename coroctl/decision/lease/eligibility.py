@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.actions import LogEvent, Step
 from coroctl.decision.lease import peers
 from coroctl.decision.lease.cleanup import begin
-from coroctl.decision.lease_types import Eligibility, LeaseState, Reason, eligibility_of
+from coroctl.decision.lease_types import CLAIMS, Eligibility, LeaseState, Reason, eligibility_of
 from coroctl.decision.log import log
 from coroctl.decision.settings import SECOND
 from coroctl.model import Role
@@ -67,8 +67,8 @@ def lacks_guard(ctx: StepContext) -> bool:
 
 
 def lacks_systemd(ctx: StepContext) -> bool:
-    """Return True if systemd does not answer. A holder is exempt: it serves, or tries because no better node exists."""
-    return not ctx.environment.systemd_answers and ctx.claim.lease_state is not LeaseState.HOLDER
+    """Return True if systemd does not answer. A node that claims or holds the lease is exempt: it was the best."""
+    return not ctx.environment.systemd_answers and ctx.claim.lease_state not in CLAIMS
 
 
 def gave_up(ctx: StepContext) -> bool:

@@ -15,6 +15,7 @@ from coroctl.control.config_progress import PATIENT_S
 from coroctl.control.operations import ActionError, OperationRequest
 from coroctl.daemon.control.unix_sockets import Actor
 from coroctl.daemon.peers.tcp_protocol import Fit
+from coroctl.daemon.status.daemon_facts import NO_SYSTEMD, Warned
 from coroctl.decision.config import requests
 from coroctl.decision.lease import peers
 from coroctl.decision.lease_types import Identity, Reason
@@ -270,11 +271,22 @@ async def test_failback_is_a_check_of_its_own(tmp_path: Path) -> None:
         assert master(cluster) == TWO
 
 
+async def test_the_role_is_not_taken_from_a_master_whose_systemd_hangs(tmp_path: Path) -> None:
+    async with simulated(tmp_path) as cluster:
+        warning = Warned(NO_SYSTEMD, "systemd does not answer")
+        cluster.served[ONE].told, cluster.served[TWO].told = {"warnings": (warning,)}, {"alarms": {ONE: (warning,)}}
+        for at in (ONE, TWO):
+            for kind, node in ((ChangeKind.PROMOTE, TWO), (ChangeKind.SUSPEND, ONE), (ChangeKind.NODE_REMOVE, ONE)):
+                assert "systemd" in failing(await looked(cluster, at, OperationRequest(kind, node)))
+            assert not failing(await looked(cluster, at, OperationRequest(ChangeKind.PRIORITY, THREE, 5)))
+
+
 async def test_what_only_the_other_node_knows(tmp_path: Path) -> None:
     async with simulated(tmp_path) as cluster:
         served = cluster.served[ONE]
         served.fit = Fit("vmmgr.service cannot be started: not-found")
         assert failing(await looked(cluster, ONE, OperationRequest(ChangeKind.PROMOTE, TWO))) == ["manager"]
+        assert failing(await looked(cluster, ONE, OperationRequest(ChangeKind.PRIORITY, TWO, 999))) == ["manager"]
         served.fit = Fit("", "node2 does not answer")
         preflight = await looked(cluster, ONE, OperationRequest(ChangeKind.PROMOTE, TWO))
         assert verdicts(preflight)["manager"] is Verdict.WARN

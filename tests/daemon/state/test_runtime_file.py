@@ -121,7 +121,7 @@ while len(seen) < 200:
 """
 
 
-def test_a_reader_never_sees_half(memory: Path) -> None:
+def test_a_reader_never_sees_half_of_a_file_that_is_replaced(memory: Path) -> None:
     path = memory / "run.json"
     RunFile(path).write(RUN, FACTS)
     with subprocess.Popen([sys.executable, "-IS", "-c", READER, os.fspath(path)]) as reader:
