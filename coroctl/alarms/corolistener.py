@@ -29,10 +29,12 @@ ADVICE: Final = {
     ),
     "SERVICE": f"see journalctl -u {{service}}, and try service_check if there is one; {_STAYS}",
     "PROMOTION": f"journalctl -u corolistener and the service's unit say which step; {_STAYS}",
+    "NOT_ENDED": "see whether systemd or a process hangs; if it stays so, reset that node: then another one takes over",
     "NOT_STAGED": "look at that node's disk and at its corolistener; it takes the file later by itself",
 }
 """Advice by the code of the daemon's alarm (coroctl.decision.actions.Alarm). {service} is the service's unit."""
 _TAKEOVER: Final = "TAKEOVER"
+_NOT_ENDED: Final = "NOT_ENDED"
 _LOOK: Final = "journalctl -u corolistener says more"
 
 _WARNINGS: Final = {
@@ -43,7 +45,7 @@ _WARNINGS: Final = {
     "NO_GUARD": (Kind.GUARD, "systemctl start corolistener-guard, and look why it was not running"),
     "NO_SYSTEMD": (
         Kind.LISTENER,
-        "see with top what keeps systemd busy, and end it: any user can flood /run/systemd/notify",
+        "look at PID 1 with top; if it is busy, find who floods /run/systemd/notify; if it hangs, reset the node",
     ),
     "SERVICE_CHECK": (
         Kind.LISTENER,
@@ -165,6 +167,18 @@ def _master(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
         if not snapshot.would_know_master:
             todo = "run coroctl status on another node, which may know a master; then remove the listed causes"
         yield Alarm(Severity.CRITICAL, Kind.MASTER, f"{nobody}: {why}", todo, which="none")
+    elif any(
+        one.code == _NOT_ENDED for one in (mastership.alarms if holder.nodeid == snapshot.local else holder.alarms)
+    ):
+        text = f"{nobody}: no node may start the service until {label(holder)} has confirmed its end"
+        yield Alarm(
+            Severity.CRITICAL,
+            Kind.MASTER,
+            text,
+            f"on {label(holder)}: {ADVICE[_NOT_ENDED]}",
+            holder.nodeid,
+            "not-ended",
+        )
     elif holder.eligible is False:
         yield _none_may(snapshot, nobody, holder)
     else:
@@ -216,7 +230,7 @@ def _failover(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
     if mastership.master is not None and others and not any(node.eligible for node in others):
         why = "; ".join(f"{label(node)}: {_bar(node)}" for node in others)
         text = f"no other node could be master now ({why})"
-        todo = "see each node's reason; coroctl resume and coroctl priority let one take part"
+        todo = "remove one of these causes; for a suspended node or priority 0: coroctl resume, coroctl priority"
         yield Alarm(Severity.WARNING, Kind.FAILOVER, text, todo, which="no-successor")
 
 

@@ -296,6 +296,7 @@ class Daemon:
             self.core_loop.post_event(events.Guard(runs))
         answers = self.master.resources.service is None or self._systemd_probe.answers()
         if answers != state.environment.systemd_answers:
+            self.reporter.note(*((Level.NOTICE, "systemd-back") if answers else (Level.WARNING, "systemd-silent")))
             self._share_at = 0
             self.core_loop.post_event(events.Systemd(answers))
 

@@ -105,6 +105,7 @@ class Alarm(Enum):
     PROMOTION = "a promotion failed"
     TAKEOVER = "the cluster address waits until a former master is surely silent"
     SERVICE = "the service has ended, or does not answer"
+    NOT_ENDED = "the service was killed, but its end is not confirmed"
     NOT_STAGED = "a member did not store the new configuration"
 
 

@@ -6,7 +6,7 @@ nodes would by themselves; a node that does not hear the holder sends every hear
 
 In a large cluster most datagrams go from one voter to another. While there is a holder, they only keep the two heard
 (L4). So the voters of a large cluster take turns when they answer a holder: docs/lease.md, "Heartbeats between voters".
-In every cluster they take turns in answering the holder itself, which needs only a majority: "Answers to the holder".
+In a small cluster they take turns in answering the holder itself, which needs only a majority: "Answers to the holder".
 """
 
 from __future__ import annotations
@@ -65,16 +65,16 @@ def left_out_of_answer(ctx: StepContext) -> frozenset[NodeId]:
     if vote is None or slow or ctx.instance.stopping:
         return frozenset()
     odd_beat = ctx.peers[vote.node].sequence // holders_beat(ctx) % 2 == 1
-    found = voters_left_out(ctx, odd_beat=odd_beat) - {vote.node}
-    return found | {vote.node} if is_answer_needless(ctx, vote, odd_beat=odd_beat) else found
+    if len(ctx.files.voters.weights) > SMALL_CLUSTER_VOTERS:
+        return voters_left_out(ctx, odd_beat=odd_beat) - {vote.node}
+    return frozenset({vote.node} if is_answer_needless(ctx, vote, odd_beat=odd_beat) else ())
 
 
 def voters_left_out(ctx: StepContext, *, odd_beat: bool) -> frozenset[NodeId]:
-    """Return, in a large cluster, on one beat the nodes with a higher nodeid than this node, on the next beat those
-    with a lower one. Holders, and nodes that have just started, are never among them.
+    """Return on one beat the nodes with a higher nodeid than this node, on the next beat those with a lower one.
+
+    Holders, and nodes that have just started, are never among them.
     """
-    if len(ctx.files.voters.weights) <= SMALL_CLUSTER_VOTERS:
-        return frozenset()
     return frozenset(
         node
         for node, advertised in ctx.heard.items()
@@ -90,8 +90,19 @@ def is_answer_needless(ctx: StepContext, vote: LeaseId, *, odd_beat: bool) -> bo
     if not ctx.heartbeat.only_answered or holder.echoed != ctx.heartbeat.sequence or not established(ctx, holder):
         return False
     in_turn = sorted(voters.weights.keys() - {vote.node})[int(odd_beat) :: 2]
-    answering = {node for node in in_turn if node in ctx.heard and ctx.heard[node].vote == vote}
-    return ctx.instance.node not in in_turn and voters.has_majority(answering | {vote.node})
+    if ctx.instance.node in in_turn:
+        return False
+    with_vote = [node for node in in_turn if node in ctx.heard and ctx.heard[node].vote == vote]
+    in_touch = {
+        node for node in with_vote if echoes_lately(ctx, node, vote.node) and echoes_lately(ctx, vote.node, node)
+    }
+    return voters.has_majority(in_touch | {vote.node})
+
+
+def echoes_lately(ctx: StepContext, node: NodeId, other: NodeId) -> bool:
+    """Return True if `node` echoes a heartbeat of `other` that is less than two beats older than the newest one."""
+    echo, _ = ctx.peers[node].echo_and_hello
+    return other in echo and ctx.peers[other].sequence - echo[other].sequence < 2 * holders_beat(ctx)
 
 
 def holders_beat(ctx: StepContext) -> int:

@@ -118,7 +118,9 @@ class Eligibility(IntEnum):
 
     NONE = 0
     COORDINATOR = 1
-    MASTER = 2
+    LAST_RESORT = 2
+    """The node gets the role only if no other one may be master: it is unlikely to start the service in time."""
+    MASTER = 3
 
 
 class Reason(Enum):
@@ -146,12 +148,10 @@ class Reason(Enum):
     NO_SYSTEMD = "its systemd does not answer"
 
 
-CANNOT_START = frozenset({Reason.NO_GUARD, Reason.NO_SYSTEMD})
-"""A node with one of these reasons could not start the service."""
 ONLY_COORDINATOR = frozenset(
-    {Reason.SUSPENDED, Reason.PRIO_ZERO, Reason.UPLINK, Reason.PING, Reason.PROMOTION_FAILED, *CANNOT_START},
+    {Reason.SUSPENDED, Reason.PRIO_ZERO, Reason.UPLINK, Reason.PING, Reason.NO_GUARD, Reason.PROMOTION_FAILED},
 )
-"""A node with one of these reasons may hold the lease, but not the address. Every other reason bars both."""
+"""A node with one of these reasons may hold the lease, but not the address. Others, but NO_SYSTEMD, bar both."""
 
 
 CANNOT_VOTE = frozenset({Reason.STARTING, Reason.DISK, Reason.UNTRUSTED})
@@ -162,6 +162,8 @@ def eligibility_of(reason: Reason | None) -> Eligibility:
     """Return what a node with this reason may be elected for."""
     if reason is None:
         return Eligibility.MASTER
+    if reason is Reason.NO_SYSTEMD:
+        return Eligibility.LAST_RESORT
     return Eligibility.COORDINATOR if reason in ONLY_COORDINATOR else Eligibility.NONE
 
 

@@ -121,7 +121,7 @@ class Peer(NamedTuple):
     neither: bool = False
     """True if neither of the two incarnations is heard while both live."""
     echo_and_hello: tuple[dict[NodeId, MessageId], dict[NodeId, MessageId]] = ({}, {})
-    """Echo and hello of the peer's newest heartbeat. Only the VM core uses them, to see whom the peer hears."""
+    """Echo and hello of the peer's newest heartbeat. They show whom the peer hears."""
 
 
 class Disk(NamedTuple):

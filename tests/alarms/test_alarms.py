@@ -386,3 +386,15 @@ def test_a_takeover_that_waits_names_the_former_master_and_nothing_else() -> Non
         assert alarm.text.startswith("nobody serves 10.0.0.100: the next master waits until n1 surely has no power")
         assert "look at the power of n1" in alarm.todo
         assert to_json(alarm)["former_masters"] == [ONE]
+
+
+def test_a_holder_whose_service_has_not_surely_ended_is_why_nobody_serves() -> None:
+    trouble, mastership = Trouble(DaemonAlarm.NOT_ENDED.value, code="NOT_ENDED"), WELL.mastership
+    assert mastership is not None
+    for snapshot in (
+        WELL._replace(mastership=mastership._replace(master=None, alarms=(trouble,))),
+        changed(ONE, alarms=(trouble,))._replace(local=TWO, mastership=mastership._replace(master=None)),
+    ):
+        alarm = only(snapshot, Kind.MASTER)
+        assert alarm.text == "nobody serves 10.0.0.100: no node may start the service until n1 has confirmed its end"
+        assert "reset that node" in alarm.todo

@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.core_loop import OBSERVE_US, Adapters, CoreLoop
-from coroctl.decision.actions import RenewDeadMan, RunStep, Step
+from coroctl.decision.actions import RenewDeadMan, RunStep, StageFile, Step
 from coroctl.decision.core import Start
-from coroctl.decision.events import DeadManGone, Late, Membership, Stop, Stored, StoreFailed
+from coroctl.decision.events import DeadManGone, FileStaged, Late, Membership, Stop, Stored, StoreFailed
 from coroctl.decision.lease_types import Identity, LeaseState, PersistentState
 from coroctl.decision.settings import Member, Settings
 from coroctl.errors import CoroctlError
@@ -295,11 +295,17 @@ async def test_membership_before_the_beginning_waits() -> None:
     core_loop.close()
 
 
+class Stages(Tool):
+    def handle(self, action: object) -> None:
+        assert isinstance(action, StageFile)
+        self.loop.call_soon(self.shell.post_event, FileStaged(action.number, action.staged))
+
+
 async def test_the_other_parts_see_an_idle_holders_whole_state_once_a_second() -> None:
     """Its lease is long, so it takes no whole step for many seconds."""
     core_loop = CoreLoop(ALONE, asyncio.get_running_loop())
-    tool = Tool(core_loop)
-    start(core_loop, tool, SETTINGS._replace(lease_us=30_000_000, address=False, failback=True))
+    tool = Stages(core_loop)
+    start(core_loop, tool, SETTINGS._replace(lease_us=30_000_000, address=False))
     await tool.wait(serving)
     await tool.wait(lambda state: state.idle_until > 0)
     began, repeats = now_us(), tool.repeats

@@ -190,7 +190,7 @@ def test_a_holder_that_does_not_serve_is_no_master() -> None:
     node = Watched()
     node.hear(TWO, HOLDER)
     assert node.row(TWO)["role"] == "slave"
-    assert node.row(TWO)["reason"] == "it holds the lease and has not served yet"
+    assert node.row(TWO)["reason"] == "it holds the lease and does not serve"
     node.hear(TWO, HOLDER._replace(reason=Reason.SUSPENDED))
     assert node.row(TWO)["reason"] == Reason.SUSPENDED.value
 

@@ -9,7 +9,7 @@ import pytest
 from coroctl.decision import heartbeat
 from coroctl.decision.actions import Send
 from coroctl.decision.events import ConfigurationLoaded, Heard, Stop, Tick, Uplink
-from coroctl.decision.lease_types import Heartbeat, LeaseId, LeaseState
+from coroctl.decision.lease_types import Heartbeat, LeaseId, LeaseState, MessageId
 from tests.decision.build import INCARNATION, ME, SETTINGS, THREE, TWO, Node, advertised, claim, voted
 
 if TYPE_CHECKING:
@@ -165,12 +165,20 @@ def one_of_two_voters(settled: Node, monkeypatch: pytest.MonkeyPatch) -> Node:
     return settled
 
 
-def answers(node: Node, beats: int, *, echoed: bool = True, other_vote: LeaseId | None = LEASE_ID) -> list[bool]:
-    """Whether the holder gets the answer to each of so many beats. `echoed`: it gets what is sent to it."""
+def answers(
+    node: Node, beats: int, *, echoed: bool = True, other_vote: LeaseId | None = LEASE_ID, deaf: NodeId | None = None
+) -> list[bool]:
+    """Whether the holder gets the answer to each of so many beats. `echoed`: it gets what is sent to it.
+
+    `deaf` is the holder or the other voter, if it does not hear the other one of the two.
+    """
     found, known = [], node.message_id()
     for _ in range(beats):
-        node.feed(Heard(Heartbeat(THREE, INCARNATION, node.now, {ME: known}, {}, advertised(vote=other_vote))), 0)
-        beat = Heartbeat(TWO, INCARNATION, node.now + HOLDERS_BEAT, {ME: known}, {}, holding())
+        of_holder = MessageId(INCARNATION, 1 if deaf == THREE else node.now)
+        of_voter = MessageId(INCARNATION, 1 if deaf == TWO else node.now)
+        other = Heartbeat(THREE, INCARNATION, node.now, {ME: known, TWO: of_holder}, {}, advertised(vote=other_vote))
+        node.feed(Heard(other), 0)
+        beat = Heartbeat(TWO, INCARNATION, node.now + HOLDERS_BEAT, {ME: known, THREE: of_voter}, {}, holding())
         [sent] = [one for one in node.feed(Heard(beat), HOLDERS_BEAT) if isinstance(one, Send)]
         assert THREE not in sent.left_out
         found.append(TWO not in sent.left_out)
@@ -184,6 +192,11 @@ def test_the_holder_gets_every_other_answer_while_another_voter_gives_the_rest(o
 
 def test_the_holder_gets_every_answer_if_it_needs_it_for_a_majority(one_of_two_voters: Node) -> None:
     assert all(answers(one_of_two_voters, 4, other_vote=None))
+
+
+@pytest.mark.parametrize("deaf", [TWO, THREE], ids=["holder", "other voter"])
+def test_the_holder_gets_every_answer_if_it_is_cut_from_the_other_voter(one_of_two_voters: Node, deaf: NodeId) -> None:
+    assert all(answers(one_of_two_voters, 5, deaf=deaf))
 
 
 def test_the_holder_gets_every_answer_after_one_was_lost(one_of_two_voters: Node) -> None:

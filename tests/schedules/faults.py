@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.service.supervisors import PROBE_US
+from coroctl.daemon.service.supervisors import PROBE_US, RECOVERY_US
 from coroctl.decision.actions import LoadFile, RenewDeadMan, RunStep, Send, StageFile, Step, Store
 from coroctl.decision.events import AddressGone, CorosyncGone, DeadManGone, Guard, ServiceLost, Systemd, Uplink
 from coroctl.decision.operator_requests import ABOUT_VMS, COLD, ChangeKind
@@ -369,16 +369,21 @@ def guard_stops(cluster: Cluster, fault: Fault) -> None:
 
 
 def systemd_hangs(cluster: Cluster, fault: Fault) -> None:
-    """Let the node's systemd hang. The daemon notices that after one probe; a start or a stop fails after two."""
+    """Let the node's systemd hang. The daemon notices that after one probe; a start or a stop fails after two.
+
+    With "briefly", it is late again and again, and still starts and stops the service.
+    """
     sim_node = cluster.sim_nodes[NodeId(fault.node)]
+    if fault.us > PROBE_US:
+        cluster.timeline.after(PROBE_US, sim_node.deliver, Systemd(answers=False))
+        cluster.timeline.after(fault.us + RECOVERY_US, sim_node.deliver, Systemd(answers=True))
+    if "briefly" in fault.extra:
+        return
     for step in (Step.START_SERVICE, Step.STOP_SERVICE) if sim_node.services.service_runs else (Step.START_SERVICE,):
         break_step(cluster, fault._replace(extra=(step.name,)))
         break_step(cluster, fault._replace(extra=(step.name, 2 * PROBE_US // MS)))
     if sim_node.services.service_runs:
         sim_node.services.systemd_hangs_until = cluster.timeline.now + fault.us
-    if fault.us > PROBE_US:
-        cluster.timeline.after(PROBE_US, sim_node.deliver, Systemd(answers=False))
-        later(cluster, fault, sim_node.deliver, Systemd(answers=True))
 
 
 def service_ends(cluster: Cluster, fault: Fault) -> None:

@@ -27,7 +27,6 @@ from coroctl.daemon.peers.codec import (
     optional,
 )
 from coroctl.decision.lease_types import (
-    CANNOT_START,
     AdvertisedState,
     Ballot,
     Entry,
@@ -290,7 +289,7 @@ class FormerFormat:
     )
 
     def write(self, value: AdvertisedState) -> bytes:
-        if value.reason in CANNOT_START:  # Release 0.1 does not know these reasons, but one with the same effect.
+        if value.reason in (Reason.NO_GUARD, Reason.NO_SYSTEMD):  # Release 0.1 does not know these reasons.
             value = value._replace(reason=Reason.PROMOTION_FAILED)
         *state, staged, proposal = to_release_0_1(value)
         common = value[: len(COMMON)]

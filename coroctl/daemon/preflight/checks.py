@@ -12,12 +12,11 @@ from typing import TYPE_CHECKING
 from coroctl.changes import ChangeKind, Check, Verdict
 from coroctl.daemon.preflight.failover_forecast import PASSING, master_of, reason_of, surveyed_holder
 from coroctl.daemon.preflight.votes import afterwards, changes_list, margin, quorum_at_risk, votes_in_words
-from coroctl.daemon.status.daemon_facts import NO_SYSTEMD
 from coroctl.daemon.status.node_roles import why_not_master
 from coroctl.decision.config import adopt
 from coroctl.decision.lease import peers
 from coroctl.decision.lease.eligibility import quorate
-from coroctl.decision.lease_types import CANNOT_START, NOBODY, Identity, Reason
+from coroctl.decision.lease_types import NOBODY, Identity, Reason
 from coroctl.decision.operator_requests import Request
 from coroctl.decision.settings import SECOND
 
@@ -26,6 +25,8 @@ if TYPE_CHECKING:
 
 VIEW, IDLE = "view", "idle"
 VMS_SHOWN = 8
+WITH_CARRIER = (None, Reason.PING, Reason.NO_GUARD, Reason.PROMOTION_FAILED, Reason.NO_SYSTEMD)
+"""A node names one of these reasons only if the device of the cluster address has carrier."""
 CURABLE = {
     ChangeKind.PROMOTE: frozenset({Reason.PRIO_ZERO}),
     ChangeKind.PRIORITY: frozenset({Reason.PRIO_ZERO}),
@@ -231,7 +232,7 @@ def _device(subject: Subject) -> Iterator[Check]:
     where = f"{device} of {subject.label(node)}" if own else f"the address's device of {subject.label(node)}"
     if (own and not ctx.environment.carrier) or reason is Reason.UPLINK:
         yield Check("device", _grave(subject), f"{where} is missing or has no carrier")
-    elif own or (advertised is not None and reason in (None, Reason.PING, Reason.PROMOTION_FAILED, *CANNOT_START)):
+    elif own or (advertised is not None and reason in WITH_CARRIER):
         yield Check("device", Verdict.PASS, f"{where} has carrier")
     else:
         first = "it is not heard" if reason is None else f"it names only what bars it first: {reason.value}"
@@ -266,14 +267,15 @@ def _failback(subject: Subject) -> Iterator[Check]:
         yield Check("failback", Verdict.WARN, text)
 
 
-def _can_stop(subject: Subject) -> Iterator[Check]:
-    """Check that the node which loses the role can stop the service: the next one may not start it before."""
-    loses, facts = subject.forecast.loses, subject.facts
-    if loses is None:
+def _systemd(subject: Subject) -> Iterator[Check]:
+    """Check that systemd can stop the service on the one node, and start it on the other."""
+    node = subject.without_systemd
+    if node is None:
         return
-    if NO_SYSTEMD in dict(facts.warnings if loses == subject.ctx.instance.node else facts.alarms.get(loses, ())):
-        text = f"systemd does not answer on {subject.label(loses)}, so {facts.service} cannot be stopped there"
-        yield Check("systemd", Verdict.FAIL, text)
+    text = f"systemd does not answer on {subject.label(node)}, so the role cannot move until it does"
+    if node == subject.forecast.loses and node not in subject.forecast.eligible:
+        text += f"; {subject.facts.service} is killed all the same, and nobody serves meanwhile"
+    yield Check("systemd", Verdict.FAIL, text)
 
 
 def _successor(subject: Subject) -> Iterator[Check]:
@@ -311,14 +313,14 @@ ROLE: tuple[Finder, ...] = (
     _device,
     _service,
     _failback,
-    _can_stop,
+    _systemd,
     _successor,
     _quorum,
 )
 CHECKS: Mapping[ChangeKind, tuple[Finder, ...]] = {
     ChangeKind.NODE_ADD: (*SAFETY, _newcomer, _quorum),
-    ChangeKind.NODE_REMOVE: (*SAFETY, _leaver, _vms, _can_stop, _successor, _quorum),
-    ChangeKind.RESTORE: (*SAFETY, _failback, _can_stop, _successor, _quorum),
+    ChangeKind.NODE_REMOVE: (*SAFETY, _leaver, _vms, _systemd, _successor, _quorum),
+    ChangeKind.RESTORE: (*SAFETY, _failback, _systemd, _successor, _quorum),
     ChangeKind.ADOPT: (_source, _file, _idle, view),
 }
 """The checks of a change, in the order in which people read them; of all other changes: SAFETY and ROLE."""

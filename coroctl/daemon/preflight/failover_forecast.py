@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from coroctl.daemon.status.node_roles import Holder, holder_of
 from coroctl.decision.election import BETTER_US
 from coroctl.decision.lease import peers
-from coroctl.decision.lease_types import ONLY_COORDINATOR, Eligibility, LeaseState, Reason, eligibility_of
+from coroctl.decision.lease_types import Eligibility, LeaseState, Reason, eligibility_of
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.settings import SECOND
 
@@ -107,14 +107,14 @@ def prio_after(plan: Plan, node: NodeId) -> int:
 def _reason_after(ctx: StepContext, plan: Plan, node: NodeId) -> Reason | None:
     """Return the reason against a node after the change. The file's marks and priorities count even if hidden now."""
     reason = reason_of(ctx, node)
-    if reason is not None and reason not in ONLY_COORDINATOR and reason not in PASSING:
+    if eligibility_of(reason) is Eligibility.NONE and reason not in PASSING:
         return reason
     member = plan.after.member(node)
     if member is not None and member.suspended:
         return Reason.SUSPENDED
     if prio_after(plan, node) == 0:
         return Reason.PRIO_ZERO
-    return reason if reason in ONLY_COORDINATOR - {Reason.SUSPENDED, Reason.PRIO_ZERO} else None
+    return None if reason in {*PASSING, Reason.SUSPENDED, Reason.PRIO_ZERO} else reason
 
 
 def _candidates(ctx: StepContext, plan: Plan) -> set[NodeId]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.changes import ChangeKind
-from coroctl.daemon.status.daemon_facts import Facts, Names
+from coroctl.daemon.status.daemon_facts import NO_SYSTEMD, Facts, Names
 from coroctl.decision.vms.inventory import EMPTY, Inventory
 
 if TYPE_CHECKING:
@@ -106,6 +106,13 @@ class Subject(NamedTuple):
     @property
     def takes(self) -> bool:
         return self.plan.gives_role(self.forecast)
+
+    @property
+    def without_systemd(self) -> NodeId | None:
+        """The node that is to stop or start the service, and whose systemd does not answer; None if there is none."""
+        reported = {**self.facts.alarms, self.ctx.instance.node: self.facts.warnings}
+        nodes = (self.forecast.loses, self.forecast.gains)
+        return next((node for node in nodes if node and NO_SYSTEMD in dict(reported.get(node, ()))), None)
 
     @property
     def leaves(self) -> bool:

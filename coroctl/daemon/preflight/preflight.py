@@ -155,8 +155,11 @@ def _address(subject: Subject) -> str:
         return f"{what} leaves {subject.label(loses)}, and nobody takes it over"
     if loses is None:
         return f"{subject.label(gains)} takes {what}, which nobody has now"
+    moves = f"{what} moves from {subject.label(loses)} to {subject.label(gains)}"
+    if subject.without_systemd is not None:
+        return f"{moves} when systemd answers on {subject.label(subject.without_systemd)}"
     silence = f"silent for less than {SILENCE_MS / 1000:g} s" if subject.facts.address else "without a gap in the lease"
-    return f"{what} moves from {subject.label(loses)} to {subject.label(gains)} {_when(subject)}, {silence}"
+    return f"{moves} {_when(subject)}, {silence}"
 
 
 def _when(subject: Subject) -> str:

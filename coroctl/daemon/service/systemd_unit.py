@@ -203,7 +203,8 @@ class SystemdUnit:
                     await self._stop_once(kill=kill)
         except TimeoutError:
             left = len(guard.processes(self.unit))
-            raise ServiceError(f"{self.unit} has not ended in {timeout_s:g} s; processes left: {left}") from None
+            why = f"processes left: {left}" if left else "no process is left, but systemd has not confirmed that"
+            raise ServiceError(f"{self.unit} has not ended in {timeout_s:g} s; {why}") from None
         self._permits_at_last_end = permits
 
     async def _stop_once(self, *, kill: bool) -> None:

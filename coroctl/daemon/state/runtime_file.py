@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from coroctl.daemon.state.atomic_files import overwrite, read, replace
+from coroctl.daemon.state.atomic_files import read, replace, rewrite
 from coroctl.daemon.state.state_format import lease_id_from_json, number
 from coroctl.decision.lease_types import LeaseId, RuntimeState
 from coroctl.errors import CoroctlError
@@ -62,7 +62,7 @@ class RunFile:
         text = _TIMES % (run.lease_until, run.guard_until) + rest
         if run.lease_until and rest == self._rest_with_lease:
             with suppress(OSError):  # mostly: somebody has removed the file
-                overwrite(self._path, text, 0, durable=False)
+                rewrite(self._path, text)
                 return
         self._rest_with_lease = b""
         try:

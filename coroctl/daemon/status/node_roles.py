@@ -94,8 +94,9 @@ def why_not_master(ctx: StepContext, past: RecentHistory, node: NodeId, holder: 
         return "nobody holds the lease yet"
     if holder.node != node:
         return f"node {holder.node} holds the lease"
-    steps = ctx.role_change.steps if own else ()
-    return f"being promoted: {steps[0].value}" if steps else "it holds the lease and has not served yet"
+    if own and ctx.role_change.steps:
+        return f"being {'demoted' if ctx.role_change.demoting else 'promoted'}: {ctx.role_change.steps[0].value}"
+    return "it holds the lease and does not serve"
 
 
 def _silence(ctx: StepContext, past: RecentHistory, node: NodeId) -> str:

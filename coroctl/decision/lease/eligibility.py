@@ -103,8 +103,8 @@ ADDRESS_CHECKS: Checks = (
     (Reason.UPLINK, lambda ctx: not ctx.environment.carrier),
     (Reason.PING, lambda ctx: not ctx.environment.ping),
     (Reason.NO_GUARD, lacks_guard),
-    (Reason.NO_SYSTEMD, lacks_systemd),
     (Reason.PROMOTION_FAILED, gave_up),
+    (Reason.NO_SYSTEMD, lacks_systemd),  # The last one: it must not hide a reason that allows less.
 )
 """What bars only the address (lease_types.ONLY_COORDINATOR). Judged separately, since it binds a holder in any case."""
 

@@ -118,6 +118,7 @@ def finish(ctx: StepContext) -> None:
         return
     ctx.role_change = RoleChange(failures=role_change.failures, failed_at=role_change.failed_at)
     ctx.dead_man = ctx.dead_man._replace(until=0, refused_since=0)
+    over(ctx, Alarm.NOT_ENDED)
     if role_change.has_resources:
         cleanup.clean(ctx, (*needed(ctx, (Step.REMOVE_ADDRESS,)), Step.UNLOCK))
     if role_change.release:
@@ -160,13 +161,16 @@ def failed(ctx: StepContext, number: int, step: Step, why: str) -> None:
         # A lock file or an inventory that cannot be set up must not block a failover.
         alarm(ctx, Alarm.PROMOTION, f"{step.value}: {why}")
         ctx.role_change = role_change._replace(steps=role_change.steps[1:], number=0)
+    if step is Step.KILL_SERVICE and ctx.role_change.demoting:
+        ctx.role_change = ctx.role_change._replace(serving=False)
+        alarm(ctx, Alarm.NOT_ENDED, why)
 
 
 def restart_service(ctx: StepContext, why: str) -> None:
     """Start the service again; step down after three starts, or at once if systemd does not answer."""
     role_change = ctx.role_change
     if role_change.starts >= SERVICE_STARTS or not ctx.environment.systemd_answers:
-        step_down(ctx, why)
+        step_down(ctx, why, Alarm.SERVICE if role_change.serving else Alarm.PROMOTION)
         return
     rest = tuple(step for step in role_change.steps if step not in ABOUT_SERVICE)
     ctx.role_change = role_change._replace(

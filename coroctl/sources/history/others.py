@@ -15,6 +15,8 @@ TEMPLATES = {
     "corosync-lost": (Level.WARNING, "corosync does not run on {who} any more"),
     "lease-lost": (Level.WARNING, "{who} gave up serving: {why}"),
     "alarm": (Level.BAD, "{who}: {text}"),
+    "systemd-silent": (Level.WARNING, "systemd does not answer on {who}"),
+    "systemd-back": (Level.INFO, "systemd answers again on {who}"),
     "service-back": (Level.INFO, "the service works again on {who}"),
     "fencing-failed": (Level.BAD, "{of} could not be fenced: {text}"),
     "node-failed": (Level.WARNING, "{of} surely runs nothing any more: {text}"),

@@ -277,7 +277,10 @@ async def test_the_role_is_not_taken_from_a_master_whose_systemd_hangs(tmp_path:
         cluster.served[ONE].told, cluster.served[TWO].told = {"warnings": (warning,)}, {"alarms": {ONE: (warning,)}}
         for at in (ONE, TWO):
             for kind, node in ((ChangeKind.PROMOTE, TWO), (ChangeKind.SUSPEND, ONE), (ChangeKind.NODE_REMOVE, ONE)):
-                assert "systemd" in failing(await looked(cluster, at, OperationRequest(kind, node)))
+                preflight = await looked(cluster, at, OperationRequest(kind, node))
+                [check] = [one for one in preflight.failing(()) if one.name == "systemd"]
+                assert ("nobody serves meanwhile" in check.reason) is (kind is not ChangeKind.PROMOTE)
+                assert effects(preflight)["address"].endswith("when systemd answers on node1")
             assert not failing(await looked(cluster, at, OperationRequest(ChangeKind.PRIORITY, THREE, 5)))
 
 

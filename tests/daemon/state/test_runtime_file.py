@@ -152,7 +152,7 @@ def test_only_a_renewal_is_written_in_place(tmp_path: Path) -> None:
     assert not is_in_place(RUN._replace(vote=None))
 
 
-@pytest.mark.parametrize("damage", [Path.unlink, lambda path: path.write_text("")], ids=["removed", "emptied"])
+@pytest.mark.parametrize("damage", [Path.unlink, lambda path: path.write_text("x" * 999)], ids=["removed", "damaged"])
 def test_a_renewal_brings_the_file_back(tmp_path: Path, damage: Callable[[Path], object]) -> None:
     run_file = RunFile(tmp_path / "run.json")
     run_file.write(RUN, FACTS)

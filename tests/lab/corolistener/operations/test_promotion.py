@@ -191,7 +191,7 @@ def test_a_master_whose_systemd_hangs_goes_on_serving_and_makes_changes(cluster:
         wait_until_all_warn(cluster, master)
         for at in (master, second):
             refused = lab.ask(at, "coroctl", "promote", second, "--yes")
-            assert (refused.returncode, "cannot be stopped there" in refused.stdout) == (4, True), refused
+            assert (refused.returncode, "the role cannot move" in refused.stdout) == (4, True), refused
         cluster.checker.prove(refused.stdout)
         assert change_took_s(cluster, master) <= undisturbed + LATER_S
     wait_until_all_warn(cluster, master, warn=False)
