@@ -167,18 +167,10 @@ def _master(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
         if not snapshot.would_know_master:
             todo = "run coroctl status on another node, which may know a master; then remove the listed causes"
         yield Alarm(Severity.CRITICAL, Kind.MASTER, f"{nobody}: {why}", todo, which="none")
-    elif any(
-        one.code == _NOT_ENDED for one in (mastership.alarms if holder.nodeid == snapshot.local else holder.alarms)
-    ):
+    elif _NOT_ENDED in {one.code for one in (mastership.alarms if holder.nodeid == snapshot.local else holder.alarms)}:
         text = f"{nobody}: no node may start the service until {label(holder)} has confirmed its end"
-        yield Alarm(
-            Severity.CRITICAL,
-            Kind.MASTER,
-            text,
-            f"on {label(holder)}: {ADVICE[_NOT_ENDED]}",
-            holder.nodeid,
-            "not-ended",
-        )
+        todo = f"on {label(holder)}: {ADVICE[_NOT_ENDED]}"
+        yield Alarm(Severity.CRITICAL, Kind.MASTER, text, todo, holder.nodeid, "not-ended")
     elif holder.eligible is False:
         yield _none_may(snapshot, nobody, holder)
     else:
