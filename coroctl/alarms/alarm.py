@@ -52,12 +52,13 @@ class Rank(IntEnum):
     BROKEN = 1
     """Something does not work, such as VMs that are paused."""
     NO_RESERVE = 2
-    """The next failure would end the service."""
+    """The next failure would end the service, or let it run twice."""
     MINOR = 3
 
 
 _ENDS_SERVICE = frozenset({Kind.MASTER, Kind.SERVICE})
 _NO_RESERVE = frozenset({Kind.MARGIN, Kind.FAILOVER})
+_RUNS_TWICE = frozenset({"guard.unguarded", "guard.starts-at-boot"})
 
 
 class Alarm(NamedTuple):
@@ -88,7 +89,7 @@ class Alarm(NamedTuple):
             return Rank.ENDS_SERVICE
         if self.severity is Severity.CRITICAL or self.kind is Kind.VMS:
             return Rank.BROKEN
-        return Rank.NO_RESERVE if self.kind in _NO_RESERVE else Rank.MINOR
+        return Rank.NO_RESERVE if self.kind in _NO_RESERVE or self.code in _RUNS_TWICE else Rank.MINOR
 
 
 def to_json(alarm: Alarm) -> dict[str, object]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from coroctl.alarms import clients
 from coroctl.alarms.alarm import Alarm, Kind, Severity, nobody_serves, which
 from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, Trouble, label, named
 
@@ -24,12 +25,10 @@ ADVICE: Final = {
     "STORE": "look at the disk of /var/lib/corolistener: full, read-only or broken",
     "ADDRESS_GONE": "find who removed it: another cluster manager, a network service",
     "GATE_GONE": "find who flushes nftables (systemctl reload nftables does); it was put back",
-    "TAKEOVER": (
-        "its fence agent is being called; if it surely has no power: coroctl confirm-dead NODE (takeover_waits: fence)"
-    ),
+    "TAKEOVER": "if the former master surely has no power, and no agent fences it: coroctl confirm-dead NODE",
     "SERVICE": f"see journalctl -u {{service}}, and try service_check if there is one; {_STAYS}",
     "PROMOTION": f"journalctl -u corolistener and the service's unit say which step; {_STAYS}",
-    "NOT_ENDED": "see whether systemd or a process hangs; if it stays so, reset that node: then another one takes over",
+    "NOT_ENDED": "see whether systemd, a process or an unmount hangs; if it stays so, reset that node",
     "NOT_STAGED": "look at that node's disk and at its corolistener; it takes the file later by itself",
 }
 """Advice by the code of the daemon's alarm (coroctl.decision.actions.Alarm). {service} is the service's unit."""
@@ -51,6 +50,15 @@ _WARNINGS: Final = {
         Kind.LISTENER,
         "remove the cause (only root may be able to change a program); until then only unit and ports are watched",
     ),
+    "BAD_UNIT": (
+        Kind.FAILOVER,
+        "install or correct the unit, then systemctl daemon-reload; coroctl conf lint checks it",
+    ),
+    "UNGUARDED": (Kind.GUARD, "change that on every node; until then the service can run on two nodes at once"),
+    "STARTS_AT_BOOT": (Kind.GUARD, "change that before the node's next boot, then systemctl daemon-reload"),
+    "STILL_MOUNTED": (Kind.FAILOVER, "end the processes that use the mount point (fuser -vm); a shell in it is enough"),
+    "ADDRESS_CONFLICT": (Kind.SERVICE, "find the host with that MAC address, and remove the cluster address there"),
+    clients.UNREACHABLE: (Kind.SERVICE, clients.ADVICE),
     "NETWORK": (
         Kind.LISTENER,
         "look at the link's address, at the names in corosync.conf, and at who has the port (ss -tuap)",
@@ -95,6 +103,7 @@ def mastership(snapshot: Snapshot) -> Iterator[Alarm]:
                 Severity.CRITICAL, Kind.MASTER, "nobody serves: corolistener lists no master", todo, which="none"
             )
         return
+    yield from clients.unserved(snapshot, mastership)
     yield from _own_words(snapshot, mastership)
     yield from _lease(snapshot, mastership)
     if snapshot.quorate:
@@ -105,19 +114,20 @@ def mastership(snapshot: Snapshot) -> Iterator[Alarm]:
 
 
 def _waited_for(snapshot: Snapshot, mastership: Mastership) -> tuple[NodeId, ...]:
-    """Return the former masters that a takeover waits for (takeover_waits)."""
+    """Return the former masters that a takeover waits for (takeover_waits, or a shared disk)."""
     known = (*mastership.alarms, *(trouble for node in snapshot.nodes for trouble in node.alarms))
     found = next((one.text for one in known if one.code == _TAKEOVER), "")
     return tuple(NodeId(int(word)) for word in found.rpartition(":")[2].split() if word.isdecimal())
 
 
 def _own_words(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
-    """Yield the daemons' own alarms and warnings, but no waiting takeover: `_master` reports it and names the node."""
+    """Yield the daemons' own alarms and warnings, but neither a waiting takeover nor a failed probe."""
     for trouble in mastership.alarms:
         if trouble.code != _TAKEOVER:
             yield _reported(snapshot, snapshot.local, trouble, Severity.CRITICAL)
     for trouble in mastership.warnings:
-        yield _reported(snapshot, snapshot.local, trouble, Severity.WARNING)
+        if trouble.code != clients.UNREACHABLE:
+            yield _reported(snapshot, snapshot.local, trouble, Severity.WARNING)
     yield from of_other_nodes(snapshot)
 
 
@@ -125,7 +135,7 @@ def of_other_nodes(snapshot: Snapshot) -> Iterator[Alarm]:
     """Yield the alarms and warnings that came with heartbeats, each as severe as it is on its own node."""
     for node in snapshot.nodes:
         for trouble in node.alarms:
-            if trouble.code != _TAKEOVER:
+            if trouble.code not in (_TAKEOVER, clients.UNREACHABLE):
                 severity = Severity.WARNING if trouble.code in _WARNINGS else Severity.CRITICAL
                 yield _reported(snapshot, node.nodeid, trouble, severity)
 
@@ -155,10 +165,10 @@ def _master(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
     nobody = nobody_serves(snapshot)
     if waited_for := _waited_for(snapshot, mastership):
         former = " and ".join(named(snapshot, node) for node in waited_for)
-        text = f"{nobody}: the next master waits until {former} surely has no power (takeover_waits: fence)"
+        text = f"{nobody}: the next master waits until {former} has confirmed its stop, or is fenced"
         todo = (
-            f"coroctl fence test asks the agents; look at the power of {former};"
-            " if it surely has none: coroctl confirm-dead NODE"
+            f"if {former} surely has no power: coroctl confirm-dead NODE; if it is up, see why it cannot stop or"
+            " unmount; coroctl fence test checks the agents"
         )
         yield Alarm(Severity.CRITICAL, Kind.MASTER, text, todo, which="takeover-waits", former_masters=waited_for)
     elif holder is None:

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from enum import Enum
 from typing import Final, NamedTuple
 
-from coroctl.alarms.alarm import Alarm, Kind, Rank, nobody_serves, serves
+from coroctl.alarms.alarm import Alarm, Kind, Rank, Severity, nobody_serves, serves
 from coroctl.model import NodeId, Snapshot, named
 
 
@@ -22,7 +22,7 @@ class State(Enum):
     AT_RISK = "AT RISK"
     """The cluster works, but something is broken, or the next failure stops it."""
     DOWN = "DOWN"
-    """No node that is heard serves."""
+    """No node that is heard serves, or no other node reaches the one that does."""
     NO_QUORUM = "NO QUORUM"
     """As DOWN, in a cluster without corolistener."""
     UNKNOWN = "UNKNOWN"
@@ -86,6 +86,8 @@ def judge(snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict:
     if not alarms:
         return ClusterVerdict(state, fact, "", since, None)
     worst = alarms[0]
+    if state is State.SERVING and worst.kind is Kind.SERVICE and worst.severity is Severity.CRITICAL:
+        return ClusterVerdict(State.DOWN, "", worst.text, None, next_step(worst))  # There is a master, but no service.
     if state in _WORKS and _is_risk(snapshot, worst):
         state = State.AT_RISK
     trouble = worst.text.removeprefix(f"{fact}: ") + _elsewhere(worst, alarms)

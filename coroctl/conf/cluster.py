@@ -60,6 +60,7 @@ class ListenerConf(NamedTuple):
     service_kill_ms: int
     service_restarts: int
     service_check: str | None
+    service_probe: bool
     lease_ms: int
     heartbeat_ms: int
     start_holdoff_ms: int | None
@@ -98,6 +99,11 @@ class Cluster(NamedTuple):
     def majority(self) -> int:
         """The number of votes that may decide for the cluster; does not depend on expected_votes or two_node."""
         return self.votes // 2 + 1
+
+
+def unit_names(service: str) -> tuple[str, ...]:
+    """Return the units that the key ``service`` lists, with commas or blanks between them."""
+    return tuple(service.replace(",", " ").split())
 
 
 def read_cluster(document: Document) -> Cluster:

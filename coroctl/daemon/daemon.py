@@ -31,15 +31,17 @@ from coroctl.daemon.peers.peer_network import PeerNetwork
 from coroctl.daemon.peers.tcp_protocol import About, Question, Reply
 from coroctl.daemon.preflight.draft_config import drafted
 from coroctl.daemon.reporter import Reporter
+from coroctl.daemon.service.client_probe import ClientProbe
 from coroctl.daemon.service.supervisors import GuardLink, Systemd, SystemdProbe
 from coroctl.daemon.state import state_file
-from coroctl.daemon.state.runtime_file import read_facts, read_run
+from coroctl.daemon.state.runtime_file import read_run
 from coroctl.daemon.status.daemon_facts import facts_of, warnings_of
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.snapshot import status, visible
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision import events
 from coroctl.decision.core import Start
+from coroctl.decision.lease.former_holders import may_mount
 from coroctl.decision.lease.peers import contacts
 from coroctl.decision.lease_types import LeaseState
 
@@ -65,8 +67,9 @@ COROSYNC_S = 0.3
 
 
 class Daemon:
-    def __init__(self, ready: Ready, paths: Paths, event_log: EventLog) -> None:
-        self.ready, self.paths = ready, paths
+    def __init__(self, ready: Ready, paths: Paths, event_log: EventLog, *, is_new: bool) -> None:
+        """`is_new`: no daemon has left a state or events on this node."""
+        self.ready, self.paths, self._is_new = ready, paths, is_new
         self.started = time.time()
         self.view: View | None = None
         self._first_report = asyncio.Event()
@@ -114,6 +117,7 @@ class Daemon:
         self.guard = GuardLink(paths.guard)
         config = master_config_of(ready.loaded, node)
         self.master = Master(config, post_event, paths.run_file, self.guard, note, vm_core_loop.carry_out, self._tasks)
+        self.client_probe = ClientProbe(self._tasks, self._probed)
         self._disk: state_file.StateWriter | None = None
 
         # Operators
@@ -168,12 +172,10 @@ class Daemon:
         )
         staged = await asyncio.to_thread(self._files.staged)
         run = read_run(self.paths.run_file)
-        former = read_facts(self.paths.run_file)
-        await master_resources.clear_former(former, self.master.resources.config, self.reporter.note)
         serving = await self.master.serving()
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(self._first_report.wait(), COROSYNC_S)
-        for problem in (known.why, staged.problem, *self.ready.warnings):
+        for problem in ("" if self._is_new else known.why, staged.problem, *self.ready.warnings):
             if problem:
                 self.reporter.note(Level.WARNING, "start", text=problem)
         self.core_loop.begin(
@@ -189,6 +191,8 @@ class Daemon:
                 quorate=bool(self.view and self.view.quorate),
                 serving=serving,
                 staged=staged.staged,
+                shared_disk=self.master.shared_disk,
+                first=self._is_new,
             ),
             self._adapters,
         )
@@ -205,7 +209,7 @@ class Daemon:
             with contextlib.suppress(clock.TooLate):
                 await self.master.add_address(vip, lease_until)
         await master_resources.start(self.master.resources)
-        await master_resources.prepare(self.master.resources.service, self.reporter.note)
+        await self.master.keep_units()
         self.peer_network.serve(self._answer)
         self._tasks.begin(self.node_info.loads.ask_on())
         await self._sockets.start()
@@ -291,7 +295,10 @@ class Daemon:
         if (state.environment.role, state.voter_state.term) != (self._role, self._term):
             self._role, self._term = state.environment.role, state.voter_state.term
             self._systemd.status(f"{self._role.value}, term {self._term}")
-        self.master.stepped(state.role_change)
+        self.master.stepped(state.role_change, may_mount=may_mount(state))
+        self.client_probe.follow(
+            self.recent_history.lease_of_another(self.ready.node), self.file.now, self.master.resources.config
+        )
         if (runs := self.guard.is_there()) != state.environment.guard_runs:
             self.core_loop.post_event(events.Guard(runs))
         answers = self.master.resources.service is None or self._systemd_probe.answers()
@@ -299,6 +306,11 @@ class Daemon:
             self.reporter.note(*((Level.NOTICE, "systemd-back") if answers else (Level.WARNING, "systemd-silent")))
             self._share_at = 0
             self.core_loop.post_event(events.Systemd(answers))
+
+    def _probed(self, problem: str) -> None:
+        self._share_at = 0
+        if problem:
+            self.reporter.note(Level.WARNING, "unreachable", why=problem)
 
     def _share_alarms(self) -> None:
         """Have the next heartbeats tell the other nodes this node's alarms and warnings."""
@@ -332,7 +344,7 @@ class Daemon:
     def _stop(self) -> None:
         config = self.master.resources.config
         self._systemd.stopping()
-        self._systemd.extend(config.service_stop_s + config.service_kill_ms / 1000 + END_S)
+        self._systemd.extend(2 * config.service_stop_s + config.service_kill_ms / 1000 + END_S)
         self._tasks.begin(self._leave())
 
     async def _leave(self) -> None:

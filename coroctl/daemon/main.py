@@ -13,7 +13,7 @@ from coroctl.daemon.event_log.event_log import EventLog
 from coroctl.daemon.event_log.log_file import echo
 from coroctl.daemon.service.lock_files import single_instance
 from coroctl.daemon.service.supervisors import Systemd
-from coroctl.daemon.startup_checks import Ready, StartRefused, check, check_within_lease
+from coroctl.daemon.startup_checks import Ready, StartRefused, check_within_lease, check_without_units
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -57,7 +57,7 @@ async def until_ready(paths: Paths, complain: Callable[[tuple[str, ...]], None])
 
 def _look(paths: Paths) -> Ready:
     try:
-        return check(paths.conf)
+        return check_without_units(paths.conf)
     except StartRefused as refused:
         return check_within_lease(paths, refused)
 
@@ -66,5 +66,6 @@ async def _run(ready: Ready, paths: Paths) -> None:
     # The objects that exist now stay: exempt them from garbage collection.
     gc.collect()
     gc.freeze()
+    is_new = not any(path.exists() for path in (paths.events, paths.record, paths.run_file))
     event_log = await EventLog(paths.events, paths.log, ready.name, echo()).opened()
-    await Daemon(ready, paths, event_log).run()
+    await Daemon(ready, paths, event_log, is_new=is_new).run()

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from coroctl.daemon.event_log.entries import Level, Value
 from coroctl.daemon.service.service_watch import ServiceWatch
-from coroctl.daemon.service.systemd_unit import SystemdUnit
 from coroctl.daemon.vip.address import Address, AddressWatch
 from coroctl.daemon.vip.arp import Announcer, ConflictWatch
 from coroctl.daemon.vip.dead_man import DeadManError, DeadManTables, DeadManWatch
@@ -22,6 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from coroctl.daemon.node_config import MasterConfig
+    from coroctl.daemon.service.service_set import ServiceSet
     from coroctl.daemon.state.runtime_file import GuardFacts
 
 
@@ -45,19 +45,14 @@ class MasterResources(NamedTuple):
 
     config: MasterConfig
     vip: AddressResources | None
-    service: SystemdUnit | None
+    service: ServiceSet | None
     service_watch: ServiceWatch | None = None
 
 
 def make(
-    config: MasterConfig, service: SystemdUnit | None, post_event: Callable[[Event], None], note: Note
+    config: MasterConfig, service: ServiceSet | None, post_event: Callable[[Event], None], note: Note
 ) -> MasterResources:
-    """Create the objects. This installs the dead-man in the kernel, and changes nothing else.
-
-    `service` is the unit used so far. If the configuration still names it, it is kept: it knows whether it has ended.
-    """
-    if service is None or service.unit != config.service:
-        service = SystemdUnit(config.service) if config.service else None
+    """Create the objects. This installs the dead-man in the kernel, and changes nothing else."""
     watch = ServiceWatch(service, config, post_event) if service else None
     return MasterResources(
         config, _address_resources(config, post_event, note) if config.address else None, service, watch
@@ -74,18 +69,20 @@ def _address_resources(config: MasterConfig, post_event: Callable[[Event], None]
     def conflict(mac: str) -> None:
         text = "somebody else answers for the address"
         note(Level.ALERT, "address-conflict", address=config.address, mac=mac, text=text)
+        announcer.start()  # the clients that have learnt the other host's address come back
 
     dead_man = install_dead_man(config, note)
     address = Address(config.address, config.prefix, config.device)
+    announcer = Announcer(config.address, config.device)
     uplink = Uplink(config.ping_target, post_event)
     return AddressResources(
         dead_man,
         DeadManWatch(dead_man, partial(post_event, DeadManGone())) if dead_man is not None else None,
         address,
-        Announcer(config.address, config.device),
+        announcer,
         ConflictWatch(config.address, config.device, conflict),
         uplink,
-        AddressWatch(address, partial(post_event, AddressGone()), uplink.carrier, device_back),
+        AddressWatch(address, partial(post_event, AddressGone()), uplink.carrier, device_back, announcer.again),
     )
 
 
@@ -101,13 +98,11 @@ def install_dead_man(config: MasterConfig, note: Note) -> DeadManTables | None:
 
 
 async def clear_former(former: GuardFacts, config: MasterConfig, note: Note) -> None:
-    """Remove the previous run's address and service if the configuration has changed: the core knows only new ones."""
+    """Remove the previous run's address if the configuration has changed: the core knows only the new one."""
     place = (former.address, former.prefix, former.device)
     try:
         if former.address and place != (config.address, config.prefix, config.device):
             await Address(*place).remove()
-        if former.service and former.service != config.service:
-            await SystemdUnit(former.service).kill(config.service_kill_ms)
     except CoroctlError as error:
         note(Level.WARNING, "leftovers", why=str(error))
 
@@ -119,14 +114,6 @@ async def start(resources: MasterResources) -> None:
             resources.vip.dead_man_watch.start()
         resources.vip.uplink.start()
         await resources.vip.watch.start()
-
-
-async def prepare(service: SystemdUnit | None, note: Note) -> None:
-    """Make the unit check the lease before it starts. Takes as long as systemd does; raises ServiceError."""
-    if service is not None:
-        await service.prepare()
-        for warning in await service.preflight():
-            note(Level.WARNING, "manager", text=warning)
 
 
 async def stop(resources: MasterResources) -> None:

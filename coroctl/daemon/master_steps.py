@@ -11,16 +11,20 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from coroctl.conf.cluster import unit_names
 from coroctl.daemon import master_resources
 from coroctl.daemon.clock import TooLate, now_us
 from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.netlink.kernel_threads import NFTABLES
 from coroctl.daemon.service import lock_files, service_watch
+from coroctl.daemon.service.service_set import Limits, ServiceSet
 from coroctl.daemon.service.supervisors import GuardLink, GuardMissing
-from coroctl.daemon.service.systemd_unit import ServiceError, SystemdUnit
-from coroctl.daemon.state.runtime_file import GuardFacts, RunFile, RunFileError
+from coroctl.daemon.service.systemctl import ANSWER_S, ServiceError
+from coroctl.daemon.service.unit_keeper import UnitKeeper
+from coroctl.daemon.state.runtime_file import NO_FACTS, GuardFacts, RunFile, RunFileError, read_facts
 from coroctl.daemon.worker_thread import Tasks, WorkerThread
 from coroctl.decision.actions import STEPS_ABOUT_VMS, Step
+from coroctl.decision.events import Killed, SharedDisk
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -36,7 +40,6 @@ if TYPE_CHECKING:
 AT_ONCE = ("ports", "service_check", "service_start_s", "service_stop_s", "service_kill_ms")
 """The fields of MasterConfig that change while the service runs."""
 NUDGE_US = 1_000_000
-PREPARE_AGAIN_S = 5.0
 ABOUT_ADDRESS = frozenset({Step.ADD_ADDRESS, Step.REMOVE_ADDRESS, Step.SILENCE_ADDRESS, Step.RESTORE_DEAD_MAN})
 LOCKS = WorkerThread("lock files")
 """A thread of its own: requests from other nodes for files on a hung disk could occupy the loop's few threads."""
@@ -59,7 +62,14 @@ class Master:
         tasks: Tasks,
     ) -> None:
         self._make = partial(master_resources.make, post_event=post_event, note=note)
-        self.resources = self._make(config, None)
+        self._post_event = post_event
+        self._former = read_facts(run_file)
+        """What the daemon's previous run has left."""
+        self.resources = self._make(config, self._service(config.service, self._former) if config.service else None)
+        self._keeper = UnitKeeper(
+            lambda: (self.resources.service, self.resources.config.service_stop_s),
+            lambda text: note(Level.WARNING, "manager", text=text),
+        )
         self._next: MasterConfig | None = None
         """The configuration to switch to as soon as no resource of the present one is in use."""
         self._tasks = tasks
@@ -70,6 +80,9 @@ class Master:
         self._run: RuntimeState | None = None
         self._may_start = False
         """True from the request to start the service until the step that ends it."""
+        self._may_mount = False
+        self.shared_disk = bool(config.service) and self._former.shared_disk
+        """Whether the service mounts a block device, as the core was told."""
         self._run_file = RunFile(run_file)
         self._guard = guard
         self._note = note
@@ -77,14 +90,35 @@ class Master:
         self._missed = False
 
     async def serving(self) -> bool:
-        """Return True if the address and the service of the daemon's previous run are in place."""
-        vip, service = self.resources.vip, self.resources.service
+        """Return True if the address and the service of the daemon's previous run are in place.
+
+        What that run has left of another address or service is removed.
+        """
+        (config, vip, service, _), former = self.resources, self._former
+        await master_resources.clear_former(former, config, self._note)
+        if former.service and service is None:
+            await self._kill_former()
         if vip is not None and not await vip.address.present():
             return False
-        if service is not None and not await service.running():
+        if service is not None and not (former.service == config.service and await service.resume()):
             return False
-        self._may_start = service is not None
         return vip is not None or service is not None
+
+    async def _kill_former(self) -> None:
+        config = self.resources.config
+        try:
+            await self._service("", self._former).kill(Limits(config.service_kill_ms / 1000, ANSWER_S), lambda: None)
+        except ServiceError as error:
+            self._note(Level.WARNING, "leftovers", why=str(error))
+
+    def _service(self, name: str, former: GuardFacts) -> ServiceSet:
+        """Return a service that also ends the units of the previous run, be they members or not."""
+        return ServiceSet(name, self, former.units or unit_names(former.service), shared_disk=former.shared_disk)
+
+    async def keep_units(self) -> None:
+        """Hold the service's members back, and go on doing so in a task. Takes as long as systemd does."""
+        await self._keeper.look(tidy=False)
+        self._tasks.begin(self._keeper.keep())
 
     # The configuration
 
@@ -100,38 +134,49 @@ class Master:
             watch.configure(present)
         self._next = config if config != present else None
 
-    def stepped(self, role_change: RoleChange) -> None:
+    def stepped(self, role_change: RoleChange, *, may_mount: bool = False) -> None:
         """Watch the service while this node serves, and switch to another configuration when that is possible."""
+        self._may_mount = may_mount
         if self.resources.service_watch is not None:
             self.resources.service_watch.watch(
                 on=role_change.serving and not role_change.demoting and not role_change.steps
             )
         if self._next is not None and not role_change.has_resources and not role_change.cleaning:
-            former, self.resources, self._next = self.resources, self._make(self._next, self.resources.service), None
+            former, config, self._next = self.resources, self._next, None
+            service = former.service  # If it is the same, it is kept: it knows whether it has ended.
+            if config.service != former.config.service:
+                service = self._service(config.service, NO_FACTS) if config.service else None
+            self.resources = self._make(config, service)
+            self.units_changed()
             self._tasks.begin(self._replace(former))
 
     async def _replace(self, former: MasterResources) -> None:
         """Stop the unused former resources and start the new ones, whose dead-man rules are in place already."""
         await master_resources.stop(former)
         await master_resources.start(self.resources)
-        if former.service is not self.resources.service:
-            await self._change_unit(former.service, self.resources.service)
 
-    async def _change_unit(self, former: SystemdUnit | None, service: SystemdUnit | None) -> None:
-        """Move the check of the lease to another unit. Try again until systemd does that, or the unit changes again."""
-        warned = ""
-        while service is self.resources.service:
-            try:
-                if former is not None:
-                    await former.withdraw()
-                await master_resources.prepare(service, self._note)
-            except ServiceError as error:
-                if str(error) != warned:
-                    warned = str(error)
-                    self._note(Level.WARNING, "manager", text=warned)
-                await asyncio.sleep(PREPARE_AGAIN_S)
-            else:
-                return
+    # What the service needs (service_set.Owner)
+
+    def permit(self, *, may_start: bool) -> None:
+        """Write the permission to /run, where the members' drop-ins look for it. Raises RunFileError."""
+        if may_start != self._may_start:
+            self._may_start = may_start
+            self._write_run_again()
+        self._run_file.permit(may_start=may_start)
+
+    def may_mount(self) -> bool:
+        return self._may_mount
+
+    def units_changed(self) -> None:
+        self._write_run_again()
+        service = self.resources.service
+        if (shared_disk := service is not None and service.shared_disk) != self.shared_disk:
+            self.shared_disk = shared_disk
+            self._post_event(SharedDisk(shared_disk))
+
+    def _write_run_again(self) -> None:
+        if self._run is not None:
+            self.write_run(self._run)
 
     # The dead-man. The kernel thread makes its calls in the order in which they were requested (kernel_threads.py).
 
@@ -167,9 +212,10 @@ class Master:
     def write_run(self, run: RuntimeState) -> None:
         """Write the run file, then notify the guard. The guard reads the file; it needs notice only of a new lease."""
         self._run = run
-        config = self.resources.config
+        config, service = self.resources.config, self.resources.service
         lock = f"{config.lock_dir}/{lock_files.SERVICE_LOCK}"
-        facts = GuardFacts(config.service, config.address, config.prefix, config.device, lock, self._may_start)
+        units = (service.units, service.shared_disk) if service is not None else ((), False)
+        facts = GuardFacts(config.service, config.address, config.prefix, config.device, lock, self._may_start, *units)
         try:
             self._run_file.write(run, facts)
         except RunFileError as error:
@@ -226,34 +272,23 @@ class Master:
             case _:
                 await _restore(vip)
 
-    async def _to_service(self, service: SystemdUnit, step: Step, before: int) -> None:
+    async def _to_service(self, service: ServiceSet, step: Step, before: int) -> None:
         config = self.resources.config
-        if step in (Step.STOP_SERVICE, Step.KILL_SERVICE):
-            self._let_start(False)
         match step:
             case Step.START_SERVICE:
-                await self._start_service(service, before)
+                if not self.guarded:
+                    self._guard.nudge()
+                    self.guarded = True
+                await service.start(before, config.service_start_s)
             case Step.STOP_SERVICE:
                 await service.stop(config.service_stop_s)
             case Step.KILL_SERVICE:
-                await service.kill(config.service_kill_ms)
+                limits = Limits(config.service_kill_ms / 1000, config.service_stop_s)
+                await service.kill(limits, partial(self._post_event, Killed()), unmount=not before)
             case Step.CHECK_PORTS:
-                await service_watch.check(config.address, config.ports, config.service_start_s)
+                await service_watch.check_started(service, config)
             case _:
                 raise ServiceError(f"no step about a manager: {step.value}")
-
-    def _let_start(self, may_start: bool) -> None:
-        """Write the permission to the run file, which the service's unit checks before each start."""
-        if may_start != self._may_start:
-            self._may_start = may_start
-            if self._run is not None:
-                self.write_run(self._run)
-
-    async def _start_service(self, service: SystemdUnit, before: int) -> None:
-        if not self.guarded:
-            self._guard.nudge()
-            self.guarded = True
-        await service.start(before, self.resources.config.service_start_s, partial(self._let_start, True))
 
     async def add_address(self, vip: AddressResources, before: int) -> None:
         """Add the address until the lease ends; renewals extend it. After a restart (L15) it is here and stays."""

@@ -17,6 +17,7 @@ from coroctl.daemon.fencing.fence_conf import load_fences
 from coroctl.daemon.node_config import Loaded, own_node, parsed, read
 from coroctl.daemon.peers.cluster_keys import Key, load_keys
 from coroctl.daemon.programs import hooks
+from coroctl.daemon.service import unit_checks
 from coroctl.daemon.state.runtime_file import read_run
 from coroctl.daemon.vip.dead_man import DeadManError, available
 from coroctl.errors import ConfigError, CoroctlError
@@ -50,6 +51,13 @@ class Ready(NamedTuple):
 
 
 def check(conf: Path) -> Ready:
+    """Check as `check_without_units` does, and add what the running daemon would say of the service's units."""
+    ready = check_without_units(conf)
+    _, problems = unit_checks.examine(ready.loaded.cluster.listener.service or "")
+    return ready._replace(warnings=(*ready.warnings, *(problem.text for problem in problems)))
+
+
+def check_without_units(conf: Path) -> Ready:
     """Check the configuration. Raises StartRefused with every reason against a start, not only the first."""
     try:
         loaded = read(conf)

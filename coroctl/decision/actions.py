@@ -49,7 +49,8 @@ class Step(Enum):
     QUEUE_RECOVERY = "queue recovery, mark as relocated"
     STOP_SERVICE = "stop the manager"
     KILL_SERVICE = "kill the manager"
-    """Send SIGKILL to the service's control group, within service_kill_ms. This also ends a start or stop under way."""
+    """Send SIGKILL to the service's control groups, within service_kill_ms; this also ends a start or stop under way.
+    The units' clean-up follows (see Killed). Without a `before` it includes the unmount; a restart keeps the mounts."""
     SILENCE_ADDRESS = "disarm"
     REMOVE_ADDRESS = "remove address"
     UNLOCK = "remove the lock files"

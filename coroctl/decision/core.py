@@ -30,10 +30,12 @@ from coroctl.decision.events import (
     Guard,
     Heard,
     Input,
+    Killed,
     Late,
     Membership,
     Relayed,
     ServiceLost,
+    SharedDisk,
     Silenced,
     Stop,
     Stored,
@@ -133,6 +135,8 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
             ctx.environment = ctx.environment._replace(guard_runs=runs)
         case Systemd(answers):
             ctx.environment = ctx.environment._replace(systemd_answers=answers)
+        case SharedDisk(mounts):
+            ctx.environment = ctx.environment._replace(shared_disk=mounts)
         case Stored(number):
             persistence.stored(ctx, number)
         case StoreFailed(number, why):
@@ -141,9 +145,13 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
             holder.committed(ctx, ticket)
         case DeadManRefused(ticket):
             holder.refused(ctx, ticket)
+        case Killed():
+            cleanup.killed(ctx)
+            holder.unguard(ctx)
         case Done(number, what):
             promotion.done(ctx, number, what)
         case Failed(number, what, why):
+            peers.find_heard(ctx)
             promotion.failed(ctx, number, what, why)
         case Late(number):
             promotion.late(ctx, number)
@@ -204,6 +212,10 @@ class Start(NamedTuple):
     """True if the address, the lock file and the service are in place."""
     staged: Entry | None = None
     mutation_flags: MutationFlags = NO_MUTATION
+    shared_disk: bool = False
+    """True if the service mounts a block device, as far as that is known yet."""
+    first: bool = False
+    """True if no daemon has ever run on this node: then a missing state is no loss."""
 
 
 def boot(start: Start) -> tuple[State, list[Action]]:
@@ -229,13 +241,13 @@ def boot(start: Start) -> tuple[State, list[Action]]:
             ),
             Files(settings, settings.entry, start.now, voters, start.staged),
             Disk(wanted, record),
-            Environment(start.members, start.quorate, majority_at=start.now),
+            Environment(start.members, start.quorate, majority_at=start.now, shared_disk=start.shared_disk),
             voter_state=starting_ballots(start, record, agreed=agreed),
         ),
         start.now,
         start.draw,
     )
-    if not wanted.trusted:
+    if not wanted.trusted and not start.first:
         alarm(ctx, Alarm.OLDER_STATE if record.trusted else Alarm.STATE_LOST)
     if renews:
         resume(ctx, start, record)
@@ -291,7 +303,7 @@ def resume(ctx: StepContext, start: Start, record: PersistentState) -> None:
     )
     if not start.serving:
         cleanup.clean(ctx, cleanup.CLEAN_UP)
-    else:
+    elif record.vote is not None and record.former.before == record.vote.term:
         # A master that serves had no former holder left to wait for, whatever the disk still says.
         former_holders.replace(ctx, record.former._replace(lease_ids=()))
 

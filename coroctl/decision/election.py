@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, assert_never
 from coroctl.decision.actions import LogEvent, Step
 from coroctl.decision.config import rollout
 from coroctl.decision.lease import former_holders, holder, promotion, voter
-from coroctl.decision.lease.cleanup import begin, may_still_speak
+from coroctl.decision.lease.cleanup import begin, holds_back_release
 from coroctl.decision.lease.survey import Survey, survey_peers
 from coroctl.decision.lease_types import CLAIMS, NOBODY, Eligibility, LeaseId, LeaseState
 from coroctl.decision.log import log
@@ -142,10 +142,6 @@ def as_candidate(ctx: StepContext, survey: Survey) -> None:
     if ctx.now < claim.lease_until():
         service_from = 0 if claim.former_has_stopped else ctx.now + ctx.files.settings.service_kill_us
         ctx.claim = claim._replace(lease_state=LeaseState.HOLDER, failures=0, service_from=service_from)
-        former_holders.learn(
-            ctx,
-            (peer.advertised for peer in ctx.peers.values() if peer.echoed_with_vote and peer.advertised is not None),
-        )
         log(ctx, LogEvent.LEASE, claim.lease_id, ctx.now - claim.since)
         holder.write_run(ctx)
     elif ctx.now >= claim.until or survey.quorum_lost:
@@ -257,7 +253,7 @@ def releasing(ctx: StepContext) -> None:
     """
     claim, voter_state, in_order = ctx.claim, ctx.voter_state, ctx.instance.mutation_flags.release_after_storing
     lease_id = claim.lease_id
-    if may_still_speak(ctx):
+    if holds_back_release(ctx):
         return
     if ctx.disk.wanted.given_up != lease_id:
         ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(given_up=lease_id))

@@ -56,6 +56,12 @@ class Systemd(NamedTuple):
     answers: bool
 
 
+class SharedDisk(NamedTuple):
+    """The service mounts a block device, or no longer does. Until the first such event, it counts as mounting none."""
+
+    mounts: bool
+
+
 class Stored(NamedTuple):
     """fsync has returned for the Store with this number."""
 
@@ -91,6 +97,10 @@ class ServiceLost(NamedTuple):
     """The master's service has ended, or does not answer."""
 
     why: str
+
+
+class Killed(NamedTuple):
+    """A KILL_SERVICE has ended the service's processes. The units clean up, and the step ends after that."""
 
 
 class Done(NamedTuple):
@@ -197,10 +207,12 @@ Event = (
     | Uplink
     | Guard
     | Systemd
+    | SharedDisk
     | Stored
     | StoreFailed
     | DeadManCommitted
     | DeadManRefused
+    | Killed
     | Done
     | Failed
     | Late

@@ -83,7 +83,7 @@ UNDECIDED = Entry(FIRST, Identity(0, ""), ())
 
 
 class FormerHolders(NamedTuple):
-    """Former holders that may still use the cluster address, as far as a voter knows (former_holders.py)."""
+    """Former holders that may still use the address or a shared disk, as far as a voter knows (former_holders.py)."""
 
     before: int = 0
     """Of the holders with a term below this one, only those in `lease_ids` may still use the address."""

@@ -24,6 +24,8 @@ class MutationFlags(NamedTuple):
     """L8: no vote is sent before it is stored."""
     release_after_storing: bool = True
     """L12: a release is announced only when it is stored: in /run first, then on the disk."""
+    release_after_unmount: bool = True
+    """L12: a node whose service mounts a block device announces a release only after the unmount."""
     release_matches_whole_lease_id: bool = True
     """L1, L7: a release frees exactly the lease that it names."""
     vote_is_stored: bool = True

@@ -63,6 +63,7 @@ class Environment(NamedTuple):
     ping: bool = True
     guard_runs: bool = True
     systemd_answers: bool = True
+    shared_disk: bool = False
     majority_at: int = 0
     """When this node last heard a majority."""
     paused: bool | None = None
@@ -228,6 +229,8 @@ class RoleChange(NamedTuple):
     cleaning: tuple[tuple[Step, int], ...] = ()
     """Clean-up steps under way, with their numbers. Nothing is promoted or released until all have succeeded."""
     cleaning_at: int = 0
+    killed: bool = False
+    """True once the KILL_SERVICE in `cleaning` has ended the processes, and only waits for the units' clean-up."""
     has_resources: bool = False
     """True if the address, the service or the lock file may be on this node."""
     guard_until: int = 0

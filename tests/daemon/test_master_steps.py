@@ -6,13 +6,14 @@ import asyncio
 import threading
 from typing import TYPE_CHECKING
 
+from coroctl.daemon.service.systemd_unit import ServiceError, SystemdUnit
+
 from coroctl.daemon import master_resources, master_steps
 from coroctl.daemon.master_steps import Master
 from coroctl.daemon.node_config import MasterConfig
 from coroctl.daemon.service import systemd_unit
 from coroctl.daemon.service.lock_files import SERVICE_LOCK
 from coroctl.daemon.service.supervisors import GuardLink
-from coroctl.daemon.service.systemd_unit import ServiceError, SystemdUnit
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.actions import Step
 from coroctl.decision.state import RoleChange

@@ -386,6 +386,11 @@ def systemd_hangs(cluster: Cluster, fault: Fault) -> None:
         sim_node.services.systemd_hangs_until = cluster.timeline.now + fault.us
 
 
+def mount_busy(cluster: Cluster, fault: Fault) -> None:
+    """Keep the node from unmounting the shared disk."""
+    cluster.sim_nodes[NodeId(fault.node)].services.busy_until = cluster.timeline.now + fault.us
+
+
 def service_ends(cluster: Cluster, fault: Fault) -> None:
     """End the service's processes, as if by themselves."""
     sim_node = cluster.sim_nodes[NodeId(fault.node)]
@@ -533,6 +538,7 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.SYSTEMD_HANGS: systemd_hangs,
     Kind.ADDRESS_GONE: address_gone,
     Kind.SERVICE_ENDS: service_ends,
+    Kind.MOUNT_BUSY: mount_busy,
     Kind.FLUSH: flush,
     Kind.STOP: stop,
     Kind.ASK: ask,

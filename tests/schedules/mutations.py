@@ -22,6 +22,7 @@ DIRECTED = {
     "dead_man_from_sending": "rule-dead-man-from-sending",
     "vote_after_storing": "rule-vote-after-storing",
     "release_after_storing": "rule-release-after-storing",
+    "release_after_unmount": "rule-release-after-unmount",
     "one_vote_at_a_time": "rule-one-vote-at-a-time",
     "known_before_next": "rule-known-before-next",
     "former_first": "rule-former-first",

@@ -18,6 +18,7 @@ from coroctl.decision.settings import Fencing
 from coroctl.decision.vms.mutation_flags import NO_MUTATION as NO_VM_MUTATION
 from coroctl.decision.vms.mutation_flags import MutationFlags as VmMutationFlags
 from coroctl.errors import ConfigError
+from coroctl.model import NodeId
 from coroctl.sim.clock import SECOND
 from tests.schedules.faults import inject
 from tests.schedules.schedule import Schedule, settings_of
@@ -121,6 +122,8 @@ def build(
     cluster.torn = float(script.options.get("torn", "0.5"))
     cluster.daemon_first = float(script.options.get("daemon_first", "0.5"))
     cluster.corosync.detect_us = script.number("detect", 3500) * 1000
+    for node in numbers(script.options.get("shared_disk", "")):
+        cluster.sim_nodes[NodeId(node)].services.shared_disk = True
     cluster.start()
     for fault in script.faults:
         inject(cluster, fault)

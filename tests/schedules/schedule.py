@@ -49,6 +49,8 @@ class Schedule(NamedTuple):
     """How many nodes have `replication: on`; with any, nodes have VMs."""
     fencing: Fencing = Fencing.NONE
     takeover_waits: bool = False
+    shared_disk: tuple[int, ...] = ()
+    """The nodes whose service mounts the shared block device."""
     watchdog_s: int = 0
     migrates: bool = False
     """Whether VMs move by live migration."""
@@ -61,6 +63,7 @@ class Schedule(NamedTuple):
         words += [f"replicas={self.replicas}"] if self.replicas else []
         words += [f"fencing={self.fencing.value} watchdog={self.watchdog_s}"] if self.fencing.value != "none" else []
         words += ["takeover_waits=fence"] if self.takeover_waits else []
+        words += [f"shared_disk={','.join(map(str, self.shared_disk))}"] if self.shared_disk else []
         words += ["migration=on"] if self.migrates else []
         words += (
             [f"lasting={','.join(f'{node}:{fault_name}' for node, fault_name in self.lasting)}"] if self.lasting else []
@@ -117,6 +120,8 @@ def cluster_of(
         vm_mutation_flags=vm_mutation_flags,
     )
     cluster.power.timeout_us = schedule.watchdog_s * SECOND
+    for node, sim_node in cluster.sim_nodes.items():
+        sim_node.services.shared_disk = node in schedule.shared_disk
     cluster.start()
     for fault in schedule.faults:
         inject(cluster, fault)

@@ -113,8 +113,10 @@ class Checker:
         return ""
 
     def service_runs(self, sim_node: Node) -> None:
-        """P1b: the service runs on one node only, unless a whole node is frozen or just was."""
+        """P1b: the service runs on one node only, unless a whole node is frozen or just was; P1c, always."""
         for other in self.cluster.everywhere():
+            if other is not sim_node and sim_node.services.mounted and other.services.mounted and not self.twice():
+                self.violated("P1c", f"the disk is mounted on {sim_node.node} and {other.node}")
             there = other is not sim_node and other.powered and other.service_runs
             if there and not self.excused(other) and not self.twice():
                 self.violated("P1b", f"the manager runs on {sim_node.node} and {other.node}")

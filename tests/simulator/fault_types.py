@@ -58,6 +58,7 @@ class Kind(Enum):
     SYSTEMD_HANGS = "systemd-hangs"
     ADDRESS_GONE = "address-gone"
     SERVICE_ENDS = "service-ends"
+    MOUNT_BUSY = "mount-busy"
     FLUSH = "flush"
     DEAD_MAN_REFUSES = "gate-refuses"
     STOP = "stop"

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import Step
-from coroctl.decision.events import Failed, FileFailed, StoreFailed
+from coroctl.decision.events import Failed, FileFailed, Killed, StoreFailed
 from coroctl.decision.lease_types import PersistentState
 from coroctl.sim.clock import MS
 from coroctl.sim.world import services
@@ -64,6 +64,9 @@ class Services(services.Services):
         """How often the service has begun to run."""
         self.guarded = 0
         self.systemd_hangs_until = 0
+        self.mounted = False
+        self.busy_until = 0
+        """Until then the units' clean-up hangs after a kill, and the shared disk stays mounted."""
 
     def begin(self, action: RunStep) -> None:
         sim_node = self.sim_node
@@ -82,7 +85,16 @@ class Services(services.Services):
             timeline.after(CONFIRMATION_US, self.sim_node.deliver_to, incarnation, failed)
         elif self.sim_node.powered and action.step in self.broken:
             self.sim_node.deliver_to(incarnation, Failed(action.number, action.step, "broken"))
+        elif action.step not in (Step.KILL_SERVICE, Step.STOP_SERVICE) or action.before:
+            super().end(incarnation, action, attempt)
+        elif self.mounted and timeline.now < self.busy_until:
+            if action.step is Step.KILL_SERVICE:
+                self.sim_node.deliver_to(incarnation, Killed())
+            timeline.at(self.busy_until, self.end, incarnation, action, attempt)
         else:
+            if incarnation == self.sim_node.incarnation and self.mounted:
+                self.mounted = False
+                self.sim_node.note("the disk is unmounted")
             super().end(incarnation, action, attempt)
 
     def apply(self, action: RunStep) -> None:
@@ -95,6 +107,7 @@ class Services(services.Services):
     def run_service(self) -> None:
         if not self.service_runs:
             self.runs += 1
+            self.mounted = self.shared_disk
             super().run_service()
             self.sim_node.cluster.checker.service_runs(self.sim_node)
 
@@ -144,4 +157,5 @@ class Services(services.Services):
 
     def power_off(self) -> None:
         super().power_off()
+        self.mounted = False
         self.guarded = 0

@@ -83,7 +83,12 @@ def _lint(file: str | None, *, as_json: bool) -> int:
     from coroctl.sources.config.host_addresses import local_facts
 
     name = file or DEFAULT_FILE
-    findings = lint(load(name), name, local_facts() if name == DEFAULT_FILE else None)
+    data = load(name)
+    findings = lint(data, name, local_facts() if name == DEFAULT_FILE else None)
+    if name == DEFAULT_FILE and b"corolistener" in data and all(one.severity is not Severity.ERROR for one in findings):
+        from coroctl.cli import service_units
+
+        findings = tuple(sorted((*findings, *service_units.findings(data, name)), key=lambda one: one.line))
     errors = sum(finding.severity is Severity.ERROR for finding in findings)
     if as_json:
         print(

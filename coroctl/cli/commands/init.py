@@ -6,7 +6,9 @@ import argparse
 import sys
 from collections.abc import Mapping
 from pathlib import Path
+from typing import TYPE_CHECKING
 
+from coroctl.cli import service_units
 from coroctl.cli.change import EXIT_OK, refuse
 from coroctl.cli.commands.conf import STATE
 from coroctl.cli.file_manager import FileManager, manager_of
@@ -18,15 +20,20 @@ from coroctl.conf.files import DEFAULT_FILE, load
 from coroctl.conf.lint import Severity, lint
 from coroctl.conf.schema import PRIVILEGED_PORT, default_of
 from coroctl.daemon.node_config import Loaded, parsed
+from coroctl.daemon.service import listeners
+from coroctl.daemon.service.unit_checks import Fault, Problem, examine
 from coroctl.errors import ConfigError, CoroctlError
 from coroctl.model import NodeId
+
+if TYPE_CHECKING:
+    from coroctl.daemon.service.members import Members
 
 SECTION = "corolistener"
 OPTIONS = {
     "cloud_ip": ("ADDRESS", "the cluster address that the master holds"),
     "cloud_ip_dev": ("DEVICE", f"its device on every node; default {default_of(SECTION, 'cloud_ip_dev')}"),
     "cloud_mask": ("BITS", f"its prefix length; default {default_of(SECTION, 'cloud_mask')}"),
-    "service": ("UNIT", "systemd unit of the manager that the master runs"),
+    "service": ("UNITS", "the systemd units that the master runs; several in the order of their start"),
     "manager_conf": ("PATH", "the manager's own file, whose CloudIpDev and CloudMask count"),
     "ping_target": ("ADDRESS", "a node that does not reach it does not become master"),
     "failback": ("on|off", "whether the node with the largest priority takes the role back"),
@@ -70,6 +77,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         type=int,
         help="where the manager answers; may be given again",
     )
+    parser.add_argument("--force", action="store_true", help="accept a service that could run on two nodes at once")
     parser.add_argument("--yes", action="store_true", help="ask nothing")
     parser.add_argument("--dry-run", action="store_true", help="show the difference and what is wrong, write nothing")
 
@@ -90,10 +98,14 @@ def run(args: argparse.Namespace) -> int:
         prios = _priorities(cluster, dict(args.prio))
         if not (args.yes or args.dry_run) and sys.stdin.isatty():
             keys, prios = _asked(keys, cluster, prios)
+        found, problems = _examined(keys, args.ihttpd_port)
+        if found.listed:
+            keys["service"] = service_units.lasting_names(keys["service"], found)
         after = with_section(document, keys, prios, args.ihttpd_port).render()
         print("\n".join(in_lines(diff(document, Document.parse(after, "as it would be")))), flush=True)
         if not _is_sound(after, args.file):
             return refuse("a file with errors is not written")
+        _insist_guarded(found, problems, forced=args.force)
         if args.dry_run:
             return EXIT_OK
         if not _agreed(f"Write {plain(str(args.file))}? [y/N] ", yes=args.yes):
@@ -103,7 +115,7 @@ def run(args: argparse.Namespace) -> int:
     except EOFError:  # an answer was Ctrl-D
         return refuse("nothing is changed")
     _write(args.file, before, after)
-    print("\n".join(next_steps(args.file, parsed(after, str(args.file)), manager)))
+    print("\n".join(next_steps(args.file, parsed(after, str(args.file)), manager, found)))
     return EXIT_OK
 
 
@@ -116,6 +128,28 @@ def _insist_new(document: Document) -> None:
         )
     if not read_cluster(document).nodes:
         raise Refused(f"{document.file} has no nodelist: corolistener needs one, with a nodeid for every node")
+
+
+def _examined(keys: Mapping[str, str], ports: list[int]) -> tuple[Members, list[Problem]]:
+    """Return the members of the service and their problems. If it runs now, also check who listens on its ports."""
+    found, problems = examine(keys.get("service", ""))
+    runs = any(member.unit.running for member in found.members)
+    outsiders = listeners.outsiders(found, keys.get("cloud_ip", ""), ports, answering=False) if runs else []
+    return found, [*problems, *(Problem(Fault.UNGUARDED, str(one)) for one in outsiders)]
+
+
+def _insist_guarded(found: Members, problems: list[Problem], *, forced: bool) -> None:
+    """Show the members and their problems. The next steps disable the listed units, so those are no problem yet."""
+    for line in service_units.described(found):
+        print(line, flush=True)
+    if found.refusal:
+        raise Refused(found.refusal)
+    disabled = tuple(f"systemctl disable {name}" for name in found.listed)
+    left = [one for one in problems if one.fault is not Fault.STARTS_AT_BOOT or not one.text.endswith(disabled)]
+    for problem in left:
+        print(f"warning: {plain(problem.text)}", file=sys.stderr)
+    if not forced and any(problem.fault is Fault.UNGUARDED for problem in left):
+        raise Refused("corolistener could not end this service on a failed master; --force accepts that risk")
 
 
 def _agreed(question: str, *, yes: bool) -> bool:
@@ -211,14 +245,13 @@ def _write(file: Path, before: bytes, after: bytes) -> None:
     rename(beside, target)
 
 
-def next_steps(file: Path, loaded: Loaded, manager: FileManager | None) -> list[str]:
+def next_steps(file: Path, loaded: Loaded, manager: FileManager | None, found: Members) -> list[str]:
     """Return the commands with which a person makes the cluster load the file and starts the daemons."""
     cluster, conf = loaded.cluster, plain(str(file))
     key = plain(cluster.listener.keyfile)
     others = " ".join(plain(node.address) for node in cluster.nodes if node.nodeid != _own(loaded, file))
-    service = cluster.listener.service
-    # From now on the daemon starts the service, and only on the master: disable the unit.
-    start = [f"systemctl disable --now {plain(service)}"] if service else []
+    # From now on the daemon starts the service, and only on the master.
+    start = service_units.stop_commands(cluster.listener.service or "", found)
     start.append("systemctl enable --now corolistener")
     return [
         f"{conf} is written, version {cluster.config_version}, and not loaded yet.",
@@ -232,10 +265,15 @@ def next_steps(file: Path, loaded: Loaded, manager: FileManager | None) -> list[
         *(f"  {command}" for command in (manager.commands(str(file)) if manager else ["corosync-cfgtool -R"])),
         *(f"  {command}" for command in start),
         f"  for node in {others}; do",
-        *(f"    ssh root@$node {command}" for command in start),
+        *(f"    ssh root@$node {_for_ssh(command)}" for command in start),
         "  done",
         "  coroctl -l",
     ]
+
+
+def _for_ssh(command: str) -> str:
+    """Quote a command once more if it has quotes: the remote shell reads it again."""
+    return f'"{command}"' if "'" in command else command
 
 
 def _own(loaded: Loaded, file: Path) -> NodeId | None:

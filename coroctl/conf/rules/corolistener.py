@@ -150,6 +150,15 @@ def _service_check(subject: Subject) -> Iterator[Remark]:
         yield warning(line, "service_check has no effect without service", "service: the unit that the master runs")
 
 
+@rule("ihttpd-unwatched")
+def _ihttpd_unwatched(subject: Subject) -> Iterator[Remark]:
+    """Report ports that the master does not check: the operator would believe that their failure moves the role."""
+    listener = subject.cluster.listener
+    if listener.present and listener.cloud_ip and subject.cluster.ihttpd_ports and not listener.service:
+        message = "without service, a port that does not answer is only reported, and does not move the role"
+        yield warning(subject.line("ihttpd.count"), message, "service: the units that the master runs")
+
+
 @rule("migration")
 def _migration(subject: Subject) -> Iterator[Remark]:
     """Warn of unencrypted migration: whoever reaches libvirtd's TCP port controls all VMs of that node."""

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator
 from ipaddress import AddressValueError, IPv4Address
 from urllib.parse import urlsplit
 
+from coroctl.conf.cluster import unit_names
 from coroctl.conf.document import Entry, Section
 from coroctl.conf.escape import quoted
 from coroctl.conf.lint_input import Remark, Subject, address, error, rule, warning
@@ -336,7 +337,14 @@ def _device(_: Key, value: str) -> str:
     return "a device name does not start with -" if value.startswith("-") else ""
 
 
-def _unit(_: Key, value: str) -> str:
+def _units(_: Key, value: str) -> str:
+    names = unit_names(value)
+    if twice := next((name for place, name in enumerate(names) if name in names[:place]), ""):
+        return f"{quoted(twice)} is listed twice"
+    return next(filter(None, map(_unit, names or (value,))), "")
+
+
+def _unit(value: str) -> str:
     if "/" in value:
         return "a unit name has no /: it is no path"
     if value.startswith("-"):
@@ -357,5 +365,5 @@ _CHECKS: dict[Type, Callable[[Key, str], str]] = {
     Type.PATH: _path,
     Type.CHECK: _check,
     Type.DEVICE: _device,
-    Type.UNIT: _unit,
+    Type.UNIT: _units,
 }

@@ -32,11 +32,15 @@ _REQUEST = 0x1
 _ACK = 0x4
 _REPLACE = 0x100
 _CREATE = 0x400
-_DUMP = 0x300
+DUMP = 0x300
 _IFA_ADDRESS = 1
 _IFA_LOCAL = 2
 _IFA_CACHEINFO = 6
 _IFA_FLAGS = 8
+_IFA_RT_PRIORITY = 9
+_IFLA_ADDRESS = 1
+_METRIC = 65535
+"""Of the route to the address's network: any route that the node has there itself is preferred."""
 _IFA_F_NOPREFIXROUTE = 0x200
 _UP_RUNNING_LOWER_UP = 0x1 | 0x40 | 0x10000
 _HEADER = struct.Struct("=IHHII")
@@ -54,10 +58,11 @@ class Held(NamedTuple):
 
 
 class Link(NamedTuple):
-    """A device's number, and whether it is up and has carrier. Number 0: there is no such device."""
+    """A device's number, whether it is up and has carrier, and its MAC address. Number 0: there is no such device."""
 
     device: int
     up: bool
+    mac: bytes = b""
 
 
 NO_LINK = Link(0, up=False)
@@ -65,28 +70,29 @@ NO_LINK = Link(0, up=False)
 
 def addresses(device: int = 0) -> list[Held]:
     """Return all IPv4 addresses of this node, or of one device."""
-    found = (_held(one.body) for one in _exchange(_RTM_GETADDR, _DUMP, _IFADDR.pack(socket.AF_INET, 0, 0, 0, 0)))
+    found = (_held(one.body) for one in exchange(_RTM_GETADDR, DUMP, _IFADDR.pack(socket.AF_INET, 0, 0, 0, 0)))
     return [one for one in found if one is not None and device in {0, one.device}]
 
 
-def set_address(held: Held, seconds: int) -> None:
-    """Add an address or change its lifetime. It is deprecated, so that the node never chooses it as a source."""
-    flags = attribute(_IFA_FLAGS, struct.pack("=I", _IFA_F_NOPREFIXROUTE))
+def set_address(held: Held, seconds: int, *, route: bool = False) -> None:
+    """Add an address, with or without a route to its network, or change its lifetime."""
+    kind, value = (_IFA_RT_PRIORITY, _METRIC) if route else (_IFA_FLAGS, _IFA_F_NOPREFIXROUTE)
+    flags = attribute(kind, struct.pack("=I", value))
     lifetime = attribute(_IFA_CACHEINFO, struct.pack("=IIII", 0, seconds, 0, 0))
-    for _ in _exchange(RTM_NEWADDR, _ACK | _CREATE | _REPLACE, _address(held) + flags + lifetime):
+    for _ in exchange(RTM_NEWADDR, _ACK | _CREATE | _REPLACE, _address(held) + flags + lifetime):
         pass
 
 
 def delete_address(held: Held) -> None:
     """Remove an address. Raises OSError with EADDRNOTAVAIL or ENODEV if it did not exist."""
-    for _ in _exchange(RTM_DELADDR, _ACK, _address(held)):
+    for _ in exchange(RTM_DELADDR, _ACK, _address(held)):
         pass
 
 
 def link(name: str) -> Link:
     try:
         device = socket.if_nametoindex(name)
-        for one in _exchange(_RTM_GETLINK, 0, _IFINFO.pack(socket.AF_UNSPEC, 0, device, 0, 0)):
+        for one in exchange(_RTM_GETLINK, 0, _IFINFO.pack(socket.AF_UNSPEC, 0, device, 0, 0)):
             return link_of(one.body)
     except OSError:
         # The device may disappear between the two calls.
@@ -94,11 +100,16 @@ def link(name: str) -> Link:
     return NO_LINK
 
 
+def links() -> list[Link]:
+    return [link_of(one.body) for one in exchange(_RTM_GETLINK, DUMP, _IFINFO.pack(socket.AF_UNSPEC, 0, 0, 0, 0))]
+
+
 def link_of(body: bytes) -> Link:
     if len(body) < _IFINFO.size:
         return NO_LINK
     _, _, device, flags, _ = _IFINFO.unpack_from(body)
-    return Link(device, flags & _UP_RUNNING_LOWER_UP == _UP_RUNNING_LOWER_UP)
+    mac = attributes(body, _IFINFO.size).get(_IFLA_ADDRESS, b"")
+    return Link(device, flags & _UP_RUNNING_LOWER_UP == _UP_RUNNING_LOWER_UP, mac)
 
 
 def _address(held: Held) -> bytes:
@@ -112,19 +123,24 @@ def _address(held: Held) -> bytes:
 
 def _held(body: bytes) -> Held | None:
     _, prefix, _, _, device = _IFADDR.unpack_from(body)
-    at = _IFADDR.size
+    local = attributes(body, _IFADDR.size).get(_IFA_LOCAL)
+    return Held(device, socket.inet_ntoa(local), prefix) if local else None
+
+
+def attributes(body: bytes, at: int) -> dict[int, bytes]:
+    """Return the values of a message's attributes, which begin at `at`, by their types."""
+    found = {}
     while at + ATTRIBUTE.size <= len(body):
         length, kind = ATTRIBUTE.unpack_from(body, at)
-        if kind == _IFA_LOCAL:
-            return Held(device, socket.inet_ntoa(body[at + ATTRIBUTE.size : at + length]), prefix)
+        found[kind] = body[at + ATTRIBUTE.size : at + length]
         at += max(length + 3 & ~3, ATTRIBUTE.size)
-    return None
+    return found
 
 
-def _exchange(kind: int, flags: int, body: bytes) -> Iterator[Message]:
+def exchange(kind: int, flags: int, body: bytes, protocol: int = NETLINK_ROUTE) -> Iterator[Message]:
     """Send a request, and yield the kernel's answers until it reports the end."""
     request = _HEADER.pack(_HEADER.size + len(body), kind, _REQUEST | flags, 1, 0) + body
-    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, NETLINK_ROUTE) as route:
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, protocol) as route:
         route.send(request)
         while True:
             # The kernel answers within `send`, and goes on with a dump within `recv`: there is nothing to wait for.

@@ -18,7 +18,8 @@ from coroctl.daemon.node_config import Loaded, identity_of
 from coroctl.daemon.node_info.helper_process import SILENCE_S, Places, ReaderError, read_by
 from coroctl.daemon.node_info.host_meter import HostMeter, Loads, own_load
 from coroctl.daemon.peers.tcp_protocol import About, Fit, PullError, Question, Reply
-from coroctl.daemon.service.systemd_unit import ServiceError, SystemdUnit
+from coroctl.daemon.service.systemctl import ServiceError
+from coroctl.daemon.service.unit_checks import Fault
 from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from coroctl.daemon.peers.peer_network import PeerNetwork
+    from coroctl.daemon.service.service_set import ServiceSet
     from coroctl.decision.lease_types import Identity
     from coroctl.model import NodeId
 
@@ -51,7 +53,7 @@ class NodeInfo:
         others: PeerNetwork,
         watched: Callable[[], bool],
         event_log: EventLog,
-        service: Callable[[], SystemdUnit | None],
+        service: Callable[[], ServiceSet | None],
     ) -> None:
         """`log`: corolistener's log. `watched`: whether a client sees loads."""
         self._event_log = event_log
@@ -165,18 +167,18 @@ class NodeInfo:
         return {"addresses": own.addresses if own else (), "manager": cluster.listener.service or ""}
 
 
-async def fit_of(service: SystemdUnit | None) -> Fit:
-    """Return whether the service's unit can be started. Nothing is wrong if no service is configured."""
+async def fit_of(service: ServiceSet | None) -> Fit:
+    """Return whether the service's units can be started. Nothing is wrong if no service is configured."""
     if service is None:
         return Fit("")
     try:
         async with asyncio.timeout(SYSTEMD_S):
-            state = await service.describe()
+            await service.find_members()
     except ServiceError as error:
         return Fit("", str(error))
     except TimeoutError:
         return Fit("", "systemd does not answer")
-    return Fit("" if state.LoadState == "loaded" else f"{service.unit} cannot be started: {state.LoadState}")
+    return Fit(next((problem.text for problem in service.problems() if problem.fault is Fault.BAD_UNIT), ""))
 
 
 def _as_conf(node: NodeId, identity: Identity, data: bytes) -> dict[str, Any]:

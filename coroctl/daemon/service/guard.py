@@ -2,7 +2,8 @@
 
 It is a process of its own (``python3 -IS guard.py watch``), beside the daemon and not below it. It reads the run file,
 waits until the lease in it has ended, and then kills the daemon, kills the service and removes the address. Of
-coroctl it uses only that file. It calls the kernel directly, and systemd only for what the kernel does not know.
+coroctl it uses only that file. It calls the kernel directly, and systemd only for what the kernel does not know. The
+daemon kills the service with the same functions.
 
     guard.py watch [FOLDER [UNIT]]        guard until ended; UNIT is the daemon's
     guard.py clean [FOLDER [UNIT]]        once: act if the lease has ended, else leave everything as it is
@@ -21,12 +22,13 @@ import time
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Iterable, Iterator, Sequence
     from socket import socket
 
 FOLDER = "/run/corolistener"
 RUN_FILE = "run.json"
 SOCKET = "guard.sock"
+PERMIT = "may-start"
 _DONE = "guard.done"
 DAEMON = "corolistener.service"
 GRACE_US = 100_000
@@ -38,6 +40,8 @@ _IDLE_S = 3.0
 _HELPERS_S = 5.0
 """Most seconds for systemctl and nft together; the kills do not wait for them."""
 _AGAIN_S = 0.01
+_PATIENCE_S = 0.15
+"""Seconds for which new processes are spared while systemd has not said whether they clean up."""
 _FAMILIES = ("arp", "inet", "netdev")
 _SLICE = ".slice"
 
@@ -45,13 +49,14 @@ _SLICE = ".slice"
 class Facts:
     """The run file's contents: moments in microseconds of CLOCK_BOOTTIME (0: none), and what to end ("": nothing)."""
 
-    __slots__ = ("address", "device", "guard_until", "lease_until", "lock", "may_start", "prefix", "service")
+    __slots__ = ("address", "device", "guard_until", "lease_until", "lock", "may_start", "prefix", "units")
 
     def __init__(self, values: dict[str, object]) -> None:
         self.lease_until = _moment(values.get("lease_until"))
         self.guard_until = _moment(values.get("guard_until"))
         self.prefix = _moment(values.get("prefix"))
-        self.service = _word(values.get("service"))
+        units = values.get("units") or [values.get("service")]  # earlier releases write only "service"
+        self.units = [unit for unit in map(_word, units if isinstance(units, list) else ()) if unit]
         self.address = _word(values.get("address"))
         self.device = _word(values.get("device"))
         self.lock = _word(values.get("lock"))
@@ -160,12 +165,12 @@ def _act(folder: str, facts: Facts, daemon: str, dead: set[int]) -> None:
     """
     began = time.monotonic()
     late_ms = (now_us() - facts.guard_until) // 1000
-    manager, dropped = end(facts)
+    manager, dropped = end(folder, facts)
     _note(folder, facts.guard_until)
     took_ms = (time.monotonic() - began) * 1000
     print(
         f"guard: the lease ended {late_ms} ms ago and was neither renewed nor cleaned up: "
-        f"processes killed: {len(dead)} of {daemon}, {len(manager)} of {facts.service or 'no manager'}; "
+        f"processes killed: {len(dead)} of {daemon}, {len(manager)} of {' '.join(facts.units) or 'no manager'}; "
         f"address {facts.address or '-'} {'removed' if dropped else 'was not there'}; {took_ms:.0f} ms",
         file=sys.stderr,
         flush=True,
@@ -189,49 +194,88 @@ def _note(folder: str, guard_until: int) -> None:
         print(f"guard: {error}", file=sys.stderr, flush=True)
 
 
-def end(facts: Facts) -> tuple[set[int], bool]:
-    """Kill the service, and remove the address and what belongs to it. Return the processes of the service, and whether
-    the address was there.
+def end(folder: str, facts: Facts) -> tuple[set[int], bool]:
+    """Kill the service, remove the address and what belongs to it, and stop the units in reverse order. Return the
+    processes of the service, and whether the address was there.
 
-    The kill comes first: the address has been silent since the lease ended. The kill is repeated while systemd stops
-    the unit, since a start of the unit may be under way.
+    The kill comes first: the address has been silent since the lease ended. The restarted daemon completes the stop.
     """
     until = time.monotonic() + _HELPERS_S
-    killed = kill_group(facts.service)
-    helpers = [_spawn("systemctl", "stop", "--", facts.service)] if facts.service else []
-    helpers += [_spawn("nft", "flush", "set", family, "corolistener", "lease") for family in _FAMILIES]
+    killed = kill_all(facts.units)
+    for path in filter(None, (f"{folder}/{PERMIT}", facts.lock)):
+        _unlink(path)
     dropped = remove_address(facts.address, facts.prefix, facts.device)
-    if facts.lock:
-        _unlink(facts.lock)
-    return killed | _attend([pid for pid in helpers if pid], facts.service, until), dropped
+    kill_work(facts.units, until)
+    for family in _FAMILIES:
+        _run(("nft", "flush", "set", family, "corolistener", "lease"), time.monotonic() + 1)
+    for unit in reversed(facts.units):
+        _run(("systemctl", "stop", "--", unit), until)
+    return killed, dropped
 
 
-def _attend(helpers: list[int], service: str, until: float) -> set[int]:
-    """Wait for the helper processes, and keep killing the service's processes until they have ended."""
-    import select
-    import signal
+def kill_work(units: Sequence[str], until: float) -> bool:
+    """Kill all processes of the units but their running ExecStop= or ExecStopPost=, and cancel starts under way.
 
-    killed: set[int] = set()
-    handles = {os.pidfd_open(pid): pid for pid in helpers}
-    while handles:
-        killed |= kill_group(service)
-        for handle in select.select(list(handles), [], [], _AGAIN_S)[0]:
-            os.waitpid(handles.pop(handle), 0)
-            os.close(handle)
-        if time.monotonic() > until:
-            for pid in handles.values():
-                os.kill(pid, signal.SIGKILL)
-    return killed | kill_group(service)
+    New starts must have been forbidden. Return True once systemd has said that no start is under way, and nothing but
+    clean-up was found after that. Return False if that is not so by `until` (time.monotonic), or systemctl fails.
+    """
+    units, settled = with_work(units), False
+    while units:
+        suspects = [processes(unit) for unit in units]
+        text = _run(("systemctl", "show", "-p", "ActiveState,SubState,ControlPID", "--", *units), until, units)
+        states = [dict(line.partition("=")[::2] for line in block.splitlines()) for block in text.split("\n\n")]
+        if not text or len(states) != len(units):
+            kill_all(units)
+            return False
+        work = [pid for pids, state in zip(suspects, states, strict=True) for pid in pids if not _cleans(pid, state)]
+        _kill(work)
+        starting = [unit for unit, state in zip(units, states, strict=True) if state.get("ActiveState") == "activating"]
+        if starting:
+            _run(("systemctl", "stop", "--no-block", "--job-mode=ignore-dependencies", "--", *starting), until, units)
+        elif settled and not work:
+            break
+        settled = not starting
+    return True
 
 
-def _spawn(program: str, *words: str) -> int:
-    """Start a program without input and output. Return its pid; 0 if it does not exist, or if memory is short."""
-    files = [(os.POSIX_SPAWN_OPEN, number, os.devnull, os.O_RDWR, 0) for number in (0, 1, 2)]
+def _cleans(pid: int, state: dict[str, str]) -> bool:
+    """Return True if the process belongs to the unit's stop command, for which systemd opens a session, or is gone."""
+    command = int(state.get("ControlPID") or 0) if state.get("SubState") in {"stop", "stop-post"} else 0
+    try:
+        return bool(command) and command in {pid, os.getsid(pid)}
+    except ProcessLookupError:
+        return True
+
+
+def _run(words: Sequence[str], until: float, units: Sequence[str] = ()) -> str:
+    """Return a program's output; nothing if it fails or is late. If it is slow, keep killing the units' processes."""
+    import subprocess
+
+    began, quiet = time.monotonic(), subprocess.DEVNULL
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     try:
-        return os.posix_spawnp(program, [program, *words], environment, file_actions=files)
-    except OSError:
-        return 0
+        child = subprocess.Popen(words, stdin=quiet, stdout=subprocess.PIPE, stderr=quiet, env=environment)
+    except OSError:  # it does not exist, or memory is short
+        return ""
+    with child:
+        while time.monotonic() < until:
+            try:
+                output = child.communicate(timeout=_AGAIN_S)[0]
+            except subprocess.TimeoutExpired:
+                kill_all(units if time.monotonic() - began > _PATIENCE_S else ())
+            else:
+                return "" if child.returncode else output.decode(errors="replace").strip()
+        child.kill()
+    return ""
+
+
+def with_work(units: Iterable[str]) -> list[str]:
+    """Return the units whose processes are killed. Those of a mount unit mount, unmount or are the file system."""
+    return [unit for unit in units if unit.endswith((".service", ".scope"))]
+
+
+def kill_all(units: Iterable[str]) -> set[int]:
+    return {pid for unit in with_work(units) for pid in kill_group(unit)}
 
 
 def kill_group(unit: str) -> set[int]:
@@ -243,7 +287,7 @@ def kill_group(unit: str) -> set[int]:
             with open(f"{group}/cgroup.kill", "w") as switch:  # noqa: PTH123
                 switch.write("1")
         except OSError:  # cgroup v1 has no cgroup.kill; or the group has just gone
-            _kill_one_by_one(group)
+            _kill(_processes(group))
     return found
 
 
@@ -251,10 +295,10 @@ def processes(unit: str) -> set[int]:
     return {pid for group in groups(unit) for pid in _processes(group)}
 
 
-def _kill_one_by_one(group: str) -> None:
+def _kill(pids: Iterable[int]) -> None:
     import signal
 
-    for pid in _processes(group):
+    for pid in pids:
         try:
             os.kill(pid, signal.SIGKILL)
         except ProcessLookupError:

@@ -1,6 +1,6 @@
 """Checks whether the service answers on the cluster address, and watches it while this node is master.
 
-The unit is not polled: the kernel reports the end of its main process, and then systemd is asked. Decides nothing.
+The kernel reports the end of a member's main process, and then systemd is asked. Decides nothing.
 """
 
 from __future__ import annotations
@@ -9,14 +9,17 @@ import asyncio
 import errno
 import os
 import socket
+import struct
 import time
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.netlink import privileged_ports
 from coroctl.daemon.programs import hooks
-from coroctl.daemon.service import service_watch
-from coroctl.daemon.service.systemd_unit import ServiceError, SystemdUnit
+from coroctl.daemon.service import listeners
+from coroctl.daemon.service.service_set import ServiceSet, failed
+from coroctl.daemon.service.systemctl import ServiceError
 from coroctl.decision.events import Event, ServiceLost
 from coroctl.errors import CoroctlError
 
@@ -32,6 +35,10 @@ EVERY_S = 5.0
 PATIENCE_S = 10.0
 """Seconds for which a busy service may leave requests unanswered."""
 AGAIN_S = 0.5
+OTHER_UNITS_S = 15.0
+"""Seconds between two looks at members without a main process, such as mounts, beside one that has it."""
+LISTENERS_S = 60.0
+_RESET_AT_CLOSE = struct.pack("ii", 1, 0)
 
 
 class PortsError(CoroctlError):
@@ -60,7 +67,7 @@ async def _until_open(address: str, port: int, missing: dict[int, str]) -> None:
     while True:
         try:
             async with asyncio.timeout(ATTEMPT_S):
-                await _connect(address, port)
+                await connect(address, port)
         except TimeoutError:
             missing[port] = "no answer"
         except OSError as error:
@@ -71,14 +78,17 @@ async def _until_open(address: str, port: int, missing: dict[int, str]) -> None:
         await asyncio.sleep(CONNECT_AGAIN_S)
 
 
-async def _connect(address: str, port: int) -> None:
-    """Connect, and close. Any local user can take all ephemeral ports: then connect from a privileged one.
+async def connect(address: str, port: int) -> None:
+    """Begin a TCP handshake, and answer the SYN-ACK with a reset. Raises OSError if no SYN-ACK comes.
 
-    That is the second choice, since such a connection ends with a reset, which some services log.
+    The server's program never sees the connection, so it logs nothing, and MariaDB counts no error against this host.
+    Any local user can take all ephemeral ports: then make a whole connection from a privileged one.
     """
     try:
         with socket.socket() as connection:
             connection.setblocking(False)
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_QUICKACK, 0)  # the final ACK waits for 200 ms
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET_AT_CLOSE)
             await asyncio.get_running_loop().sock_connect(connection, (address, port))
     except OSError as error:
         if error.errno != errno.EADDRNOTAVAIL:
@@ -94,13 +104,15 @@ class CheckUnusableError(CoroctlError):
 class ServiceWatch:
     """Sends `ServiceLost` events, repeatedly while the service does not run or answer."""
 
-    def __init__(self, service: SystemdUnit, config: MasterConfig, post_event: Callable[[Event], None]) -> None:
+    def __init__(self, service: ServiceSet, config: MasterConfig, post_event: Callable[[Event], None]) -> None:
         self._service = service
         self._config = config
         self._post_event = post_event
         self._tasks: tuple[asyncio.Task[None], ...] = ()
         self.problem = ""
         """Why `service_check` could not be run the last time."""
+        self.unguarded = ""
+        """Which port is served by a process outside the members, and the remedy."""
 
     def configure(self, config: MasterConfig) -> None:
         """Check by another configuration from now on. A check that is under way no longer counts."""
@@ -112,26 +124,27 @@ class ServiceWatch:
     def watch(self, *, on: bool) -> None:
         """Start or stop watching; repeated calls do no harm."""
         if on and not self._tasks:
-            self._tasks = tuple(map(asyncio.create_task, (self._unit(), self._answers())))
+            self._tasks = tuple(map(asyncio.create_task, (self._units(), self._answers(), self._listeners())))
         elif not on:
             for task in self._tasks:
                 task.cancel()
-            self._tasks, self.problem = (), ""
+            self._tasks, self.problem, self.unguarded = (), "", ""
 
-    async def _unit(self) -> None:
+    async def _units(self) -> None:
         while True:
-            try:
-                state = await self._service.describe()
-            except ServiceError:  # systemd is busy, and the service may be well
-                await asyncio.sleep(EVERY_S)
-                continue
-            if state.running:
-                await _end_of(int(state.MainPID or 0))
-            else:
-                if state.ended:
-                    how = f"{state.Result} {state.ExecMainStatus}"
-                    self._post_event(ServiceLost(f"{self._service.unit} has ended ({how})"))
-                await asyncio.sleep(AGAIN_S)
+            self._post_event(ServiceLost(await until_failed(self._service)))
+            await asyncio.sleep(AGAIN_S)
+
+    async def _listeners(self) -> None:
+        """Verify that the members serve the ports. A unit that one of them has started is killed with them."""
+        service, config = self._service, self._config
+        while config.ports:
+            found = await asyncio.to_thread(listeners.outsiders, service.found, config.address, config.ports)
+            self.unguarded = str(found[0]) if found else ""
+            with suppress(ServiceError):  # the next round tries again
+                for unit in await listeners.started_by(service.found, found):
+                    service.adopt(unit)
+            await asyncio.sleep(LISTENERS_S)
 
     async def _answers(self) -> None:
         config = self._config
@@ -139,7 +152,7 @@ class ServiceWatch:
         while True:
             await asyncio.sleep(EVERY_S)
             try:
-                await service_watch.check(config.address, config.ports, patience_s)
+                await check(config.address, config.ports, patience_s)
                 why = await lasting_failure(config.service_check, patience_s)
                 self.problem = ""
             except CheckUnusableError as error:
@@ -152,20 +165,55 @@ class ServiceWatch:
                 patience_s = PATIENCE_S
 
 
-async def _end_of(pid: int) -> None:
-    """Return when the process has ended, or after EVERY_S if it cannot be watched (pid 0: the unit names none)."""
+async def check_started(service: ServiceSet, config: MasterConfig) -> None:
+    """Return once all ports answer. Raises ServiceError as soon as a member fails, else PortsError when time is up."""
+    ports = asyncio.create_task(check(config.address, config.ports, config.service_start_s))
+    units = asyncio.create_task(until_failed(service, after_s=CONNECT_AGAIN_S * 5))
     try:
-        handle = os.pidfd_open(pid)
-    except (OSError, ValueError):
-        await asyncio.sleep(EVERY_S)
-        return
-    loop, ended = asyncio.get_running_loop(), asyncio.Event()
-    loop.add_reader(handle, ended.set)
-    try:
-        await ended.wait()
+        await asyncio.wait({ports, units}, return_when=asyncio.FIRST_COMPLETED)
+        if units.done():
+            raise ServiceError(units.result())
+        ports.result()
     finally:
-        loop.remove_reader(handle)
-        os.close(handle)
+        ports.cancel()
+        units.cancel()
+        await asyncio.gather(ports, units, return_exceptions=True)
+
+
+async def until_failed(service: ServiceSet, after_s: float = 0) -> str:
+    """Wait until a member that should run does not, and return which one, and how it has ended."""
+    await asyncio.sleep(after_s)
+    while True:
+        try:
+            members = await service.states()
+        except ServiceError:  # systemd is busy, and the service may be well
+            await asyncio.sleep(EVERY_S)
+            continue
+        if down := failed(members):
+            return f"{down.name} has ended ({down.unit.outcome})"
+        if any(not member.unit.running and not member.unit.ended for member in members):
+            await asyncio.sleep(AGAIN_S)
+            continue
+        pids = [pid for member in members if (pid := int(member.unit.MainPID or 0))]
+        await _end_of_one(pids, EVERY_S if not pids else None if len(pids) == len(members) else OTHER_UNITS_S)
+
+
+async def _end_of_one(pids: list[int], timeout_s: float | None) -> None:
+    """Return when one of the processes has ended, or after `timeout_s`."""
+    loop, ended, handles = asyncio.get_running_loop(), asyncio.Event(), []
+    try:
+        for pid in pids:
+            handles.append(os.pidfd_open(pid))
+            loop.add_reader(handles[-1], ended.set)
+        await asyncio.wait_for(ended.wait(), timeout_s)
+    except TimeoutError:
+        return
+    except OSError:  # it has just ended, or no file descriptor is left
+        await asyncio.sleep(AGAIN_S)
+    finally:
+        for handle in handles:
+            loop.remove_reader(handle)
+            os.close(handle)
 
 
 async def lasting_failure(check: str, patience_s: float) -> str:

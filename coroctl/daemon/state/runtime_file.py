@@ -11,6 +11,7 @@ from contextlib import suppress
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from coroctl.daemon.service.guard import PERMIT
 from coroctl.daemon.state.atomic_files import read, replace, rewrite
 from coroctl.daemon.state.state_format import lease_id_from_json, number
 from coroctl.decision.lease_types import LeaseId, RuntimeState
@@ -39,6 +40,9 @@ class GuardFacts(NamedTuple):
     lock: str = ""
     may_start: bool = False
     """Whether the service may be started: a coordinator has a lease too, but no service. `read_facts` omits it."""
+    units: tuple[str, ...] = ()
+    """The members of the service, in the order of their start."""
+    shared_disk: bool = False
 
 
 NO_FACTS = GuardFacts("", "", 0, "")
@@ -71,6 +75,17 @@ class RunFile:
             raise RunFileError(f"{self._path}: {error.strerror}") from error
         self._rest_with_lease = rest if run.lease_until else b""
 
+    def permit(self, *, may_start: bool) -> None:
+        """Create or remove the file that members other than services need for their start. Raises RunFileError."""
+        path = self._path.with_name(PERMIT)
+        try:
+            if may_start:
+                path.touch()
+            else:
+                path.unlink(missing_ok=True)
+        except OSError as error:
+            raise RunFileError(f"{path}: {error.strerror}") from error
+
 
 @lru_cache(1)
 def _rest(boot: int, counter: int, vote: LeaseId | None, lease_us: int, facts: GuardFacts) -> bytes:
@@ -101,7 +116,9 @@ def read_facts(path: Path) -> GuardFacts:
     if not all(isinstance(text, str) for text in texts) or type(prefix) is not int or not 0 <= prefix <= MOST_PREFIX:
         return NO_FACTS
     service, address, device, lock = map(str, texts)
-    return GuardFacts(service, address, prefix, device, lock)
+    listed = document.get("units")
+    units = tuple(unit for unit in listed if isinstance(unit, str)) if isinstance(listed, list) else ()
+    return GuardFacts(service, address, prefix, device, lock, False, units, document.get("shared_disk") is True)
 
 
 def _read(path: Path) -> dict[str, Any]:

@@ -9,6 +9,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl import __version__
+from coroctl.daemon.service.unit_checks import Fault
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.model import Load, NodeId, NodeStatus
 
@@ -130,11 +131,28 @@ def warnings_of(daemon: Daemon) -> tuple[Warned, ...]:
     """Return this node's warnings, for its own status and for its heartbeats."""
     resources = daemon.master.resources
     found = [Warned("NETWORK", text) for text in daemon.peer_network.troubles()]
-    if resources.service_watch is not None and resources.service_watch.problem:
-        found.append(Warned("SERVICE_CHECK", resources.service_watch.problem))
+    found += _about_service(daemon)
+    if resources.vip is not None and (macs := resources.vip.conflict.others):
+        found.append(
+            Warned("ADDRESS_CONFLICT", f"another host answers for {resources.config.address}: {', '.join(macs)}")
+        )
     if (state := daemon.core_loop.state) is not None and not state.environment.systemd_answers:
         found.append(Warned(NO_SYSTEMD, "systemd does not answer: the service can be neither started nor stopped"))
     return (*found, *safety_warnings(dead_man_of(resources), guard=daemon.guard.is_there()))
+
+
+def _about_service(daemon: Daemon) -> Iterator[Warned]:
+    resources, state = daemon.master.resources, daemon.core_loop.state
+    member = state.files.settings.member(daemon.ready.node) if state is not None else None
+    is_witness = member is not None and member.prio == 0
+    for fault, text in resources.service.problems() if resources.service is not None else ():
+        if fault is not Fault.NOTE and not (fault is Fault.BAD_UNIT and is_witness):
+            yield Warned(fault.name, text)
+    if (watch := resources.service_watch) is not None:
+        found = (Warned(Fault.UNGUARDED.name, watch.unguarded), Warned("SERVICE_CHECK", watch.problem))
+        yield from (one for one in found if one.text)
+    if daemon.client_probe.problem:
+        yield Warned("UNREACHABLE", daemon.client_probe.problem)
 
 
 def safety_warnings(dead_man: DeadMan, *, guard: bool) -> Iterator[Warned]:

@@ -106,6 +106,10 @@ class RecentHistory:
     def master(self) -> NodeId | None:
         return self.service.lease_id.node if self.service is not None and self.unserved_at is None else None
 
+    def lease_of_another(self, node: NodeId) -> LeaseId | None:
+        """Return the lease of the master, if there is one and it is not `node`."""
+        return self.service.lease_id if self.service is not None and self.master() not in (None, node) else None
+
     def silent_us(self, now: int) -> int | None:
         """Return how long no node has served; None if none ever did."""
         return None if self._served_at is None else now - self._served_at

@@ -50,6 +50,7 @@ class Address:
         self._order = asyncio.Lock()
         self._refreshing = False
         self._ends_us = 0
+        self._route = False
 
     @property
     def expired(self) -> bool:
@@ -117,6 +118,7 @@ class Address:
         strays = [one for one in rtnetlink.addresses() if one.address == self.address and one != wanted]
         for stray in strays:
             _delete(stray)
+        self._route = needs_route(self.address, self.prefix, _written(rtnetlink.addresses(device)))
         if not self._put(ends_us):
             raise AddressError(f"{self.address} was not added on {self.device}: its time had passed meanwhile")
         return tuple(f"{one.address}/{one.prefix} on {_name(one.device)}" for one in strays)
@@ -127,7 +129,7 @@ class Address:
         seconds = -((now - ends_us) // _SECOND)
         if seconds < 1:
             return False
-        rtnetlink.set_address(Held(self._device(), self.address, self.prefix), seconds)
+        rtnetlink.set_address(Held(self._device(), self.address, self.prefix), seconds, route=self._route)
         self._ends_us = now + seconds * _SECOND - _EARLY_US
         return True
 
@@ -157,7 +159,9 @@ class AddressWatch:
     """Report when the cluster address disappears without this daemon's doing, and when its device's carrier changes.
 
     `carrier` is called at start and on every change; a missing device has no carrier. `device_back` is called when
-    another device has taken the name. `address_gone` is not called for an address whose lifetime has run out.
+    another device has taken the name, and `moved` when neighbours may have to learn anew where the address is: the
+    device is another one, has another MAC address, or has got its carrier back. `address_gone` is not called for an
+    address whose lifetime has run out.
     """
 
     def __init__(
@@ -166,11 +170,13 @@ class AddressWatch:
         address_gone: Callable[[], None],
         carrier: Callable[[bool], None],
         device_back: Callable[[], None],
+        moved: Callable[[], None],
     ) -> None:
         self._address = address
         self._address_gone = address_gone
         self._report_carrier = carrier
         self._device_back = device_back
+        self._moved = moved
         groups = (rtnetlink.RTNLGRP_LINK, rtnetlink.RTNLGRP_IPV4_IFADDR)
         self._look = Look(self._see)
         self._events = NetlinkEvents(NETLINK_ROUTE, groups, self._heard, self._look.soon, kinds=_LOOKED_AT)
@@ -212,6 +218,8 @@ class AddressWatch:
             self._device_back()
         if former is None or link.up is not former.up:
             self._report_carrier(link.up)
+        if former is not None and link.up and link != former:
+            self._moved()
 
 
 def preflight(address: str, prefix: int, device: str, others: Iterable[str]) -> None:
@@ -229,6 +237,16 @@ def preflight(address: str, prefix: int, device: str, others: Iterable[str]) -> 
                 f"{address}/{prefix} lies in the network of {device}'s own {one}, which could go with it: "
                 f"set cloud_mask 32, or net.ipv4.conf.{device}.promote_secondaries=1"
             )
+
+
+def needs_route(address: str, prefix: int, others: Iterable[str]) -> bool:
+    """Return True unless the address has no network, or the device's own addresses (`others`) have a wider one.
+
+    A narrower route would win whatever its metric, and make the cluster address the source of the node's own traffic.
+    """
+    ours = ipaddress.IPv4Address(address)
+    wider = (one for one in map(ipaddress.IPv4Interface, others) if one.network.prefixlen < prefix)
+    return prefix < 32 and not any(ours in one.network for one in wider)
 
 
 def _promotes(device: str) -> bool:

@@ -13,8 +13,10 @@ from __future__ import annotations
 import asyncio
 import socket
 import struct
+from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.daemon.netlink import rtnetlink
 from coroctl.daemon.netlink.bpf_filter import Load, keep
 
 if TYPE_CHECKING:
@@ -37,6 +39,9 @@ _SENDER_AT = 28
 _FRAME = 64
 _AT_ONCE = 32
 _PROBES_AT_S = (0.0, 1.0, 5.0)
+_IN_CONFLICT_S = 5.0
+"""Seconds between two probes while there is a conflict. It is over after three that the other host does not answer."""
+_ANSWER_S = 0.5
 _MOST = 16
 """Maximum number of hardware addresses that are reported. A host that uses more than that has been reported already."""
 
@@ -101,6 +106,11 @@ class Announcer:
         self._round = 0
         self._announce()
 
+    def again(self) -> None:
+        """Begin anew, if the address is being announced."""
+        if self._timer is not None:
+            self.start()
+
     def stop(self) -> None:
         if self._timer is not None:
             self._timer.cancel()
@@ -128,7 +138,7 @@ class Announcer:
 
 
 class ConflictWatch:
-    """From `start` to `stop`, call `conflict` once for each hardware address that claims ours ("02:00:00:00:00:01").
+    """From `start` to `stop`, call `conflict` when another host begins to claim the address ("02:00:00:00:00:01").
 
     It listens all the time, and sends an ARP probe at 0, 1 and 5 s, then every 60 s, so that a host that has the
     address but is silent must answer.
@@ -141,12 +151,19 @@ class ConflictWatch:
         self._socket: socket.socket | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._round = 0
-        self._known: set[bytes] = set()
+        self._known: dict[bytes, int] = {}
+        """The other hosts, and the round in which each was last heard."""
+        self._own: set[bytes] = set()
+        """This host's other devices. One that is in the same network answers the probe, too."""
+
+    @property
+    def others(self) -> list[str]:
+        """The hardware addresses of the hosts that claim the address now."""
+        return [mac.hex(":") for mac in self._known]
 
     def start(self) -> None:
         """Start, or start anew. This never fails: if the device is missing, the next probe tries again."""
         self.stop()
-        self._known.clear()
         self._round = 0
         self._ask()
 
@@ -155,23 +172,28 @@ class ConflictWatch:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
+        self._known.clear()
+        self._own.clear()
         self._close()
 
     def _ask(self) -> None:
         self._round += 1
-        loop = asyncio.get_running_loop()
-        wait = (
-            _PROBES_AT_S[self._round] - _PROBES_AT_S[self._round - 1]
-            if self._round < len(_PROBES_AT_S)
-            else _THEN_EVERY_S
-        )
-        self._timer = loop.call_later(wait, self._ask)
+        self._known = {mac: heard for mac, heard in self._known.items() if self._round - heard <= 3}
+        if self._round < len(_PROBES_AT_S):
+            self._ask_in(_PROBES_AT_S[self._round] - _PROBES_AT_S[self._round - 1])
+        else:
+            self._ask_in(_IN_CONFLICT_S if self._known else _THEN_EVERY_S)
         try:
             opened = self._open()
             opened.send(probe(mac_of(opened), self._address))
         except OSError:
             # The device is down or gone. Another device of that name needs another socket.
             self._close()
+
+    def _ask_in(self, seconds: float) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer = asyncio.get_running_loop().call_later(seconds, self._ask)
 
     def _open(self) -> socket.socket:
         if self._socket is None:
@@ -200,9 +222,25 @@ class ConflictWatch:
             self._take(frame[_SENDER_MAC], ours)
 
     def _take(self, mac: bytes, ours: bytes) -> None:
-        if mac != ours and mac not in self._known and len(self._known) < _MOST:
-            self._known.add(mac)
-            self._conflict(mac.hex(":"))
+        if mac in self._known:
+            self._known[mac] = self._round
+        elif mac != ours and mac not in self._own and len(self._known) < _MOST:
+            with suppress(OSError):
+                self._own = {link.mac for link in rtnetlink.links()}
+            if mac not in self._own:
+                self._known[mac] = self._round
+                self._ask_in(_IN_CONFLICT_S)
+                self._conflict(mac.hex(":"))
+
+
+async def is_answered(address: str, device: str) -> bool:
+    """Return True if some host answers one of three probes for the address. Raises OSError if they cannot be sent."""
+    with listener(address, device) as opened:
+        for _ in range(3):
+            opened.send(probe(mac_of(opened), address))
+            with suppress(TimeoutError):
+                return bool(await asyncio.wait_for(asyncio.get_running_loop().sock_recv(opened, _FRAME), _ANSWER_S))
+    return False
 
 
 def listener(address: str, device: str) -> socket.socket:

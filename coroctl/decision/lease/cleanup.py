@@ -54,6 +54,29 @@ def retry_clean(ctx: StepContext) -> None:
         clean(ctx, failed)
 
 
+def killed(ctx: StepContext) -> None:
+    """Note that a KILL_SERVICE has ended the service's processes, although the units' own clean-up goes on."""
+    if is_killing(ctx):
+        ctx.role_change = ctx.role_change._replace(killed=True)
+    elif ctx.role_change.demoting:
+        ctx.role_change = ctx.role_change._replace(serving=False)
+
+
+def is_killing(ctx: StepContext) -> bool:
+    return any(step is Step.KILL_SERVICE for step, _ in ctx.role_change.cleaning)
+
+
+def needs_guard(ctx: StepContext) -> bool:
+    """Return True if a clean-up step is left that the guard would have to complete. It must not kill a unit's own."""
+    return any(step is not Step.KILL_SERVICE or not ctx.role_change.killed for step, _ in ctx.role_change.cleaning)
+
+
+def holds_back_release(ctx: StepContext) -> bool:
+    """Return True if a release would promise too much: the address may speak, or a shared disk may be mounted (L12)."""
+    mounts = ctx.environment.shared_disk and ctx.instance.mutation_flags.release_after_unmount
+    return may_still_speak(ctx) or (mounts and is_killing(ctx))
+
+
 def may_still_speak(ctx: StepContext) -> bool:
     """Return True if the address may still speak, because the kernel has not confirmed a SILENCE_ADDRESS."""
     return any(step is Step.SILENCE_ADDRESS for step, _ in ctx.role_change.cleaning)

@@ -76,7 +76,7 @@ def gave_up(ctx: StepContext) -> bool:
     role_change = ctx.role_change
     if not role_change.failures:
         return False
-    others = any(advertised.reason is None for advertised in ctx.heard.values())
+    others = peers.another_may_serve(ctx)
     wait = min(FAILED_US << (role_change.failures - 1), FAILED_MOST_US) if others else FAILED_ALONE_US
     return not ctx.is_due(role_change.failed_at + wait)
 

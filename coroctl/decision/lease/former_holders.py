@@ -1,21 +1,23 @@
-"""Implement `takeover_waits: fence`: no node takes the cluster address before every former holder is surely silent.
+"""Make a new master wait until every former holder has surely ended its work, where a lease alone is not enough.
 
-What it is for. A hypervisor can stop a node as a whole, for a snapshot or a live migration. Then the node's clock
-stands still, and with it the dead-man. When the node goes on, it may speak for up to P beside the next master. Only
-somebody outside of the node can rule that out.
+When a holder waits. With `takeover_waits: fence`: a hypervisor can stop a node as a whole, and with it the node's clock
+and dead-man. When the node goes on, it may speak for up to P beside the next master. And if the service mounts a block
+device: a former master's kernel writes to the file system until it is unmounted, whichever processes were killed.
 
 Who is waited for. A voter that grants another lease stores the one that it had voted for before, unless that was given
-up (`PersistentState.former`), and its heartbeats name it. A new holder waits for every lease that its voters name, and
-its voters copy that list. Each list says from which term on it may lack a holder (`FormerHolders.before`): of two lists
-the one that is complete for more terms counts, so a node that was away for long names no holder whose time is long
-over.
+up (`PersistentState.former`), and its heartbeats name it. Every voter does so, because it cannot know whether a later
+holder will wait: a witness has none of the service's units. A holder that waits takes the lists of its voters, drops
+who is silent, and its voters copy the result. A holder that does not wait leaves all lists as they are. Each list says
+from which term on it may lack a holder (`FormerHolders.before`): of two lists the one that is complete for more terms
+counts, so a node that was away for long names no holder whose time is long over.
 
 Why no former holder is missed. A majority had elected it, and shares a voter with each later majority. That voter names
 the former holder, or has copied the list of a later holder, which had it for the same reason, or knew that it is
 silent.
 
-What ends the wait. The former holder gives its lease up; or it is heard as a voter that has removed the address and
-stopped the service; or its fence agent has switched it off; or an operator confirms that it is dead.
+What ends the wait. The former holder gives its lease up, which a node with a shared disk does only after the unmount
+(`cleanup.holds_back_release`); or it is heard as a voter whose clean-up is over; or its fence agent has switched it
+off; or an operator confirms that it is dead.
 """
 
 from __future__ import annotations
@@ -36,10 +38,24 @@ if TYPE_CHECKING:
 NOT_CLEAN = frozenset({Reason.STARTING, Reason.LEFTOVERS})
 
 
+def waits(state: State | StepContext) -> bool:
+    """Return True if this node, as a holder, must wait for former holders."""
+    return state.disk.wanted.decided.takeover_waits or state.environment.shared_disk
+
+
+def awaited(state: State | StepContext) -> tuple[LeaseId, ...]:
+    """Return the leases that keep this node from serving, as far as it knows them."""
+    return state.disk.wanted.former.lease_ids if waits(state) else ()
+
+
+def may_mount(state: State) -> bool:
+    """Return True if this node holds a lease for which it has waited, and no former holder is left."""
+    lease_id = state.claim.lease_id
+    return lease_id is not None and state.disk.wanted.former == FormerHolders(lease_id.term)
+
+
 def after_vote(record: PersistentState) -> FormerHolders:
     """Return a voter's list once its vote is another one, or lost: the holder that it had voted for may still speak."""
-    if not record.decided.takeover_waits:
-        return FormerHolders()
     return record.former if record.vote is None else with_vote(record.former, record.vote)
 
 
@@ -63,12 +79,11 @@ def merged(known: Iterable[FormerHolders]) -> FormerHolders:
 
 def learn(ctx: StepContext, advertised_states: Iterable[AdvertisedState]) -> None:
     """Add what these voters know, their present votes included, to this node's own list."""
-    if ctx.decided.takeover_waits:
-        lists = (
-            with_vote(advertised.former, advertised.vote) if advertised.vote else advertised.former
-            for advertised in advertised_states
-        )
-        replace(ctx, merged((ctx.disk.wanted.former, *lists)))
+    lists = (
+        with_vote(advertised.former, advertised.vote) if advertised.vote else advertised.former
+        for advertised in advertised_states
+    )
+    replace(ctx, merged((ctx.disk.wanted.former, *lists)))
 
 
 def replace(ctx: StepContext, former: FormerHolders) -> None:
@@ -80,36 +95,61 @@ def replace(ctx: StepContext, former: FormerHolders) -> None:
 
 def copy(ctx: StepContext, advertised: AdvertisedState) -> None:
     """Take over the list of the holder that this node has voted for, once that list is complete."""
-    if (
-        advertised.lease_state is LeaseState.HOLDER
-        and advertised.lease_id is not None
-        and advertised.former.before == advertised.lease_id.term
-    ):
+    if is_complete(advertised):
         replace(ctx, advertised.former)
 
 
+def is_complete(advertised: AdvertisedState) -> bool:
+    """Return True if the sender is a holder that waits or has waited: its list is complete for all earlier terms."""
+    lease_id = advertised.lease_id
+    return (
+        advertised.lease_state is LeaseState.HOLDER
+        and lease_id is not None
+        and advertised.former.before == lease_id.term
+    )
+
+
 def review(ctx: StepContext) -> None:
-    """As holder, drop former holders that are silent now. The list is complete for all terms before the own one."""
-    lease_id, former = ctx.claim.lease_id, ctx.disk.wanted.former
-    if not ctx.decided.takeover_waits or lease_id is None:
-        replace(ctx, FormerHolders())
-    else:
-        replace(ctx, FormerHolders(lease_id.term, tuple(one for one in former.lease_ids if not is_silent(ctx, one))))
-    if left := ctx.disk.wanted.former.lease_ids:
+    """As a holder that waits, complete the list with those of its voters, and drop former holders that are silent now.
+
+    A master that serves already when it gets a reason to wait has nobody to wait for, and neither has a holder whose
+    reason has gone.
+    """
+    lease_id = ctx.claim.lease_id
+    assert lease_id is not None
+    complete = ctx.disk.wanted.former.before == lease_id.term
+    if waits(ctx) and not ctx.role_change.serving:
+        if not complete:
+            learn(ctx, (peer.advertised for peer in ctx.peers.values() if peer.echoed_with_vote and peer.advertised))
+        left = tuple(one for one in ctx.disk.wanted.former.lease_ids if not is_silent(ctx, one))
+        replace(ctx, FormerHolders(lease_id.term, left))
+    elif waits(ctx) or complete:
+        replace(ctx, FormerHolders(lease_id.term))
+    if left := awaited(ctx):
         alarm(ctx, Alarm.TAKEOVER, " ".join(str(one.node) for one in left))
     else:
         over(ctx, Alarm.TAKEOVER)
 
 
 def is_silent(ctx: StepContext, lease_id: LeaseId) -> bool:
-    """Return True if the holder of that lease surely does not use the address any more."""
+    """Return True if the holder of that lease surely uses neither the address nor the disk any more."""
     if lease_id.node == ctx.instance.node or lease_id == ctx.voter_state.given_up:
         return True
     advertised = ctx.heard.get(lease_id.node)
+    if advertised is None and not ctx.decided.takeover_waits and was_removed(ctx, lease_id.node):
+        return True
     # This node may have been stopped, too: what it heard before its own claim may be older than that lease.
     if advertised is None or ctx.peers[lease_id.node].echoed < ctx.claim.since:
         return False
     return advertised.lease_state is LeaseState.VOTER and advertised.reason not in NOT_CLEAN
+
+
+def was_removed(ctx: StepContext, node: NodeId) -> bool:
+    """Return True if an operator has taken the node out of the cluster, perhaps long before the service had a disk.
+
+    It can be neither fenced nor confirmed dead then. The removal of a node that is waited for is refused.
+    """
+    return ctx.files.loaded.identity == ctx.decided.identity and ctx.files.settings.member(node) is None
 
 
 def silenced(ctx: StepContext, node: NodeId) -> None:
@@ -121,14 +161,10 @@ def silenced(ctx: StepContext, node: NodeId) -> None:
 def waited_for_here(state: State | StepContext) -> frozenset[NodeId]:
     """Return the nodes whose silence this node's promotion waits for; none if this node is no holder."""
     holds = state.claim.lease_state is LeaseState.HOLDER
-    return frozenset(lease_id.node for lease_id in state.disk.wanted.former.lease_ids) if holds else frozenset()
+    return frozenset(lease_id.node for lease_id in awaited(state)) if holds else frozenset()
 
 
 def waited_for(ctx: StepContext) -> frozenset[NodeId]:
     """Return the nodes whose silence the present holder waits for, be it this node or one that it hears."""
-    lease_ids_of_holders = (
-        advertised.former.lease_ids for advertised in ctx.heard.values() if advertised.lease_state is LeaseState.HOLDER
-    )
-    return waited_for_here(ctx) or frozenset(
-        lease_id.node for lease_ids in lease_ids_of_holders for lease_id in lease_ids
-    )
+    lists = (advertised.former for advertised in ctx.heard.values() if is_complete(advertised))
+    return waited_for_here(ctx) or frozenset(lease_id.node for one in lists for lease_id in one.lease_ids)

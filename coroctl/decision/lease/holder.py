@@ -16,7 +16,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import Alarm, LogEvent, RenewDeadMan, Step, WriteRun
-from coroctl.decision.lease import cleanup
+from coroctl.decision.lease import cleanup, former_holders
 from coroctl.decision.lease_types import NOBODY, LeaseState, RuntimeState
 from coroctl.decision.log import log, over
 from coroctl.decision.state import DeadMan, RoleChange
@@ -101,12 +101,7 @@ def refused(ctx: StepContext, ticket: int) -> None:
 def dead_man_wanted(ctx: StepContext) -> bool:
     """Return True if the dead-man may be renewed: from before the address is added until the demotion silences it."""
     role_change = ctx.role_change
-    if (
-        not holds(ctx)
-        or not ctx.files.settings.address
-        or cleanup.may_still_speak(ctx)
-        or ctx.disk.wanted.former.lease_ids
-    ):
+    if not holds(ctx) or not ctx.files.settings.address or cleanup.may_still_speak(ctx) or former_holders.awaited(ctx):
         return False
     silenced = role_change.demoting and Step.SILENCE_ADDRESS not in role_change.steps[1:]
     return role_change.has_resources and not silenced
@@ -174,6 +169,6 @@ def unguard(ctx: StepContext) -> None:
     Before a resumed lease has its first echo (L15), the guard stays armed for what the former run has left on purpose.
     """
     renewing = ctx.claim.lease_state is LeaseState.HOLDER and ctx.role_change.has_resources
-    if ctx.role_change.guard_until and not ctx.role_change.cleaning and not renewing:
+    if ctx.role_change.guard_until and not cleanup.needs_guard(ctx) and not renewing:
         ctx.role_change = ctx.role_change._replace(guard_until=0)
         write_run(ctx)

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import Alarm, LogEvent
-from coroctl.decision.lease import duplicate_nodeids
+from coroctl.decision.lease import duplicate_nodeids, former_holders
 from coroctl.decision.lease_types import NOBODY, Eligibility, LeaseState, MessageId, Proposal, eligibility_of
 from coroctl.decision.log import alarm, log, over
 from coroctl.decision.settings import Voters
@@ -81,7 +81,7 @@ def contacts(state: State | StepContext) -> frozenset[NodeId]:
             found.update(node for node, _ in entry.votes)
     if wanted.vote is not None:
         found.add(wanted.vote.node)
-    found.update(lease_id.node for lease_id in wanted.former.lease_ids)
+    found.update(lease_id.node for lease_id in former_holders.awaited(state))
     return frozenset(found)
 
 
@@ -198,6 +198,10 @@ def end_alarms(ctx: StepContext) -> None:
     # Only one of each pair of duplicates is left.
     if all(peer.rival_at < lately or peer.alive_at < lately for peer in ctx.peers.values() if peer.rival):
         over(ctx, Alarm.TWINS)
+
+
+def another_may_serve(ctx: StepContext) -> bool:
+    return any(advertised.reason is None for advertised in ctx.heard.values())
 
 
 def of_release_0_1(ctx: StepContext) -> NodeId:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import Alarm, LogEvent, Step
-from coroctl.decision.lease import cleanup
+from coroctl.decision.lease import cleanup, former_holders, peers
 from coroctl.decision.lease.holder import holds, stop_counting, unguard
 from coroctl.decision.lease_types import LeaseState
 from coroctl.decision.log import alarm, alarm_each_time, log, over
@@ -92,7 +92,7 @@ def go_on(ctx: StepContext) -> None:
 
 def may_begin(ctx: StepContext, step: Step) -> bool:
     """Allow the address only if the dead-man lets it speak, the service only if the former one is surely dead (P1b)."""
-    if not holds(ctx) or ctx.disk.wanted.former.lease_ids:
+    if not holds(ctx) or former_holders.awaited(ctx):
         return False
     if step is Step.ADD_ADDRESS:
         return ctx.dead_man.until > ctx.now
@@ -167,10 +167,16 @@ def failed(ctx: StepContext, number: int, step: Step, why: str) -> None:
 
 
 def restart_service(ctx: StepContext, why: str) -> None:
-    """Start the service again; step down after three starts, or at once if systemd does not answer."""
+    """Start the service again, or step down: after three starts, and at once if systemd does not answer.
+
+    A start that has used up its time limit is repeated only if no other node can serve. It is killed, not stopped.
+    """
     role_change = ctx.role_change
-    if role_change.starts >= SERVICE_STARTS or not ctx.environment.systemd_answers:
+    hangs = ctx.now >= role_change.begun + ctx.files.settings.service_start_us and peers.another_may_serve(ctx)
+    if hangs or role_change.starts >= SERVICE_STARTS or not ctx.environment.systemd_answers:
         step_down(ctx, why, Alarm.SERVICE if role_change.serving else Alarm.PROMOTION)
+        if hangs:
+            kill_instead(ctx)
         return
     rest = tuple(step for step in role_change.steps if step not in ABOUT_SERVICE)
     ctx.role_change = role_change._replace(

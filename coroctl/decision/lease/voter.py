@@ -30,11 +30,19 @@ from coroctl.decision.lease_types import (
     Reason,
 )
 from coroctl.decision.log import log
+from coroctl.decision.settings import SECOND
 
 if TYPE_CHECKING:
     from coroctl.decision.lease.survey import Survey
     from coroctl.decision.state import StepContext
     from coroctl.model import NodeId
+
+
+COLD_START_US = 5 * SECOND
+COMING_UP = frozenset(
+    {Reason.STARTING, Reason.LEFTOVERS, Reason.UNTRUSTED, Reason.HOLDOFF, Reason.NOT_QUORATE, Reason.HEARS_TOO_FEW}
+)
+"""The reasons that a node passes through after its start."""
 
 
 class Grant(NamedTuple):
@@ -91,17 +99,21 @@ def pre_vote(ctx: StepContext, survey: Survey) -> NodeId:
         or objection(ctx, survey.best) is not None
     ):
         return NOBODY
-    if ctx.disk.wanted.vote is None and ctx.now < ctx.instance.holdoff_until + ctx.files.settings.holdoff_us:
-        # At a cold start all nodes start within moments: wait for a better node whose start hold-off still runs. Do so
-        # only while this voter knows of no lease at all, and not for longer than one more hold-off.
-        starting = (
-            node
-            for node, advertised in ctx.heard.items()
-            if advertised.reason is Reason.HOLDOFF and node in survey.ranks
-        )
-        if any((Eligibility.MASTER, *survey.ranks[node][1:]) > top for node in starting):
-            return NOBODY
-    return survey.best
+    return NOBODY if awaits_better(ctx, survey) else survey.best
+
+
+def awaits_better(ctx: StepContext, survey: Survey) -> bool:
+    """Return True if this is a cold start, and a node with a larger priority is heard that is still coming up.
+
+    The first node to be ready would otherwise become master, and raise its own priority for good. The wait only delays
+    a claim, and only while this voter knows of no lease at all.
+    """
+    if ctx.disk.wanted.vote is not None:
+        return False
+    coming = (node for node, advertised in ctx.heard.items() if advertised.reason in COMING_UP and node in survey.ranks)
+    if not any((Eligibility.MASTER, *survey.ranks[node][1:]) > survey.ranks[survey.best] for node in coming):
+        return False
+    return not ctx.is_due(max(ctx.instance.holdoff_until, ctx.environment.able_since) + COLD_START_US)
 
 
 def objection(ctx: StepContext, node: NodeId) -> Refusal | None:

@@ -104,6 +104,7 @@ class SimNode:
                 self.kernel.address and (self.services.service_runs or not cluster.template.service),
                 self.disk.staged,
                 cluster.mutation_flags,
+                self.services.shared_disk,
             ),
         )
         self.pending.extend(actions)

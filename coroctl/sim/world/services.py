@@ -76,6 +76,8 @@ class Services:
     def __init__(self, sim_node: SimNode) -> None:
         self.sim_node = sim_node
         self.service_runs = False
+        self.shared_disk = False
+        """Whether the service mounts a block device. Only tests have one."""
         self.paused = False
         """Whether the daemon has paused the managed VMs."""
         self.attempt = 0

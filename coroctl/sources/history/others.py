@@ -17,6 +17,7 @@ TEMPLATES = {
     "alarm": (Level.BAD, "{who}: {text}"),
     "systemd-silent": (Level.WARNING, "systemd does not answer on {who}"),
     "systemd-back": (Level.INFO, "systemd answers again on {who}"),
+    "unreachable": (Level.WARNING, "{who} cannot reach the cluster address: {why}"),
     "service-back": (Level.INFO, "the service works again on {who}"),
     "fencing-failed": (Level.BAD, "{of} could not be fenced: {text}"),
     "node-failed": (Level.WARNING, "{of} surely runs nothing any more: {text}"),

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
+from coroctl.daemon.service.systemd_unit import ServiceError, SystemdUnit
 
 from coroctl.daemon.clock import TooLate, now_us
 from coroctl.daemon.service import guard, systemd_unit
-from coroctl.daemon.service.systemd_unit import ServiceError, SystemdUnit
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator

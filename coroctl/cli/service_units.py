@@ -1,0 +1,70 @@
+"""Says which units make up the configured service on this host, and what is wrong with them: for init and lint."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from coroctl.cli.text import plain
+from coroctl.conf.cluster import read_cluster, unit_names
+from coroctl.conf.document import Document
+from coroctl.conf.findings import Finding, Severity
+from coroctl.daemon.service.unit_checks import examine
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from coroctl.daemon.service.members import Members
+
+ALIASES = Path("/etc/systemd/system")
+
+
+def findings(data: bytes, file: str) -> Iterator[Finding]:
+    """Yield lint's findings about the listed units. Only units that can never be a service are an error."""
+    document, _ = Document.survey(data, file)
+    entry = next((one for section in document.sections("corolistener") if (one := section.entry("service"))), None)
+    if entry is not None:
+        found, problems = examine(read_cluster(document).listener.service or "")
+        severity = Severity.ERROR if found.refusal else Severity.WARNING
+        for fault, text in problems:
+            yield Finding(
+                plain(file), entry.line, severity, f"service-{fault.name.lower().replace('_', '-')}", plain(text)
+            )
+
+
+def described(found: Members) -> Iterator[str]:
+    """Yield the lines that show the members."""
+    if found.members:
+        yield "The service consists of these units. They start in this order on the master, and stop in reverse:"
+    for member in found.members:
+        notes = filter(None, (member.why, "on a block device" if member.shared_disk else ""))
+        yield plain("  " + ", ".join((member.name, *notes)))
+    for name in found.boot_mounts:
+        yield plain(f"{name} is left alone, because the boot mounts it. If the nodes share its disk, make it noauto.")
+    if any(member.shared_disk for member in found.members):
+        yield "After a master has failed, no node mounts that device until you run coroctl confirm-dead."
+        yield "For a failover without you, set fencing: agent (corolistener.conf(5))."
+
+
+def lasting_names(service: str, found: Members) -> str:
+    """Return the list of units with real names in place of the aliases that `systemctl disable` removes."""
+    listed = unit_names(service)
+    if len(listed) != len(found.listed):
+        return service
+    pairs = zip(listed, found.listed, strict=True)
+    names = tuple(real if (ALIASES / name).is_symlink() else name for name, real in pairs)
+    return service if names == listed else " ".join(names)
+
+
+def stop_commands(service: str, found: Members) -> list[str]:
+    """Return the commands that stop the service on a node, and keep its boot from starting it."""
+    listed = found.listed or unit_names(service)
+    disable = [name for name in reversed(listed) if not name.endswith(".mount")]
+    stop = [name for name in reversed(found.names or listed) if name not in disable]
+    commands = (("systemctl disable --now", disable), ("systemctl stop", stop))
+    return [" ".join((command, *map(_word, names))) for command, names in commands if names]
+
+
+def _word(name: str) -> str:
+    """Quote a name with a backslash, such as that of a mount, for the shell."""
+    return plain(f"'{name}'" if "\\" in name else name)

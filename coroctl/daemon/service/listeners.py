@@ -1,0 +1,109 @@
+"""Finds out whether the listeners on the service's ports belong to its members, which the guard can kill."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.daemon.netlink import sock_diag
+from coroctl.daemon.service import guard, systemctl
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from coroctl.daemon.service.members import Members
+
+_ROOTS = (Path("/sys/fs/cgroup/unified"), Path("/sys/fs/cgroup"))
+
+
+class Outsider(NamedTuple):
+    """A port that is served from outside the members."""
+
+    port: int
+    group: tuple[str, ...]
+    """The path of the listener's control group; empty if the port is forwarded, and nothing listens on this host."""
+
+    @property
+    def unit(self) -> str:
+        return next((part for part in self.group if not part.endswith(".slice")), "")
+
+    def __str__(self) -> str:
+        if not self.group:
+            return f"port {self.port} is forwarded to a process outside the service's units: run it in one of them"
+        remedy = "run the server in a unit of the service (podman run --cgroups=split)"
+        if self.unit.endswith(".service") and not self.unit.startswith(("docker", "containerd", "user@")):
+            remedy = "add that unit to the key service"
+        return f"port {self.port} is served by {self.unit or 'no unit'}, which is not a member of the service: {remedy}"
+
+
+def outsiders(found: Members, address: str, ports: Collection[int], *, answering: bool = True) -> list[Outsider]:
+    """Return the ports that members do not serve; none where the kernel cannot tell (cgroup v1, Linux before 5.8).
+
+    `answering`: the ports are known to answer, so one without a listener is forwarded.
+    """
+    root = next((path for path in _ROOTS if (path / "cgroup.controllers").exists()), None)
+    try:
+        listening = sock_diag.listeners()
+    except OSError:
+        return []
+    if root is None or not all(one.group for one in listening):
+        return []
+    ours = {inode for name in found.names for group in guard.groups(name) for inode in _below(Path(group), root)}
+    activated = any(member.unit.TriggeredBy for member in found.members)
+    result = []
+    for port in ports:
+        groups = {one.group for one in listening if one.port == port and _serves(one.address, address)}
+        if groups and groups.isdisjoint(ours):
+            outsider = Outsider(port, _path_of(min(groups), root))
+            # systemd makes the sockets of a service that it activates. A group that is gone tells nothing.
+            if outsider.group and not (activated and outsider.unit.endswith((".socket", "init.scope"))):
+                result.append(outsider)
+        elif answering and not groups and ours.isdisjoint(one.group for one in listening) and not _is_apart(found):
+            result.append(Outsider(port, ()))
+    return result
+
+
+async def started_by(found: Members, served: Collection[Outsider]) -> list[str]:
+    """Return the outsiders' units that a member's program must have started, such as the scope of a container.
+
+    They have come up since the members did, and no other unit needs them. Raises ServiceError.
+    """
+    names = guard.with_work({one.unit for one in served if one.group[:1] not in {("user.slice",), ("init.scope",)}})
+    if not names:
+        return []
+    own = await systemctl.show(guard.with_work(found.names))
+    began = min((int(unit.InactiveExitTimestampMonotonic or 0) for unit in own if unit.running), default=0)
+    return [
+        unit.Id
+        for unit in await systemctl.show(names)
+        if 0 < began <= int(unit.InactiveExitTimestampMonotonic or 0) and not unit.needed_by and not unit.TriggeredBy
+    ]
+
+
+def _serves(bound: str, address: str) -> bool:
+    return bound.removeprefix("::ffff:") in {"0.0.0.0", "::", address}
+
+
+def _below(group: Path, root: Path) -> dict[int, Path]:
+    """Return a cgroup2 directory and all below it by their inodes."""
+    found = {}
+    if group.is_relative_to(root):
+        with suppress(OSError):  # groups come and go
+            for procs in group.rglob("cgroup.procs"):
+                found[procs.parent.stat().st_ino] = procs.parent
+    return found
+
+
+def _path_of(inode: int, root: Path) -> tuple[str, ...]:
+    return _below(root, root).get(inode, root).relative_to(root).parts
+
+
+def _is_apart(found: Members) -> bool:
+    """Return True if a member has a process in another network namespace, to which a port may be forwarded."""
+    here = Path("/proc/self/net/tcp").stat().st_ino
+    for pid in (pid for name in found.names for pid in guard.processes(name)):
+        with suppress(OSError):  # it has ended
+            if Path(f"/proc/{pid}/net/tcp").stat().st_ino != here:
+                return True
+    return False

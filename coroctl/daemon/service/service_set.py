@@ -1,0 +1,359 @@
+"""The service as a set of systemd units: starts, stops and kills it, each in bounded time (docs/services.md).
+
+Kills go to the control groups first, and need no systemd. Callers pass the lease's end, and systemd checks the lease
+once more at the moment of each start (drop_ins.py).
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple, Protocol
+
+from coroctl.conf.cluster import unit_names
+from coroctl.daemon.clock import TooLate, expired
+from coroctl.daemon.service import drop_ins, guard, systemctl, unit_checks
+from coroctl.daemon.service.members import Member, Members, resolve
+from coroctl.daemon.service.systemctl import ANSWER_S, ServiceError, Unit
+from coroctl.daemon.service.unit_checks import Fault, Problem
+from coroctl.daemon.worker_thread import on_thread
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+_KILL_AGAIN_S = 0.01
+_STOP_AGAIN_S = 0.5
+_UNMOUNTS = 3
+"""Attempts to unmount a file system that is no shared disk. After them it stays, with a warning."""
+
+
+class Owner(Protocol):
+    """What the set needs of the node's master."""
+
+    def permit(self, *, may_start: bool) -> None:
+        """Let the members' drop-ins pass, or no longer."""
+
+    def may_mount(self) -> bool:
+        """Return True if no former master can still have a shared disk mounted."""
+
+    def units_changed(self) -> None:
+        """Take note that `units` or `shared_disk` has changed."""
+
+
+class Limits(NamedTuple):
+    kill_s: float
+    clean_up_s: float
+
+
+class ServiceSet:
+    """One service. Calls may overlap: `stop` and `kill` end a start that is under way."""
+
+    def __init__(self, name: str, owner: Owner, units: Iterable[str] = (), *, shared_disk: bool = False) -> None:
+        """`name` is the configured text. `units` and `shared_disk` are what a previous run of the daemon knew."""
+        self.name = name
+        self.found = Members()
+        self._owner = owner
+        self._units = dict.fromkeys(units, shared_disk)
+        """What may run here, in the order of the start, and whether it may be a shared disk if it is a mount. A unit
+        that is no member any more stays until its end is confirmed."""
+        self._expected: set[str] = set()
+        """The members that should run: those of the last start, and those that were seen running since."""
+        self._looked_at: int | None = None
+        """`_reloads()` when the members were last found and held back."""
+        self._preparing = asyncio.Lock()
+        self._unheeded: list[Unit] = []
+        self._stuck: dict[str, str] = {}
+        self._needs_reload = False
+        self._may_run = False
+        """True from a permitted start until the kill or the confirmed stop."""
+        self._starts = 0
+        """The number of systemctl processes that wait for a start, or have not requested it yet."""
+        self._ends = 0
+        """How often `stop` or `kill` was called. They win over a start that was requested before."""
+        self._permits = 0
+        self._permits_at_last_end: int | None = None
+        """The value of `_permits` when systemd last confirmed the end of all units; None if it never has."""
+
+    @property
+    def units(self) -> tuple[str, ...]:
+        """Everything that the guard must end, in the order of the start."""
+        return tuple(self._units)
+
+    @property
+    def shared_disk(self) -> bool:
+        return any(disk for name, disk in self._units.items() if _is_mount(name))
+
+    @property
+    def is_stale(self) -> bool:
+        """True if systemd has loaded its units anew since `hold_back`."""
+        return self._looked_at != _reloads()
+
+    def problems(self) -> list[Problem]:
+        unheeded = (Problem(Fault.BAD_UNIT, drop_ins.unheeded(unit)) for unit in self._unheeded)
+        stuck = (Problem(Fault.STILL_MOUNTED, text) for text in self._stuck.values())
+        return list(dict.fromkeys((*stuck, *unit_checks.problems(self.found), *unheeded)))
+
+    # The members
+
+    async def hold_back(self) -> None:
+        """Find the members, and make systemd check the lease before it starts one. Raises ServiceError."""
+        async with self._preparing:
+            looked_at = _reloads()
+            await self.find_members()
+            if not self.found.refusal:
+                self._needs_reload |= drop_ins.write(self.found.names)
+            if self._needs_reload or not {unit.Id for unit in self._not_held_back()} <= {
+                one.Id for one in self._unheeded
+            }:
+                await systemctl.reload()
+                self._needs_reload, looked_at = False, _reloads()
+                await self.find_members()
+            self._unheeded, self._looked_at = self._not_held_back(), looked_at
+
+    async def tidy(self, timeout_s: float) -> None:
+        """Stop the members that `hold_back` has found running, if no start was permitted. Raises ServiceError."""
+        async with self._preparing:
+            runs = any(not member.unit.ended for member in self.found.members)
+            if self._permits == (self._permits_at_last_end or 0) and (runs or self._permits_at_last_end is None):
+                await self._wind_down(self._permits, timeout_s)
+
+    def adopt(self, unit: str) -> None:
+        """End this unit with the members, although it is none: a member's program has started it."""
+        if self._may_run and unit not in self._units:
+            self._set_units({unit: False, **self._units})
+
+    def _not_held_back(self) -> list[Unit]:
+        units = (member.unit for member in self.found.members)
+        return [unit for unit in units if unit.LoadState == "loaded" and not drop_ins.is_heeded(unit)]
+
+    async def find_members(self) -> None:
+        """Ask systemd who the members are now. Raises ServiceError."""
+        self.found = await resolve(unit_names(self.name))
+        members = {member.name: member.shared_disk for member in self.found.members}
+        self._expected.update(member.name for member in self.found.members if member.unit.running)
+        ended = self._permits == self._permits_at_last_end
+        former = {name: disk for name, disk in self._units.items() if name not in members and not ended}
+        mounts = {name: disk for name, disk in former.items() if _is_mount(name)}
+        self._set_units(mounts | members | former)
+
+    def _set_units(self, units: dict[str, bool]) -> None:
+        if list(units.items()) != list(self._units.items()):
+            self._units = units
+            self._owner.units_changed()
+
+    # The start
+
+    async def resume(self) -> bool:
+        """Return True if the service that a previous run of the daemon has started still runs, and take it over."""
+        with suppress(ServiceError):
+            units = await systemctl.show(unit_names(self.name))
+            if any(unit.running for unit in units) and not any(_is_down(Member(unit)) for unit in units):
+                self._set_units(self._units or {unit.Id: False for unit in units})
+                self._permit()
+                return True
+        return False
+
+    async def start(self, before: int, timeout_s: float) -> None:
+        """Start the listed units in their order, and return when all members run.
+
+        Raises TooLate at or after `before` (CLOCK_BOOTTIME, us; 0: no limit), and if a shared disk must not be mounted
+        yet. Raises ServiceError if the start was refused, failed, or took too long. In the last case it is still under
+        way: another `start` waits for it, `stop` or `kill` ends it.
+        """
+        ends = self._ends
+        try:
+            async with asyncio.timeout(timeout_s):
+                await self._clear_the_way()
+                self._expected = set(self.found.names)
+                for name in self.found.listed:
+                    if expired(before) or (self.shared_disk and not self._owner.may_mount()):
+                        raise TooLate(f"{name}: start refused: the lease has ended, or a former master is awaited")
+                    if ends != self._ends:
+                        raise ServiceError(f"{name}: start refused: it was to be stopped meanwhile")
+                    self._permit()
+                    await self._start(name, before)
+                while (members := await self.states()) and any(member.unit.Job for member in members):
+                    await asyncio.sleep(_KILL_AGAIN_S * 5)  # a wanted unit need not be ordered before its target
+        except TimeoutError:
+            raise ServiceError(f"{self.name} did not start within {timeout_s:g} s") from None
+        if down := failed(members):
+            raise _not_started(down.unit, before)
+
+    async def states(self) -> list[Member]:
+        """Return the members that should run, with their present state. Raises ServiceError."""
+        members = [member for member in self.found.members if member.started and member.name in self._expected]
+        units = await systemctl.show([member.name for member in members])
+        return [member._replace(unit=unit) for member, unit in zip(members, units, strict=True)]
+
+    async def _clear_the_way(self) -> None:
+        """Make sure that no member can start without the lease, and reset the start limit that many kills lead to."""
+        if self.is_stale or self.problems() or self._preparing.locked():
+            await self.hold_back()
+        if self.found.refusal or self._unheeded:
+            raise ServiceError(self.found.refusal or drop_ins.unheeded(self._unheeded[0]))
+        await systemctl.run("reset-failed", "--", *self.found.names, timeout_s=ANSWER_S)
+
+    def _permit(self) -> None:
+        self._permits += 1
+        self._may_run = True
+        self._owner.permit(may_start=True)
+
+    async def _start(self, name: str, before: int) -> None:
+        self._starts += 1
+        try:
+            code, _ = await systemctl.run("start", "--", name, timeout_s=None)
+        finally:
+            self._starts -= 1
+        if code:
+            units = [member.unit for member in await self.states()]
+            culprits = [unit for unit in units if unit.ActiveState == "failed"] or await systemctl.show([name])
+            raise _not_started(culprits[0], before)
+
+    # The end
+
+    async def stop(self, timeout_s: float) -> None:
+        """Stop the units in reverse order, with their own clean-up. Raises ServiceError if that takes longer."""
+        if self._begin_end():
+            await self._wind_down(self._permits, timeout_s)
+
+    async def kill(self, limits: Limits, killed: Callable[[], None], *, unmount: bool = True) -> None:
+        """Send SIGKILL to all processes, and call `killed` when none is left and no start is under way.
+
+        Then stop the units in reverse order. Clean-up commands that exceed their limit are killed, too. Raises
+        ServiceError if processes are left, systemd does not confirm the end, or a shared disk stays mounted.
+        """
+        if not self._begin_end():
+            return
+        permits = self._permits
+        if self._may_run:  # Otherwise they have been killed before, and their clean-up may be running.
+            self._may_run = False
+            guard.kill_all(self.units)
+        kill_work = partial(guard.kill_work, self.units, time.monotonic() + limits.kill_s)
+        if not await on_thread("kill", kill_work):
+            raise self._not_ended(limits.kill_s)
+        killed()
+        try:
+            await self._wind_down(permits, limits.clean_up_s, unmount=unmount)
+        except ServiceError:
+            await self._wind_down(permits, limits.kill_s + ANSWER_S, unmount=unmount, force=True)
+
+    def _begin_end(self) -> bool:
+        """Withdraw the permission to start. Return False if there is nothing to end.
+
+        If no start was permitted since systemd last confirmed the end, none can have passed the drop-ins. Then systemd
+        is not called, so that a node whose systemd hangs can hand the role on.
+        """
+        self._owner.permit(may_start=False)
+        self._ends += 1
+        return self._permits != self._permits_at_last_end or bool(self._processes())
+
+    async def _wind_down(self, permits: int, timeout_s: float, *, unmount: bool = True, force: bool = False) -> None:
+        """Stop the units, unless `_permits` has gone beyond `permits`: then they belong to a later start."""
+        try:
+            async with asyncio.timeout(timeout_s):
+                await self.find_members()
+                while await self._stop_round(permits, unmount=unmount, force=force):
+                    await asyncio.sleep(_KILL_AGAIN_S)
+        except TimeoutError:
+            raise self._not_ended(timeout_s) from None
+        if unmount and permits == self._permits:
+            self._permits_at_last_end, self._may_run = permits, False
+            self._set_units({member.name: member.shared_disk for member in self.found.members})
+
+    async def _stop_round(self, permits: int, *, unmount: bool, force: bool) -> bool:
+        """Stop what still runs, in reverse order. Return False once all has ended, or a new start was permitted."""
+        starts = self._starts  # A start that has not reached systemd yet could cancel a stop.
+        names = [name for name in reversed(self._units) if unmount or not _is_mount(name)]
+        states = dict(zip(names, await systemctl.show(names), strict=True))
+        left = [name for name, unit in states.items() if not unit.ended or self._processes(name)]
+        self._stuck = {name: text for name, text in self._stuck.items() if name in left or name not in states}
+        for name in left:
+            if permits != self._permits:
+                return False
+            if _is_mount(name):
+                await self._unmount(name, force=force)
+            else:
+                await _stop(name, force=force)
+        return bool(starts) or any(self._units.get(name) or not _is_mount(name) for name in left)
+
+    async def _unmount(self, name: str, *, force: bool) -> None:
+        """Unmount, again and again if it is a shared disk. Nothing waits for another file system that is busy."""
+        shared, attempts = self._units.get(name), 0
+        if force and not shared:
+            await systemctl.run("stop", "--no-block", "--", name, timeout_s=None)
+            return
+        while shared or attempts < _UNMOUNTS:
+            await asyncio.sleep(_STOP_AGAIN_S if attempts else 0)
+            await systemctl.run("stop", "--", name, timeout_s=None)
+            if (await systemctl.show([name]))[0].ended:
+                self._stuck.pop(name, None)
+                return
+            attempts += 1
+            self._stuck[name] = f"{name} cannot be unmounted"
+
+    def _processes(self, *names: str) -> set[int]:
+        return {pid for name in guard.with_work(names or self.units) for pid in guard.processes(name)}
+
+    def _not_ended(self, timeout_s: float) -> ServiceError:
+        left = len(self._processes())
+        why = f"processes left: {left}" if left else "no process is left, but systemd has not confirmed that"
+        return ServiceError(f"{self.name} has not ended in {timeout_s:g} s; {next(iter(self._stuck.values()), why)}")
+
+
+def failed(members: list[Member]) -> Member | None:
+    """Return a member that should run and does not, or the last one if none of them runs; None if all is well."""
+    if down := next((member for member in members if _is_down(member)), None):
+        return down
+    return members[-1] if members and all(member.unit.ended for member in members) else None
+
+
+def _is_down(member: Member) -> bool:
+    unit = member.unit
+    if unit.ActiveState == "failed" or unit.SubState.startswith("auto-restart"):
+        return unit.ActiveState == "failed" or unit.Result != "success"
+    is_done = unit.Type == "oneshot" and unit.Result == "success"
+    is_skipped = bool(member.why) and (unit.ConditionResult == "no" or unit.Result.endswith("-condition"))
+    return unit.ended and not is_done and not is_skipped
+
+
+def _not_started(unit: Unit, before: int) -> Exception:
+    if unit.LoadState != "loaded":
+        why = unit.LoadState
+    elif unit.Result != "success" and not unit.Result.endswith("-condition"):
+        why = unit.outcome
+    elif expired(before):
+        return TooLate(f"{unit.Id}: start refused: the lease has ended")
+    else:  # systemd may have forgotten the reason by now
+        why = "refused by a condition (the lease) or a dependency, or ended at once"
+    return ServiceError(f"{unit.Id} did not start: {why} (journalctl -u {unit.Id})")
+
+
+async def _stop(name: str, *, force: bool) -> None:
+    """Stop a unit, and kill what it leaves behind (KillMode=process). With `force`, kill its stop commands, too."""
+    stop = asyncio.create_task(systemctl.run("stop", "--", name, timeout_s=None))
+    try:
+        while not (await asyncio.wait({stop}, timeout=_KILL_AGAIN_S if force else None))[0]:
+            guard.kill_all([name])
+        # No TaskGroup: it raises exception groups, which callers do not treat as the failure of a step.
+        code, _ = stop.result()
+    finally:
+        stop.cancel()
+        await asyncio.gather(stop, return_exceptions=True)
+    if code and not force:  # the job was cancelled or refused (RefuseManualStop=yes)
+        await asyncio.sleep(_STOP_AGAIN_S)
+    else:
+        guard.kill_all([name])
+
+
+def _is_mount(name: str) -> bool:
+    return name.endswith(".mount")
+
+
+def _reloads() -> int:
+    """Return a value that changes with each daemon-reload, for which systemd makes its generators' folders anew."""
+    try:
+        return drop_ins.UNITS.parent.stat().st_mtime_ns
+    except OSError:
+        return 0

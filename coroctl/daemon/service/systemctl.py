@@ -1,0 +1,151 @@
+"""Runs systemctl, and reads the properties of units.
+
+A child process that waits for a job costs the daemon nothing meanwhile, and can be killed, while a D-Bus library would
+stay in memory.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.errors import CoroctlError
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+ANSWER_S = 5.0
+"""Seconds that systemd has to answer a question."""
+_RELOAD_S = 30.0
+_ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C", "SYSTEMD_COLORS": "0"}
+_FAILED_COMMAND = re.compile(r"ignore_errors=no ;.* code=exited ; status=([1-9][0-9]*)")
+_BY_SIGNAL = frozenset({"2", "3"})
+"""CLD_KILLED and CLD_DUMPED, as values of ExecMainCode."""
+
+
+class ServiceError(CoroctlError):
+    """The service did not start, stop or answer as requested."""
+
+
+class Unit(NamedTuple):
+    """Properties as `systemctl show` prints them; empty if the unit has none. Exec* has a line for each command."""
+
+    Id: str = ""
+    LoadState: str = ""
+    ActiveState: str = ""
+    SubState: str = ""
+    Job: str = ""
+    Result: str = ""
+    ConditionResult: str = ""
+    InactiveExitTimestampMonotonic: str = ""
+    UnitFileState: str = ""
+    FragmentPath: str = ""
+    DropInPaths: str = ""
+    Requires: str = ""
+    BindsTo: str = ""
+    Wants: str = ""
+    ConsistsOf: str = ""
+    Triggers: str = ""
+    RequiredBy: str = ""
+    BoundBy: str = ""
+    WantedBy: str = ""
+    TriggeredBy: str = ""
+    Type: str = ""
+    """Of a service, how it starts; of a mount, its file system."""
+    MainPID: str = ""
+    ExecMainCode: str = ""
+    ExecMainStatus: str = ""
+    ExecCondition: str = ""
+    ExecStartPre: str = ""
+    ExecStart: str = ""
+    ExecStartPost: str = ""
+    PrivateTmp: str = ""
+    Accept: str = ""
+    What: str = ""
+    LazyUnmount: str = ""
+
+    @property
+    def running(self) -> bool:
+        return self.ActiveState in {"active", "reloading", "refreshing"}
+
+    @property
+    def ended(self) -> bool:
+        """True if the unit does not run, and no job is about to change that."""
+        return self.ActiveState in {"inactive", "failed"} and not self.Job
+
+    @property
+    def needs(self) -> list[str]:
+        """The units that are started with this one."""
+        return names(self.Requires, self.BindsTo, self.Wants)
+
+    @property
+    def needed_by(self) -> list[str]:
+        """The units whose start also starts this one."""
+        return names(self.RequiredBy, self.BoundBy, self.WantedBy)
+
+    @property
+    def outcome(self) -> str:
+        """How the unit has ended, such as "exit-code, exit code 7"."""
+        for key in ("ExecStartPre", "ExecStart", "ExecStartPost"):
+            if found := _FAILED_COMMAND.search(getattr(self, key)):
+                return f"{self.Result}, exit code {found[1]}{'' if key == 'ExecStart' else f' of {key}='}"
+        return f"{self.Result} {self.ExecMainStatus}" if self.ExecMainCode in _BY_SIGNAL else self.Result
+
+
+def names(*values: str) -> list[str]:
+    """Split properties that list units or paths. systemctl quotes a name that has a backslash, as a shell would."""
+    words = (word for value in values for word in value.split())
+    return [word[1:-1].replace("\\\\", "\\") if word.startswith('"') else word for word in words]
+
+
+async def show(units: Sequence[str]) -> list[Unit]:
+    """Return the properties of each unit, also of one that does not exist. Raises ServiceError without an answer."""
+    if not units:
+        return []
+    code, text = await run("show", "-p", ",".join(Unit._fields), "--", *units, timeout_s=ANSWER_S)
+    found = [_unit(block) for block in text.split("\n\n")]
+    if code or len(found) != len(units):
+        last = text.rpartition("\n")[2]
+        raise ServiceError(f"systemd does not report the state of {', '.join(units)}: {last or code}")
+    return found
+
+
+def _unit(block: str) -> Unit:
+    values: dict[str, str] = {}
+    for line in block.splitlines():
+        key, _, value = line.partition("=")
+        if key in Unit._fields:
+            values[key] = f"{values[key]}\n{value}" if key in values else value
+    return Unit(**values)
+
+
+async def reload() -> None:
+    code, text = await run("daemon-reload", timeout_s=_RELOAD_S)
+    if code:
+        raise ServiceError(f"systemctl daemon-reload has failed: {text}")
+
+
+async def run(*words: str, timeout_s: float | None) -> tuple[int, str]:
+    """Run systemctl; return exit code and output. If it is cancelled or times out, no process is left behind."""
+    try:
+        process = await asyncio.create_subprocess_exec(
+            "systemctl",
+            *words,
+            stdin=asyncio.subprocess.DEVNULL,
+            stdout=asyncio.subprocess.PIPE,
+            stderr=asyncio.subprocess.STDOUT,
+            env=_ENVIRONMENT,
+        )
+    except OSError as error:
+        raise ServiceError(f"systemctl cannot be run: {error.strerror}") from None
+    try:
+        async with asyncio.timeout(timeout_s):
+            output, _ = await process.communicate()
+    except TimeoutError:
+        raise ServiceError(f"systemd does not answer: systemctl {words[0]}") from None
+    finally:
+        if process.returncode is None:
+            process.kill()
+            await process.communicate()
+    return process.returncode or 0, output.decode(errors="replace").strip()
