@@ -75,7 +75,8 @@ ALARMS: Final = {
     "proxmox.corosync-conf": (
         _WARNING,
         "this node's corosync.conf is not the one of Proxmox VE ({0})",
-        "compare /etc/pve/corosync.conf; Proxmox VE never replaces a file with a higher config_version",
+        "diff /etc/pve/corosync.conf /etc/corosync/corosync.conf; put what should stay into the first, with a"
+        " config_version above that of every node: Proxmox VE then copies it to all",
     ),
     "proxmox.no-master": (
         _CRITICAL,

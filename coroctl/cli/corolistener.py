@@ -65,7 +65,7 @@ def _check(conf: Path) -> int:
         return EXIT_ERROR
     _complain(ready.warnings)
     if manager := manager_of(Document.parse(ready.loaded.data)):
-        _complain((f"{manager.name} manages {conf}: make changes there, and set failback: on",))
+        _complain((manager.advice(str(conf), failback=ready.loaded.cluster.listener.failback),))
     keys = ", ".join(key.fingerprint for key in ready.keys)
     print(f"{conf}: in order; this is node {ready.name} ({ready.node}), key {keys}")
     return 0

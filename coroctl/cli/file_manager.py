@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from coroctl.cli.text import plain
+from coroctl.conf import proxmox
 from coroctl.conf.document import Document
 
 COPY: Final = "/root/corosync.conf.new"
@@ -18,18 +19,30 @@ class FileManager(NamedTuple):
     what: str
     install: tuple[str, ...]
     """The commands that bring a changed copy, ``{copy}``, to every node, and load it."""
+    needs_failback: bool = True
+    """Whether only `failback: on` keeps corolistener from editing the file."""
 
     def commands(self, copy: str) -> list[str]:
         return [command.format(copy=plain(copy)) for command in self.install]
 
     def how_to(self, file: str) -> list[str]:
         """Return the lines that say how to run ``coroctl init`` there."""
-        commands = [f"cp {plain(file)} {COPY}", f"coroctl init --file {COPY} --failback on ...", *self.commands(COPY)]
+        init = f"coroctl init --file {COPY}{' --failback on' if self.needs_failback else ''} ..."
+        commands = [f"cp {plain(file)} {COPY}", init, *self.commands(COPY)]
         return [
             "Make the change there, as root:",
             *(f"  {command}" for command in commands),
-            "Without failback: on, corolistener itself edits the file after each takeover.",
+            "Without failback: on, corolistener itself edits the file after each takeover."
+            if self.needs_failback
+            else "corolistener never edits the file here, so failback is always on.",
         ]
+
+    def advice(self, file: str, *, failback: bool) -> str:
+        """Return what ``corolistener --check-config`` says about a file with or without `failback: on`."""
+        text = f"{self.name} manages {file}: make changes there"
+        if failback:
+            return text
+        return f"{text}, and set failback: on" if self.needs_failback else f"{text}; failback is always on here"
 
 
 _PLACE = "install -m 0644 {copy} /etc/corosync/corosync.conf"
@@ -37,6 +50,7 @@ PROXMOX: Final = FileManager(
     "Proxmox VE",
     "it keeps /etc/pve/corosync.conf, and writes that to every node, but never over a file with a higher version",
     ("cp {copy} /etc/pve/corosync.conf.new", "mv /etc/pve/corosync.conf.new /etc/pve/corosync.conf"),
+    needs_failback=False,
 )
 PCS: Final = FileManager(
     "pcs", "it sends one file to every node", (_PLACE, "pcs cluster sync corosync", "pcs cluster reload corosync")
@@ -46,13 +60,13 @@ CRMSH: Final = FileManager(
 )
 
 
-def manager_of(document: Document, root: Path = Path("/")) -> FileManager | None:
+def manager_of(document: Document, root: Path | None = None) -> FileManager | None:
     """Return the program that manages this host's corosync.conf; None if coroctl may distribute it."""
 
     def has(*names: str) -> bool:
-        return any((root / name).exists() for name in names)
+        return any(((root or proxmox.ROOT) / name).exists() for name in names)
 
-    if has("etc/pve/corosync.conf", "usr/bin/pvecm"):
+    if proxmox.is_node(root):
         return PROXMOX
     if document.get("totem.cluster_uuid") or has("usr/sbin/pcs"):
         return PCS

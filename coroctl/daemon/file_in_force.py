@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
+from coroctl.conf import proxmox
 from coroctl.daemon.corosync_events import READ_AGAIN_S, Reloaded
 from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.node_config import Loaded, overridden, parsed, read, settings_of
@@ -31,6 +32,7 @@ class FileInForce:
         self.now = ready.loaded
         self._from_history = ready.from_history
         self._conf = conf
+        self._read_only = proxmox.is_node()
         self._core_loop = core_loop
         self._note = note
         self._resources = resources
@@ -39,7 +41,7 @@ class FileInForce:
 
     def settings(self, loaded: Loaded) -> Settings:
         vip = self._resources().vip
-        return settings_of(loaded, dead_man=vip is None or vip.dead_man is not None)
+        return settings_of(loaded, dead_man=vip is None or vip.dead_man is not None, read_only=self._read_only)
 
     def draft_settings(self, data: bytes) -> Settings:
         """Return the core's settings in a file that is only a draft."""

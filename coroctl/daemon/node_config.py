@@ -94,8 +94,11 @@ def overridden(loaded: Loaded, cmap: Mapping[str, str]) -> list[tuple[str, str, 
     return [(key, value, str(written[key])) for key, value in cmap.items() if str(written.get(key, value)) != value]
 
 
-def settings_of(loaded: Loaded, *, dead_man: bool = True) -> Settings:
-    """Return the core's settings, with defaults filled in. Without the dead-man in the kernel the slack is larger."""
+def settings_of(loaded: Loaded, *, dead_man: bool = True, read_only: bool = False) -> Settings:
+    """Return the core's settings, with defaults filled in. Without the dead-man in the kernel the slack is larger.
+
+    If the file is `read_only`, failback is on: without it, a new master would raise its priority in the file.
+    """
     listener = loaded.cluster.listener
     lease_ms = listener.lease_ms
     needed_ms = slack_needed_ms(lease_ms)
@@ -108,7 +111,7 @@ def settings_of(loaded: Loaded, *, dead_man: bool = True) -> Settings:
         slack_us=slack_ms * MS,
         heartbeat_us=listener.heartbeat_ms * MS,
         holdoff_us=(lease_ms + slack_ms + 1000 if holdoff_ms is None else holdoff_ms) * MS,
-        failback=listener.failback,
+        failback=listener.failback or read_only,
         failback_delay_us=listener.failback_delay_s * SECOND,
         address=listener.cloud_ip is not None,
         service=listener.service is not None,
@@ -121,6 +124,7 @@ def settings_of(loaded: Loaded, *, dead_man: bool = True) -> Settings:
         takeover_waits=listener.takeover_waits,
         recover_stopped=listener.on_clean_stop == "recover",
         migrates=listener.migration_uri is not None,
+        read_only=read_only,
     )
 
 

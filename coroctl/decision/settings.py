@@ -106,6 +106,8 @@ class Settings(NamedTuple):
     """`on_clean_stop: recover`."""
     migrates: bool = False
     """`migration_uri` is set."""
+    read_only: bool = False
+    """Proxmox VE distributes corosync.conf, so this node neither edits nor replaces it (C10). Implies `failback`."""
 
     @property
     def promise_us(self) -> int:

@@ -14,7 +14,7 @@ _EPILOG = """\
 corolistener-fetch.service runs it before corosync starts: a corosync that starts with an older version than the others
 have exits. It asks the other nodes' corolisteners which file they have loaded, takes the newest that is the cluster's,
 and gives up after 10 s: then corosync starts with the file that is here. Nothing is done while corolistener
-runs, which keeps the file current itself, or where the file has no corolistener section.
+runs, which fetches the file itself; on Proxmox VE, which distributes it; or where it has no corolistener section.
 exit codes: 0 done, whatever was found; 1 this node's own file or key cannot be used
 """
 
@@ -28,13 +28,17 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 
 def run(_args: argparse.Namespace) -> int:
+    from coroctl.conf import proxmox
     from coroctl.conf.files import load_document
 
     if not load_document(CONF).sections("corolistener"):
         print(f"{CONF} has no corolistener section: nothing to do")
         return EXIT_OK
+    if proxmox.is_node():
+        print(f"Proxmox VE distributes {CONF}: nothing to do")
+        return EXIT_OK
     if _daemon_runs():
-        print("corolistener runs here and keeps the file current: nothing to do")
+        print("corolistener runs here and fetches the file itself: nothing to do. If that fails, see coroctl events")
         return EXIT_OK
     import asyncio
 

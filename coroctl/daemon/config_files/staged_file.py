@@ -8,6 +8,8 @@ The staged file has two possible names, because the file and its entry cannot be
 written as `.corosync.conf.next`; then the entry that names it replaces the former entry (this is the moment that
 counts); then the file gets its real name. Wherever that is interrupted, the entry on the disk names a file that is
 there. An entry whose file is corosync.conf itself needs no second copy of it.
+
+On Proxmox VE nothing is written beside corosync.conf: files are staged in the state directory, and never installed.
 """
 
 from __future__ import annotations
@@ -17,6 +19,7 @@ import os
 from hashlib import sha256
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from coroctl.conf import proxmox
 from coroctl.conf.files import load
 from coroctl.daemon.node_config import identity_of
 from coroctl.daemon.state.atomic_files import dress, look_of, read, rename, replace, sync_directory, write
@@ -53,6 +56,7 @@ class StagedFile:
     def __init__(self, conf: Path, state: Path) -> None:
         self._conf = conf
         self._entry = state / "staged.json"
+        self.read_only = proxmox.is_node()
 
     @property
     def conf(self) -> Path:
@@ -61,12 +65,15 @@ class StagedFile:
 
     @property
     def new(self) -> Path:
-        return self.conf.with_name(f"{self.conf.name}.new")
+        return self._staging(f"{self.conf.name}.new")
 
     @property
     def next(self) -> Path:
         """The path of the file that is about to become the staged one, or corosync.conf."""
-        return self.conf.with_name(f".{self.conf.name}.next")
+        return self._staging(f".{self.conf.name}.next")
+
+    def _staging(self, name: str) -> Path:
+        return (self._entry if self.read_only else self.conf).with_name(name)
 
     def own(self) -> File:
         data = load(self._conf)
@@ -79,7 +86,9 @@ class StagedFile:
     def find(self, identity: Identity) -> File | None:
         """Return the file `identity` from any of the three paths, or None."""
         actor = self._actor()
-        for path in (self.conf, self.new, self.next):
+        # Former releases staged beside corosync.conf on Proxmox VE, too.
+        former = [self.conf.with_name(path.name) for path in (self.new, self.next) if self.read_only]
+        for path in (self.conf, self.new, self.next, *former):
             data = _intact(path, identity)
             if data is not None:
                 return File(identity, data, "" if path == self.conf else actor)
@@ -113,6 +122,8 @@ class StagedFile:
 
     def install(self, file: File) -> None:
         """Replace corosync.conf by `file`, durably and in one instant; owner, mode and attributes stay."""
+        if self.read_only:
+            raise ConfigError(str(self._conf), 0, f"Proxmox VE owns this file: change {proxmox.SHARED_FILE}")
         self._settle()
         look = look_of(self.conf)
         if _intact(self.new, file.identity) is None:

@@ -133,6 +133,8 @@ def _source(subject: Subject) -> Iterator[Check]:
     have = sorted(node for node, advertised in ctx.heard.items() if advertised.identity == plan.wanted)
     names = ", ".join(subject.label(node) for node in have)
     where = f"{names} {'has' if len(have) == 1 else 'have'} version {plan.wanted.version} of it"
+    if ctx.files.settings.read_only:
+        return  # The check `proxmox` says so.
     why = adopt.objection(ctx, request) if ctx.files.adopting is None and not adopted(subject) else ""
     yield safe("source", "" if why else where, why)
 
@@ -257,7 +259,7 @@ def _service(subject: Subject) -> Iterator[Check]:
 
 def _failback(subject: Subject) -> Iterator[Check]:
     settings, plan = subject.plan.after, subject.plan
-    if not settings.failback:
+    if not settings.failback or settings.read_only:
         return
     if plan.verb is ChangeKind.PROMOTE:
         text = f"failback is on: this makes {subject.label(plan.node)} the preferred master for good"

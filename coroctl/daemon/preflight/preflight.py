@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.changes import ABOUT_VMS, ChangeKind, Effect
 from coroctl.control.preflight import SILENCE_MS, PreflightResult, Seen
-from coroctl.daemon.preflight import checks, vm_checks, votes
+from coroctl.daemon.preflight import checks, proxmox_check, vm_checks, votes
 from coroctl.daemon.preflight.failover_forecast import STAYS, forecast_failover, master_of, prio_after, surveyed_holder
 from coroctl.daemon.preflight.inputs import Known, LookedUp, Plan, Subject
 from coroctl.decision.lease import peers
@@ -40,12 +40,15 @@ def run_checks(
     holder = surveyed_holder(ctx)
     usual = (vm_checks.paused, *checks.CHECKS.get(plan.verb, checks.SAFETY + checks.ROLE))
     finders, tell = vm_checks.VERBS.get(plan.verb, (usual, _effects))
+    nothing = _nothing(subject)
+    if not nothing:
+        finders = (proxmox_check.file_is_writable, *finders)
     return PreflightResult(
         name=subject.name,
         seen=Seen(holder.lease_id.term if holder else 0, *plan.wanted),
         checks=tuple(check for find in finders for check in find(subject)),
         effects=tuple(effect for effect in tell(subject) if effect.text),
-        nothing=_nothing(subject),
+        nothing=nothing,
         loses=forecast.loses,
         gains=forecast.gains,
         delay_s=forecast.delay_s,

@@ -40,6 +40,8 @@ def asked(ctx: StepContext, request: Request) -> None:
 def objection(ctx: StepContext, request: Request) -> str:
     """Return why the file is not adopted; empty if it is."""
     wanted = ctx.decided.identity
+    if ctx.files.settings.read_only:
+        return requests.READ_ONLY
     if ctx.files.adopting is not None:
         return "another file is being adopted"
     if wanted != request.identity:

@@ -57,7 +57,7 @@ def follow(ctx: StepContext) -> None:
     proposal = proposed(ctx)
     if proposal is not None:
         accept(ctx, proposal)
-    elif target.version > files.loaded.identity.version and not removed(ctx):
+    elif target.version > files.loaded.identity.version and not removed(ctx) and not files.settings.read_only:
         catch_up(ctx, target)
 
 

@@ -25,6 +25,7 @@ PATIENCE_US = 20 * SECOND
 REMEMBERED = 4096
 """Answers to keep, more than come within PATIENCE_US: if one is lost, the repeated request must not be judged anew."""
 MOVED_ON = "changed since you looked"
+READ_ONLY = "Proxmox VE owns corosync.conf: make the change in /etc/pve/corosync.conf, and raise config_version"
 
 
 # At the node where the request is made
@@ -130,6 +131,8 @@ def objection(ctx: StepContext, request: Request) -> str:
         return f"{MOVED_ON}: the term is another one"
     if request.edit.verb in ABOUT_VMS:
         return ""
+    if settings.read_only:
+        return READ_ONLY
     if request.identity != settings.identity:
         return f"{MOVED_ON}: the configuration is another one"
     known = settings.member(request.edit.node) is not None

@@ -52,7 +52,7 @@ def manage(ctx: StepContext) -> None:
         following = next_entry(ctx)
         if following is not None:
             propose(ctx, following)
-        elif is_outranked(ctx):
+        elif not ctx.files.settings.read_only and is_outranked(ctx):
             raise_version(ctx)
         else:
             raise_priority(ctx)
