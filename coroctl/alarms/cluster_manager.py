@@ -75,8 +75,7 @@ ALARMS: Final = {
     "proxmox.corosync-conf": (
         _WARNING,
         "this node's corosync.conf is not the one of Proxmox VE ({0})",
-        "diff /etc/pve/corosync.conf /etc/corosync/corosync.conf; put what should stay into the first, with a"
-        " config_version above that of every node: Proxmox VE then copies it to all",
+        "put the settings that you want into /etc/pve/corosync.conf, with a config_version above that of every node",
     ),
     "proxmox.no-master": (
         _CRITICAL,

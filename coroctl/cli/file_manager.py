@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from pathlib import Path
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.cli.text import plain
 from coroctl.conf import proxmox
 from coroctl.conf.document import Document
+
+if TYPE_CHECKING:
+    from pathlib import Path
 
 COPY: Final = "/root/corosync.conf.new"
 

@@ -22,8 +22,8 @@ def file_is_writable(subject: Subject) -> Iterator[Check]:
 
 def _instead(subject: Subject) -> str:
     name, ctx = subject.name, subject.ctx
-    files = (ctx.files.loaded, ctx.decided, *ctx.heard.values())
-    version = f"config_version: {max(one.identity.version for one in files) + 1}"
+    files = (ctx.files.loaded.identity, ctx.decided.identity, *(one.identity for one in ctx.heard.values()))
+    version = f"config_version: {max(one.version for one in files) + 1}"
     match subject.plan.verb:
         case ChangeKind.NODE_ADD:
             return f"run pvecm add on {name}"

@@ -1,4 +1,4 @@
-"""On Proxmox VE corolistener follows the corosync.conf that pmxcfs distributes, and never writes it (C10)."""
+"""On Proxmox VE corolistener follows the corosync.conf that pmxcfs distributes, and never writes it."""
 
 from __future__ import annotations
 

@@ -17,6 +17,8 @@ from tests.lab.corolistener.changes import Asking, Files
 from tests.lab.corolistener.cluster import CONF
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from coroctl.control.client import Json
     from tests.lab.corolistener.cluster import Cluster
 
@@ -311,3 +313,38 @@ def fingerprints(cluster: Cluster, name: str) -> list[str]:
 
 def keep(cluster: Cluster, name: str, lines: list[str]) -> None:
     cluster.shell(name, f"printf '%s\\n' {' '.join(lines)} > {KEY}")
+
+
+@pytest.fixture
+def proxmox(cluster: Cluster, files: Files) -> Iterator[None]:
+    """A file named pvecm makes each daemon believe that it runs on Proxmox VE.
+
+    The master comes last, as in an upgrade: a successor that does not believe it yet would raise its priority.
+    """
+    master = cluster.settle()
+    for name in sorted(cluster.lab.names, key=lambda name: name == master):
+        cluster.shell(name, "touch /usr/bin/pvecm; systemctl restart corolistener")
+    yield
+    cluster.edit(lambda text: text.replace("    suspended: on\n", ""))
+    files.wait_same()
+    for name in cluster.lab.names:
+        cluster.shell(name, "rm /usr/bin/pvecm; systemctl restart corolistener")
+
+
+@pytest.mark.usefixtures("proxmox")
+def test_on_proxmox_ve_the_file_is_followed_and_never_written(cluster: Cluster, files: Files) -> None:
+    """An edit on all nodes stands for pmxcfs."""
+    lab, master = cluster.lab, cluster.settle()
+    cluster.wait_hold_offs()
+    cluster.checker.prove(lab.run(master, "coroctl", "fetch"))
+    refused = lab.ask(master, "coroctl", "suspend", master, "--yes")
+    assert (refused.returncode, "in /etc/pve/corosync.conf, set suspended: on" in refused.stderr) == (4, True)
+    following = cluster.best(without=master)
+    cluster.edit(lambda text: text.replace(f"name: {master}\n", f"name: {master}\n    suspended: on\n"))
+    distributed = files.digests()
+    cluster.checker.wait_answer(following)
+    assert cluster.settle() == following
+    lab.until(lambda: all(node["current"] for node in lab.snapshot(following)["nodes"]), 60, "the file to be decided")
+    assert lab.snapshot(following)["configuration"]["failback"] is True
+    assert files.digests() == distributed
+    cluster.finish()
