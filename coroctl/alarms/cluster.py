@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -15,6 +16,8 @@ HEARD_MS: Final = 3000
 RECENT_S: Final = 600
 """How long a pause of corosync is reported, in seconds."""
 
+_OUTDATED: Final = r"Received config version \((\d+)\) is different than my config version"
+_START: Final = "systemctl reset-failed corosync; systemctl start corosync"
 _SILENCE = {
     Availability.DOWN: "mend what journalctl -u corosync tells; then systemctl start corosync",
     Availability.SILENT: "look at the host's load and at journalctl -u corosync; a restart takes this node out",
@@ -30,11 +33,26 @@ def corosync(snapshot: Snapshot) -> Iterator[Alarm]:
     broken = known in (Availability.DOWN, Availability.SILENT)
     severity, kind = (Severity.CRITICAL, Kind.COROSYNC) if broken else (Severity.WARNING, Kind.BLIND)
     text, todo = snapshot.reason or f"corosync: {known.value}", _SILENCE[known]
-    if known is Availability.DOWN and "is different than my config version" in text:
-        todo = "copy corosync.conf from a node that runs; then systemctl start corosync"
+    if known is Availability.DOWN and (outdated := re.search(_OUTDATED, text)):
+        todo = _to_catch_up(snapshot, int(outdated[1]))
     elif known is Availability.DOWN and snapshot.configuration and snapshot.configuration.problem:
         todo = f"mend its configuration first ({snapshot.configuration.problem}); then systemctl start corosync"
     yield Alarm(severity, kind, text, todo, snapshot.local)
+
+
+def _to_catch_up(snapshot: Snapshot, version: int) -> str:
+    """Return what to do for a corosync that has exited because the other nodes have this newer version."""
+    conf = snapshot.configuration
+    if conf and conf.version is not None and conf.version >= version:
+        return f"corosync.conf has been updated since: {_START}"
+    by_hand = f"copy corosync.conf from a node that runs; then {_START}"
+    if snapshot.mastership is None or _is_proxmox(snapshot):
+        return by_hand
+    return f"corolistener fetches the file; if it cannot, coroctl events says why (a full disk?). Or {by_hand}"
+
+
+def _is_proxmox(snapshot: Snapshot) -> bool:
+    return snapshot.manager is not None and snapshot.manager.name == "Proxmox VE"
 
 
 def quorum(snapshot: Snapshot) -> Iterator[Alarm]:
@@ -198,7 +216,9 @@ def configuration(snapshot: Snapshot) -> Iterator[Alarm]:
             text = f"{who} has loaded configuration {node.config_version}, which is not the {whose}"
             text += f" {most}" if most not in (None, node.config_version) else ""
             todo = "compare the files (coroctl conf diff), copy the right one, and load it: corosync-cfgtool -R"
-            if node.current is False:
+            if _is_proxmox(snapshot):
+                todo = "if it lasts: give /etc/pve/corosync.conf a config_version above all that coroctl status shows"
+            elif node.current is False:
                 todo = f"if it lasts: coroctl events on {who} says why, and coroctl conf adopt takes the cluster's file"
             yield Alarm(Severity.WARNING, Kind.CONFIGURATION, text, todo, node.nodeid)
     conf = snapshot.configuration

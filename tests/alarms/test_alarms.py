@@ -16,6 +16,7 @@ from coroctl.decision.vms.types import BY_ITSELF, WaitsFor
 from coroctl.model import (
     Availability,
     Configuration,
+    Manager,
     MissingData,
     NodeId,
     NodeStatus,
@@ -398,3 +399,21 @@ def test_a_holder_whose_service_has_not_surely_ended_is_why_nobody_serves() -> N
         alarm = only(snapshot, Kind.MASTER)
         assert alarm.text == "nobody serves 10.0.0.100: no node may start the service until n1 has confirmed its end"
         assert "reset that node" in alarm.todo
+
+
+@pytest.mark.parametrize(
+    ("version", "manager", "todo"),
+    [
+        (8, None, "corosync.conf has been updated since: systemctl reset-failed corosync"),
+        (7, None, "corolistener fetches the file; if it cannot, coroctl events says why"),
+        (7, Manager("Proxmox VE", ()), "copy corosync.conf from a node that runs"),
+    ],
+)
+def test_a_corosync_that_exited_for_an_old_file(version: int, manager: Manager | None, todo: str) -> None:
+    down = WELL._replace(
+        availability=Availability.DOWN,
+        reason="its last error: Received config version (8) is different than my config version (7)! Exiting",
+        configuration=Configuration("corosync.conf", None, version, ""),
+        manager=manager,
+    )
+    assert only(down, Kind.COROSYNC).todo.startswith(todo)

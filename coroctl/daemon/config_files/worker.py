@@ -12,7 +12,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from coroctl.conf.escape import plain
-from coroctl.daemon.config_files.corosync_reload import Reloader, approve
+from coroctl.daemon.config_files.corosync_reload import NotReloaded, Reloader, approve
+from coroctl.daemon.config_files.corosync_restart import start_if_failed
 from coroctl.daemon.config_files.edits import edited, restored
 from coroctl.daemon.config_files.local_files import FilesError, LocalFiles
 from coroctl.daemon.config_files.staged_file import File, Found
@@ -67,6 +68,7 @@ class Files:
         self._warn = warn
         self._changed = changed
         self._reloader = Reloader()
+        self._restarted_for: Identity | None = None
         self._candidates: dict[Identity, File] = {}
         self._worker = ThreadPoolExecutor(1, "files")
         self._tasks = Tasks()
@@ -206,10 +208,20 @@ class Files:
         own = self._local_files.own()
         if own.identity == identity:
             insist_sound(own.data, str(self._local_files.conf))
-            self._reloader.reload(identity.version)
+            self._reload(identity)
         if not self._local_files.is_own(identity):
             raise FilesError(f"{self._local_files.conf} was changed by hand while it was loaded")
         return self._settings_of(own.data)
+
+    def _reload(self, identity: Identity) -> None:
+        """Have corosync read the file. One that has failed is started, once per file: each start disturbs all nodes."""
+        try:
+            self._reloader.reload(identity.version)
+        except NotReloaded as error:
+            if identity == self._restarted_for or not start_if_failed():
+                raise
+            self._restarted_for = identity
+            raise NotReloaded(f"corosync had failed, and is being started with version {identity.version}") from error
 
 
 def _actor(edit: Edit, node: NodeId) -> str:

@@ -1,4 +1,4 @@
-"""The disk of a standby is full, or takes nothing any more, when the master loses its power."""
+"""The disk of a standby is full, or takes nothing any more, when the master loses its power or the file changes."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.checker import proof
-from tests.lab.corolistener.cluster import STATE
+from tests.lab.corolistener.cluster import CONF, STATE
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -50,9 +50,9 @@ def test_a_full_disk_keeps_nobody_from_taking_over(cluster: Cluster, standby: st
     cluster.finish(silence_ms=TAKEOVER_MS, answered=(master, standby))
 
 
-def change_attribute(cluster: Cluster, name: str, attribute: str) -> None:
-    """Of the state file: with "+i" nobody can write to it, root included. A node may not do this itself."""
-    subprocess.run(["chattr", attribute, f"/proc/{cluster.lab.init_pid(name)}/root{STATE}"], check=True)
+def change_attribute(cluster: Cluster, name: str, attribute: str, file: str = STATE) -> None:
+    """Of a file: with "+i" nobody can write to it, root included. A node may not do this itself."""
+    subprocess.run(["chattr", attribute, f"/proc/{cluster.lab.init_pid(name)}/root{file}"], check=True)
 
 
 def test_a_disk_that_takes_nothing_is_an_alarm_before_anybody_needs_it(cluster: Cluster, standby: str) -> None:
@@ -63,3 +63,26 @@ def test_a_disk_that_takes_nothing_is_an_alarm_before_anybody_needs_it(cluster: 
     change_attribute(cluster, standby, "-i")
     cluster.wait_eligible(standby)
     cluster.finish(silence_ms=200, answered=(master,))
+
+
+def test_a_corosync_that_systemd_gave_up_on_is_started_when_the_file_can_be_stored(cluster: Cluster) -> None:
+    lab, master = cluster.lab, cluster.settle()
+    late, limit = cluster.best(without=master), "/run/systemd/system/corosync.service.d"
+    prio = str(cluster.priorities()[master] + 1)
+    # An immutable file stands for the full disk, and one failed start for ten.
+    cluster.shell(
+        late,
+        f"mkdir -p {limit}; printf '[Unit]\\nStartLimitBurst=1\\n' > {limit}/once.conf; systemctl daemon-reload;"
+        " systemctl stop corosync; systemctl reset-failed corosync",
+    )
+    change_attribute(cluster, late, "+i", CONF)
+    try:
+        lab.until(lambda: not lab.ask(master, "coroctl", "priority", master, prio, "--yes").returncode, 60, "a change")
+        lab.run(late, "systemctl", "start", "--no-block", "corosync")
+        lab.until(lambda: not lab.ask(late, "systemctl", "is-failed", "corosync").returncode, 60, "corosync to fail")
+        cluster.checker.prove(f"systemd has given up on corosync of {late}")
+    finally:
+        change_attribute(cluster, late, "-i", CONF)
+    lab.wait("formed", timeout_s=60)
+    cluster.shell(late, f"rm {limit}/once.conf; systemctl daemon-reload")
+    cluster.finish(answered=(master,))
