@@ -120,6 +120,7 @@ class ChangeClient:
             if not made:
                 progress.look(LOOK_AGAIN_S)
             took_s, moves = time.monotonic() - begin, bool(preflight.loses or preflight.gains)
+            moves = moves and not (made and preflight.removes_this_node)  # this node cannot see who serves then
             if missing and (why := progress.failure()):
                 return Report(progress.failed, why, "", progress.nodes(made=True), took_s, moves)
             return Report(outcome.verdict, outcome.why, missing, progress.nodes(made=made), took_s, moves)

@@ -23,6 +23,8 @@ SETTLE_S = 60.0
 """How long to wait, once the change is in force, for every node's reload and for the address to move."""
 PATIENT_S = 10.0
 """If the address moves later than this, the preflight announces the move, but `missing` does not wait for it."""
+_PASSING = frozenset({"starting", "leftovers", "holdoff", "backoff", "handed-over"})
+"""What bars a node for seconds only."""
 
 
 class NodeReport(NamedTuple):
@@ -83,6 +85,10 @@ class ConfigProgress:
         """Return what has not happened yet; empty if everything has."""
         if self._snapshot is None:
             return "this node's corolistener does not tell what has become of it"
+        if self._preflight.removes_this_node:
+            # The other nodes no longer talk to this one, which keeps its file.
+            serves = self._snapshot["mastership"]["master"] == self._snapshot["node"]
+            return f"{self._name(self._snapshot['node'])} is still master" if serves else ""
         awaited = {row["nodeid"] for row in self._snapshot["nodes"] if self._is_awaited(row)}
         late = [
             node.name for node in self.nodes(made=True) if node.loaded and not node.current and node.node in awaited
@@ -91,14 +97,9 @@ class ConfigProgress:
             return f"not loaded by {', '.join(late)}"
         if self._preflight.delay_s > PATIENT_S:
             return ""
-        action, gains, master = self._operation.action, self._preflight.gains, self._snapshot["mastership"]["master"]
-        # Another node may have become eligible and be preferred by now. Only a promotion requires one particular node.
-        taken = master == gains or (master not in (None, self._preflight.loses) and action is not ChangeKind.PROMOTE)
-        if gains is not None and not taken:
-            return f"{self._name(gains)} is not master yet{self._reason(gains)}{self._hint()}"
-        if self._preflight.loses is not None and master == self._preflight.loses:
-            return f"{self._name(self._preflight.loses)} is still master"
-        row = self._row(self._operation.node)
+        if move := self._missing_move(self._snapshot):
+            return move
+        action, row = self._operation.action, self._row(self._operation.node)
         # A suspended lease holder is shown as slave, because it holds the lease; its own reason is in `barred`.
         if action is ChangeKind.SUSPEND and row and row["role"] and "suspended" not in (row["role"], row["barred"]):
             return f"{_called(row)} is not suspended yet"
@@ -119,9 +120,20 @@ class ConfigProgress:
 
     def nodes(self, *, made: bool) -> tuple[NodeReport, ...]:
         """Return what each node has loaded now. `made`: whether the change was made."""
-        if self._snapshot is None:
+        if self._snapshot is None or (made and self._preflight.removes_this_node):
             return ()
         return tuple(self._report(row, made=made) for row in self._snapshot["nodes"])
+
+    def _missing_move(self, snapshot: Json) -> str:
+        """Return what is missing of the announced move of the role; empty if it is over, or will not happen."""
+        loses, gains, master = self._preflight.loses, self._preflight.gains, snapshot["mastership"]["master"]
+        # Another node may be the best by now, even the former master. Only a promotion requires one particular node.
+        any_node = self._operation.action is not ChangeKind.PROMOTE
+        if any_node and master is not None and (master != loses or _is_best(master, snapshot["nodes"])):
+            return ""
+        if gains is not None and master != gains:
+            return f"{self._name(gains)} is not master yet{self._reason(gains)}{self._hint()}"
+        return f"{self._name(loses)} is still master" if loses is not None and master == loses else ""
 
     def _connect(self) -> None:
         try:
@@ -207,6 +219,16 @@ class ConfigProgress:
     def _reason(self, node: NodeId) -> str:
         row = self._row(node)
         return f" ({row['reason']})" if row and row["reason"] else ""
+
+
+def _is_best(node: NodeId, rows: list[Json]) -> bool:
+    """Whether the node has the largest priority of those that may be master, now or within seconds."""
+    fit = [
+        (row["prio"], -row["nodeid"])
+        for row in rows
+        if row["prio"] and not row["suspended"] and (row["may_be"] == "master" or row["barred"] in _PASSING)
+    ]
+    return bool(fit) and max(fit)[1] == -node
 
 
 def _called(row: Json) -> str:

@@ -43,6 +43,8 @@ class PreflightResult(NamedTuple):
     risks_quorum: bool
     difference: tuple[str, ...] = ()
     """The lines of a diff, if the file is replaced as a whole."""
+    removes_this_node: bool = False
+    """Whether the node that was asked is not in the list afterwards, and so cannot follow the change."""
 
     def failing(self, force: Collection[str]) -> tuple[Check, ...]:
         """Return the failed checks that prevent the change."""
@@ -69,6 +71,7 @@ class PreflightResult(NamedTuple):
             "interrupts": self.interrupts,
             "risks_quorum": self.risks_quorum,
             "difference": list(self.difference),
+            "removes_this_node": self.removes_this_node,
         }
 
 
@@ -89,4 +92,5 @@ def from_json(answer: dict[str, Any]) -> PreflightResult:
         interrupts=answer["interrupts"],
         risks_quorum=answer["risks_quorum"],
         difference=tuple(answer["difference"]),
+        removes_this_node=answer.get("removes_this_node", False),
     )

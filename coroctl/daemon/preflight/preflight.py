@@ -55,6 +55,7 @@ def run_checks(
         interrupts=forecast.loses is not None or vm_checks.stops_vm(subject),
         risks_quorum=votes.quorum_at_risk(subject),
         difference=looked_up.draft.lines if plan.verb in WHOLE else (),
+        removes_this_node=plan.after.member(ctx.instance.node) is None,
     )
 
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.actions import ForwardToVms, Relay, Reply
 from coroctl.decision.config import rollout
 from coroctl.decision.lease import former_holders
+from coroctl.decision.lease.eligibility import removed
 from coroctl.decision.lease.holder import holds
 from coroctl.decision.lease_types import LeaseState
 from coroctl.decision.operator_requests import ABOUT_VMS, Answer, ChangeKind, Request, Verdict
@@ -25,6 +26,7 @@ PATIENCE_US = 20 * SECOND
 REMEMBERED = 4096
 """Answers to keep, more than come within PATIENCE_US: if one is lost, the repeated request must not be judged anew."""
 MOVED_ON = "changed since you looked"
+REMOVED = "this node was removed from the cluster before the answer came: look on another node"
 READ_ONLY = "Proxmox VE owns corosync.conf: make the change in /etc/pve/corosync.conf, and raise config_version"
 
 
@@ -73,7 +75,8 @@ def follow_up(ctx: StepContext, *, beat: bool) -> None:
     target = holder(ctx)
     for request, until in ctx.operations.pending_requests:
         if target is None or target[1:] != request.addressed:
-            end_request(ctx, Answer(request.id, Verdict.UNKNOWN, "the holder was lost before it answered"))
+            why = REMOVED if removed(ctx) else "the holder was lost before it answered"
+            end_request(ctx, Answer(request.id, Verdict.UNKNOWN, why))
         elif ctx.now >= until:
             end_request(ctx, Answer(request.id, Verdict.UNKNOWN, f"no answer within {PATIENCE_US // SECOND} s"))
         elif beat and target[0] != ctx.instance.node:

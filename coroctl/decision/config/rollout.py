@@ -246,7 +246,8 @@ def advance(ctx: StepContext, change: Change, entry: Entry) -> None:
         log(ctx, LogEvent.COMMITTED, entry.identity)
     if change.why:
         conclude(ctx, change, Verdict.REFUSED, change.why)
-    elif change.after is None or costs_the_role(ctx):
+    elif change.after is None or costs_the_role(ctx) or change.after.member(change.origin) is None:
+        # A node that has asked for its own removal cannot be reached once the file is loaded.
         conclude(ctx, change, Verdict.OK, "")
     elif is_known(ctx) and ctx.files.voters.has_majority(peers.having(ctx, entry.identity)):
         if change.edit.verb is ChangeKind.PROMOTE:

@@ -574,3 +574,22 @@ async def test_whatever_is_asked_what_was_foretold_happens(tmp_path: Path, seed:
                     assert now not in (None, preflight.loses), (preflight, summary)
                 else:
                     assert now == (before if preflight.loses is None else None), (preflight, summary)
+
+
+@pytest.mark.parametrize("node", [THREE, ONE], ids=["slave", "master"])
+async def test_a_node_removes_itself(tmp_path: Path, node: NodeId) -> None:
+    async with simulated(tmp_path) as cluster:
+        operation = OperationRequest(ChangeKind.NODE_REMOVE, node, force=frozenset({"master"}))
+        report = await changed(cluster, node, operation)
+        assert (report.verdict, report.missing, report.nodes, report.about_master) == ("ok", "", (), False)
+        assert master(cluster) != node
+
+
+async def test_a_move_is_not_waited_for_if_the_master_is_the_best_by_now(tmp_path: Path) -> None:
+    """A preflight just after a takeover, before the master has raised its priority, announces such a move."""
+    async with simulated(tmp_path) as cluster:
+        operation = OperationRequest(ChangeKind.SUSPEND, THREE)
+        preflight = (await looked(cluster, TWO, operation))._replace(loses=ONE, gains=TWO)
+        report = await done(cluster, TWO, operation, preflight)
+        assert report.done
+        assert report.sentence.endswith("Now node1 serves")
