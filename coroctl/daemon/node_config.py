@@ -17,6 +17,7 @@ from coroctl.conf.files import load
 from coroctl.conf.lint import Severity, lint
 from coroctl.conf.rules.corolistener import slack_needed_ms
 from coroctl.conf.schema import SLACK_MS
+from coroctl.daemon.peers.own_addresses import all_own, can_bind, is_own, with_zones
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import MS, SECOND, Fencing, Member, Settings
 from coroctl.errors import ConfigError, CoroctlError
@@ -180,9 +181,15 @@ def _lines(path: str) -> list[str]:
 def own_node(loaded: Loaded, path: Path) -> NodeId:
     """Return the ID of the listed node that has an address of this host. Raises ConfigError if none or several have."""
     found = {one: resolve(one) for node in loaded.cluster.nodes for one in node.addresses if one}
-    rows = [node for node in loaded.cluster.nodes if any(_is_local(found.get(one, [])) for one in node.addresses)]
+    numerics = {
+        node: [one for given in node.addresses for one in found.get(given, ())] for node in loaded.cluster.nodes
+    }
+    own, named = all_own(), [node for node in numerics if node.name == socket.gethostname()]
+    rows = [node for node, addresses in numerics.items() if any(is_own(one, own) for one in addresses)]
     if len(rows) > 1:
-        rows = [node for node in rows if node.name == socket.gethostname()] or rows
+        rows = [node for node in rows if node in named] or rows
+    # An address may be usable without being on a device: by a local route, or by ip_nonlocal_bind.
+    rows = rows or [node for node in named if any(map(can_bind, numerics[node]))]
     if len(rows) > 1:
         names = ", ".join(node.name or str(node.nodeid) for node in rows)
         raise ConfigError(str(path), 0, f"several nodes have an address of this host: {names}")
@@ -195,38 +202,23 @@ def own_node(loaded: Loaded, path: Path) -> NodeId:
     return rows[0].nodeid
 
 
-def _is_local(found: list[tuple[int, str]]) -> bool:
-    """Return True if a socket can be bound to one of these addresses."""
-    for family, numeric in found:
-        with socket.socket(family, socket.SOCK_DGRAM) as probe:
-            try:
-                probe.bind((numeric, 0))
-            except OSError:
-                continue
-            return True
-    return False
-
-
-def resolve(address: str, *, look_up: bool = True) -> list[tuple[int, str]]:
-    """Return (family, numeric address) pairs of a ring address. Names are looked up, which may block, and may fail."""
+def resolve(address: str, *, look_up: bool = True) -> list[str]:
+    """Return the numeric addresses of a ring address, with their zones. Names are looked up, which may block."""
     flags = 0 if look_up else socket.AI_NUMERICHOST
     try:
         found = socket.getaddrinfo(address, None, type=socket.SOCK_DGRAM, flags=flags)
-    except (OSError, UnicodeError):  # an unknown name, or text that cannot be a host name
+        return [socket.getnameinfo(where[:4], socket.NI_NUMERICHOST | socket.NI_NUMERICSERV)[0] for *_, where in found]
+    except (OSError, UnicodeError):  # an unknown name or device, or text that cannot be a host name
         return []
-    return [(family, str(where[0])) for family, _, _, _, where in found]
 
 
-def link_addresses(cluster: Cluster) -> dict[NodeId, tuple[str, ...]]:
-    """Return each node's numeric address per link; empty where a name is unknown. May block (see `resolve`)."""
-    return {
-        node.nodeid: tuple(numeric(address) for address in node.addresses)
-        for node in cluster.nodes
-        if node.nodeid is not None
-    }
+def link_addresses(cluster: Cluster, own: NodeId) -> dict[NodeId, tuple[str, ...]]:
+    """Return each node's numeric address per link, for use on node `own`; empty where a name is unknown. May block."""
+    nodes = {node.nodeid: node.addresses for node in cluster.nodes if node.nodeid is not None}
+    return with_zones({node: tuple(map(numeric, addresses)) for node, addresses in nodes.items()}, own)
 
 
 def numeric(address: str, *, look_up: bool = True) -> str:
     """Return the first numeric address of a ring address; empty if there is none. May block (see `resolve`)."""
     found = resolve(address, look_up=look_up) if address else []
-    return found[0][1] if found else ""
+    return found[0] if found else ""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 import pytest
@@ -128,3 +129,10 @@ def test_keys_of_older_releases_are_told_in_one_line() -> None:
 def test_nodes_without_names_are_one_finding(data: bytes) -> None:
     nameless = b"\n".join(line for line in data.split(b"\n") if b" name: " not in line)
     assert [finding.code for finding in lint(nameless)] == ["name-missing"]
+
+
+@pytest.mark.parametrize(("zone", "errors"), [("%eth0", 0), ("%2", 0), ("", 0), ("%eth1", 1)])
+def test_a_link_local_address_is_found_on_its_device(zone: str, errors: int) -> None:
+    data = re.sub(rb"(ring0_addr: )10\.0\.0\.(\d+)", rb"\1fe80::\2" + zone.encode(), GOOD)
+    here = HERE._replace(addresses=(*HERE.addresses, LocalAddress("eth0", "fe80::7", 64)))
+    assert [finding.code for finding in lint(data, "f", here)] == ["own-address"] * errors

@@ -115,4 +115,4 @@ def test_two_nodes_on_this_machine_are_refused() -> None:
 
 
 def test_links_are_numeric_addresses_in_order() -> None:
-    assert link_addresses(parsed(text()).cluster) == {HERE: ("127.0.0.1",), THERE: ("192.0.2.9", "192.0.2.109")}
+    assert link_addresses(parsed(text()).cluster, HERE) == {HERE: ("127.0.0.1",), THERE: ("192.0.2.9", "192.0.2.109")}

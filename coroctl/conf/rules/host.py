@@ -15,13 +15,19 @@ def _own(subject: Subject) -> Node | None:
     """Return this host's node, as corosync finds it: by its name first, then by an address."""
     facts = subject.facts
     names = {same(name) for name in (facts.hostname, facts.hostname.partition(".")[0]) if name}
-    local = {same(one.address) for one in facts.addresses}
+    local = _local(facts)
     exact = (node for node in subject.nodes if same(facts.hostname) in map(same, _given(node)))
     by_name = (node for node in subject.nodes if not names.isdisjoint(_names(node)))
     by_address = (
         node for node in subject.nodes if any(not local.isdisjoint(_found(link, facts)) for link in node.links)
     )
     return next(exact, None) or next(by_name, None) or next(by_address, None)
+
+
+def _local(facts: LocalFacts) -> set[str]:
+    """Return this host's addresses; those of IPv6 also with their zone, as in ``fe80::1%eth0``."""
+    zoned = {same(f"{one.address}%{one.device}") for one in facts.addresses if ":" in one.address}
+    return zoned | {same(one.address) for one in facts.addresses}
 
 
 def _given(node: Node) -> list[str]:
@@ -34,7 +40,10 @@ def _names(node: Node) -> set[str]:
 
 def _found(link: Link, facts: LocalFacts) -> set[str]:
     """Return the addresses that the link has, as far as this host can say."""
-    return {link.same} if link.address else {same(one) for one in facts.resolve(link.value) or ()}
+    if link.address is None:
+        return {same(one) for one in facts.resolve(link.value) or ()}
+    address, _, zone = link.same.partition("%")
+    return {address if zone.isdecimal() else link.same}  # the facts have no numbers of devices
 
 
 @rule("local-node")
@@ -53,7 +62,7 @@ def _local_node(subject: Subject) -> Iterator[Remark]:
 def _own_address(subject: Subject) -> Iterator[Remark]:
     """Measured: corosync starts with an address that the host does not have, or with loopback, and stays alone."""
     own = _own(subject) if subject.facts.hostname and len(subject.nodes) > 1 else None
-    local = {same(one.address) for one in subject.facts.addresses}
+    local = _local(subject.facts)
     for link in own.links if own else ():
         found = _found(link, subject.facts)
         if link.address is None and any(ip_address(one).is_loopback for one in found):

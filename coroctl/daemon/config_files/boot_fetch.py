@@ -75,10 +75,11 @@ def peers_of(conf: Path) -> Peers:
     """Read file and keys, and look names up, which may block. Raises ConfigError or KeyFileError."""
     loaded = read(conf)
     keys = load_keys(loaded.cluster.listener.keyfile)
-    links = link_addresses(loaded.cluster)
+    node = own_node(loaded, conf)
+    links = link_addresses(loaded.cluster, node)
     client = PullClient(keys, loaded.cluster.cluster_name, loaded.identity)
-    client.configure(links, loaded.cluster.listener.port)
-    return Peers(loaded, own_node(loaded, conf), client, keys, links)
+    client.configure(links, loaded.cluster.listener.port, links[node])
+    return Peers(loaded, node, client, keys, links)
 
 
 async def fetch(conf: Path, state: Path, say: Callable[[str], None]) -> bool:

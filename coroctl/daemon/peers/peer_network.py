@@ -14,6 +14,7 @@ from coroctl.daemon.node_config import Loaded, numeric, parsed
 from coroctl.daemon.peers.cluster_keys import Key, KeyFileError, load_keys, make_key, write
 from coroctl.daemon.peers.datagrams import Transport
 from coroctl.daemon.peers.encryption import Reason, state_tag
+from coroctl.daemon.peers.own_addresses import with_zones
 from coroctl.daemon.peers.tcp_client import PullClient
 from coroctl.daemon.peers.tcp_protocol import About, NewKeys, PullError, Question, Reply
 from coroctl.daemon.peers.tcp_server import PullServer
@@ -251,13 +252,14 @@ class PeerNetwork:
 
     def _use(self) -> None:
         before = self._links.get(self._node)
-        self._links = links = {
+        found = {
             node: tuple(numeric(one, look_up=False) or self._found.get(one, "") for one in addresses)
             for node, addresses in self._nodes().items()
         }
+        self._links = links = with_zones(found, self._node)
         if self._transport is not None:
             self._transport.configure(links, links.get(self._node, ()), self._port)
-        self.pull.configure(links, self._port)
+        self.pull.configure(links, self._port, links.get(self._node, ()))
         if self._server is not None:
             self._server.configure(links)
             if links.get(self._node) != before:

@@ -70,6 +70,8 @@ class PullClient:
         self._cluster_name = cluster_name
         self._peers: Mapping[NodeId, tuple[str, ...]] = {}
         self._port = 0
+        self._sources: dict[str, str] = {}
+        """For each address of a node, this node's address on the same link."""
         self._answered: dict[NodeId, str] = {}
         """The address of the link over which each node answered last."""
 
@@ -77,8 +79,12 @@ class PullClient:
         """From the next question on, encrypt with the first key and decrypt with all of them."""
         self._keys = keys
 
-    def configure(self, peers: Mapping[NodeId, tuple[str, ...]], port: int) -> None:
-        """Set each node's numeric addresses by link (empty: no such link), and the cluster's port."""
+    def configure(self, peers: Mapping[NodeId, tuple[str, ...]], port: int, own: Sequence[str] = ()) -> None:
+        """Set each node's numeric addresses by link (empty: no such link), and the cluster's port.
+
+        Connections come from `own`, this node's addresses: other nodes accept no other, and a device may have several.
+        """
+        self._sources = {one: source for links in peers.values() for one, source in zip(links, own, strict=False)}
         self._peers = peers
         self._port = port
 
@@ -256,7 +262,7 @@ class PullClient:
         raise _summed_up([failures[one] for one in self._peers[source] if one in failures])
 
     async def _say(self, address: str, question: Question) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        reader, writer = await connect(address, self._port)
+        reader, writer = await connect(address, self._port, self._sources.get(address, ""))
         try:
             tcp_protocol.send(
                 writer, seal_blob(self._keys[0], self._cluster_name, QUESTION, tcp_protocol.question_bytes(question))

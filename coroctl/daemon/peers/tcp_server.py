@@ -27,6 +27,7 @@ from coroctl.daemon.peers.tcp_protocol import (
     Question,
     Reply,
 )
+from coroctl.daemon.peers.udp_sockets import numeric
 from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
@@ -209,7 +210,7 @@ def _listening(address: str, port: int) -> socket.socket:
     try:
         listening.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         listening.setsockopt(*_FREEBIND[family], 1)
-        listening.bind((address, port))
+        listening.bind(numeric(address, port).name)
         listening.listen()
     except OSError:
         listening.close()

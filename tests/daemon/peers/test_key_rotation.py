@@ -86,7 +86,7 @@ class Cluster:
     async def rotate(self, without: frozenset[NodeId] = NOBODY_ELSE, at: NodeId = NODES[0]) -> str:
         """As the command does it; what was said."""
         loaded, keys = self.loaded(at), load_keys(self.file(at))
-        links, said = link_addresses(loaded.cluster), list[str]()
+        links, said = link_addresses(loaded.cluster, at), list[str]()
         client = PullClient(keys, loaded.cluster.cluster_name, loaded.identity)
         client.configure(links, loaded.cluster.listener.port)
         new = await rotate(Peers(loaded, at, client, keys, links), without, said.append)

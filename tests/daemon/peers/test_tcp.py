@@ -203,7 +203,7 @@ async def test_a_frozen_node_ends_the_pull_in_time(monkeypatch: pytest.MonkeyPat
 async def test_what_the_system_says_is_told_without_what_python_makes_of_it(monkeypatch: pytest.MonkeyPatch) -> None:
     """As asyncio raises it, where the node's network is gone."""
 
-    async def unreachable(address: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    async def unreachable(address: str, port: int, _source: str) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         raise OSError(errno.EHOSTUNREACH, f"Connect call failed ('{address}', {port})")
 
     monkeypatch.setattr(tcp_client, "connect", unreachable)
