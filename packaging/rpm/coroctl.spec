@@ -25,7 +25,8 @@ Requires(posttrans): systemd
 Recommends: %{any_python psutil}
 Recommends: iputils
 Recommends: logrotate
-Suggests: python3-libvirt
+# Not python3-libvirt by name: on EL 9 that is for Python 3.9, which cannot run coroctl.
+Suggests: %{any_python libvirt-python}
 Enhances: corosync
 
 %description
