@@ -109,6 +109,8 @@ class Reporter:
         """Record what has changed in the core's state."""
         self._term = state.voter_state.term
         self._recent_history.stepped(state, now_us(), time.time())
+        held, serving = state.role_change.has_resources, state.role_change.serving
+        self.hooks.resources_are(held=held, serving=serving, term=self._term, nodeid=state.instance.node)
         if state.environment.role is not self._role:
             former, self._role = self._role, state.environment.role
             self.hooks.role_is(self._role, former, term=self._term, nodeid=state.instance.node)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import subprocess
 import sys
 from typing import TYPE_CHECKING
 
@@ -10,7 +11,7 @@ import pytest
 
 from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.event_log.event_log import EventLog
-from coroctl.daemon.programs import hooks, outside_program
+from coroctl.daemon.programs import hooks, outside_program, run_program
 from coroctl.daemon.programs.hooks import Hook, Hooks, programs
 from coroctl.daemon.reporter import Reporter
 from coroctl.daemon.status.recent_history import RecentHistory
@@ -184,3 +185,29 @@ async def test_a_recovered_machine_and_an_alarm_about_machines_are_told(tmp_path
     await told.close()
     await event_log.close()
     assert out.read_text() == "recovered vm1\nalarm vm2 no node has 512 MiB free\n"
+
+
+@pytest.mark.parametrize(
+    ("states", "events"),
+    [("-T-T-", ["abort", "abort"]), ("-TS-", []), ("-TST-", []), ("S-", []), ("-TS-TT-", ["abort"])],
+)
+async def test_a_promotion_that_is_given_up_is_an_event(tmp_path: Path, states: str, events: list[str]) -> None:
+    """T: the node takes or gives up address and service; S: it serves."""
+    folder, out = tmp_path / "hooks.d", tmp_path / "out"
+    out.touch()
+    put(folder, "10-a", f'echo "$COROLISTENER_EVENT" >> {out}')
+    told = Hooks(Noted(), "n7", folder)
+    for state in states:
+        told.resources_are(held=state != "-", serving=state == "S")
+    await told.close()
+    assert out.read_text().split() == events
+
+
+def test_a_program_that_starts_after_its_caller_gave_up_is_not_run(tmp_path: Path) -> None:
+    """The caller's descriptor may lead to any other file by then."""
+    program, other = put(tmp_path, "agent", f"touch {tmp_path}/ran"), tmp_path / "other"
+    other.write_text("kept")
+    command = [sys.executable, "-IS", run_program.__file__, "5", str(program), str(other), "0:1"]
+    ended = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert "its caller no longer waits" in ended.stderr
+    assert (other.read_text(), (tmp_path / "ran").exists()) == ("kept", False)

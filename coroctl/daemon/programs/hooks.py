@@ -41,6 +41,8 @@ class Hook(Enum):
     PROMOTE = "promote"
     """This node has become master: address and service are here."""
     DEMOTE = "demote"
+    ABORT = "abort"
+    """A promotion was given up before this node served. Neither PROMOTE nor DEMOTE is fired for it."""
     SUSPEND = "suspend"
     """This node has lost quorum, or an operator has suspended it."""
     RESUME = "resume"
@@ -62,6 +64,8 @@ class Hooks:
         self._folder = folder
         self._waiting: asyncio.Queue[tuple[Hook, dict[str, str]]] = asyncio.Queue()
         self._task: asyncio.Task[None] | None = None
+        self._has_resources = False
+        self._promoting = False
 
     def fire(self, hook: Hook, **details: object) -> None:
         """Queue an event. Programs get `details` as environment variables, with their names in capitals."""
@@ -85,6 +89,13 @@ class Hooks:
             self.fire(Hook.SUSPEND, **details)
         if role is Role.MASTER:
             self.fire(Hook.PROMOTE, **details)
+
+    def resources_are(self, *, held: bool, serving: bool, **details: object) -> None:
+        """Queue ABORT if this node gives address and service up without having served since it began to take them."""
+        if self._promoting and not held:
+            self.fire(Hook.ABORT, **details)
+        self._promoting = held and not serving and (self._promoting or not self._has_resources)
+        self._has_resources = held
 
     async def close(self) -> None:
         """Wait up to `CLOSE_S` seconds for queued events; a program that takes longer runs on without the daemon."""

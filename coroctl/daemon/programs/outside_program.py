@@ -2,12 +2,16 @@
 
 Where systemd runs, the program runs as a transient unit of its own: the daemon's sandbox has no devices and hardly any
 rights, and systemd cleans up a program that hangs or leaves processes behind.
+
+That needs no D-Bus daemon. systemd-run uses the bus for --pipe and --wait, and otherwise systemd's private socket. So
+the unit is a oneshot, whose start lasts until it is over, and input and output pass through a file in memory.
 """
 
 from __future__ import annotations
 
 import asyncio
 import json
+import os
 import sys
 from contextlib import suppress
 from pathlib import Path
@@ -49,27 +53,39 @@ async def run(
     """
     systemd = await asyncio.to_thread(SYSTEMD.is_dir)
     try:
-        process = await asyncio.create_subprocess_exec(
-            *(_outside(timeout_s, description, unit, environment) if systemd else ()),
-            *(sys.executable, "-IS", run_program.__file__, str(timeout_s), str(program)),
-            stdin=asyncio.subprocess.PIPE,
-            stdout=asyncio.subprocess.PIPE,
-            stderr=asyncio.subprocess.PIPE,
-            env={**ENVIRONMENT, **environment},
-        )
-    except OSError as error:
-        return Said(None, f"{error.filename}: {error.strerror}", begun=False)
-    try:
-        async with asyncio.timeout(timeout_s + BEYOND_S):
-            output, complaints = await process.communicate(given)
+        with os.fdopen(os.memfd_create("program"), "r+b", buffering=0) as exchange:
+            exchange.write(given)
+            file = (f"/proc/{os.getpid()}/fd/{exchange.fileno()}", run_program.inode_of(exchange.fileno()))
+            command = (
+                *(_outside(timeout_s, description, unit, environment) if systemd else ()),
+                *(sys.executable, "-IS", run_program.__file__, str(timeout_s), str(program), *file),
+            )
+            complaints = await _to_its_end(command, environment, timeout_s + BEYOND_S)
+            output = exchange.read()
     except TimeoutError:
         return Said(None, "systemd did not end it in time")
-    finally:
-        await _let_go(process)
+    except OSError as error:
+        return Said(None, f"{error.filename or program}: {error.strerror}", begun=False)
     try:
         return Said(**json.loads(output))
     except (ValueError, TypeError):
         return Said(None, complaints.decode(errors="replace").strip() or "it ended without an answer", begun=False)
+
+
+async def _to_its_end(command: tuple[str, ...], environment: Mapping[str, str], timeout_s: float) -> bytes:
+    """Run a command, and return its standard error. Raises OSError or TimeoutError."""
+    process = await asyncio.create_subprocess_exec(
+        *command,
+        stdin=asyncio.subprocess.DEVNULL,
+        stdout=asyncio.subprocess.DEVNULL,
+        stderr=asyncio.subprocess.PIPE,
+        env={**ENVIRONMENT, **environment},
+    )
+    try:
+        async with asyncio.timeout(timeout_s):
+            return (await process.communicate())[1]
+    finally:
+        await _let_go(process)
 
 
 async def _let_go(process: asyncio.subprocess.Process) -> None:
@@ -81,12 +97,12 @@ async def _let_go(process: asyncio.subprocess.Process) -> None:
 
 
 def _outside(timeout_s: float, description: str, unit: str, environment: Mapping[str, str]) -> tuple[str, ...]:
-    """Return the words that run a command in its own unit. No --wait, which needs D-Bus: the pipes end with it."""
+    """Return the words that run a command in its own unit, and wait until that unit is over."""
     return (
-        "systemd-run", "--quiet", "--collect", "--pipe", "--service-type=exec",
+        "systemd-run", "--quiet", "--collect", "--service-type=oneshot",
         *([f"--unit={unit}"] if unit else []),
         f"--description={description}",
-        f"--property=RuntimeMaxSec={timeout_s + BEYOND_S / 2:g}",
+        f"--property=TimeoutStartSec={timeout_s + BEYOND_S / 2:g}",
         "--property=TimeoutStopSec=2", "--property=SendSIGKILL=yes",
         *(f"--setenv={name}={value}" for name, value in environment.items()), "--",
     )  # fmt: skip

@@ -76,3 +76,12 @@ def test_a_call_whose_unit_is_ended_by_somebody_else_proves_nothing(tmp_path: Pa
     device = Device(agent(tmp_path, f"systemctl {kind} corolistener-fence-{NODE}.service; sleep 987"), 20, ())
     outcome = asyncio.run(fence(NODE, device))
     assert (outcome.off, outcome.power) == (False, Power.UNKNOWN)
+
+
+def test_an_agent_is_called_without_d_bus(tmp_path: Path) -> None:
+    """The caller sees an empty /run/dbus, as on a host without the bus."""
+    program = agent(tmp_path, "grep -q action=off && exit 0; exit 2")
+    hidden = ("unshare", "--mount", "sh", "-ec", 'mkdir -p /run/dbus; mount -t tmpfs none /run/dbus; exec "$@"', "sh")
+    command = (*hidden, "env", f"PYTHONPATH={TOP}", sys.executable, "-c", CALL, str(program))
+    run = subprocess.run(command, check=False, capture_output=True, text=True, timeout=60)
+    assert "Outcome(off=True" in run.stdout, run.stdout + run.stderr
