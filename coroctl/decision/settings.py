@@ -107,7 +107,7 @@ class Settings(NamedTuple):
     migrates: bool = False
     """`migration_uri` is set."""
     read_only: bool = False
-    """Proxmox VE distributes corosync.conf, so this node neither edits nor replaces it. Implies `failback`."""
+    """Proxmox VE distributes corosync.conf, so this node neither edits nor replaces it (C10). Implies `failback`."""
 
     @property
     def promise_us(self) -> int:

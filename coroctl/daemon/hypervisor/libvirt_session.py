@@ -8,6 +8,7 @@ Changes are reported from libvirt's event thread.
 from __future__ import annotations
 
 import contextlib
+import sys
 import threading
 from functools import cache
 from typing import TYPE_CHECKING, Any
@@ -75,7 +76,7 @@ def library() -> Any:
     try:
         import libvirt
     except ImportError as error:
-        install = "pip install coroctl[libvirt], or Debian's python3-libvirt"
+        install = f"pip install coroctl[libvirt] with {sys.executable}, or python3-libvirt if it is for that Python"
         raise HypervisorAway(f"libvirt-python is not installed: {install} ({error})") from None
     libvirt.registerErrorHandler(lambda *_: None, None)  # else it writes them to stderr as well
     libvirt.virEventRegisterDefaultImpl()
