@@ -32,8 +32,8 @@ def findings(data: bytes, file: str) -> Iterator[Finding]:
             )
 
 
-def described(found: Members) -> Iterator[str]:
-    """Yield the lines that show the members."""
+def described(found: Members, *, fenced: bool) -> Iterator[str]:
+    """Yield the lines that show the members. `fenced`: the cluster has a fence agent."""
     if found.members:
         yield "The service consists of these units. They start in this order on the master, and stop in reverse:"
     for member in found.members:
@@ -41,9 +41,9 @@ def described(found: Members) -> Iterator[str]:
         yield plain("  " + ", ".join((member.name, *notes)))
     for name in found.boot_mounts:
         yield plain(f"{name} is left alone, because the boot mounts it. If the nodes share its disk, make it noauto.")
-    if any(member.shared_disk for member in found.members):
+    if not fenced and any(member.shared_disk for member in found.members):
         yield "After a master has failed, no node mounts that device until you run coroctl confirm-dead."
-        yield "For a failover without you, set fencing: agent (corolistener.conf(5))."
+        yield "For an automatic failover, give --fencing agent."
 
 
 def lasting_names(service: str, found: Members) -> str:

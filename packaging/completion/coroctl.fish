@@ -134,6 +134,7 @@ complete -c coroctl -n '_shtab_coroctl_using init' -l service -x -d 'the systemd
 complete -c coroctl -n '_shtab_coroctl_using init' -l manager-conf -xka "(__fish_complete_path (commandline -ct))" -d 'the manager'"'"'s own file, whose CloudIpDev and CloudMask count'
 complete -c coroctl -n '_shtab_coroctl_using init' -l ping-target -x -d 'a node that does not reach it does not become master'
 complete -c coroctl -n '_shtab_coroctl_using init' -l failback -x -d 'whether the node with the largest priority takes the role back'
+complete -c coroctl -n '_shtab_coroctl_using init' -l fencing -x -d 'agent: a fence agent switches a failed master off, as a shared disk needs'
 complete -c coroctl -n '_shtab_coroctl_using init' -l lease-ms -x -d 'how long a dead master is waited for; default 1000'
 complete -c coroctl -n '_shtab_coroctl_using init' -l heartbeat-ms -x -d 'default 200'
 complete -c coroctl -n '_shtab_coroctl_using init' -l port -x -d 'UDP and TCP between the nodes; default 420, which only root can bind'

@@ -6,22 +6,21 @@ import asyncio
 import threading
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.service.systemd_unit import ServiceError, SystemdUnit
-
-from coroctl.daemon import master_resources, master_steps
 from coroctl.daemon.master_steps import Master
 from coroctl.daemon.node_config import MasterConfig
-from coroctl.daemon.service import systemd_unit
+from coroctl.daemon.service import drop_ins, systemctl
 from coroctl.daemon.service.lock_files import SERVICE_LOCK
 from coroctl.daemon.service.supervisors import GuardLink
+from coroctl.daemon.service.systemctl import ServiceError
+from coroctl.daemon.service.unit_keeper import UnitKeeper
+from coroctl.daemon.state.runtime_file import GuardFacts, RunFile, read_facts
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.actions import Step
+from coroctl.decision.lease_types import RuntimeState
 from coroctl.decision.state import RoleChange
 
 if TYPE_CHECKING:
     from pathlib import Path
-
-    import pytest
 
     from coroctl.daemon.event_log.entries import Level, Value
     from coroctl.decision.events import Event
@@ -89,62 +88,46 @@ async def test_new_checks_count_at_once_unless_they_are_for_another_service(tmp_
     guard.close()
 
 
-async def test_a_new_configuration_needs_systemd_only_for_a_new_unit_and_waits_for_it(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    asked: list[str] = []
-    warnings: list[Value] = []
-    prepared = asyncio.Event()
-
-    async def answers_the_third_time(service: SystemdUnit, _note: object) -> None:
-        asked.append(service.unit)
-        if len(asked) < 3:
-            raise ServiceError("systemd does not answer")
-        prepared.set()
-
-    def note(level: Level, name: str, **details: Value) -> None:
-        warnings.append(details["text"])
-
-    monkeypatch.setattr(master_resources, "prepare", answers_the_third_time)
-    monkeypatch.setattr(master_steps, "PREPARE_AGAIN_S", 0)
+async def test_the_same_service_is_kept_under_a_new_configuration(tmp_path):
     first = MasterConfig("", 32, "", "coroctl-a.service", 30, 30, 500, (), str(tmp_path), "")
     guard, tasks = GuardLink(tmp_path / "guard"), Tasks()
-    master = Master(first, unposted, tmp_path / "run.json", guard, note, unasked, tasks)
-    unit = master.resources.service
+    master = Master(first, unposted, tmp_path / "run.json", guard, unheard, unasked, tasks)
+    service = master.resources.service
     master.configure(first._replace(lock_dir="/elsewhere"))
     master.stepped(RoleChange())
-    await asyncio.gather(*tasks._tasks)
-    assert (master.resources.config.lock_dir, master.resources.service, asked) == ("/elsewhere", unit, [])
+    assert (master.resources.config.lock_dir, master.resources.service) == ("/elsewhere", service)
     master.configure(first._replace(service="coroctl-b.service"))
     master.stepped(RoleChange())
-    await asyncio.wait_for(prepared.wait(), DEADLINE_S)
-    assert (asked, warnings) == (["coroctl-b.service"] * 3, ["systemd does not answer"])
+    assert master.resources.service.name == "coroctl-b.service"
     await tasks.close()
     guard.close()
 
 
-async def test_a_former_unit_is_freed_although_the_first_reload_fails(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    calls: list[str] = []
+async def test_a_restarted_daemon_knows_the_disk_and_the_units_of_its_previous_run(tmp_path):
+    config = MasterConfig("", 32, "", "new.service", 30, 30, 500, (), str(tmp_path), "")
+    run, units = RuntimeState(1, 1, None, 0, 0, 0), ("srv.mount", "old.service")
+    RunFile(tmp_path / "run.json").write(run, GuardFacts("old.service", "", 0, "", "", True, units, True))
+    guard = GuardLink(tmp_path / "guard")
+    master = Master(config, unposted, tmp_path / "run.json", guard, unheard, unasked, Tasks())
+    assert master.shared_disk
+    assert not await master.serving()
+    master.write_run(run)
+    assert read_facts(tmp_path / "run.json").units == units
+    guard.close()
 
-    async def systemctl(*words: str, timeout_s: float | None) -> tuple[int, str]:
+
+async def test_former_units_are_freed_although_the_first_reload_fails(tmp_path, monkeypatch):
+    calls, warnings = [], []
+
+    async def run(*words, timeout_s):
         calls.append(words[0])
         if len(calls) == 1:
-            raise ServiceError(f"systemd does not answer within {timeout_s} s")
+            raise ServiceError("systemd does not answer")
         return 0, ""
 
-    monkeypatch.setattr(systemd_unit, "_systemctl", systemctl)
-    monkeypatch.setattr(master_steps, "PREPARE_AGAIN_S", 0)
-    drop_in = tmp_path / "a.service.d" / systemd_unit.DROP_IN
-    drop_in.parent.mkdir()
-    drop_in.touch()
-    first = MasterConfig("", 32, "", "a.service", 30, 30, 500, (), str(tmp_path), "")
-    guard, tasks = GuardLink(tmp_path / "guard"), Tasks()
-    master = Master(first, unposted, tmp_path / "run.json", guard, lambda *_, **__: None, unasked, tasks)
-    master.resources = master.resources._replace(service=SystemdUnit("a.service", tmp_path))
-    master.configure(first._replace(service=""))
-    master.stepped(RoleChange())
-    await asyncio.gather(*tasks._tasks)
-    guard.close()
-    assert (calls, drop_in.parent.exists()) == (["daemon-reload"] * 2, False)
+    monkeypatch.setattr(systemctl, "run", run)
+    monkeypatch.setattr(drop_ins, "UNITS", tmp_path)
+    drop_ins.write(["a.service", "srv.mount"])
+    keeper = UnitKeeper(lambda: (None, 30), warnings.append)
+    assert [await keeper.look(tidy=True) for _ in range(3)] == [False, True, True]
+    assert (calls, warnings, list(tmp_path.iterdir())) == (["daemon-reload"] * 2, ["systemd does not answer"], [])

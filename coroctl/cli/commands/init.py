@@ -37,6 +37,7 @@ OPTIONS = {
     "manager_conf": ("PATH", "the manager's own file, whose CloudIpDev and CloudMask count"),
     "ping_target": ("ADDRESS", "a node that does not reach it does not become master"),
     "failback": ("on|off", "whether the node with the largest priority takes the role back"),
+    "fencing": ("none|agent", "agent: a fence agent switches a failed master off, as a shared disk needs"),
     "lease_ms": ("MS", f"how long a dead master is waited for; default {default_of(SECTION, 'lease_ms')}"),
     "heartbeat_ms": ("MS", f"default {default_of(SECTION, 'heartbeat_ms')}"),
     "port": ("PORT", f"UDP and TCP between the nodes; default {PRIVILEGED_PORT}, which only root can bind"),
@@ -105,6 +106,8 @@ def run(args: argparse.Namespace) -> int:
         print("\n".join(in_lines(diff(document, Document.parse(after, "as it would be")))), flush=True)
         if not _is_sound(after, args.file):
             return refuse("a file with errors is not written")
+        for line in service_units.described(found, fenced=keys.get("fencing") == "agent"):
+            print(line, flush=True)
         _insist_guarded(found, problems, forced=args.force)
         if args.dry_run:
             return EXIT_OK
@@ -139,9 +142,7 @@ def _examined(keys: Mapping[str, str], ports: list[int]) -> tuple[Members, list[
 
 
 def _insist_guarded(found: Members, problems: list[Problem], *, forced: bool) -> None:
-    """Show the members and their problems. The next steps disable the listed units, so those are no problem yet."""
-    for line in service_units.described(found):
-        print(line, flush=True)
+    """Show the problems of the members. The next steps disable the listed units, so those are no problem yet."""
     if found.refusal:
         raise Refused(found.refusal)
     disabled = tuple(f"systemctl disable {name}" for name in found.listed)
@@ -249,12 +250,18 @@ def next_steps(file: Path, loaded: Loaded, manager: FileManager | None, found: M
     """Return the commands with which a person makes the cluster load the file and starts the daemons."""
     cluster, conf = loaded.cluster, plain(str(file))
     key = plain(cluster.listener.keyfile)
+    fences, fence_conf = cluster.listener.fencing == "agent", plain(cluster.listener.fence_conf)
     others = " ".join(plain(node.address) for node in cluster.nodes if node.nodeid != _own(loaded, file))
     # From now on the daemon starts the service, and only on the master.
     start = service_units.stop_commands(cluster.listener.service or "", found)
     start.append("systemctl enable --now corolistener")
     return [
         f"{conf} is written, version {cluster.config_version}, and not loaded yet.",
+        *(
+            [f"Write {fence_conf} on every node (corolistener.conf(5)); coroctl fence test checks it."]
+            if fences
+            else []
+        ),
         f"Open UDP and TCP port {cluster.listener.port} between the nodes. Then run here, as root:",
         *([] if Path(key).exists() else ["  coroctl keygen"]),
         *([] if manager or file.resolve() == Path(DEFAULT_FILE).resolve() else [f"  cp {conf} {DEFAULT_FILE}"]),

@@ -25,6 +25,7 @@ RTNLGRP_LINK = 1
 RTNLGRP_IPV4_IFADDR = 5
 
 _RTM_GETLINK = 18
+_RTM_SETLINK = 19
 _RTM_GETADDR = 22
 _NLMSG_ERROR = 2
 _NLMSG_DONE = 3
@@ -39,6 +40,9 @@ _IFA_CACHEINFO = 6
 _IFA_FLAGS = 8
 _IFA_RT_PRIORITY = 9
 _IFLA_ADDRESS = 1
+_IFLA_AF_SPEC = 26
+_IFLA_INET_CONF = 1
+_DEVCONF_PROMOTE_SECONDARIES = 20
 _METRIC = 65535
 """Of the route to the address's network: any route that the node has there itself is preferred."""
 _IFA_F_NOPREFIXROUTE = 0x200
@@ -86,6 +90,16 @@ def set_address(held: Held, seconds: int, *, route: bool = False) -> None:
 def delete_address(held: Held) -> None:
     """Remove an address. Raises OSError with EADDRNOTAVAIL or ENODEV if it did not exist."""
     for _ in exchange(RTM_DELADDR, _ACK, _address(held)):
+        pass
+
+
+def promote_secondaries(device: int) -> None:
+    """Set net.ipv4.conf.DEVICE.promote_secondaries. The daemon's sandbox cannot write to /proc/sys."""
+    setting = attribute(_IFLA_INET_CONF, attribute(_DEVCONF_PROMOTE_SECONDARIES, struct.pack("=I", 1)))
+    body = _IFINFO.pack(socket.AF_UNSPEC, 0, device, 0, 0) + attribute(
+        _IFLA_AF_SPEC, attribute(socket.AF_INET, setting)
+    )
+    for _ in exchange(_RTM_SETLINK, _ACK, body):
         pass
 
 

@@ -279,15 +279,20 @@ def kill_all(units: Iterable[str]) -> set[int]:
 
 
 def kill_group(unit: str) -> set[int]:
-    """Send SIGKILL to every process in a unit's control group. Return the processes found; empty: none is left."""
-    found: set[int] = set()
-    for group in groups(unit):
-        found.update(_processes(group))
+    """Send SIGKILL to every process in a unit's control group. Return the processes found; empty: none is left.
+
+    It strikes once, since systemd starts ExecStopPost= in the same group a millisecond later.
+    """
+    paths = groups(unit)
+    found = {pid for group in paths for pid in _processes(group)}
+    for group in paths:
         try:
             with open(f"{group}/cgroup.kill", "w") as switch:  # noqa: PTH123
                 switch.write("1")
         except OSError:  # cgroup v1 has no cgroup.kill; or the group has just gone
-            _kill(_processes(group))
+            continue
+        return found
+    _kill(found)
     return found
 
 

@@ -114,6 +114,8 @@ class Address:
     def _add(self, ends_us: int) -> tuple[str, ...]:
         device = self._device()
         preflight(self.address, self.prefix, self.device, _written(rtnetlink.addresses(device)))
+        if self.prefix < 32 and not _promotes(self.device):
+            rtnetlink.promote_secondaries(device)  # An own address that comes later must not go with this one.
         wanted = Held(device, self.address, self.prefix)
         strays = [one for one in rtnetlink.addresses() if one.address == self.address and one != wanted]
         for stray in strays:

@@ -188,6 +188,18 @@ def test_nothing_of_a_master_outlives_its_lease(units: Units, guarded: Guarded, 
     assert stranger.ended_by(now_us()) is None
 
 
+def test_every_member_is_killed_and_no_mount_may_start_any_more(units, guarded, link):
+    first, second, fuse = units.run("t-first.service"), units.run("t-second.scope"), units.run("t-data.mount")
+    (guarded.folder / guard.PERMIT).touch()
+    guarded.write(now_us(), units=["t-data.mount", "t-first.service", "t-second.scope"])
+    link.nudge()
+    assert "2 of t-data.mount t-first.service t-second.scope" in guarded.process.stderr.readline()
+    assert first.ended()
+    assert second.ended()
+    assert fuse.ended_by(now_us()) is None
+    assert not (guarded.folder / guard.PERMIT).exists()
+
+
 def test_a_renewed_lease_is_left_alone(units: Units, guarded: Guarded, link: GuardLink) -> None:
     manager = units.run(SERVICE)
     guarded.write(now_us() + SOON_US)

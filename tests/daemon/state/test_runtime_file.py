@@ -62,6 +62,8 @@ def test_the_keys_are_those_that_the_guard_knows(tmp_path: Path) -> None:
         "device": "vmbr0",
         "lock": "/tmp/.lock.vmmgr.service",
         "may_start": False,
+        "units": [],
+        "shared_disk": False,
     }
     assert (tmp_path / "run.json").stat().st_mode & 0o777 == 0o600
 

@@ -34,16 +34,16 @@ async def refreshed(address: Address, lifetime_us: int) -> None:
 
 
 @in_namespace
-async def test_it_comes_deprecated_without_a_route_and_with_a_lifetime_in_whole_seconds_rounded_up() -> None:
+async def test_it_comes_deprecated_with_its_route_and_with_a_lifetime_in_whole_seconds_rounded_up() -> None:
     cable()
     address = Address(ADDRESS, 24, DEVICE)
     assert await address.add(1_500_000) == ()
     assert await address.present()
     line = next(one for one in shown().splitlines() if ADDRESS in one)
     assert f"{ADDRESS}/24" in line
-    for part in ("deprecated", "dynamic", "noprefixroute", "valid_lft 2sec", "preferred_lft 0sec"):
+    for part in ("deprecated", "dynamic", "valid_lft 2sec", "preferred_lft 0sec"):
         assert part in line
-    assert "10.9.9.0/24" not in ip("ip route")
+    assert "metric 65535" in ip("ip route show 10.9.9.0/24")
     await refreshed(address, 60_000_000)
     assert "valid_lft 60sec" in shown()
     await address.add(5_000_000)
@@ -52,7 +52,39 @@ async def test_it_comes_deprecated_without_a_route_and_with_a_lifetime_in_whole_
     assert not await address.present()
     assert ADDRESS not in shown()
     assert OWN in shown()
+    assert not ip("ip route show 10.9.9.0/24")
     await address.remove()
+
+
+@in_namespace
+async def test_the_nodes_own_traffic_keeps_its_source_whatever_the_mask():
+    cable()
+    ip(f"sysctl -q -w net.ipv4.conf.{DEVICE}.promote_secondaries=1")
+    for prefix in (16, 24, 25, 32):
+        address = Address("10.9.0.100", prefix, DEVICE)
+        await address.add(60_000_000)
+        assert f"src {OWN}" in ip("ip route get 10.9.0.77"), prefix
+        await address.remove()
+
+
+@in_namespace
+async def test_clients_are_reached_when_the_device_loses_its_own_address():
+    cable()
+    ip(f"sysctl -q -w net.ipv4.conf.{DEVICE}.promote_secondaries=1")
+    await Address("10.9.0.100", 24, DEVICE).add(60_000_000)
+    ip(f"ip address del {OWN}/24 dev {DEVICE}")
+    assert "src 10.9.0.100" in ip("ip route get 10.9.0.77")
+
+
+@in_namespace
+async def test_an_own_address_that_comes_later_does_not_go_with_it():
+    cable()
+    ip(f"sysctl -q -w net.ipv4.conf.{DEVICE}.promote_secondaries=0 net.ipv4.conf.all.promote_secondaries=0")
+    address = Address(ADDRESS, 24, DEVICE)
+    await address.add(60_000_000)
+    ip(f"ip address add 10.9.9.1/24 dev {DEVICE}")
+    await address.remove()
+    assert "src 10.9.9.1" in ip("ip route get 10.9.9.77")
 
 
 @in_namespace
@@ -68,7 +100,7 @@ async def test_the_kernel_takes_it_away_when_its_time_is_over() -> None:
         address = Address(ADDRESS, 32, DEVICE)
         gone: list[bool] = []
         received: list[bool] = []
-        watch = AddressWatch(address, lambda: gone.append(True), received.append, lambda: None)
+        watch = AddressWatch(address, lambda: gone.append(True), received.append, lambda: None, lambda: None)
         await watch.start()
         await address.add(1_000_000)
         until = now_us() + 1_000_000
@@ -203,7 +235,10 @@ class Received:
     def __init__(self, address: Address) -> None:
         self.queue = asyncio.Queue[str]()
         put = self.queue.put_nowait
-        self.watch = AddressWatch(address, lambda: put("gone"), lambda up: put(f"carrier {up}"), lambda: put("back"))
+        self.moved = asyncio.Event()
+        self.watch = AddressWatch(
+            address, lambda: put("gone"), lambda up: put(f"carrier {up}"), lambda: put("back"), self.moved.set
+        )
 
     async def next(self) -> str:
         """The next word."""
@@ -257,6 +292,24 @@ async def test_carrier_is_told_at_start_and_on_every_change() -> None:
     ip(f"ip link set {FAR} up")
     assert await received.next() == "carrier True"
     assert received.queue.empty()
+    received.watch.stop()
+
+
+@in_namespace
+async def test_a_new_mac_address_and_a_returning_carrier_call_for_an_announcement():
+    cable()
+    ip(f"ip link set {FAR} up")
+    received = Received(Address(ADDRESS, 32, DEVICE))
+    await received.watch.start()
+    assert await received.next() == "carrier True"
+    ip(f"ip link set {DEVICE} mtu 1400")
+    ip(f"ip link set {FAR} down")
+    assert await received.next() == "carrier False"
+    assert not received.moved.is_set()
+    for command in (f"ip link set {FAR} up", f"ip link set {DEVICE} address 02:00:00:00:77:01"):
+        ip(command)
+        await asyncio.wait_for(received.moved.wait(), 100)
+        received.moved.clear()
     received.watch.stop()
 
 

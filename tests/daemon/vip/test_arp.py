@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from coroctl.daemon.clock import now_us
+from coroctl.daemon.vip import arp
 from coroctl.daemon.vip.arp import (
     Announcer,
     ConflictWatch,
@@ -178,6 +179,23 @@ async def test_a_stranger_who_announces_the_address_is_told_once() -> None:
     assert await asyncio.wait_for(found.get(), 100) == "02:aa:bb:cc:dd:ee"
     assert await asyncio.wait_for(found.get(), 100) == "02:aa:bb:cc:dd:ef"
     assert found.empty()
+    watch.stop()
+
+
+@in_namespace
+async def test_a_conflict_stands_until_the_other_host_stops_answering_and_our_other_devices_are_none():
+    arp._IN_CONFLICT_S = 0.01  # in this test's own process
+    cable()
+    ip(f"ip link set {FAR} up")
+    watch, found = await conflicting()
+    with packet_socket(FAR) as far:
+        far.send(announcements(mac_of(far), ADDRESS)[1])
+        far.send(announcements(MAC, ADDRESS)[1])
+    assert await asyncio.wait_for(found.get(), 100) == "02:aa:bb:cc:dd:ee"
+    assert watch.others == ["02:aa:bb:cc:dd:ee"]
+    async with asyncio.timeout(100):
+        while watch.others:
+            await asyncio.sleep(0)
     watch.stop()
 
 

@@ -105,7 +105,7 @@ async def test_the_watch_on_the_device_feeds_it() -> None:
     cable()
     received = asyncio.Queue[events.Uplink]()
     uplink = told_to(received, None)
-    watch = AddressWatch(Address(ADDRESS, 32, DEVICE), lambda: None, uplink.carrier, lambda: None)
+    watch = AddressWatch(Address(ADDRESS, 32, DEVICE), lambda: None, uplink.carrier, lambda: None, lambda: None)
     await watch.start()
     assert await asyncio.wait_for(received.get(), 100) == events.Uplink(carrier=False)
     ip(f"ip link set {FAR} up")

@@ -1,0 +1,306 @@
+"""The service as units of a real systemd: started under a lease, stopped, and killed whatever it is doing."""
+
+from __future__ import annotations
+
+import asyncio
+import subprocess
+import time
+from pathlib import Path
+
+import pytest
+
+from coroctl.daemon.clock import TooLate, now_us
+from coroctl.daemon.node_config import MasterConfig
+from coroctl.daemon.service import guard, members, service_watch
+from coroctl.daemon.service import systemctl as systemd
+from coroctl.daemon.service.service_set import Limits, ServiceSet
+from coroctl.daemon.service.systemctl import ServiceError
+from coroctl.daemon.service.unit_checks import Fault
+from tests.on_node.daemon.units import PATIENT, SLEEP, STUBBORN, TMPFS, is_dead, note, noted, systemctl, until
+
+UNIT = "t-a.service"
+MOUNT = "srv-t1.mount"
+ALWAYS = "Restart=always\nRestartSec=0\n"
+QUICK_MS = 500
+
+
+async def one(units, text):
+    return await units.service(UNIT, {UNIT: text})
+
+
+async def kill(service, limits=PATIENT, **how):
+    await service.kill(limits, lambda: None, **how)
+
+
+def step(name):
+    return f"[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart={note(f'+{name}')}\nExecStop={note(f'-{name}')}\n"
+
+
+async def test_it_starts_and_stops(units):
+    service = await one(units, SLEEP)
+    assert not await ServiceSet(UNIT, units.owner).resume()
+    await service.start(now_us() + 60_000_000, 60)
+    assert await ServiceSet(UNIT, units.owner).resume()
+    assert len(guard.processes(UNIT)) == 1
+    await service.start(0, 60)
+    await service.stop(60)
+    assert is_dead(UNIT)
+    await service.stop(60)
+
+
+@pytest.mark.parametrize("end", [lambda service: service.stop(60), kill], ids=["stop", "kill"])
+async def test_a_list_starts_in_order_and_stops_in_reverse(units, end):
+    files = {"t-1.service": step(1), MOUNT: TMPFS.format("t1"), "t-2.service": step(2), UNIT: SLEEP}
+    files["t-once.service"] = f"[Service]\nType=oneshot\nExecStart={note('once')}\n"
+    service = await units.service(f"t-1.service, {MOUNT} t-once.service,t-2.service {UNIT}", files)
+    await service.start(0, 60)
+    assert Path("/srv/t1").is_mount()
+    await end(service)
+    assert noted() == ["+1", "once", "+2", "-2", "-1"]
+    assert all(map(is_dead, files))
+
+
+async def test_no_member_starts_without_the_lease(units):
+    files = {
+        "t-app.target": f"[Unit]\nWants={UNIT}\n",
+        UNIT: f"[Unit]\nRequiresMountsFor=/srv/t1\n{SLEEP}",
+        "t-part.service": f"[Unit]\nPartOf={UNIT}\n{SLEEP}",
+        f"{UNIT}.wants/t-part.service": Path("../t-part.service"),
+        MOUNT: TMPFS.format("t1"),
+    }
+    service = await units.service("t-app.target", files)
+    assert set(service.units) == {"t-app.target", UNIT, "t-part.service", MOUNT}
+    units.owner.permit(may_start=False)
+    for unit in service.units:
+        systemctl("start", unit)  # as an administrator or a timer would
+    await until(lambda: all(map(is_dead, service.units)))  # once their conditions have run
+    await service.start(0, 60)
+    assert not any(map(is_dead, service.units))
+
+
+async def test_a_lease_that_has_ended_starts_nothing(units):
+    service = await one(units, SLEEP)
+    with pytest.raises(TooLate, match="the lease has ended"):
+        await service.start(now_us(), 10)
+    units.owner.lease_s = -0.001
+    with pytest.raises(ServiceError, match="refused"):
+        await service.start(0, 60)
+    assert is_dead(UNIT)
+
+
+async def test_restarted_by_systemd_it_asks_for_the_lease_again(units):
+    service = await one(units, SLEEP + ALWAYS)
+    await service.start(0, 60)
+    units.owner.permit(may_start=False)
+    guard.kill_group(UNIT)
+    await until(lambda: is_dead(UNIT))
+
+
+async def test_without_systemd_it_has_ended_only_if_no_start_was_permitted(units, monkeypatch):
+    async def silent(*words, **_limit):
+        raise ServiceError(f"systemd does not answer: systemctl {words[0]}")
+
+    service = await one(units, SLEEP)
+    await kill(service)
+    with monkeypatch.context() as hanging:
+        hanging.setattr(systemd, "run", silent)
+        with pytest.raises(ServiceError, match="does not answer"):
+            await service.start(0, 60)
+        assert not units.owner.permits
+        await kill(service)
+        await service.stop(60)
+        assert not await service.resume()
+    await service.start(0, 60)
+    guard.kill_group(UNIT)
+    await until(lambda: not guard.processes(UNIT))
+    monkeypatch.setattr(systemd, "run", silent)
+    with pytest.raises(ServiceError, match="does not answer"):
+        await kill(service)
+
+
+async def test_what_runs_on_a_slave_is_ended(units):
+    service = await units.service(f"{MOUNT} {UNIT}", {UNIT: SLEEP, MOUNT: TMPFS.format("t1")})
+    await kill(service)
+    units.owner.permit(may_start=True)
+    systemctl("start", UNIT)
+    await kill(service)
+    assert is_dead(UNIT)
+    Path("/srv/t1").mkdir(exist_ok=True)
+    subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/srv/t1"], check=True)  # mount(8) does not ask systemd
+    await until(lambda: not is_dead(MOUNT))
+    await service.hold_back()
+    await service.tidy(60)
+    assert not Path("/srv/t1").is_mount()
+    await service.start(0, 60)
+    await service.hold_back()
+    await service.tidy(60)
+    assert not is_dead(UNIT)
+
+
+async def test_the_kill_of_an_alias_is_quick_and_final(units):
+    service = await units.service("t-alias.service", {UNIT: STUBBORN + ALWAYS, "t-alias.service": Path(UNIT)})
+    took_ms = []
+    while len(took_ms) < 10 and min(took_ms, default=QUICK_MS) >= QUICK_MS:  # a busy host slows some kills, not all
+        await service.start(0, 60)
+        began = time.monotonic()
+        await kill(service)
+        took_ms.append((time.monotonic() - began) * 1000)
+        assert is_dead(UNIT)
+    assert min(took_ms) < QUICK_MS
+
+
+@pytest.mark.parametrize("kind", ["simple", "notify"], ids=["running", "starting"])
+async def test_the_clean_up_follows_the_kill(units, monkeypatch, kind):
+    monkeypatch.setattr(guard, "_PATIENCE_S", 100)
+    waits = (
+        f"ExecStopPost=/bin/sh -c 'until grep -qs killed /run/t-journal; do :; done'\nExecStopPost={note('cleaned')}\n"
+    )
+    service = await one(units, f"{STUBBORN}Type={kind}\n{waits}")
+    starting = asyncio.create_task(service.start(0, 60))
+    await until(lambda: len(guard.processes(UNIT)) >= 2)
+    work = guard.processes(UNIT)
+
+    def killed():
+        assert not work & guard.processes(UNIT)
+        Path("/run/t-journal").write_text("killed\n")
+
+    await service.kill(PATIENT, killed)
+    assert noted() == ["killed", "cleaned"]
+    await asyncio.gather(starting, return_exceptions=True)
+
+
+async def test_a_start_that_goes_on_after_the_kill_is_killed_again(units):
+    service = await one(units, f"{STUBBORN}ExecStartPre=-/bin/sleep 1000\nTimeoutStopSec=1000\n")
+    starting = asyncio.create_task(service.start(0, 60))
+    await until(lambda: systemctl("show", "-P", "SubState", UNIT) == "start-pre")
+    left = []
+    await service.kill(PATIENT, lambda: left.extend(guard.processes(UNIT)))
+    assert not left
+    assert is_dead(UNIT)
+    await asyncio.gather(starting, return_exceptions=True)
+
+
+async def test_an_end_wins_over_a_start_that_has_only_been_asked_for(units):
+    service = await one(units, SLEEP)
+    starting = asyncio.create_task(service.start(0, 60))
+    await asyncio.sleep(0)
+    await kill(service)
+    with pytest.raises(ServiceError, match="it was to be stopped meanwhile"):
+        await starting
+    assert is_dead(UNIT)
+
+
+async def test_a_stop_that_hangs_says_what_is_left_and_its_clean_up_has_a_limit(units):
+    hangs = "TimeoutStopSec=1000\nExecStop=/bin/sleep 1000\nExecStopPost=/bin/sleep 1000\n"
+    service = await one(units, STUBBORN + hangs)
+    await service.start(0, 60)
+    with pytest.raises(ServiceError, match=r"has not ended in 0\.3 s; processes left: \d"):
+        await service.stop(0.3)
+    await kill(service, Limits(30, 0.2))
+    assert is_dead(UNIT)
+
+
+async def test_a_stop_leaves_no_process_whatever_the_kill_mode(units):
+    service = await one(units, "[Service]\nKillMode=process\nExecStart=/bin/sh -c 'sleep 1000 & exec sleep 1000'\n")
+    await service.start(0, 60)
+    await until(lambda: len(guard.processes(UNIT)) == 2)
+    await service.stop(60)
+    assert is_dead(UNIT)
+
+
+@pytest.mark.parametrize(
+    ("text", "timeout_s", "reason"),
+    [
+        (f"{SLEEP}Type=notify\n", 0.5, "did not start within 0.5 s"),
+        ("[Service]\nType=oneshot\nExecStart=/bin/sh -c 'exit 7'\n", 60, r"exit-code, exit code 7 \("),
+        (f"{SLEEP}ExecStartPost=/bin/sh -c 'exit 3'\n", 60, "exit code 3 of ExecStartPost="),
+        ("[Service]\nType=oneshot\nExecStart=/bin/true\n", 60, "ended at once"),
+    ],
+)
+async def test_a_start_that_fails_says_why(units, text, timeout_s, reason):
+    service = await one(units, text)
+    with pytest.raises(ServiceError, match=reason):
+        await service.start(0, timeout_s)
+    await kill(service)
+
+
+@pytest.mark.parametrize("restart", ["no", "always"])
+async def test_a_part_that_fails_after_its_start_ends_the_wait_for_the_ports(units, restart):
+    dies = "ExecStart=/bin/sh -c 'until [ -e /run/t-journal ]; do :; done; exit 5'"
+    files = {
+        UNIT: "[Unit]\nWants=t-part.service\n[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/true\n",
+        "t-part.service": f"[Unit]\nPartOf={UNIT}\n[Service]\n{dies}\nRestart={restart}\nRestartSec=100\n",
+    }
+    service = await units.service(UNIT, files)
+    await service.start(0, 60)
+    Path("/run/t-journal").touch()
+    config = MasterConfig("127.0.0.1", 32, "lo", UNIT, 250, 30, 500, (1,), "/tmp", "")
+    with pytest.raises(ServiceError, match=r"t-part\.service has ended \(exit-code, exit code 5\)"):
+        await service_watch.check_started(service, config)
+
+
+async def test_a_member_that_is_added_while_the_service_runs_is_no_failure(units):
+    service = await units.service("t-app.target", {"t-app.target": f"[Unit]\nWants={UNIT}\n", UNIT: SLEEP})
+    await service.start(0, 60)
+    units.write({"t-app.target": "[Unit]\nWants=t-new.service\n", "t-new.service": SLEEP})
+    assert service.is_stale
+    await service.hold_back()
+    assert [member.name for member in await service.states()] == ["t-app.target"]
+    await service.stop(60)
+    assert is_dead(UNIT), "a former member runs on"
+
+
+async def test_killed_often_it_may_still_start(units):
+    service = await one(units, SLEEP + "[Unit]\nStartLimitIntervalSec=1000\nStartLimitBurst=2\n")
+    for _ in range(4):
+        await service.start(0, 60)
+        await kill(service)
+
+
+@pytest.mark.parametrize("shared", [True, False], ids=["shared disk", "other file system"])
+async def test_only_a_shared_disk_that_is_busy_keeps_the_service_from_ending(units, monkeypatch, shared):
+    monkeypatch.setattr(members, "_is_shared_disk", lambda unit: shared and unit.Id == MOUNT)
+    service = await units.service(f"{MOUNT} {UNIT}", {UNIT: SLEEP, MOUNT: TMPFS.format("t1")})
+    await service.start(0, 60)
+    await kill(service, unmount=False)
+    assert (is_dead(UNIT), is_dead(MOUNT)) == (True, False)
+    with Path("/srv/t1/open").open("w"):
+        stopping = asyncio.create_task(service.stop(60))
+        await until(lambda: any(problem.fault is Fault.STILL_MOUNTED for problem in service.problems()))
+        if not shared:
+            await stopping
+        assert stopping.done() is not shared
+    await stopping
+    assert is_dead(MOUNT) is shared
+
+
+async def test_a_shared_disk_is_not_mounted_before_the_core_has_waited(units, monkeypatch):
+    monkeypatch.setattr(members, "_is_shared_disk", lambda unit: unit.Id == MOUNT)
+    service = await one(units, SLEEP)
+    units.owner.cleared = False
+    units.write({UNIT: f"[Unit]\nRequiresMountsFor=/srv/t1\n{SLEEP}", MOUNT: TMPFS.format("t1")})
+    with pytest.raises(TooLate, match="a former master is awaited"):
+        await service.start(0, 60)
+    assert service.shared_disk
+    assert not units.owner.permits
+
+
+async def test_a_unit_that_does_not_exist(units):
+    service = await units.service("t-no-such.service", {})
+    await kill(service)
+    await service.stop(60)
+    with pytest.raises(ServiceError, match="not-found"):
+        await service.start(0, 60)
+
+
+async def test_a_condition_of_the_operators_own_is_welcome_unless_it_replaces_ours(units):
+    override = f"{UNIT}.d/override.conf"
+    service = await units.service(UNIT, {UNIT: SLEEP, override: "[Service]\nExecCondition=/bin/true\n"})
+    await service.start(0, 60)
+    await service.stop(60)
+    units.write({override: "[Service]\nExecCondition=\n"})
+    with pytest.raises(ServiceError, match="does not heed"):
+        await service.start(0, 60)
+    await service.hold_back()
+    assert not service.is_stale, "systemd was reloaded for nothing"
+    assert [problem.fault for problem in service.problems()] == [Fault.BAD_UNIT]
