@@ -81,8 +81,10 @@ def console_tail(plan: Plan, node: NodePlan, lines: int = 15) -> str:
 
 
 def switch_off(plan: Plan, node: NodePlan) -> None:
-    """Power the node off like a pulled plug: cables first, then all processes at once. Do nothing if it is off."""
-    network.remove_cables(plan, node)
+    """Power the node off like a pulled plug: no process sees its link go, and no peer gets a last packet.
+
+    Do nothing if it is off.
+    """
 
     def dark() -> bool:
         keepers = _keepers(plan, node)
@@ -93,6 +95,9 @@ def switch_off(plan: Plan, node: NodePlan) -> None:
         processes.send(pids or keepers, signal.SIGKILL)
         return False
 
+    with processes.frozen(plan.cgroup(node)):
+        network.remove_cables(plan, node)
+        dark()
     until(dark, 30, f"{node.name} to go off", every_s=0.005)
     network.remove_cables(plan, node)
     (plan.node_folder(node) / "nspawn").unlink(missing_ok=True)

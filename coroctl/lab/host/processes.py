@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
 import re
@@ -136,6 +137,22 @@ def enter_group(name: str) -> None:
         group = hierarchy / name
         group.mkdir(exist_ok=True)
         (group / "cgroup.procs").write_text(str(os.getpid()))
+
+
+@contextlib.contextmanager
+def frozen(name: str) -> Iterator[None]:
+    """Stop all processes in and below a control group at once, unnoticed by them. SIGKILL still ends them."""
+    _set_freezer(name, "1")
+    try:
+        yield
+    finally:
+        _set_freezer(name, "0")
+
+
+def _set_freezer(name: str, value: str) -> None:
+    for hierarchy in hierarchies():
+        with contextlib.suppress(OSError):  # the group is gone, or the hierarchy is not cgroup2
+            (hierarchy / name / "cgroup.freeze").write_text(value)
 
 
 def remove_group(name: str) -> None:

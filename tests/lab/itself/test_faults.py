@@ -59,6 +59,19 @@ def test_an_unplugged_node_loses_carrier_and_the_cluster(three_nodes: Lab) -> No
     three_nodes.wait("formed")
 
 
+def test_a_node_that_loses_its_power_does_not_see_its_link_go(three_nodes: Lab) -> None:
+    seen = three_nodes.plan.node_folder(three_nodes.plan.node("node3")) / "upper/var/tmp/links"
+    three_nodes.run("node3", "systemd-run", "sh", "-c", "exec ip -oneline monitor link > /var/tmp/links")
+
+    def monitored() -> bool:
+        three_nodes.run("node3", "sh", "-c", "ip link set lo mtu 9000 && ip link set lo mtu 65536")
+        return seen.exists() and "mtu 9000" in seen.read_text()
+
+    until(monitored, 60, "the monitor to report a change")
+    three_nodes.kill("node3")
+    assert "eth0" not in seen.read_text()
+
+
 def test_an_unplugged_node_stays_so_over_a_power_cycle(three_nodes: Lab) -> None:
     three_nodes.unplug("node3")
     three_nodes.kill("node3")
