@@ -70,7 +70,8 @@ logging {{
 
 
 def _sections(wanted: Wanted, plan: Plan) -> str:
-    ihttpd = f"ihttpd {{\n  count: 1\n  port0: {manager_stub.PORT}\n}}\n\n" if wanted.listener else ""
+    port = plan.service.port if plan.service else manager_stub.PORT
+    ihttpd = f"ihttpd {{\n  count: 1\n  port0: {port}\n}}\n\n" if wanted.listener else ""
     keys = _listener_keys(wanted, plan) if wanted.listener else ""
     return f"{ihttpd}corolistener {{\n  cloud_ip: {plan.cloud_ip}\n  cloud_ip_dev: eth0\n{keys}}}\n"
 
@@ -78,7 +79,8 @@ def _sections(wanted: Wanted, plan: Plan) -> str:
 def _listener_keys(wanted: Wanted, plan: Plan) -> str:
     given = {"lease_ms": wanted.lease_ms, "heartbeat_ms": wanted.heartbeat_ms}
     timing = {name: value for name, value in given.items() if value is not None}
-    pairs = {"service": manager_stub.UNIT, "port": PRIVILEGED_PORT, **timing, **fencing.keys(plan), **vms.keys(plan)}
+    service = plan.service.units if plan.service else manager_stub.UNIT
+    pairs = {"service": service, "port": PRIVILEGED_PORT, **timing, **fencing.keys(plan), **vms.keys(plan)}
     return "".join(f"  {key}: {value}\n" for key, value in pairs.items())
 
 

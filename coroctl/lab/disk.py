@@ -26,11 +26,15 @@ _HIDDEN = (
     "etc/corosync",
     "etc/corolistener",
     "etc/libvirt",
+    "etc/postgresql",
     "etc/systemd/system",
     "etc/systemd/network",
+    "var/lib/containers",
     "var/lib/corosync",
     "var/lib/corolistener",
     "var/lib/libvirt",
+    "var/lib/mysql",
+    "var/lib/postgresql",
     "var/lib/systemd",
     "var/log",
     "var/spool",
@@ -39,6 +43,7 @@ _HIDDEN = (
 
 _LAYERS = "layers"
 _PACKAGES = "packages"
+_COPY_S = 300
 _PACEMAKER_LOGS = "d /var/log/pacemaker 0770 hacluster haclient\nd /var/log/crmsh 0770 hacluster haclient\n"
 
 _TARGET = """\
@@ -75,6 +80,8 @@ ExecStart={python} -IS {program}
 """
 _SERVICE_PROGRAM = "/etc/coroctl-lab/vmmgr.py"
 
+_COROLISTENER = "/usr/local/lib/systemd/system/corolistener.service"
+
 _RESTART = "lib/systemd/system/corosync.service.d"
 """The folder below /usr/local with the setting that makes corosync start again when it has died."""
 
@@ -98,8 +105,20 @@ def install(plan: Plan) -> None:
     """Give the lab's disks the installation of this coroctl. It is made first if there is none yet."""
     text = "".join(f"{layer}\n" for layer in installation.layers())
     (plan.folder / _LAYERS).write_text(text)
-    if plan.pacemaker:
-        run(["cp", "-a", str(installation.pacemaker()), str(plan.folder / _PACKAGES)])
+    if group := _package_group(plan):
+        run(["cp", "-a", str(installation.unpacked(group)), str(packages(plan))], timeout_s=_COPY_S)
+
+
+def _package_group(plan: Plan) -> str:
+    """Return the group of scripts/debian-packages that the nodes get and the host does not; "" if there is none."""
+    if plan.service:
+        return plan.service.name
+    return "pacemaker" if plan.pacemaker else ""
+
+
+def packages(plan: Plan) -> Path:
+    """Return the folder with what the packages of Pacemaker or of a real service add to the nodes' root."""
+    return plan.folder / _PACKAGES
 
 
 def below_root(plan: Plan) -> tuple[str, ...]:
@@ -107,7 +126,7 @@ def below_root(plan: Plan) -> tuple[str, ...]:
 
     The kernel refuses a layer that lies within another one; the lab's folder is a file system of its own.
     """
-    return (str(plan.folder / _PACKAGES), "/") if plan.pacemaker else ("/",)
+    return (str(packages(plan)), "/") if _package_group(plan) else ("/",)
 
 
 def layers(plan: Plan) -> tuple[Path, ...]:
@@ -119,8 +138,8 @@ def layers(plan: Plan) -> tuple[Path, ...]:
 def write(plan: Plan, node: NodePlan, conf: bytes, *, key: bytes | None = None) -> None:
     """Create the node's disk as it is before its first power-on.
 
-    With ``key`` (the cluster's), corolistener starts with the node. Without it, corolistener is installed but not
-    enabled, and corosync is as its own package has it.
+    With ``key`` (the cluster's), corolistener is ready to start; it is enabled unless a real service must be set up
+    first. Without it, corolistener is only installed, and corosync is as its own package has it.
     """
     upper = plan.node_folder(node) / "upper"
     for folder in _HIDDEN:
@@ -145,7 +164,10 @@ def write(plan: Plan, node: NodePlan, conf: bytes, *, key: bytes | None = None) 
     _write(upper / "etc/systemd/system/coroctl-lab-network.service", _network_unit(node))
     _write_extras(plan, upper)
     if key is not None:
-        _enable(upper, key)
+        _write_key(upper, key)
+        if not plan.service:
+            _write_page(upper)
+            _want(upper, _COROLISTENER)
     elif layers(plan):
         _hide(plan.node_folder(node) / "usr/local/upper" / _RESTART)
     for layer in layers(plan):
@@ -182,17 +204,18 @@ def _want(upper: Path, unit: str) -> None:
     (wants / Path(unit).name).symlink_to(unit)
 
 
-def _enable(upper: Path, key: bytes) -> None:
-    """Enable corolistener, with its key and with a service that it can run."""
+def _write_page(upper: Path) -> None:
     program = upper / _SERVICE_PROGRAM[1:]
     program.parent.mkdir()
     shutil.copy(manager_stub.__file__, program)
     unit = _SERVICE.format(python=installation.python(), program=_SERVICE_PROGRAM)
     _write(upper / "etc/systemd/system" / manager_stub.UNIT, unit)
+
+
+def _write_key(upper: Path, key: bytes) -> None:
     file = upper / "etc/corolistener/authkey"
     file.write_bytes(key)
     file.chmod(0o600)
-    _want(upper, "/usr/local/lib/systemd/system/corolistener.service")
 
 
 def _write_programs(upper: Path) -> None:

@@ -39,19 +39,19 @@ _KEPT = 3
 _INSTALL_S = 600
 _UNPACK = """\
 mount -t tmpfs tmpfs "$1"
-for folder in etc usr var; do
+for folder in etc usr var run; do
     mkdir -p "$1/$folder/upper" "$1/$folder/work"
     mount -t overlay overlay -o "lowerdir=/$folder,upperdir=$1/$folder/upper,workdir=$1/$folder/work" "/$folder"
 done
 mount -t tmpfs tmpfs /run/systemd
-"$2" pacemaker
+"$2" "$4"
 umount --lazy /var
 mkdir -p "$3/var"
 cp -a "$1/etc/upper" "$3/etc"
 cp -a "$1/usr/upper" "$3/usr"
 if [ -d "$1/var/upper/lib" ]; then # not where the host has all of them
     cp -a "$1/var/upper/lib" "$3/var/lib"
-    rm -rf "$3/var/lib/apt"
+    rm -rf "$3/var/lib/apt" "$3/var/lib/mysql" "$3/var/lib/postgresql"
 fi
 """
 """Runs in a mount namespace of its own, so that the packages change nothing on this host."""
@@ -77,26 +77,26 @@ def layers() -> tuple[Path, ...]:
             _make(source, own, packages)
         for layer in (packages, own):
             os.utime(layer)
-        _forget_old()
+        _forget_old("packages", "own")
     return (own, packages)
 
 
-def pacemaker() -> Path:
-    """Return the folder with everything that the packages of Pacemaker, pcs and crmsh would add to this host's root."""
+def unpacked(group: str) -> Path:
+    """Return the folder with everything that a group of scripts/debian-packages would add to this host's root."""
     script = Path(coroctl.__file__).resolve().parent.parent / "scripts/debian-packages"
     if not script.is_file():
-        raise LabError("a lab with Pacemaker needs a checkout of coroctl: scripts/debian-packages unpacks it")
+        raise LabError(f"a lab with {group} needs a checkout of coroctl: scripts/debian-packages unpacks it")
     digest = hashlib.sha256(script.read_bytes() + Path("/var/lib/dpkg/status").read_bytes()).hexdigest()[:16]
-    layer = CACHE / f"pacemaker-{digest}"
-    with _locked(), tempfile.TemporaryDirectory(prefix="coroctl-lab-") as place:
+    layer = CACHE / f"{group}-{digest}"
+    with _locked(f"{group}.lock"), tempfile.TemporaryDirectory(prefix="coroctl-lab-") as place:
         if not layer.is_dir():
             draft = layer.with_name(f".{layer.name}")
             shutil.rmtree(draft, ignore_errors=True)
-            words = ["sh", "-ec", _UNPACK, "sh", place, str(script), str(draft)]
+            words = ["sh", "-ec", _UNPACK, "sh", place, str(script), str(draft), group]
             run(["unshare", "--mount", "--propagation", "private", *words], timeout_s=_INSTALL_S)
             draft.rename(layer)
         os.utime(layer)
-        _forget_old()
+        _forget_old(group)
     return layer
 
 
@@ -207,9 +207,9 @@ def _sources(source: Path) -> Iterator[Path]:
                 yield from (Path(folder) / name for name in names)
 
 
-def _forget_old() -> None:
-    for kind in ("packages-*", "own-*", "pacemaker-*"):
-        by_age = sorted(CACHE.glob(kind), key=lambda layer: layer.stat().st_mtime, reverse=True)
+def _forget_old(*kinds: str) -> None:
+    for kind in kinds:
+        by_age = sorted(CACHE.glob(f"{kind}-*"), key=lambda layer: layer.stat().st_mtime, reverse=True)
         for layer in by_age[_KEPT:]:
             handle = os.open(layer, os.O_RDONLY | os.O_DIRECTORY)
             try:
@@ -222,10 +222,10 @@ def _forget_old() -> None:
 
 
 @contextlib.contextmanager
-def _locked() -> Iterator[None]:
+def _locked(name: str = "lock") -> Iterator[None]:
     """Let one lab make a layer while the others wait for it."""
     CACHE.mkdir(mode=0o755, parents=True, exist_ok=True)
-    with (CACHE / "lock").open("w") as lock:
+    with (CACHE / name).open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield
 

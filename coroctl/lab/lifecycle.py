@@ -28,6 +28,8 @@ from coroctl.lab.fencing import fencing
 from coroctl.lab.host import network, processes
 from coroctl.lab.host.run import attempt, run, until
 from coroctl.lab.plan import MAX_LABS, ROOT, NodePlan, Owner, Plan, load, make_plan, save
+from coroctl.lab.services import catalog, shared_disk
+from coroctl.lab.services.set_up import set_up
 from coroctl.lab.vms import vms as lab_vms
 
 PROGRAMS = {
@@ -54,7 +56,7 @@ class Wanted:
     networks: int = 1
     conf: Path | None = None
     listener: bool = False
-    """Whether corolistener runs on every node, with a small web server as its service."""
+    """Whether corolistener runs on every node."""
     lease_ms: int | None = None
     heartbeat_ms: int | None = None
     vms: int = 0
@@ -63,6 +65,8 @@ class Wanted:
     """How corolistener fences, one of `fencing.KINDS`; empty: not at all. The lab provides what it needs."""
     pacemaker: bool = False
     """Whether Pacemaker runs on every node, with pcs and crmsh beside it."""
+    service: str = catalog.PAGE
+    """One of `catalog.NAMES`. A real service is set up without corolistener, too, and brings the fence agent."""
 
 
 def check_host() -> None:
@@ -83,14 +87,10 @@ def up(wanted: Wanted, *, owner: Owner | None = None, timeout_s: float | None = 
     the lab stays until `down`. Whatever goes wrong, Ctrl-C included, the lab is removed again.
     """
     check_host()
-    if (wanted.lease_ms or wanted.heartbeat_ms) and (wanted.conf or not wanted.listener):
-        raise LabError("lease and heartbeat are for the default file with corolistener; a file of yours says its own")
-    if wanted.fencing and (wanted.conf or not wanted.listener):
-        raise LabError("fencing is for the default file with corolistener; a file of yours says its own")
-    if wanted.pacemaker and wanted.listener:
-        raise LabError("Pacemaker and corolistener would both keep the service: choose one")
-    if wanted.vms:
-        lab_vms.check_host(wanted.vms)
+    _check(wanted)
+    if wanted.service != catalog.PAGE and not wanted.fencing:
+        # Without fencing, nobody may mount the shared disk after its master has lost power.
+        wanted = replace(wanted, fencing="agent")
     source = Document.parse(load_conf(wanted.conf), str(wanted.conf)) if wanted.conf else None
     names = _names(wanted, source)
     plan = _allocate(wanted, names)
@@ -99,6 +99,8 @@ def up(wanted: Wanted, *, owner: Owner | None = None, timeout_s: float | None = 
         network.create_bridges(plan)
         disk.precompile()
         disk.install(plan)
+        if plan.service:
+            shared_disk.create(plan)
         if plan.machines:
             lab_vms.prepare(plan)
         fencing.begin(plan)
@@ -109,6 +111,10 @@ def up(wanted: Wanted, *, owner: Owner | None = None, timeout_s: float | None = 
         # Generous: corosync's own time to form grows with the number of nodes.
         forming_s = 60 + 6 * len(plan.nodes) + (wanted.token_ms or 3000) / 100
         conditions.wait(plan, ["formed"], timeout_s or forming_s)
+        if plan.service:
+            set_up(plan, plan.service)
+            if wanted.listener:
+                _enable_corolistener(plan)
         if plan.machines:
             lab_vms.begin(plan)
         plan = replace(plan, owner=owner)
@@ -117,6 +123,29 @@ def up(wanted: Wanted, *, owner: Owner | None = None, timeout_s: float | None = 
         down(plan.name)
         raise
     return plan
+
+
+def _check(wanted: Wanted) -> None:
+    """Raise LabError if the wishes contradict each other, or the host lacks something for them."""
+    if (wanted.lease_ms or wanted.heartbeat_ms) and (wanted.conf or not wanted.listener):
+        raise LabError("lease and heartbeat are for the default file with corolistener; a file of yours says its own")
+    if wanted.fencing and wanted.service == catalog.PAGE and (wanted.conf or not wanted.listener):
+        raise LabError("fencing is for the default file with corolistener; a file of yours says its own")
+    if wanted.pacemaker and wanted.listener:
+        raise LabError("Pacemaker and corolistener would both keep the service: choose one")
+    if wanted.service not in catalog.NAMES:
+        raise LabError(f"a lab has no service {wanted.service!r} (it has {', '.join(catalog.NAMES)})")
+    if wanted.pacemaker and wanted.service != catalog.PAGE:
+        raise LabError(f"a lab has either Pacemaker or {wanted.service}: choose one")
+    if wanted.vms:
+        lab_vms.check_host(wanted.vms)
+
+
+def _enable_corolistener(plan: Plan) -> None:
+    """Start corolistener on all nodes at once, and at each boot from now on."""
+    script = "systemctl add-wants coroctl-lab.target corolistener.service && systemctl start corolistener.service"
+    with ThreadPoolExecutor(max_workers=len(plan.nodes)) as pool:
+        list(pool.map(lambda each: node.run_on(plan, each, "sh", "-c", script, timeout_s=120), plan.nodes))
 
 
 def _make_key(plan: Plan) -> bytes:
@@ -229,6 +258,10 @@ def _remove_orphans(known: set[int]) -> list[str]:
         if _index_of(interface, known) is not None:
             attempt(["ip", "link", "delete", interface])  # its other end may have gone meanwhile
             removed.append(f"interface {interface}")
+    for loop, image in shared_disk.attached().items():
+        if _index_of(image.name, known) is not None:
+            shared_disk.release(loop)
+            removed.append(f"loop device {loop}")
     for table in re.findall(r"table bridge (\S+)", run(["nft", "list", "tables"])):
         if _index_of(table, known) is not None:
             network.remove_table(table)
@@ -283,6 +316,7 @@ def _allocate(wanted: Wanted, names: tuple[tuple[str, int], ...]) -> Plan:
 
 def _unmount(folder: Path) -> None:
     """Unmount a folder. The processes that used it are ending, and the kernel may need a moment to release it."""
+    shared_disk.release_in(folder)
     until(lambda: not folder.is_mount() or attempt(["umount", str(folder)]).returncode == 0, 10, f"umount {folder}")
 
 

@@ -19,6 +19,7 @@ from coroctl.lab.fencing import fencing
 from coroctl.lab.host import network, processes
 from coroctl.lab.host.run import run, until
 from coroctl.lab.plan import NodePlan, Plan, load
+from coroctl.lab.services import shared_disk
 from coroctl.lab.vms import vms
 
 REBOOT = 133
@@ -79,7 +80,8 @@ def _power_cycle(plan: Plan, node: NodePlan, folder: Path) -> int:
 def _command(plan: Plan, node: NodePlan, folder: Path) -> list[str]:
     cables = [f"--network-veth-extra={port}:eth{k}" for k, port in enumerate(plan.ports(node))]
     binds = [f"--bind-ro={path}" for path in disk.binds()]
-    binds += [f"--bind={path}:{place}" for path, place in (*vms.binds(plan, node), *fencing.binds(plan, node))]
+    writable = (*vms.binds(plan, node), *fencing.binds(plan, node), *shared_disk.binds(plan))
+    binds += [f"--bind={path}:{place}" for path, place in writable]
     return [
         *("setpriv", "--pdeathsig", "KILL"),
         *("systemd-nspawn", "--quiet", "--boot", "--register=no", "--keep-unit", "--notify-ready=yes"),

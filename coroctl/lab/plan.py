@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coroctl.errors import LabError
+from coroctl.lab.services.catalog import SERVICES, Service
 
 if TYPE_CHECKING:
     from coroctl.lab.lifecycle import Wanted
@@ -64,6 +65,12 @@ class Plan:
     machines: int = 0
     fencing: str = ""
     pacemaker: bool = False
+    service_name: str = ""
+
+    @property
+    def service(self) -> Service | None:
+        """The real service that the nodes have; None in a lab with the page, or with no service at all."""
+        return SERVICES.get(self.service_name)
 
     @property
     def folder(self) -> Path:
@@ -123,6 +130,7 @@ def make_plan(wanted: Wanted, index: int, nodes: tuple[tuple[str, int], ...], ow
         machines=wanted.vms,
         fencing=wanted.fencing,
         pacemaker=wanted.pacemaker,
+        service_name=wanted.service,
     )
 
 
@@ -152,4 +160,5 @@ def load(name: str) -> Plan:
         machines=stored.get("machines", 0),  # a lab of an earlier coroctl has none of these
         fencing=stored.get("fencing", ""),
         pacemaker=stored.get("pacemaker", False),
+        service_name=stored.get("service_name", ""),
     )

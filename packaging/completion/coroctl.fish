@@ -168,7 +168,8 @@ complete -c coroctl -n '_shtab_coroctl_using lab up' -l token -x -d 'totem.token
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l transport -xka "knet udp udpu" -d transport
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l networks -xka "1 2" -d networks
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l conf -xka "(__fish_complete_path (commandline -ct))" -d 'a corosync.conf; this lab'"'"'s addresses are put in'
-complete -c coroctl -n '_shtab_coroctl_using lab up' -l corolistener -d 'run corolistener on every node, with a manager'
+complete -c coroctl -n '_shtab_coroctl_using lab up' -l corolistener -d 'run corolistener on every node'
+complete -c coroctl -n '_shtab_coroctl_using lab up' -l service -xka "page mariadb mysql postgresql container" -d 'what the master runs (default: page); the others get a shared disk and --fencing agent'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l pacemaker -d 'run Pacemaker on every node; it has a DC after 20 s'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l lease -x -d 'lease_ms of corolistener (default: its own)'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l heartbeat -x -d 'heartbeat_ms of corolistener (default: its own)'
@@ -181,7 +182,7 @@ complete -c coroctl -n '_shtab_coroctl_using lab; and test $_shtab_coroctl_npos 
 complete -c coroctl -n '_shtab_coroctl_using lab status' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using lab status' -l name -x -d 'which lab (default lab)'
 complete -c coroctl -n '_shtab_coroctl_using lab status' -l json -d json
-complete -c coroctl -n '_shtab_coroctl_using lab; and test $_shtab_coroctl_npos -eq 0' -a kill -d 'power a node off; its link dies with it'
+complete -c coroctl -n '_shtab_coroctl_using lab; and test $_shtab_coroctl_npos -eq 0' -a kill -d 'power a node off; its link dies in the same instant'
 complete -c coroctl -n '_shtab_coroctl_using lab kill' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using lab kill' -l name -x -d 'which lab (default lab)'
 complete -c coroctl -n '_shtab_coroctl_using lab kill; and test $_shtab_coroctl_npos -eq 0' -ka "(sed -n 's/^[[:space:]]*name:[[:space:]]*//p' /etc/corosync/corosync.conf 2>/dev/null)" -d NODE

@@ -11,6 +11,7 @@ import signal
 import subprocess
 import sys
 import time
+from functools import cached_property
 from itertools import takewhile
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -20,6 +21,7 @@ from coroctl.lab import node
 from coroctl.lab.host import processes
 from coroctl.lab.host.run import until
 from tests.checker import histories, probe, proof, terms
+from tests.checker.client import Client
 from tests.checker.intervals import Interval, subtract
 from tests.checker.recorder import PERIOD_US, now_us
 from tests.checker.records import Attached, Records, Spoken, Wrote, decode
@@ -54,6 +56,7 @@ class Checker:
         self._recorder: subprocess.Popen[bytes] | None = None
         self._read = 0
         self._records = Records()
+        self._started = contextlib.ExitStack()
 
     def __enter__(self) -> Checker:
         self._output = os.memfd_create("checker-records")
@@ -102,6 +105,7 @@ class Checker:
                 recorder.wait(5)
             recorder.kill()
             recorder.wait()
+        self._started.close()
         probe.unplug(self.plan)
         os.close(self._output)
 
@@ -143,6 +147,20 @@ class Checker:
             return next(iter(now), None) if who is None else who if who in now else None
 
         return until(answered, timeout_s, f"{who or 'anybody'} to answer for {self.plan.cloud_ip}")
+
+    @cached_property
+    def client(self) -> Client:
+        """A machine beside the nodes, from which the service is used through the cluster address."""
+        return self._started.enter_context(Client(self.plan))
+
+    def wait_served(self, who: str | None = None, timeout_s: float = 60) -> str:
+        """Wait until the service of the node ``who``, or of any node, answers a client. Return that node."""
+
+        def served() -> str | None:
+            server = self.client.server()
+            return server if who in (None, server) else None
+
+        return until(served, timeout_s, f"{who or 'any node'} to serve a client", every_s=0.2)
 
     def running(self, vm: str) -> frozenset[str]:
         """Return the nodes on which a VM has written lately."""

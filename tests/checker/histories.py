@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.lab.vms import guest_firmware
 from tests.checker.intervals import FOREVER, Interval, intersect, levels, merge, runs
-from tests.checker.records import Attached, Held, Late, Open, ServiceProcesses, Spoken, Starved, View, Wrote
+from tests.checker.records import Attached, Held, Late, Mounted, Open, ServiceProcesses, Spoken, Starved, View, Wrote
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -60,11 +60,20 @@ def addresses(records: Records, end_us: int) -> dict[str, tuple[Interval, ...]]:
 
 
 def services(records: Records, end_us: int) -> dict[str, tuple[Interval, ...]]:
-    """Return node -> when its service's unit had processes."""
+    """Return node -> when it had processes of the service."""
     counted = records.of(ServiceProcesses)
     return {
         node: levels([(one.moment, FOREVER if one.processes else 0) for one in counted if one.node == node], end_us)
         for node in {one.node for one in counted}
+    }
+
+
+def mounts(records: Records, end_us: int) -> dict[str, tuple[Interval, ...]]:
+    """Return node -> when it had the shared disk mounted."""
+    mounted = records.of(Mounted)
+    return {
+        node: levels([(one.moment, FOREVER if one.present else 0) for one in mounted if one.node == node], end_us)
+        for node in {one.node for one in mounted}
     }
 
 

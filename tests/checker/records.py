@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 from enum import Enum
-from typing import TYPE_CHECKING, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, NamedTuple, TypeVar, cast, get_args
 
 from coroctl.errors import LabError
 
@@ -58,11 +58,19 @@ class Open(NamedTuple):
 
 
 class ServiceProcesses(NamedTuple):
-    """How many processes are in the control group of the service's unit on the node."""
+    """How many processes of the service the node has: those of the page's unit, or those that run a real server."""
 
     moment: int
     node: str
     processes: int
+
+
+class Mounted(NamedTuple):
+    """The node has mounted the lab's shared disk, or has it mounted no longer."""
+
+    moment: int
+    node: str
+    present: bool
 
 
 class Wrote(NamedTuple):
@@ -107,11 +115,9 @@ class Blind(NamedTuple):
     node: str
 
 
-Record = Spoken | Held | Open | ServiceProcesses | Wrote | Attached | Late | Starved | Blind
+Record = Spoken | Held | Open | ServiceProcesses | Mounted | Wrote | Attached | Late | Starved | Blind
 
-_KINDS: dict[str, type[Record]] = {
-    kind.__name__: kind for kind in (Spoken, Held, Open, ServiceProcesses, Wrote, Attached, Late, Starved, Blind)
-}
+_KINDS: dict[str, type[Record]] = {kind.__name__: kind for kind in get_args(Record)}
 
 
 class Records:

@@ -44,6 +44,8 @@ class Report(NamedTuple):
     """P1b: two nodes had processes of the service, outside of what was excused."""
     excused: tuple[Overlap, ...]
     """P1b: two nodes had processes of the service while a whole node was frozen, which only fencing covers."""
+    mounts: tuple[Overlap, ...]
+    """Two nodes had the shared disk mounted. Nothing excuses that."""
     terms: tuple[str, ...]
     """P8: leases whose terms do not rise."""
     vms: tuple[Twice, ...]
@@ -68,6 +70,7 @@ class Report(NamedTuple):
             *(f"P1: {each} hold the address" for each in self.holders),
             *(f"P1: {each} answer for the address" for each in self.speakers),
             *(f"P1b: {each} run the manager" for each in self.services),
+            *(f"{each} have the shared disk mounted" for each in self.mounts),
             *self.terms,
             *(f"P2: {each}" for each in self.vms),
             *(f"messages about {node} were lost" for node in self.blind),
@@ -142,6 +145,7 @@ def judge(
         ),
         services=tuple(part for each in services for part in _outside(each, frozen)),
         excused=tuple(part for each in services for part in _inside(each, frozen)),
+        mounts=overlaps(histories.within(histories.mounts(records, end), window)),
         terms=terms,
         vms=tuple(
             Twice(vm, overlap)

@@ -1,5 +1,5 @@
-"""Watches one node from outside, and records its address events, its dead-man, its service's processes, and how long it
-waited for processor time.
+"""Watches one node from outside, and records its address events, its dead-man, its service's processes, whether it
+has the shared disk mounted, and how long it waited for processor time.
 
 Sockets in the network of the node's present boot keep that network open, so that the end of a node is seen as well.
 """
@@ -18,7 +18,8 @@ from coroctl.lab.host import processes
 from tests.checker import netlink
 from tests.checker.dead_man import DeadMan, questions
 from tests.checker.entry import enter
-from tests.checker.records import Attached, Blind, Held, Open, ServiceProcesses, Starved
+from tests.checker.real_service import RealService
+from tests.checker.records import Attached, Blind, Held, Mounted, Open, ServiceProcesses, Starved
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -53,6 +54,8 @@ class Watch:
         self._joiner: ForkProcess | None = None
         self._network: Network | None = None
         self._processes = 0
+        self._mounted = False
+        self._real = RealService(plan, node, plan.service) if plan.service else None
         self._waited = 0
         group = _hierarchy() / plan.cgroup(node)
         self._pressure = str(group / "cpu.pressure")
@@ -60,6 +63,8 @@ class Watch:
 
     def look(self, now_us: Callable[[], int]) -> None:
         """Check whether the node was powered on (again): then its network is another one."""
+        if self._real:
+            self._real.look()
         try:
             boot = (self._plan.node_folder(self._node) / "nspawn").stat().st_mtime_ns
         except FileNotFoundError:
@@ -113,8 +118,11 @@ class Watch:
         self._leave()
 
     def count(self, now_us: Callable[[], int]) -> None:
-        """Record changes in the control groups of the service's unit and of the node."""
-        processes = _processes(self._group)
+        """Record changes of the service's processes, of the shared disk's mount, and of the node's waiting time."""
+        if self._real and self._real.mounted() != self._mounted:
+            self._mounted = not self._mounted
+            self._emit(Mounted(now_us(), self._node.name, self._mounted))
+        processes = self._real.processes() if self._real else _processes(self._group)
         if processes != self._processes:
             self._processes = processes
             self._emit(ServiceProcesses(now_us(), self._node.name, processes))

@@ -17,6 +17,7 @@ from coroctl.lab.fencing import fencing
 from coroctl.lab.host import network
 from coroctl.lab.lifecycle import end_on_signals
 from coroctl.lab.plan import NodePlan, Plan, load
+from coroctl.lab.services import catalog
 
 if TYPE_CHECKING:
     _Verbs = argparse._SubParsersAction[argparse.ArgumentParser]
@@ -65,7 +66,9 @@ def _configure_life(verbs: _Verbs) -> None:
     up.add_argument("--transport", choices=TRANSPORTS, default="knet")
     up.add_argument("--networks", type=int, choices=(1, 2), default=1)
     up.add_argument("--conf", type=Path, metavar="FILE", help="a corosync.conf; this lab's addresses are put in")
-    up.add_argument("--corolistener", action="store_true", help="run corolistener on every node, with a manager")
+    up.add_argument("--corolistener", action="store_true", help="run corolistener on every node")
+    text = "what the master runs (default: page); the others get a shared disk and --fencing agent"
+    up.add_argument("--service", choices=catalog.NAMES, default=catalog.PAGE, help=text)
     up.add_argument("--pacemaker", action="store_true", help="run Pacemaker on every node; it has a DC after 20 s")
     up.add_argument("--lease", type=int, metavar="MS", help="lease_ms of corolistener (default: its own)")
     up.add_argument("--heartbeat", type=int, metavar="MS", help="heartbeat_ms of corolistener (default: its own)")
@@ -74,7 +77,7 @@ def _configure_life(verbs: _Verbs) -> None:
     _add(verbs, "down", _down, "remove a lab and everything of it")
     status = _add(verbs, "status", _status, "what the lab consists of and which nodes are on")
     status.add_argument("--json", action="store_true")
-    _add_of_node(verbs, "kill", node.switch_off, "power a node off; its link dies with it")
+    _add_of_node(verbs, "kill", node.switch_off, "power a node off; its link dies in the same instant")
     _add_of_node(verbs, "start", lifecycle.start, "power a node on again, with the disk that it had")
     gc = verbs.add_parser("gc", help="remove what crashed runs left behind")
     gc.set_defaults(verb=_gc)
@@ -124,7 +127,7 @@ def _configure_faults(verbs: _Verbs) -> None:
 
 
 def _up(args: argparse.Namespace) -> None:
-    more = (args.corolistener, args.lease, args.heartbeat, args.machines, args.fencing, args.pacemaker)
+    more = (args.corolistener, args.lease, args.heartbeat, args.machines, args.fencing, args.pacemaker, args.service)
     wanted = lifecycle.Wanted(args.name, args.nodes, args.token, args.transport, args.networks, args.conf, *more)
     plan = lifecycle.up(wanted)
     print(

@@ -243,10 +243,10 @@ def test_gc_removes_what_a_killed_run_left(clean: dict[str, set[str]], tmp_path:
 
 
 def test_gc_removes_the_pieces_of_a_lab_without_books(clean: dict[str, set[str]]) -> None:
-    plan = up(Wanted(name="test-bookless", nodes=1, token_ms=1000))
+    plan = up(Wanted(name="test-bookless", nodes=1, token_ms=1000, service="postgresql"))
     (plan.folder / "lab.json").unlink()
     removed = "\n".join(gc())
-    for kind in ("process", "interface clab", "folder"):
+    for kind in ("process", "interface clab", "loop device", "folder"):
         assert kind in removed
     assert_nothing_new(clean)
 
