@@ -1,0 +1,25 @@
+"""Debian's PostgreSQL on a shared disk, as `coroctl lab up --corolistener --service postgresql` gives it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+
+from coroctl.lab.lifecycle import Wanted
+from tests.lab.corolistener.cluster import LEASE_S
+from tests.lab.corolistener.services.rounds import write_through_faults
+
+if TYPE_CHECKING:
+    from tests.lab.corolistener.cluster import Cluster
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
+
+
+@pytest.fixture(scope="module")
+def wanted() -> Wanted:
+    return Wanted(token_ms=1000, lease_ms=round(LEASE_S * 1000), service="postgresql")
+
+
+def test_no_row_is_lost_in_a_promotion_a_power_cut_and_a_network_cut(cluster: Cluster) -> None:
+    write_through_faults(cluster, rounds=1)
