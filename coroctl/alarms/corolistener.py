@@ -31,7 +31,7 @@ ADVICE: Final = {
     "NOT_ENDED": "see whether systemd, a process or an unmount hangs; if it stays so, reset that node",
     "NOT_STAGED": "look at that node's disk and at its corolistener; it takes the file later by itself",
 }
-"""Advice by the code of the daemon's alarm (coroctl.decision.actions.Alarm). {service} is the service's unit."""
+"""Advice by the code of the daemon's alarm (coroctl.decision.actions.Alarm). {service} names the service's units."""
 _TAKEOVER: Final = "TAKEOVER"
 _NOT_ENDED: Final = "NOT_ENDED"
 _LOOK: Final = "journalctl -u corolistener says more"
@@ -143,7 +143,7 @@ def of_other_nodes(snapshot: Snapshot) -> Iterator[Alarm]:
 def _reported(snapshot: Snapshot, node: NodeId | None, trouble: Trouble, severity: Severity) -> Alarm:
     """Return a daemon's alarm or warning. Its text names the node, so that it reads the same on every node."""
     kind, todo = _WARNINGS.get(trouble.code, (Kind.LISTENER, ADVICE.get(trouble.code, _LOOK)))
-    todo = todo.format(service=(snapshot.mastership and snapshot.mastership.service) or "UNIT")
+    todo = todo.format(service=((snapshot.mastership and snapshot.mastership.service) or "UNIT").replace(" ", " -u "))
     text = trouble.text if node is None else f"{named(snapshot, node)}: {trouble.text}"
     return Alarm(severity, kind, text, todo if node == snapshot.local else f"there: {todo}", node, which(trouble.code))
 

@@ -13,7 +13,7 @@ from coroctl.daemon.event_log.event_log import EventLog
 from coroctl.daemon.event_log.log_file import echo
 from coroctl.daemon.service.lock_files import single_instance
 from coroctl.daemon.service.supervisors import Systemd
-from coroctl.daemon.startup_checks import Ready, StartRefused, check_within_lease, check_without_units
+from coroctl.daemon.startup_checks import Ready, StartRefused, check_quickly, check_within_lease
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -57,7 +57,7 @@ async def until_ready(paths: Paths, complain: Callable[[tuple[str, ...]], None])
 
 def _look(paths: Paths) -> Ready:
     try:
-        return check_without_units(paths.conf)
+        return check_quickly(paths.conf)
     except StartRefused as refused:
         return check_within_lease(paths, refused)
 

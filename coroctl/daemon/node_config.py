@@ -10,7 +10,7 @@ import socket
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.conf.cluster import Cluster, NodeConf, identity, read_cluster
+from coroctl.conf.cluster import Cluster, NodeConf, identity, read_cluster, unit_names
 from coroctl.conf.cmap_values import stored
 from coroctl.conf.document import Document
 from coroctl.conf.files import load
@@ -146,7 +146,7 @@ def master_config_of(loaded: Loaded, node: NodeId) -> MasterConfig:
         address=listener.cloud_ip or "",
         prefix=prefix if listener.cloud_ip else 0,
         device=device if listener.cloud_ip else "",
-        service=listener.service or "",
+        service=" ".join(unit_names(listener.service or "")),
         service_start_s=listener.service_start_s,
         service_stop_s=listener.service_stop_s,
         service_kill_ms=listener.service_kill_ms,

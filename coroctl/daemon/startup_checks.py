@@ -19,7 +19,7 @@ from coroctl.daemon.peers.cluster_keys import Key, load_keys
 from coroctl.daemon.programs import hooks
 from coroctl.daemon.service import unit_checks
 from coroctl.daemon.state.runtime_file import read_run
-from coroctl.daemon.vip.dead_man import DeadManError, available
+from coroctl.daemon.vip.dead_man import DeadManError, available, check_egress_hook
 from coroctl.errors import ConfigError, CoroctlError
 
 if TYPE_CHECKING:
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
 
 T = TypeVar("T")
+_NO_DEAD_MAN = "without it this node is not safe against a frozen process"
 
 
 class StartRefused(CoroctlError):
@@ -51,13 +52,19 @@ class Ready(NamedTuple):
 
 
 def check(conf: Path) -> Ready:
-    """Check as `check_without_units` does, and add what the running daemon would say of the service's units."""
-    ready = check_without_units(conf)
-    _, problems = unit_checks.examine(ready.loaded.cluster.listener.service or "")
-    return ready._replace(warnings=(*ready.warnings, *(problem.text for problem in problems)))
+    """Check as `check_quickly` does, and add what the daemon finds out later about nftables and the units."""
+    ready = check_quickly(conf)
+    listener = ready.loaded.cluster.listener
+    later = [problem.text for problem in unit_checks.examine(listener.service or "")[1]]
+    if listener.cloud_ip is not None and not any(_NO_DEAD_MAN in warning for warning in ready.warnings):
+        try:
+            check_egress_hook()
+        except DeadManError as error:
+            later.append(f"{error}; {_NO_DEAD_MAN}")
+    return ready._replace(warnings=(*ready.warnings, *later))
 
 
-def check_without_units(conf: Path) -> Ready:
+def check_quickly(conf: Path) -> Ready:
     """Check the configuration. Raises StartRefused with every reason against a start, not only the first."""
     try:
         loaded = read(conf)
@@ -112,7 +119,7 @@ def _missing_here(loaded: Loaded) -> Iterator[str]:
         try:
             available()
         except DeadManError as error:
-            yield f"{error}; without it this node is not safe against a frozen process"
+            yield f"{error}; {_NO_DEAD_MAN}"
     if listener.ping_target is not None and shutil.which("ping") is None:
         yield "ping is not installed (Debian package iputils-ping), so ping_target cannot be asked"
     program = listener.service_check or ""

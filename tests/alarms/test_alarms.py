@@ -385,7 +385,7 @@ def test_a_takeover_that_waits_names_the_former_master_and_nothing_else() -> Non
     ):
         [alarm] = [one for one in alarms(snapshot, NOW) if one.kind in (Kind.MASTER, Kind.SERVICE, Kind.LISTENER)]
         assert alarm.text.startswith("nobody serves 10.0.0.100: the next master waits until n1 has confirmed its stop")
-        assert "look at the power of n1" in alarm.todo
+        assert "if n1 surely has no power" in alarm.todo
         assert to_json(alarm)["former_masters"] == [ONE]
 
 

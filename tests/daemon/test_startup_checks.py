@@ -65,7 +65,7 @@ async def test_a_start_waits_and_tells_each_reason_once(
             conf.write_bytes(sound)
         return check(conf)
 
-    monkeypatch.setattr(main, "check_without_units", look)
+    monkeypatch.setattr(main, "check_quickly", look)
     monkeypatch.setattr(main, "AGAIN_S", 0.01)
     monkeypatch.setenv("NOTIFY_SOCKET", str(tmp_path / "notify"))
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:

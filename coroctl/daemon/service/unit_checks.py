@@ -17,7 +17,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 _COMMAND = re.compile(r"argv\[\]=(.*?) ; ignore_errors=")
-_ENGINE = re.compile(r"(?<![\w.-])(docker|podman|nerdctl|ctr)(?:-compose)?\s(?:[^;&|]*\s)?(?:run|start|up|play)\b([^;&|]*)")
+_ENGINE = re.compile(
+    r"(?<![\w.-])(docker|podman|nerdctl|ctr)(?:-compose)?\s(?:[^;&|]*\s)?(?:run|start|up|play)\b([^;&|]*)"
+)
 _IN_THE_UNIT = re.compile(r"--cgroups[= ](split|disabled)\b")
 _STARTS_UNIT = re.compile(r"\bsystemctl\s+(?:--?[\w=-]+\s+)*(?:re)?start\s+(?:--?[\w=-]+\s+)*([\w:.@\\-]+)")
 

@@ -43,6 +43,7 @@ __all__ = [
     "DeadManTables",
     "DeadManWatch",
     "available",
+    "check_egress_hook",
 ]
 
 TABLE = "corolistener"
@@ -60,6 +61,14 @@ def available() -> None:
     failed = Nft().run("list tables netdev\n")
     if failed:
         raise DeadManError(f"nftables cannot be used: {failed}")
+
+
+def check_egress_hook() -> None:
+    """Raise DeadManError if nftables has no egress hook. The table of the trial ends within its own transaction."""
+    table = f"netdev {TABLE}_trial"
+    chain = f'add chain {table} egress {{ type filter hook egress device "lo" priority 0; }}'
+    if failed := Nft().run(f"add table {table}\n{chain}\ndelete table {table}\n"):
+        raise DeadManError(f"nftables has no egress hook, which needs nftables 1.0.1 and Linux 5.16: {failed}")
 
 
 class DeadManTables:

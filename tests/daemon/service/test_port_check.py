@@ -59,3 +59,16 @@ async def test_a_listener_that_takes_nobody_is_not_waited_for_without_end() -> N
             sock.connect_ex((HOST, port))
         with pytest.raises(PortsError, match="no answer"):
             await check(HOST, [port], 0.3)
+
+
+async def test_the_server_never_sees_the_check():
+    """MariaDB blocks a host after 100 connections that end before the handshake."""
+    for _ in range(5):  # A process that is held up for 200 ms completes the connection.
+        with socket.create_server((HOST, 0)) as server:
+            server.setblocking(False)
+            await check(HOST, [server.getsockname()[1]], 60)
+            try:
+                server.accept()[0].close()
+            except BlockingIOError:
+                return
+    pytest.fail("every check has reached the server")

@@ -25,6 +25,7 @@ from coroctl.daemon.vip.dead_man import (
     DeadManTables,
     DeadManWatch,
     available,
+    check_egress_hook,
 )
 from tests.daemon.vip.namespaces import (
     ADDRESS,
@@ -589,3 +590,9 @@ def test_what_is_no_address_never_reaches_the_kernel(address: str) -> None:
 def test_what_is_no_device_never_reaches_the_kernel(device: str) -> None:
     with pytest.raises(DeadManError, match="device"):
         DeadManTables("10.0.0.1", device)
+
+
+@in_namespace
+async def test_the_trial_of_the_egress_hook_leaves_no_table():
+    check_egress_hook()
+    assert ip("nft list tables") == ""

@@ -1,0 +1,50 @@
+"""A master is not SERVING while its clients are not served, or while its service could run twice."""
+
+from __future__ import annotations
+
+import pytest
+
+from coroctl.alarms import State, alarms, judge
+from coroctl.model import Trouble
+from tests.alarms.build import NOW, ONE, SERVED, THREE, TWO, WELL, changed
+
+REFUSED = Trouble("port 1500: connection refused", code="UNREACHABLE")
+
+
+def seen_from(local, troubles):
+    """Return the verdict and the alarms' codes on a node, if the nodes have these alarms or warnings."""
+    snapshot = WELL._replace(local=local)
+    for node, trouble in troubles.items():
+        if node != local:
+            snapshot = changed(node, snapshot, alarms=(trouble,))
+        else:
+            where = "alarms" if trouble.code == "SERVICE" else "warnings"
+            snapshot = snapshot._replace(mastership=SERVED._replace(**{where: (trouble,)}))
+    found = alarms(snapshot, NOW)
+    return judge(snapshot, found), [alarm.code for alarm in found]
+
+
+@pytest.mark.parametrize("local", [ONE, TWO, THREE])
+class TestOnEveryNode:
+    def test_no_other_node_reaches_the_master(self, local):
+        verdict, codes = seen_from(local, {TWO: REFUSED, THREE: REFUSED})
+        assert str(verdict) == "DOWN, n2 and n3 cannot reach 10.0.0.100 on n1: port 1500: connection refused"
+        assert (codes, verdict.since) == (["manager.unreachable"], None)
+
+    def test_one_node_does_not_reach_the_master(self, local):
+        verdict, _ = seen_from(local, {THREE: REFUSED})
+        assert str(verdict).startswith("AT RISK, n1 serves 10.0.0.100, but n3 cannot reach")
+
+    def test_the_masters_service_has_failed(self, local):
+        verdict, codes = seen_from(local, {ONE: Trouble("it has ended", code="SERVICE"), TWO: REFUSED})
+        assert str(verdict) == "DOWN, nobody serves 10.0.0.100: the service has failed on n1"
+        assert codes == ["manager.failed", "corolistener.service"]
+
+    def test_the_service_has_failed_on_a_former_master(self, local):
+        verdict, _ = seen_from(local, {TWO: Trouble("it has ended", code="SERVICE")})
+        assert verdict.state is State.AT_RISK
+
+    @pytest.mark.parametrize("code", ["UNGUARDED", "STARTS_AT_BOOT", "BAD_UNIT", "STILL_MOUNTED", "ADDRESS_CONFLICT"])
+    def test_a_standing_problem_is_a_risk(self, local, code):
+        verdict, _ = seen_from(local, {ONE: Trouble("the remedy", code=code)})
+        assert str(verdict) == "AT RISK, n1 serves 10.0.0.100, but n1: the remedy"

@@ -1,0 +1,135 @@
+"""The service's units and its clients, as the other nodes and the verdict see them. The tests build on each other."""
+
+from __future__ import annotations
+
+import pytest
+
+from coroctl.lab.host.run import run, until
+from coroctl.lab.lifecycle import Wanted
+from tests.lab.corolistener.cluster import PORT
+
+pytestmark = pytest.mark.lab
+
+UNITS = """
+cd /etc/systemd/system
+printf '[Mount]\\nWhat=tmpfs\\nWhere=/srv/data\\nType=tmpfs\\n' > srv-data.mount
+printf '[Unit]\\nWants=db.service\\n' > app.target
+ln -s vmmgr.service db.service
+mkdir vmmgr.service.d
+cat > vmmgr.service.d/override.conf <<END
+[Unit]
+RequiresMountsFor=/srv/data
+[Service]
+ExecCondition=/bin/true
+ExecStopPost=/bin/sh -c 'echo \\$\\$SERVICE_RESULT >> /run/cleaned'
+END
+systemctl daemon-reload
+"""
+OTHER_MAC = "02:00:00:00:77:99"
+
+
+@pytest.fixture(scope="module")
+def wanted():
+    return Wanted(token_ms=1000, lease_ms=2000)
+
+
+def wait_check(cluster, name, code, *words):
+    """Wait until `coroctl check` on the node has that exit code and these words."""
+
+    def says():
+        result = cluster.lab.ask(name, "coroctl", "check", "-v")
+        return result.returncode == code and all(word in result.stdout for word in words)
+
+    until(says, 90, f"check on {name} to exit with {code} and say {words}", every_s=0.5)
+
+
+def mounted(cluster):
+    return [name for name in cluster.on() if not cluster.lab.ask(name, "mountpoint", "-q", "/srv/data").returncode]
+
+
+def test_a_first_start_goes_to_the_largest_priority_and_raises_no_alarm(cluster):
+    assert cluster.settle() == "node1"
+    assert not [line for name in cluster.lab.names for line in cluster.log(name) if "state" in line and "alarm" in line]
+
+
+def test_a_target_with_an_alias_and_a_mount_runs_on_the_master_alone(cluster):
+    master = cluster.settle()
+    following = cluster.best(without=master)
+    (third,) = set(cluster.lab.names) - {master, following}
+    for name in cluster.lab.names:
+        cluster.shell(name, UNITS)
+    cluster.edit(lambda text: text.replace("service: vmmgr.service", "service: app.target"))
+    assert "0 errors, 0 warnings" in cluster.lab.run(master, "coroctl", "conf", "lint")
+    cluster.lab.run(master, "coroctl", "promote", following, "--yes", timeout_s=90)
+    assert cluster.settle() == following
+    gate = "/run/systemd/system/app.target.d/50-corolistener.conf"
+    until(
+        lambda: gate in cluster.lab.run(third, "systemctl", "show", "-P", "DropInPaths", "app.target"), 60, "the gate"
+    )
+    assert cluster.lab.ask(third, "systemctl", "start", "db.service").returncode
+    assert mounted(cluster) == [following]
+    cluster.checker.prove(f"a start on {third} was refused")
+    cluster.finish(answered=(master, following))
+
+
+def test_a_stopped_guard_comes_back_kills_the_service_and_lets_it_clean_up(cluster):
+    master = cluster.settle()
+    following = cluster.best(without=master)
+    cluster.shell(master, "rm -f /run/cleaned; systemctl stop corolistener-guard || true")
+    until(lambda: cluster.main_pid(master, "corolistener-guard"), 60, "the guard to run again")
+    cluster.lab.freeze(master, "corolistener")
+    cluster.checker.prove(f"the daemon of {master} is frozen")
+    cluster.checker.wait_answer(following)
+    assert cluster.settle() == following
+    until(lambda: mounted(cluster) == [following], 60, "the former master to unmount")
+    assert cluster.lab.run(master, "cat", "/run/cleaned").split() == ["signal"]
+    cluster.order_of(cluster.finish(answered=(master, following)), master, following)
+
+
+def test_a_blocked_port_and_an_address_conflict_show_on_every_node_and_move_nothing(cluster):
+    master, leases = cluster.settle(), cluster.leases()
+    slave = cluster.best(without=master)
+    rule = f"type filter hook input priority 0; iif != lo tcp dport {PORT} reject with tcp reset;"
+    cluster.lab.run(master, "nft", f"table inet blocks {{ chain input {{ {rule} }}; }}")
+    for name in cluster.lab.names:
+        wait_check(cluster, name, 2, "DOWN", f"cannot reach {cluster.ip} on {master}", "firewall")
+    cluster.lab.run(master, "nft", "delete table inet blocks")
+    wait_check(cluster, slave, 0, "SERVING")
+
+    plan = cluster.lab.plan
+    cable, pid = f"clab{plan.index}other", str(cluster.lab.init_pid(slave))
+    run(["ip", "link", "add", cable, "type", "veth", "peer", "name", "o0", "address", OTHER_MAC, "netns", pid])
+    try:
+        run(["ip", "link", "set", cable, "master", plan.networks[0].bridge, "up"])
+        ping = f"ping -c 3 -i 0.2 -W 1 {plan.node(slave).addresses[0]}"
+        inside = f"ip address add {cluster.ip}/24 dev o0; ip link set o0 up; {ping}"
+        cluster.shell(
+            slave, f"ip netns add other; ip link set o0 netns other; ip netns exec other sh -c '{inside}' || true"
+        )
+        for name in (master, slave):
+            wait_check(cluster, name, 1, "AT RISK", OTHER_MAC)
+    finally:
+        run(["ip", "link", "delete", cable])
+    assert cluster.leases() == leases
+
+
+def test_a_service_that_cannot_start_again_moves_at_once(cluster):
+    master = cluster.settle()
+    following, marks = cluster.best(without=master), cluster.marks()
+    cluster.shell(master, "mv /etc/coroctl-lab/vmmgr.py /root/; systemctl kill -s KILL vmmgr.service")
+    cluster.checker.wait_answer(following)
+    errors = cluster.lines(master, "step-error", since=marks)
+    assert errors
+    assert all("exit code 2" in line for line in errors), "it has waited for the port"
+
+
+def test_a_bad_unit_does_not_end_the_daemon(cluster):
+    master = cluster.settle()
+    slave = next(name for name in cluster.lab.names if name != master)
+    cluster.shell(slave, "printf '[Service]\\nExecCondition=\\n' > /etc/systemd/system/vmmgr.service.d/z.conf")
+    cluster.shell(slave, "systemctl daemon-reload; systemctl restart corolistener")
+    wait_check(cluster, master, 1, f"{slave}: vmmgr.service does not heed")
+    assert "does not heed" in cluster.lab.run(slave, "coroctl", "conf", "lint")
+    assert "does not heed" in cluster.lab.ask(slave, "corolistener", "--check-config").stderr
+    assert cluster.lab.run(slave, "systemctl", "show", "-P", "NRestarts", "corolistener").strip() == "0"
+    cluster.wait_eligible(slave)
