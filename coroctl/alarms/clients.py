@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Final
 
 from coroctl.alarms.alarm import Alarm, Kind, Severity, nobody_serves
-from coroctl.model import Mastership, Node, Snapshot, Trouble, label
+from coroctl.model import Mastership, Node, Snapshot, label
 
 UNREACHABLE: Final = "UNREACHABLE"
 """The code of a daemon's warning that its probe of the master fails."""
@@ -18,18 +18,13 @@ def unserved(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
     master = snapshot.node(mastership.master)
     if master is None:
         return
-    if any(one.code == "SERVICE" for one in _troubles(snapshot, mastership, master)):
+    if trouble(snapshot, mastership, master, "SERVICE"):
         text = f"{nobody_serves(snapshot)}: the service has failed on {label(master)}"
         todo = f"on {label(master)}: coroctl events, and the unit's journal; corolistener restarts or moves it"
         yield Alarm(Severity.CRITICAL, Kind.SERVICE, text, todo, master.nodeid, "failed")
         return
     others = [node for node in snapshot.nodes if node.role is not None and node.nodeid != master.nodeid]
-    failures = {
-        label(node): one.text
-        for node in others
-        for one in _troubles(snapshot, mastership, node)
-        if one.code == UNREACHABLE
-    }
+    failures = {label(node): text for node in others if (text := trouble(snapshot, mastership, node, UNREACHABLE))}
     if failures:
         address, cause = mastership.address.partition("/")[0], next(iter(failures.values()))
         text = f"{' and '.join(failures)} cannot reach {address} on {label(master)}: {cause}"
@@ -37,5 +32,7 @@ def unserved(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
         yield Alarm(severity, Kind.SERVICE, text, ADVICE, master.nodeid, "unreachable")
 
 
-def _troubles(snapshot: Snapshot, mastership: Mastership, node: Node) -> tuple[Trouble, ...]:
-    return (*mastership.alarms, *mastership.warnings) if node.nodeid == snapshot.local else node.alarms
+def trouble(snapshot: Snapshot, mastership: Mastership, node: Node, code: str) -> str:
+    """Return the text of the alarm or warning with that code that the node's daemon has raised; else nothing."""
+    raised = (*mastership.alarms, *mastership.warnings) if node.nodeid == snapshot.local else node.alarms
+    return next((one.text for one in raised if one.code == code), "")

@@ -28,12 +28,13 @@ ADVICE: Final = {
     "TAKEOVER": "if the former master surely has no power, and no agent fences it: coroctl confirm-dead NODE",
     "SERVICE": f"see journalctl -u {{service}}, and try service_check if there is one; {_STAYS}",
     "PROMOTION": f"journalctl -u corolistener and the service's unit say which step; {_STAYS}",
-    "NOT_ENDED": "see whether systemd, a process or an unmount hangs; if it stays so, reset that node",
+    "NOT_ENDED": "see whether systemd or a process hangs; if it stays so, reset that node: then another one takes over",
     "NOT_STAGED": "look at that node's disk and at its corolistener; it takes the file later by itself",
 }
 """Advice by the code of the daemon's alarm (coroctl.decision.actions.Alarm). {service} names the service's units."""
 _TAKEOVER: Final = "TAKEOVER"
 _NOT_ENDED: Final = "NOT_ENDED"
+_STILL_MOUNTED: Final = "STILL_MOUNTED"
 _LOOK: Final = "journalctl -u corolistener says more"
 
 _WARNINGS: Final = {
@@ -56,7 +57,7 @@ _WARNINGS: Final = {
     ),
     "UNGUARDED": (Kind.GUARD, "change that on every node; until then the service can run on two nodes at once"),
     "STARTS_AT_BOOT": (Kind.GUARD, "change that before the node's next boot, then systemctl daemon-reload"),
-    "STILL_MOUNTED": (Kind.FAILOVER, "end the processes that use the mount point (fuser -vm); a shell in it is enough"),
+    "STILL_MOUNTED": (Kind.FAILOVER, "end what still uses the disk (fuser -vm MOUNTPOINT), such as a shell in it"),
     "ADDRESS_CONFLICT": (Kind.SERVICE, "find the host with that MAC address, and remove the cluster address there"),
     clients.UNREACHABLE: (Kind.SERVICE, clients.ADVICE),
     "NETWORK": (
@@ -177,7 +178,11 @@ def _master(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
         if not snapshot.would_know_master:
             todo = "run coroctl status on another node, which may know a master; then remove the listed causes"
         yield Alarm(Severity.CRITICAL, Kind.MASTER, f"{nobody}: {why}", todo, which="none")
-    elif _NOT_ENDED in {one.code for one in (mastership.alarms if holder.nodeid == snapshot.local else holder.alarms)}:
+    elif mounted := clients.trouble(snapshot, mastership, holder, _STILL_MOUNTED):
+        text = f"{nobody}: {label(holder)} has stopped the service, but {mounted}"
+        todo = f"on {label(holder)}: {_WARNINGS[_STILL_MOUNTED][1]}"
+        yield Alarm(Severity.CRITICAL, Kind.MASTER, text, todo, holder.nodeid, "not-ended")
+    elif clients.trouble(snapshot, mastership, holder, _NOT_ENDED):
         text = f"{nobody}: no node may start the service until {label(holder)} has confirmed its end"
         todo = f"on {label(holder)}: {ADVICE[_NOT_ENDED]}"
         yield Alarm(Severity.CRITICAL, Kind.MASTER, text, todo, holder.nodeid, "not-ended")

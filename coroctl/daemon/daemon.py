@@ -296,6 +296,7 @@ class Daemon:
             self._role, self._term = state.environment.role, state.voter_state.term
             self._systemd.status(f"{self._role.value}, term {self._term}")
         self.master.stepped(state.role_change, may_mount=may_mount(state))
+        self.master.keeper.serves(self.recent_history.service and self.recent_history.service.lease_id)
         self.client_probe.follow(
             self.recent_history.lease_of_another(self.ready.node), self.file.now, self.master.resources.config
         )

@@ -24,7 +24,7 @@ from coroctl.daemon.service.unit_keeper import UnitKeeper
 from coroctl.daemon.state.runtime_file import NO_FACTS, GuardFacts, RunFile, RunFileError, read_facts
 from coroctl.daemon.worker_thread import Tasks, WorkerThread
 from coroctl.decision.actions import STEPS_ABOUT_VMS, Step
-from coroctl.decision.events import Killed, SharedDisk
+from coroctl.decision.events import Killed, MountBusy, SharedDisk
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -39,6 +39,8 @@ if TYPE_CHECKING:
 
 AT_ONCE = ("ports", "service_check", "service_start_s", "service_stop_s", "service_kill_ms")
 """The fields of MasterConfig that change while the service runs."""
+CONFIRMING_PER_MILLE = 600
+"""The share of service_kill_ms that the guard leaves a daemon which has killed the service, to confirm that."""
 NUDGE_US = 1_000_000
 ABOUT_ADDRESS = frozenset({Step.ADD_ADDRESS, Step.REMOVE_ADDRESS, Step.SILENCE_ADDRESS, Step.RESTORE_DEAD_MAN})
 LOCKS = WorkerThread("lock files")
@@ -66,7 +68,7 @@ class Master:
         self._former = read_facts(run_file)
         """What the daemon's previous run has left."""
         self.resources = self._make(config, self._service(config.service, self._former) if config.service else None)
-        self._keeper = UnitKeeper(
+        self.keeper = UnitKeeper(
             lambda: (self.resources.service, self.resources.config.service_stop_s),
             lambda text: note(Level.WARNING, "manager", text=text),
         )
@@ -81,6 +83,8 @@ class Master:
         self._may_start = False
         """True from the request to start the service until the step that ends it."""
         self._may_mount = False
+        self._has_struck = False
+        """True from the kill until the next start."""
         self.shared_disk = bool(config.service) and self._former.shared_disk
         """Whether the service mounts a block device, as the core was told."""
         self._run_file = RunFile(run_file)
@@ -117,8 +121,8 @@ class Master:
 
     async def keep_units(self) -> None:
         """Hold the service's members back, and go on doing so in a task. Takes as long as systemd does."""
-        await self._keeper.look(tidy=False)
-        self._tasks.begin(self._keeper.keep())
+        await self.keeper.look(tidy=False)
+        self._tasks.begin(self.keeper.keep())
 
     # The configuration
 
@@ -159,6 +163,7 @@ class Master:
 
     def permit(self, *, may_start: bool) -> None:
         """Write the permission to /run, where the members' drop-ins look for it. Raises RunFileError."""
+        self._has_struck &= not may_start
         if may_start != self._may_start:
             self._may_start = may_start
             self._write_run_again()
@@ -173,6 +178,14 @@ class Master:
         if (shared_disk := service is not None and service.shared_disk) != self.shared_disk:
             self.shared_disk = shared_disk
             self._post_event(SharedDisk(shared_disk))
+
+    def struck(self) -> None:
+        self._has_struck = True
+        self._write_run_again()
+
+    def stuck(self, why: str) -> None:
+        self._note(Level.WARNING, "manager", text=why)
+        self._post_event(MountBusy())
 
     def _write_run_again(self) -> None:
         if self._run is not None:
@@ -216,6 +229,9 @@ class Master:
         lock = f"{config.lock_dir}/{lock_files.SERVICE_LOCK}"
         units = (service.units, service.shared_disk) if service is not None else ((), False)
         facts = GuardFacts(config.service, config.address, config.prefix, config.device, lock, self._may_start, *units)
+        if self._has_struck and run.guard_until and not run.lease_until:
+            # Confirming the kill takes systemd's answer, for which the guard's grace is too short on a busy host.
+            run = run._replace(guard_until=run.guard_until + config.service_kill_ms * CONFIRMING_PER_MILLE)
         try:
             self._run_file.write(run, facts)
         except RunFileError as error:

@@ -33,6 +33,7 @@ from coroctl.decision.events import (
     Killed,
     Late,
     Membership,
+    MountBusy,
     Relayed,
     ServiceLost,
     SharedDisk,
@@ -148,6 +149,8 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
         case Killed():
             cleanup.killed(ctx)
             holder.unguard(ctx)
+        case MountBusy():
+            cleanup.serves_no_more(ctx)
         case Done(number, what):
             promotion.done(ctx, number, what)
         case Failed(number, what, why):

@@ -103,6 +103,10 @@ class Killed(NamedTuple):
     """A KILL_SERVICE has ended the service's processes. The units clean up, and the step ends after that."""
 
 
+class MountBusy(NamedTuple):
+    """The service is being stopped, and one of its mounts cannot be unmounted. The daemon goes on trying."""
+
+
 class Done(NamedTuple):
     number: int
     step: Step
@@ -213,6 +217,7 @@ Event = (
     | DeadManCommitted
     | DeadManRefused
     | Killed
+    | MountBusy
     | Done
     | Failed
     | Late

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from coroctl.alarms import State, alarms, judge
-from coroctl.model import Trouble
+from coroctl.model import Role, Trouble
 from tests.alarms.build import NOW, ONE, SERVED, THREE, TWO, WELL, changed
 
 REFUSED = Trouble("port 1500: connection refused", code="UNREACHABLE")
@@ -22,6 +22,16 @@ def seen_from(local, troubles):
             snapshot = snapshot._replace(mastership=SERVED._replace(**{where: (trouble,)}))
     found = alarms(snapshot, NOW)
     return judge(snapshot, found), [alarm.code for alarm in found]
+
+
+def test_a_master_that_cannot_unmount_is_not_said_to_take_over():
+    busy = Trouble("srv.mount cannot be unmounted", code="STILL_MOUNTED")
+    snapshot = changed(ONE, role=Role.SLAVE)._replace(mastership=SERVED._replace(master=None, warnings=(busy,)))
+    verdict = judge(snapshot, alarms(snapshot, NOW))
+    assert (
+        str(verdict) == "DOWN, nobody serves 10.0.0.100: n1 has stopped the service, but srv.mount cannot be unmounted"
+    )
+    assert "fuser" in verdict.next.text
 
 
 @pytest.mark.parametrize("local", [ONE, TWO, THREE])

@@ -126,7 +126,7 @@ def test_each_unusable_link_is_told_and_a_service_that_fails_in_another_way_is_n
     assert follow(both, one) == (["corolistener.network None"] * 2, ["corolistener.network None"])
     ways = (Trouble(f"the service has ended: {why}", code="SERVICE") for why in ("port 80", "port 443"))
     failing = (WELL._replace(mastership=SERVED._replace(alarms=(way,))) for way in ways)
-    assert follow(*failing) == (["corolistener.service None"], [])
+    assert follow(*failing) == (["manager.failed None", "corolistener.service None"], [])
 
 
 def test_one_look_alone_raises_nothing() -> None:

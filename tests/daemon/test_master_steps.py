@@ -13,10 +13,10 @@ from coroctl.daemon.service.lock_files import SERVICE_LOCK
 from coroctl.daemon.service.supervisors import GuardLink
 from coroctl.daemon.service.systemctl import ServiceError
 from coroctl.daemon.service.unit_keeper import UnitKeeper
-from coroctl.daemon.state.runtime_file import GuardFacts, RunFile, read_facts
+from coroctl.daemon.state.runtime_file import GuardFacts, RunFile, read_facts, read_run
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.actions import Step
-from coroctl.decision.lease_types import RuntimeState
+from coroctl.decision.lease_types import LeaseId, RuntimeState
 from coroctl.decision.state import RoleChange
 
 if TYPE_CHECKING:
@@ -103,6 +103,19 @@ async def test_the_same_service_is_kept_under_a_new_configuration(tmp_path):
     guard.close()
 
 
+async def test_the_guard_gives_a_daemon_that_has_killed_the_service_time_to_confirm_it(tmp_path):
+    config = MasterConfig("", 32, "", "a.service", 30, 30, 500, (), str(tmp_path), "")
+    guard, file = GuardLink(tmp_path / "guard"), tmp_path / "run.json"
+    master = Master(config, unposted, file, guard, unheard, unasked, Tasks())
+    master.write_run(RuntimeState(1, 1, None, 1000, 0, 7_000_000))
+    assert read_run(file).guard_until == 7_000_000
+    master.struck()
+    assert read_run(file).guard_until == 7_300_000
+    master.permit(may_start=True)
+    assert read_run(file).guard_until == 7_000_000
+    guard.close()
+
+
 async def test_a_restarted_daemon_knows_the_disk_and_the_units_of_its_previous_run(tmp_path):
     config = MasterConfig("", 32, "", "new.service", 30, 30, 500, (), str(tmp_path), "")
     run, units = RuntimeState(1, 1, None, 0, 0, 0), ("srv.mount", "old.service")
@@ -116,7 +129,7 @@ async def test_a_restarted_daemon_knows_the_disk_and_the_units_of_its_previous_r
     guard.close()
 
 
-async def test_former_units_are_freed_although_the_first_reload_fails(tmp_path, monkeypatch):
+async def test_former_units_are_freed_when_the_role_has_moved_although_the_first_reload_fails(tmp_path, monkeypatch):
     calls, warnings = [], []
 
     async def run(*words, timeout_s):
@@ -127,7 +140,12 @@ async def test_former_units_are_freed_although_the_first_reload_fails(tmp_path, 
 
     monkeypatch.setattr(systemctl, "run", run)
     monkeypatch.setattr(drop_ins, "UNITS", tmp_path)
-    drop_ins.write(["a.service", "srv.mount"])
+    drop_ins.write(["a.service", "srv.mount"], free_others=False)
     keeper = UnitKeeper(lambda: (None, 30), warnings.append)
+    keeper.serves(LeaseId(1, 1, 0, 0))
+    keeper.serves(None)
+    assert await keeper.look(tidy=True)
+    assert (calls, len(list(tmp_path.iterdir()))) == ([], 2)
+    keeper.serves(LeaseId(2, 2, 0, 0))
     assert [await keeper.look(tidy=True) for _ in range(3)] == [False, True, True]
     assert (calls, warnings, list(tmp_path.iterdir())) == (["daemon-reload"] * 2, ["systemd does not answer"], [])

@@ -156,6 +156,8 @@ class Checker:
             return
         if before.claim.lease_id == claim.lease_id and before.claim.sent_at:
             return
+        if claim.resumed and self.cluster.timeline.now < sim_node.unfenced_until:
+            return  # A hypervisor has stopped it with its clock: it reads echoes from before the stop.
         self.lease(claim.lease_id, sim_node.node)
 
     def lease(self, lease_id: LeaseId, node: NodeId) -> None:

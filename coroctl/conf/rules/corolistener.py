@@ -73,16 +73,6 @@ def _cloud_ip_of_node(subject: Subject) -> Iterator[Remark]:
             yield error(subject.line("corolistener.cloud_ip"), message, "an address that no host has of its own")
 
 
-@rule("cloud-mask")
-def _cloud_mask(subject: Subject) -> Iterator[Remark]:
-    """Measured: a /24 added before the node's own becomes primary, and removing it removes the node's own, too."""
-    mask = subject.cluster.listener.cloud_mask
-    if subject.cluster.listener.cloud_ip and mask < 32:
-        message = f"cloud_mask {mask}: removing the cluster address can remove the node's own address with it"
-        hint = "32, unless promote_secondaries is 1 or the device has no other address of that network"
-        yield warning(subject.line("corolistener.cloud_mask"), message, hint)
-
-
 @rule("no-cloud-ip")
 def _no_cloud_ip(subject: Subject) -> Iterator[Remark]:
     """Warn only, because this may be intended: then only the service moves."""

@@ -104,7 +104,7 @@ async def failure(target: Target) -> str:
 def _cause(port: int, code: int) -> str:
     if code == errno.ETIMEDOUT:
         return f"port {port} does not answer: a firewall drops it, or the master has no route back (cloud_mask)"
-    return f"port {port}: {os.strerror(code).lower()}: a firewall rejects it, or nothing listens on the address"
+    return f"port {port}: {os.strerror(code).lower()}: nothing listens on the address, or a firewall rejects it"
 
 
 async def _error_of(address: str, port: int) -> int:

@@ -23,11 +23,11 @@ DROP_IN = "50-corolistener.conf"
 _MAY_START = (sys.executable, "-IS", str(Path(guard.__file__)), "may-start")
 
 
-def write(units: Collection[str]) -> bool:
-    """Give these units, and no others, their drop-ins. Return True if a file has changed. Raises ServiceError."""
+def write(units: Collection[str], *, free_others: bool) -> bool:
+    """Give these units their drop-ins. Return True if a file has changed. Raises ServiceError."""
     wanted = {_path(unit): _text(unit) for unit in units}
     try:
-        stale = [path for path in UNITS.glob(f"*.d/{DROP_IN}") if path not in wanted]
+        stale = [path for path in UNITS.glob(f"*.d/{DROP_IN}") if free_others and path not in wanted]
         for path in stale:
             path.unlink(missing_ok=True)
             with suppress(OSError):  # it has other drop-ins

@@ -20,6 +20,7 @@ BOOT_TARGETS = frozenset(
 _INFRASTRUCTURE = re.compile(r"(corosync|corolistener(-guard|-fetch|-leaving)?|dbus(-broker)?)\.service|-\.mount")
 """Units that the daemon must never stop, because it needs them."""
 _STARTABLE = re.compile(r".*[^@]\.(service|target|mount|socket|timer|path|automount|swap)")
+_WRITES_TO_THE_DEVICE = re.compile(r"systemd-(fsck|makefs)@.+\.service")
 _CLUSTER_FILE_SYSTEMS = frozenset({"gfs2", "ocfs2"})
 _BIND = re.compile(r"^\s*Options\s*=(.*,)?\s*r?bind\b", re.MULTILINE)
 
@@ -120,10 +121,18 @@ class _Survey:
             # Without a unit file or a line in fstab, systemd could not mount it again.
             if not mount.FragmentPath or mount.Id in self.boot_mounts:
                 continue
-            if mount.Id not in self._why and await self._boot(mount):
+            if mount.Id not in self._why and await self._is_the_boots(mount):
                 self.boot_mounts.append(mount.Id)
             elif self._add(mount, f"required by {unit.Id}", unit):
                 await self._add_mounts(mount)
+        for check in await self.units([name for name in unit.needs if _WRITES_TO_THE_DEVICE.fullmatch(name)]):
+            self._add(check, f"required by {unit.Id}", unit)
+
+    async def _is_the_boots(self, mount: Unit) -> bool:
+        """Return True if the boot mounts it. For a block device, a unit that merely needs it, too, does not count."""
+        starter = await self._boot(mount)
+        is_direct = starter == mount.Id or starter.endswith((".target", ".automount", ".mount"))
+        return bool(starter) and (is_direct or not _is_shared_disk(mount))
 
     def _add(self, unit: Unit, why: str, parent: Unit) -> bool:
         """Note that `parent` brings the unit along. Return True if it is a new member."""
@@ -153,7 +162,7 @@ class _Survey:
         if not starters and unit.UnitFileState == "enabled":  # its target is not loaded, as in rescue mode
             return unit.Id
         seen = {unit.Id, *self._why}
-        for starter in sorted(starters):
+        for starter in sorted(starters, key=lambda name: (name.endswith(".service"), name)):
             level = [starter]
             while level := [name for name in dict.fromkeys(level) if name not in seen]:
                 seen.update(level)

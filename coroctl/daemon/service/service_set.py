@@ -16,6 +16,7 @@ from coroctl.conf.cluster import unit_names
 from coroctl.daemon.clock import TooLate, expired
 from coroctl.daemon.service import drop_ins, guard, systemctl, unit_checks
 from coroctl.daemon.service.members import Member, Members, resolve
+from coroctl.daemon.service.stopper import KILL_AGAIN_S, Stopper, is_mount, processes
 from coroctl.daemon.service.systemctl import ANSWER_S, ServiceError, Unit
 from coroctl.daemon.service.unit_checks import Fault, Problem
 from coroctl.daemon.worker_thread import on_thread
@@ -23,10 +24,7 @@ from coroctl.daemon.worker_thread import on_thread
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-_KILL_AGAIN_S = 0.01
-_STOP_AGAIN_S = 0.5
-_UNMOUNTS = 3
-"""Attempts to unmount a file system that is no shared disk. After them it stays, with a warning."""
+_JOBS_AGAIN_S = 0.05
 
 
 class Owner(Protocol):
@@ -40,6 +38,12 @@ class Owner(Protocol):
 
     def units_changed(self) -> None:
         """Take note that `units` or `shared_disk` has changed."""
+
+    def struck(self) -> None:
+        """Take note that all processes have got SIGKILL. Only a start that is under way can still bring new ones."""
+
+    def stuck(self, why: str) -> None:
+        """Take note that a mount does not end."""
 
 
 class Limits(NamedTuple):
@@ -64,7 +68,7 @@ class ServiceSet:
         """`_reloads()` when the members were last found and held back."""
         self._preparing = asyncio.Lock()
         self._unheeded: list[Unit] = []
-        self._stuck: dict[str, str] = {}
+        self._stopper = Stopper(owner.stuck)
         self._needs_reload = False
         self._may_run = False
         """True from a permitted start until the kill or the confirmed stop."""
@@ -83,7 +87,7 @@ class ServiceSet:
 
     @property
     def shared_disk(self) -> bool:
-        return any(disk for name, disk in self._units.items() if _is_mount(name))
+        return any(disk for name, disk in self._units.items() if is_mount(name))
 
     @property
     def is_stale(self) -> bool:
@@ -92,18 +96,17 @@ class ServiceSet:
 
     def problems(self) -> list[Problem]:
         unheeded = (Problem(Fault.BAD_UNIT, drop_ins.unheeded(unit)) for unit in self._unheeded)
-        stuck = (Problem(Fault.STILL_MOUNTED, text) for text in self._stuck.values())
+        stuck = (Problem(Fault.STILL_MOUNTED, text) for text in self._stopper.stuck.values())
         return list(dict.fromkeys((*stuck, *unit_checks.problems(self.found), *unheeded)))
 
     # The members
 
-    async def hold_back(self) -> None:
+    async def hold_back(self, *, free_others: bool = False) -> None:
         """Find the members, and make systemd check the lease before it starts one. Raises ServiceError."""
         async with self._preparing:
             looked_at = _reloads()
             await self.find_members()
-            if not self.found.refusal:
-                self._needs_reload |= drop_ins.write(self.found.names)
+            self._needs_reload |= drop_ins.write(self.found.names, free_others=free_others and not self.found.refusal)
             if self._needs_reload or not {unit.Id for unit in self._not_held_back()} <= {
                 one.Id for one in self._unheeded
             }:
@@ -115,7 +118,7 @@ class ServiceSet:
     async def tidy(self, timeout_s: float) -> None:
         """Stop the members that `hold_back` has found running, if no start was permitted. Raises ServiceError."""
         async with self._preparing:
-            runs = any(not member.unit.ended for member in self.found.members)
+            runs = self._stopper.stuck or any(not member.unit.ended for member in self.found.members)
             if self._permits == (self._permits_at_last_end or 0) and (runs or self._permits_at_last_end is None):
                 await self._wind_down(self._permits, timeout_s)
 
@@ -132,10 +135,11 @@ class ServiceSet:
         """Ask systemd who the members are now. Raises ServiceError."""
         self.found = await resolve(unit_names(self.name))
         members = {member.name: member.shared_disk for member in self.found.members}
+        self._stopper.note(self.found.members)
         self._expected.update(member.name for member in self.found.members if member.unit.running)
         ended = self._permits == self._permits_at_last_end
         former = {name: disk for name, disk in self._units.items() if name not in members and not ended}
-        mounts = {name: disk for name, disk in former.items() if _is_mount(name)}
+        mounts = {name: disk for name, disk in former.items() if is_mount(name)}
         self._set_units(mounts | members | former)
 
     def _set_units(self, units: dict[str, bool]) -> None:
@@ -166,7 +170,7 @@ class ServiceSet:
         try:
             async with asyncio.timeout(timeout_s):
                 await self._clear_the_way()
-                self._expected = set(self.found.names)
+                self._expected, self._stopper.stuck = set(self.found.names), {}
                 for name in self.found.listed:
                     if expired(before) or (self.shared_disk and not self._owner.may_mount()):
                         raise TooLate(f"{name}: start refused: the lease has ended, or a former master is awaited")
@@ -175,7 +179,7 @@ class ServiceSet:
                     self._permit()
                     await self._start(name, before)
                 while (members := await self.states()) and any(member.unit.Job for member in members):
-                    await asyncio.sleep(_KILL_AGAIN_S * 5)  # a wanted unit need not be ordered before its target
+                    await asyncio.sleep(_JOBS_AGAIN_S)  # a wanted unit need not be ordered before its target
         except TimeoutError:
             raise ServiceError(f"{self.name} did not start within {timeout_s:g} s") from None
         if down := failed(members):
@@ -230,6 +234,7 @@ class ServiceSet:
         if self._may_run:  # Otherwise they have been killed before, and their clean-up may be running.
             self._may_run = False
             guard.kill_all(self.units)
+            self._owner.struck()
         kill_work = partial(guard.kill_work, self.units, time.monotonic() + limits.kill_s)
         if not await on_thread("kill", kill_work):
             raise self._not_ended(limits.kill_s)
@@ -247,59 +252,36 @@ class ServiceSet:
         """
         self._owner.permit(may_start=False)
         self._ends += 1
-        return self._permits != self._permits_at_last_end or bool(self._processes())
+        return self._permits != self._permits_at_last_end or bool(processes(self.units))
 
     async def _wind_down(self, permits: int, timeout_s: float, *, unmount: bool = True, force: bool = False) -> None:
         """Stop the units, unless `_permits` has gone beyond `permits`: then they belong to a later start."""
         try:
             async with asyncio.timeout(timeout_s):
                 await self.find_members()
-                while await self._stop_round(permits, unmount=unmount, force=force):
-                    await asyncio.sleep(_KILL_AGAIN_S)
+                while True:
+                    starts = self._starts  # A start that has not reached systemd yet could cancel a stop.
+                    units = self._units if unmount else self._after_the_mounts()
+                    if await self._stopper.stop(units, lambda: permits == self._permits, force=force) and not starts:
+                        break
+                    await asyncio.sleep(KILL_AGAIN_S)
         except TimeoutError:
             raise self._not_ended(timeout_s) from None
         if unmount and permits == self._permits:
             self._permits_at_last_end, self._may_run = permits, False
             self._set_units({member.name: member.shared_disk for member in self.found.members})
+            self._stopper.stuck = {name: text for name, text in self._stopper.stuck.items() if name in self._units}
 
-    async def _stop_round(self, permits: int, *, unmount: bool, force: bool) -> bool:
-        """Stop what still runs, in reverse order. Return False once all has ended, or a new start was permitted."""
-        starts = self._starts  # A start that has not reached systemd yet could cancel a stop.
-        names = [name for name in reversed(self._units) if unmount or not _is_mount(name)]
-        states = dict(zip(names, await systemctl.show(names), strict=True))
-        left = [name for name, unit in states.items() if not unit.ended or self._processes(name)]
-        self._stuck = {name: text for name, text in self._stuck.items() if name in left or name not in states}
-        for name in left:
-            if permits != self._permits:
-                return False
-            if _is_mount(name):
-                await self._unmount(name, force=force)
-            else:
-                await _stop(name, force=force)
-        return bool(starts) or any(self._units.get(name) or not _is_mount(name) for name in left)
-
-    async def _unmount(self, name: str, *, force: bool) -> None:
-        """Unmount, again and again if it is a shared disk. Nothing waits for another file system that is busy."""
-        shared, attempts = self._units.get(name), 0
-        if force and not shared:
-            await systemctl.run("stop", "--no-block", "--", name, timeout_s=None)
-            return
-        while shared or attempts < _UNMOUNTS:
-            await asyncio.sleep(_STOP_AGAIN_S if attempts else 0)
-            await systemctl.run("stop", "--", name, timeout_s=None)
-            if (await systemctl.show([name]))[0].ended:
-                self._stuck.pop(name, None)
-                return
-            attempts += 1
-            self._stuck[name] = f"{name} cannot be unmounted"
-
-    def _processes(self, *names: str) -> set[int]:
-        return {pid for name in guard.with_work(names or self.units) for pid in guard.processes(name)}
+    def _after_the_mounts(self) -> dict[str, bool]:
+        """Return the units after the last mount. Those before it, such as its fsck, must not run under a mount."""
+        last = max((place for place, name in enumerate(self._units) if is_mount(name)), default=-1)
+        return dict(list(self._units.items())[last + 1 :])
 
     def _not_ended(self, timeout_s: float) -> ServiceError:
-        left = len(self._processes())
+        left = len(processes(self.units))
         why = f"processes left: {left}" if left else "no process is left, but systemd has not confirmed that"
-        return ServiceError(f"{self.name} has not ended in {timeout_s:g} s; {next(iter(self._stuck.values()), why)}")
+        why = next(iter(self._stopper.stuck.values()), why)
+        return ServiceError(f"{self.name} has not ended in {timeout_s:g} s; {why}")
 
 
 def failed(members: list[Member]) -> Member | None:
@@ -328,27 +310,6 @@ def _not_started(unit: Unit, before: int) -> Exception:
     else:  # systemd may have forgotten the reason by now
         why = "refused by a condition (the lease) or a dependency, or ended at once"
     return ServiceError(f"{unit.Id} did not start: {why} (journalctl -u {unit.Id})")
-
-
-async def _stop(name: str, *, force: bool) -> None:
-    """Stop a unit, and kill what it leaves behind (KillMode=process). With `force`, kill its stop commands, too."""
-    stop = asyncio.create_task(systemctl.run("stop", "--", name, timeout_s=None))
-    try:
-        while not (await asyncio.wait({stop}, timeout=_KILL_AGAIN_S if force else None))[0]:
-            guard.kill_all([name])
-        # No TaskGroup: it raises exception groups, which callers do not treat as the failure of a step.
-        code, _ = stop.result()
-    finally:
-        stop.cancel()
-        await asyncio.gather(stop, return_exceptions=True)
-    if code and not force:  # the job was cancelled or refused (RefuseManualStop=yes)
-        await asyncio.sleep(_STOP_AGAIN_S)
-    else:
-        guard.kill_all([name])
-
-
-def _is_mount(name: str) -> bool:
-    return name.endswith(".mount")
 
 
 def _reloads() -> int:

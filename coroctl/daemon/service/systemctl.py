@@ -19,6 +19,7 @@ ANSWER_S = 5.0
 """Seconds that systemd has to answer a question."""
 _RELOAD_S = 30.0
 _ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C", "SYSTEMD_COLORS": "0"}
+_COMMAND = re.compile(r"^Exec\w+=\{ .*? ; status=\S* \}$", re.MULTILINE | re.DOTALL)
 _FAILED_COMMAND = re.compile(r"ignore_errors=no ;.* code=exited ; status=([1-9][0-9]*)")
 _BY_SIGNAL = frozenset({"2", "3"})
 """CLD_KILLED and CLD_DUMPED, as values of ExecMainCode."""
@@ -45,11 +46,13 @@ class Unit(NamedTuple):
     Requires: str = ""
     BindsTo: str = ""
     Wants: str = ""
+    Upholds: str = ""
     ConsistsOf: str = ""
     Triggers: str = ""
     RequiredBy: str = ""
     BoundBy: str = ""
     WantedBy: str = ""
+    UpheldBy: str = ""
     TriggeredBy: str = ""
     Type: str = ""
     """Of a service, how it starts; of a mount, its file system."""
@@ -63,6 +66,7 @@ class Unit(NamedTuple):
     PrivateTmp: str = ""
     Accept: str = ""
     What: str = ""
+    Where: str = ""
     LazyUnmount: str = ""
 
     @property
@@ -77,12 +81,12 @@ class Unit(NamedTuple):
     @property
     def needs(self) -> list[str]:
         """The units that are started with this one."""
-        return names(self.Requires, self.BindsTo, self.Wants)
+        return names(self.Requires, self.BindsTo, self.Wants, self.Upholds)
 
     @property
     def needed_by(self) -> list[str]:
         """The units whose start also starts this one."""
-        return names(self.RequiredBy, self.BoundBy, self.WantedBy)
+        return names(self.RequiredBy, self.BoundBy, self.WantedBy, self.UpheldBy)
 
     @property
     def outcome(self) -> str:
@@ -104,6 +108,7 @@ async def show(units: Sequence[str]) -> list[Unit]:
     if not units:
         return []
     code, text = await run("show", "-p", ",".join(Unit._fields), "--", *units, timeout_s=ANSWER_S)
+    text = _COMMAND.sub(lambda command: command[0].replace("\n", " "), text)  # its arguments may have line breaks
     found = [_unit(block) for block in text.split("\n\n")]
     if code or len(found) != len(units):
         last = text.rpartition("\n")[2]

@@ -74,7 +74,8 @@ def problems(found: Members) -> Iterator[Problem]:
 
 def _at_boot(member: Member) -> str:
     name = member.name
-    if name.endswith(".mount") and Path(member.unit.FragmentPath).is_relative_to("/run/systemd/generator"):
+    in_fstab = name.endswith(".mount") and Path(member.unit.FragmentPath).is_relative_to("/run/systemd/generator")
+    if in_fstab and not member.boot.endswith(".service"):
         remedy = "give it the option noauto in /etc/fstab, and no automount"
     elif not member.boot.endswith(".target"):
         remedy = f"systemctl disable {member.boot}"

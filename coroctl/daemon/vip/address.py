@@ -12,7 +12,6 @@ import ipaddress
 import os
 import socket
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.clock import now_us
@@ -25,7 +24,6 @@ from coroctl.errors import CoroctlError
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-_SYSCTL = Path("/proc/sys/net/ipv4/conf")
 _LOOKED_AT = frozenset({rtnetlink.RTM_DELADDR, rtnetlink.RTM_NEWLINK, rtnetlink.RTM_DELLINK})
 """Messages that cause a check. New addresses are left out: this daemon causes those itself, twice a second."""
 _GONE = frozenset({errno.EADDRNOTAVAIL, errno.ENODEV})
@@ -60,7 +58,7 @@ class Address:
         """Put the address on the device for at least `lifetime_us` (the kernel counts whole seconds).
 
         Return where else on this node the address was and has been removed, such as "10.0.0.9/24 on eth1". Raises
-        AddressError if there is no such device, no right, or if the mask would endanger the node's own address.
+        AddressError if there is no such device, or no right.
         """
         async with self._order:
             ends = now_us() + lifetime_us
@@ -113,9 +111,9 @@ class Address:
 
     def _add(self, ends_us: int) -> tuple[str, ...]:
         device = self._device()
-        preflight(self.address, self.prefix, self.device, _written(rtnetlink.addresses(device)))
-        if self.prefix < 32 and not _promotes(self.device):
-            rtnetlink.promote_secondaries(device)  # An own address that comes later must not go with this one.
+        if self.prefix < 32:
+            # Of two addresses in one network the later one is a secondary, which would be removed with the first.
+            rtnetlink.promote_secondaries(device)
         wanted = Held(device, self.address, self.prefix)
         strays = [one for one in rtnetlink.addresses() if one.address == self.address and one != wanted]
         for stray in strays:
@@ -224,23 +222,6 @@ class AddressWatch:
             self._moved()
 
 
-def preflight(address: str, prefix: int, device: str, others: Iterable[str]) -> None:
-    """Raise AddressError for a mask with which the kernel could remove the node's own address along with this one.
-
-    `others` are the device's addresses, such as "10.0.0.1/24". Of two addresses in one network the later one is a
-    secondary, and the kernel removes it with the first unless promote_secondaries is set.
-    """
-    if prefix == 32 or _promotes(device):
-        return
-    ours = ipaddress.IPv4Address(address)
-    for one in map(ipaddress.IPv4Interface, others):
-        if one.ip != ours and ours in one.network:
-            raise AddressError(
-                f"{address}/{prefix} lies in the network of {device}'s own {one}, which could go with it: "
-                f"set cloud_mask 32, or net.ipv4.conf.{device}.promote_secondaries=1"
-            )
-
-
 def needs_route(address: str, prefix: int, others: Iterable[str]) -> bool:
     """Return True unless the address has no network, or the device's own addresses (`others`) have a wider one.
 
@@ -249,18 +230,6 @@ def needs_route(address: str, prefix: int, others: Iterable[str]) -> bool:
     ours = ipaddress.IPv4Address(address)
     wider = (one for one in map(ipaddress.IPv4Interface, others) if one.network.prefixlen < prefix)
     return prefix < 32 and not any(ours in one.network for one in wider)
-
-
-def _promotes(device: str) -> bool:
-    """Return whether promote_secondaries is set. For the kernel, either of its two settings is enough."""
-    return any(_setting(_SYSCTL / one / "promote_secondaries") == "1" for one in ("all", device))
-
-
-def _setting(path: Path) -> str:
-    try:
-        return path.read_text().strip()
-    except OSError:
-        return ""
 
 
 def _delete(held: Held) -> None:

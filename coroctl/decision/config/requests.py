@@ -141,10 +141,10 @@ def objection(ctx: StepContext, request: Request) -> str:
     known = settings.member(request.edit.node) is not None
     if "node" in request.edit.verb.arguments and known is (request.edit.verb is ChangeKind.NODE_ADD):
         return "that node is in the list" if known else "no such node"
-    if request.edit.verb is ChangeKind.NODE_REMOVE and ctx.decided.takeover_waits:
+    if request.edit.verb is ChangeKind.NODE_REMOVE and former_holders.waits(ctx):
         # Once the node is not in the file any more, no fence agent can be asked about it.
         if request.edit.node == ctx.instance.node:
-            return "with takeover_waits the master is not removed: promote another node first"
+            return "with takeover_waits or a shared disk the master is not removed: promote another node first"
         if request.edit.node in former_holders.waited_for(ctx):
             return "the cluster address waits until that node is surely silent: see coroctl confirm-dead"
     if request.edit.verb is ChangeKind.PROMOTE and settings.failback and not request.despite_failback:

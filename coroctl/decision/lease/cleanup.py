@@ -58,7 +58,12 @@ def killed(ctx: StepContext) -> None:
     """Note that a KILL_SERVICE has ended the service's processes, although the units' own clean-up goes on."""
     if is_killing(ctx):
         ctx.role_change = ctx.role_change._replace(killed=True)
-    elif ctx.role_change.demoting:
+    serves_no_more(ctx)
+
+
+def serves_no_more(ctx: StepContext) -> None:
+    """Stop saying that this node serves, if the rest of its demotion may take long."""
+    if ctx.role_change.demoting:
         ctx.role_change = ctx.role_change._replace(serving=False)
 
 

@@ -112,8 +112,7 @@ def is_complete(advertised: AdvertisedState) -> bool:
 def review(ctx: StepContext) -> None:
     """As a holder that waits, complete the list with those of its voters, and drop former holders that are silent now.
 
-    A master that serves already when it gets a reason to wait has nobody to wait for, and neither has a holder whose
-    reason has gone.
+    A master that serves already when it gets a reason to wait has nobody to wait for.
     """
     lease_id = ctx.claim.lease_id
     assert lease_id is not None
@@ -123,7 +122,7 @@ def review(ctx: StepContext) -> None:
             learn(ctx, (peer.advertised for peer in ctx.peers.values() if peer.echoed_with_vote and peer.advertised))
         left = tuple(one for one in ctx.disk.wanted.former.lease_ids if not is_silent(ctx, one))
         replace(ctx, FormerHolders(lease_id.term, left))
-    elif waits(ctx) or complete:
+    elif waits(ctx):
         replace(ctx, FormerHolders(lease_id.term))
     if left := awaited(ctx):
         alarm(ctx, Alarm.TAKEOVER, " ".join(str(one.node) for one in left))

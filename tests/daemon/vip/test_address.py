@@ -11,7 +11,7 @@ import pytest
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.netlink import rtnetlink
 from coroctl.daemon.netlink.kernel_threads import ROUTES
-from coroctl.daemon.vip.address import Address, AddressError, AddressWatch, preflight
+from coroctl.daemon.vip.address import Address, AddressError, AddressWatch
 from tests.daemon.vip.namespaces import ADDRESS, DEVICE, FAR, OWN, bench, cable, in_namespace, ip, of
 
 if TYPE_CHECKING:
@@ -59,7 +59,6 @@ async def test_it_comes_deprecated_with_its_route_and_with_a_lifetime_in_whole_s
 @in_namespace
 async def test_the_nodes_own_traffic_keeps_its_source_whatever_the_mask():
     cable()
-    ip(f"sysctl -q -w net.ipv4.conf.{DEVICE}.promote_secondaries=1")
     for prefix in (16, 24, 25, 32):
         address = Address("10.9.0.100", prefix, DEVICE)
         await address.add(60_000_000)
@@ -70,7 +69,6 @@ async def test_the_nodes_own_traffic_keeps_its_source_whatever_the_mask():
 @in_namespace
 async def test_clients_are_reached_when_the_device_loses_its_own_address():
     cable()
-    ip(f"sysctl -q -w net.ipv4.conf.{DEVICE}.promote_secondaries=1")
     await Address("10.9.0.100", 24, DEVICE).add(60_000_000)
     ip(f"ip address del {OWN}/24 dev {DEVICE}")
     assert "src 10.9.0.100" in ip("ip route get 10.9.0.77")
@@ -190,26 +188,6 @@ async def test_removing_takes_only_the_configured_mask_on_the_configured_device(
     await Address(ADDRESS, 32, DEVICE).remove()
     assert ADDRESS in shown(FAR)
     assert ADDRESS in shown()
-
-
-@in_namespace
-async def test_a_mask_that_would_take_the_nodes_own_address_along_is_refused() -> None:
-    cable()
-    ours = Address("10.9.0.200", 24, DEVICE)
-    ip(f"sysctl -q -w net.ipv4.conf.{DEVICE}.promote_secondaries=0")
-    ip("sysctl -q -w net.ipv4.conf.all.promote_secondaries=0")
-    with pytest.raises(AddressError, match=f"own {OWN}/24.*cloud_mask 32.*{DEVICE}.promote_secondaries=1"):
-        await ours.add(60_000_000)
-    assert "10.9.0.200" not in shown()
-    await Address("10.9.0.200", 32, DEVICE).add(60_000_000)
-    ip(f"sysctl -q -w net.ipv4.conf.{DEVICE}.promote_secondaries=1")
-    assert await ours.add(60_000_000) == (f"10.9.0.200/32 on {DEVICE}",)
-
-
-def test_a_mask_outside_of_the_devices_networks_is_nobodys_danger() -> None:
-    preflight("10.9.9.9", 24, "no-such-device", ["10.9.0.1/24", "10.9.9.9/24"])
-    with pytest.raises(AddressError):
-        preflight("10.9.9.9", 24, "no-such-device", ["10.9.9.1/24"])
 
 
 @in_namespace

@@ -41,6 +41,12 @@ FILES = {
     "t-needed.service": SLEEP,
     "t-user.service": f"[Unit]\nRequires=t-needed.service\n{SLEEP}",
     f"{BOOT}/t-user.service": Path("../t-user.service"),
+    "t-upheld.target": "[Unit]\nUpholds=t-lines.service\n",
+    "t-lines.service": '[Service]\nExecStart=/bin/echo "a\\n\\nId=b"\n',
+    "t-data.service": f"[Unit]\nRequiresMountsFor=/srv/tshared\n{SLEEP}",
+    "t-exporter.service": f"[Unit]\nRequiresMountsFor=/srv/tshared\n{SLEEP}",
+    f"{BOOT}/t-exporter.service": Path("../t-exporter.service"),
+    **mount("tshared", "/dev/sdd"),
     "t-docker.service": runs("/usr/bin/docker run --rm nginx"),
     "t-compose.service": runs("docker compose -f /srv/c.yml up -d"),
     "t-podman.service": runs("podman run --cgroups=no-conmon -d nginx"),
@@ -74,6 +80,7 @@ class TestWithoutRunning:
             ("t-alias.service", "t-real.service"),
             ("t-alias.service t-real.service", "t-real.service"),
             ("t-db.service", r"srv-t1.mount srv-t1-a\x2db.mount t-db@main.service t-db.service"),
+            ("t-upheld.target", "t-lines.service t-upheld.target"),
             ("t-app.target", "t-real.service t-app.target"),
             ("t-web.service, t-app.target", "t-web.service t-real.service t-app.target"),
             ("t-db@main.service srv-t1.mount", r"srv-t1.mount srv-t1-a\x2db.mount t-db@main.service"),
@@ -89,7 +96,7 @@ class TestWithoutRunning:
     def test_which_mounts_are_shared_disks(self):
         found, _ = examine(" ".join(name for name in FILES if name.startswith("srv-")))
         disks = {member.name[4:-6] for member in found.members if member.shared_disk}
-        assert disks == {"tdisk", "tuuid", "timage", "tlazy"}
+        assert disks == {"tdisk", "tuuid", "timage", "tlazy", "tshared"}
 
     @pytest.mark.parametrize("listed", ["t-db@.service", "system.slice", "multi-user.target", "t-all.target"])
     def test_what_can_never_be_a_service_has_no_members(self, listed):
@@ -104,6 +111,7 @@ class TestWithoutRunning:
             ("t-enabled.service", Fault.NOTE, "PrivateTmp=yes"),
             ("t-needed.service", Fault.STARTS_AT_BOOT, "systemctl disable t-user.service"),
             ("srv-t2.mount", Fault.STARTS_AT_BOOT, "systemctl disable srv-t2.mount"),
+            ("t-data.service", Fault.STARTS_AT_BOOT, "systemctl disable t-exporter.service"),
             ("t-docker.service", Fault.UNGUARDED, "--cgroups=split"),
             ("t-compose.service", Fault.UNGUARDED, "docker container"),
             ("t-podman.service", Fault.UNGUARDED, "--cgroups=split"),

@@ -274,6 +274,42 @@ async def test_only_a_shared_disk_that_is_busy_keeps_the_service_from_ending(uni
     assert is_dead(MOUNT) is shared
 
 
+@pytest.mark.parametrize("place", ["at /srv/t2", "in the mount namespace of process"])
+async def test_a_shared_disk_is_unmounted_only_when_no_copy_of_the_mount_is_left(units, monkeypatch, place):
+    monkeypatch.setattr(members, "_is_shared_disk", lambda unit: unit.Id == MOUNT)
+    service = await units.service(f"{MOUNT} {UNIT}", {UNIT: SLEEP, MOUNT: TMPFS.format("t1")})
+    await service.start(0, 60)
+    bind = "mkdir -p /srv/t1/part /srv/t2; mount --bind /srv/t1/part /srv/t2; echo; read _; umount /srv/t2"
+    apart = [] if place.startswith("at") else ["unshare", "--mount"]
+    with subprocess.Popen([*apart, "sh", "-c", bind], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as copy:
+        copy.stdout.readline()
+        stopping = asyncio.create_task(service.stop(60))
+        await until(lambda: any(place in problem.text for problem in service.problems()))
+        assert not stopping.done()
+    await stopping
+    assert service.problems() == []
+
+
+async def test_the_file_system_check_runs_only_on_the_master_and_never_under_the_mount(units):
+    check = "systemd-fsck@t-disk.service"
+    files = {check: step("fsck"), MOUNT: f"[Unit]\nRequires={check}\nAfter={check}\n{TMPFS.format('t1')}", UNIT: SLEEP}
+    files[check] = f"[Unit]\nDefaultDependencies=no\n{files[check]}"
+    service = await units.service(f"{MOUNT} {UNIT}", files)
+    systemctl("start", MOUNT)
+    assert noted() == []
+    await service.start(0, 60)
+    await kill(service, unmount=False)
+    await service.start(0, 60)
+    await service.stop(60)
+    assert noted() == ["+fsck", "-fsck"]
+
+
+async def test_a_drop_in_of_the_last_release_under_an_alias_does_no_harm(units):
+    files = {UNIT: SLEEP, "t-alias.service": Path(UNIT), "t-alias.service.d/50-corolistener.conf": "[Service]\n"}
+    service = await units.service("t-alias.service", files)
+    assert service.problems() == []
+
+
 async def test_a_shared_disk_is_not_mounted_before_the_core_has_waited(units, monkeypatch):
     monkeypatch.setattr(members, "_is_shared_disk", lambda unit: unit.Id == MOUNT)
     service = await one(units, SLEEP)

@@ -65,6 +65,12 @@ class Owner:
     def units_changed(self):
         """There is no guard to tell."""
 
+    def struck(self):
+        """There is no guard to tell."""
+
+    def stuck(self, why):
+        """The tests read `problems`."""
+
 
 class Units:
     """Test units are called t-* and srv-t*; `remove` takes all of them away."""
@@ -92,7 +98,7 @@ class Units:
     def remove(self):
         paths = [
             path
-            for pattern in ("t-*", "srv-t*", "*.wants/*t-*", "*.wants/srv-t*")
+            for pattern in ("t-*", "*@t-*", "srv-t*", "*.wants/*t-*", "*.wants/srv-t*")
             for path in drop_ins.UNITS.glob(pattern)
         ]
         names = [path.name for path in paths if path.is_file() and "@." not in path.name]
@@ -103,7 +109,7 @@ class Units:
                 continue
         for path in paths:
             shutil.rmtree(path) if path.is_dir() else path.unlink(missing_ok=True)
-        drop_ins.write(())
+        drop_ins.write((), free_others=True)
         for path in (RUN_FILE, JOURNAL):
             path.unlink(missing_ok=True)
         systemctl("reset-failed")

@@ -220,29 +220,20 @@ def test_a_node_without_its_guard_is_passed_over_and_every_node_says_so(cluster:
     cluster.wait_eligible(second)
 
 
-def test_row_21_an_address_that_cannot_be_added(cluster: Cluster) -> None:
-    """A mask that would take the node's own address away with it is refused, on that node; the next one takes over."""
+def test_a_mask_below_32_needs_no_setting_of_the_host(cluster: Cluster) -> None:
+    """The daemon sets promote_secondaries itself, although its sandbox cannot write to /proc/sys."""
     master = cluster.settle()
     second = cluster.best(without=master)
-    (third,) = set(cluster.lab.names) - {master, second}
-    for name in cluster.lab.names:
-        promoted = int(name != second)
-        cluster.shell(name, f"sysctl -qw net.ipv4.conf.all.promote_secondaries={promoted}")
-        cluster.shell(name, f"sysctl -qw net.ipv4.conf.eth0.promote_secondaries={promoted}")
-    original = cluster.edit(lambda text: text.replace("corolistener {", "corolistener {\n  cloud_mask: 24"))
+    setting = "net.ipv4.conf.eth0.promote_secondaries"
+    cluster.shell(second, f"sysctl -qw net.ipv4.conf.all.promote_secondaries=0 {setting}=0")
+    cluster.edit(lambda text: text.replace("corolistener {", "corolistener {\n  cloud_mask: 24"))
     try:
-        marks = cluster.marks()
-        cluster.lab.kill(master)
-        cluster.checker.wait_answer(third, timeout_s=60)
-        failed = cluster.wait_line(second, "step-failed", since=marks)
-        cluster.checker.prove(failed)
-        cluster.wait_line(second, "alarm", "what=promotion", since=marks)
-        assert cluster.settle() == third
-        cluster.finish()
+        cluster.lab.run(master, "coroctl", "promote", second, "--yes", timeout_s=90)
+        assert cluster.settle() == second
+        assert f"{cluster.ip}/24" in cluster.shell(second, "ip address show eth0")
+        assert cluster.shell(second, f"sysctl -n {setting}").strip() == "1"
     finally:
-        cluster.make_whole()
         cluster.edit(lambda text: text.replace("\n  cloud_mask: 24", ""))
-    assert "cloud_mask: 24" not in original
 
 
 @pytest.fixture

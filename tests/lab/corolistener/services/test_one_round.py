@@ -23,3 +23,14 @@ def wanted() -> Wanted:
 
 def test_no_row_is_lost_in_a_promotion_a_power_cut_and_a_network_cut(cluster: Cluster) -> None:
     write_through_faults(cluster, rounds=1)
+
+
+def test_a_master_that_shuts_down_unmounts_and_hands_over(cluster):
+    """The shutdown orders the mount's stop after the daemon's end, while the daemon waits for the unmount."""
+    master = cluster.settle()
+    following, marks = cluster.best(without=master), cluster.marks()
+    cluster.reboot(master)
+    assert cluster.checker.wait_served(following) == following
+    assert cluster.lines(master, "given-up", since=marks)
+    assert not cluster.lines(following, "fencing", since=marks)
+    cluster.finish()
