@@ -12,7 +12,7 @@ from coroctl.conf.document import Document
 from coroctl.lab.lifecycle import Wanted
 from coroctl.lab.services.catalog import SERVICES
 from tests.checker.checker import Checker
-from tests.lab.corolistener.cluster import CONF, Cluster, edit
+from tests.lab.corolistener.cluster import Cluster, edit
 from tests.lab.corolistener.services.rounds import write_through_faults
 from tests.lab.installing import test_packages
 from tests.lab.installing.test_packages import DEB, INSTALL_S, copy
@@ -46,7 +46,7 @@ def without_corolistener(text: str) -> str:
 
 
 def initialise(lab: Lab, service: Service) -> None:
-    """Type the README's command with this cluster's values, and then the commands that it prints."""
+    """Type the README's command with this cluster's values and its fencing, and then the commands that it prints."""
     command = from_readme("coroctl init")
     values = {
         "cloud-ip": lab.plan.cloud_ip,
@@ -57,10 +57,9 @@ def initialise(lab: Lab, service: Service) -> None:
     for option, value in values.items():
         command, found = re.subn(rf"--{option} \S+", f"--{option} {shlex.quote(str(value))}", command)
         assert found == 1
-    printed = run(lab, f"{command} --yes")
+    printed = run(lab, f"{command} --fencing agent --yes")
     print(printed)
     assert service.mount_unit in printed
-    lab.run("node1", "sed", "-i", "/^corolistener {/a fencing: agent", CONF)
     run(lab, printed_steps(printed))
     for name in lab.names:
         # The nodes boot into a target of their own.
@@ -74,5 +73,8 @@ def test_no_row_is_lost_in_five_faults_of_each_kind(packages: dict[str, Path], m
     edit(lab, without_corolistener)
     install(lab, packages["deb"])
     with Checker(lab) as checker:
+        # The service is in use already, on the node that the printed steps reach last.
+        for unit in SERVICES[name].units.split():
+            lab.run(lab.names[-1], "systemctl", "start", unit, timeout_s=120)
         initialise(lab, SERVICES[name])
         write_through_faults(Cluster(lab, checker), ROUNDS)
