@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from typing import Final
 
@@ -26,15 +27,16 @@ ADVICE: Final = {
     "ADDRESS_GONE": "find who removed it: another cluster manager, a network service",
     "GATE_GONE": "find who flushes nftables (systemctl reload nftables does); it was put back",
     "TAKEOVER": "if the former master surely has no power, and no agent fences it: coroctl confirm-dead NODE",
-    "SERVICE": f"see journalctl -u {{service}}, and try service_check if there is one; {_STAYS}",
+    "SERVICE": f"see journalctl -u {{unit}}, and try service_check if there is one; {_STAYS}",
     "PROMOTION": f"journalctl -u corolistener and the service's unit say which step; {_STAYS}",
     "NOT_ENDED": "see whether systemd or a process hangs; if it stays so, reset that node: then another one takes over",
     "NOT_STAGED": "look at that node's disk and at its corolistener; it takes the file later by itself",
 }
-"""Advice by the code of the daemon's alarm (coroctl.decision.actions.Alarm). {service} names the service's units."""
+"""Advice by the code of the daemon's alarm (coroctl.decision.actions.Alarm). {unit} is the unit that has failed."""
 _TAKEOVER: Final = "TAKEOVER"
 _NOT_ENDED: Final = "NOT_ENDED"
 _STILL_MOUNTED: Final = "STILL_MOUNTED"
+_UNIT: Final = re.compile(r"[\w:.@\\-]+\.(service|mount|socket)\b")
 _LOOK: Final = "journalctl -u corolistener says more"
 
 _WARNINGS: Final = {
@@ -58,6 +60,7 @@ _WARNINGS: Final = {
     "UNGUARDED": (Kind.GUARD, "change that on every node; until then the service can run on two nodes at once"),
     "STARTS_AT_BOOT": (Kind.GUARD, "change that before the node's next boot, then systemctl daemon-reload"),
     "STILL_MOUNTED": (Kind.FAILOVER, "end what still uses the disk (fuser -vm MOUNTPOINT), such as a shell in it"),
+    "FORMER_SERVICE": (Kind.CONFIGURATION, "move the role to put the new service into use: coroctl promote NODE"),
     "ADDRESS_CONFLICT": (Kind.SERVICE, "find the host with that MAC address, and remove the cluster address there"),
     clients.UNREACHABLE: (Kind.SERVICE, clients.ADVICE),
     "NETWORK": (
@@ -144,7 +147,9 @@ def of_other_nodes(snapshot: Snapshot) -> Iterator[Alarm]:
 def _reported(snapshot: Snapshot, node: NodeId | None, trouble: Trouble, severity: Severity) -> Alarm:
     """Return a daemon's alarm or warning. Its text names the node, so that it reads the same on every node."""
     kind, todo = _WARNINGS.get(trouble.code, (Kind.LISTENER, ADVICE.get(trouble.code, _LOOK)))
-    todo = todo.format(service=((snapshot.mastership and snapshot.mastership.service) or "UNIT").replace(" ", " -u "))
+    named_unit = _UNIT.search(trouble.text)
+    units = named_unit[0] if named_unit else (snapshot.mastership and snapshot.mastership.service) or "UNIT"
+    todo = todo.format(unit=units.replace(" ", " -u "))
     text = trouble.text if node is None else f"{named(snapshot, node)}: {trouble.text}"
     return Alarm(severity, kind, text, todo if node == snapshot.local else f"there: {todo}", node, which(trouble.code))
 
@@ -168,8 +173,8 @@ def _master(snapshot: Snapshot, mastership: Mastership) -> Iterator[Alarm]:
         former = " and ".join(named(snapshot, node) for node in waited_for)
         text = f"{nobody}: the next master waits until {former} has confirmed its stop, or is fenced"
         todo = (
-            f"if {former} surely has no power: coroctl confirm-dead NODE; if it is up, see why it cannot stop or"
-            " unmount; coroctl fence test checks the agents"
+            f"if {former} surely has no power: coroctl confirm-dead {named(snapshot, waited_for[0])};"
+            " if it is up, see why it cannot stop or unmount"
         )
         yield Alarm(Severity.CRITICAL, Kind.MASTER, text, todo, which="takeover-waits", former_masters=waited_for)
     elif holder is None:

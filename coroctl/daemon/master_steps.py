@@ -138,6 +138,11 @@ class Master:
             watch.configure(present)
         self._next = config if config != present else None
 
+    @property
+    def keeps_former_service(self) -> bool:
+        """True if this node runs a service that the configuration has replaced."""
+        return self._may_start and self._next is not None and self._next.service != self.resources.config.service
+
     def stepped(self, role_change: RoleChange, *, may_mount: bool = False) -> None:
         """Watch the service while this node serves, and switch to another configuration when that is possible."""
         self._may_mount = may_mount

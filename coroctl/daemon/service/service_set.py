@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
 _JOBS_AGAIN_S = 0.05
+_DIAGNOSIS_S = 0.5
 
 
 class Owner(Protocol):
@@ -181,7 +182,7 @@ class ServiceSet:
                 while (members := await self.states()) and any(member.unit.Job for member in members):
                     await asyncio.sleep(_JOBS_AGAIN_S)  # a wanted unit need not be ordered before its target
         except TimeoutError:
-            raise ServiceError(f"{self.name} did not start within {timeout_s:g} s") from None
+            raise ServiceError(f"{await self._slowest()} did not start within {timeout_s:g} s") from None
         if down := failed(members):
             raise _not_started(down.unit, before)
 
@@ -190,6 +191,13 @@ class ServiceSet:
         members = [member for member in self.found.members if member.started and member.name in self._expected]
         units = await systemctl.show([member.name for member in members])
         return [member._replace(unit=unit) for member, unit in zip(members, units, strict=True)]
+
+    async def _slowest(self) -> str:
+        """Return the first member that is still starting, or the whole service if systemd does not say so at once."""
+        with suppress(ServiceError, TimeoutError):
+            members = await asyncio.wait_for(self.states(), _DIAGNOSIS_S)
+            return next((one.name for one in members if one.unit.ActiveState == "activating"), self.name)
+        return self.name
 
     async def _clear_the_way(self) -> None:
         """Make sure that no member can start without the lease, and reset the start limit that many kills lead to."""

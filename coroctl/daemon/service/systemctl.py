@@ -94,7 +94,7 @@ class Unit(NamedTuple):
         for key in ("ExecStartPre", "ExecStart", "ExecStartPost"):
             if found := _FAILED_COMMAND.search(getattr(self, key)):
                 return f"{self.Result}, exit code {found[1]}{'' if key == 'ExecStart' else f' of {key}='}"
-        return f"{self.Result} {self.ExecMainStatus}" if self.ExecMainCode in _BY_SIGNAL else self.Result
+        return f"signal {self.ExecMainStatus}" if self.ExecMainCode in _BY_SIGNAL else self.Result
 
 
 def names(*values: str) -> list[str]:

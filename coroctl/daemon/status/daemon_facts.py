@@ -151,6 +151,8 @@ def _about_service(daemon: Daemon) -> Iterator[Warned]:
     if (watch := resources.service_watch) is not None:
         found = (Warned(Fault.UNGUARDED.name, watch.unguarded), Warned("SERVICE_CHECK", watch.problem))
         yield from (one for one in found if one.text)
+    if daemon.master.keeps_former_service:
+        yield Warned("FORMER_SERVICE", f"the master still runs {resources.config.service}, not the configured service")
     if daemon.client_probe.problem:
         yield Warned("UNREACHABLE", daemon.client_probe.problem)
 

@@ -13,7 +13,7 @@ from coroctl.daemon.core_loop import CoreLoop
 from coroctl.daemon.inventory.storage_thread import StorageThread
 from coroctl.daemon.inventory.vm_core_loop import VmAdapters, VmCoreLoop
 from coroctl.decision.core import Start
-from coroctl.decision.events import Asked, FileStaged, Stored, Tick
+from coroctl.decision.events import Asked, FileStaged, Guard, Stored, Tick
 from coroctl.decision.lease_types import Identity, PersistentState
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
 from coroctl.decision.settings import Member, Settings
@@ -185,7 +185,10 @@ async def test_without_a_machine_nothing_is_written(tmp_path: Path) -> None:
 async def test_the_vm_core_knows_the_state_after_a_step_on_the_fast_path(tmp_path: Path) -> None:
     house = House(tmp_path, {})
     house.enter()
-    await house.until(lambda: house.core_loop.state is not None and house.core_loop.state.idle_until > 0)
+    await house.until(lambda: serves(house))
+    while not house.core_loop.state.idle_until:  # A lone node's own heartbeats renew its lease, and are never idle.
+        await asyncio.sleep(0)
+        house.core_loop.post_event(Guard(runs=True))
     house.core_loop.post_event(Tick())
     assert house.host._lease is house.core_loop.state
     await house.end()

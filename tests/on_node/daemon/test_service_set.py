@@ -11,7 +11,7 @@ import pytest
 
 from coroctl.daemon.clock import TooLate, now_us
 from coroctl.daemon.node_config import MasterConfig
-from coroctl.daemon.service import guard, members, service_watch
+from coroctl.daemon.service import guard, members, service_set, service_watch
 from coroctl.daemon.service import systemctl as systemd
 from coroctl.daemon.service.service_set import Limits, ServiceSet
 from coroctl.daemon.service.systemctl import ServiceError
@@ -222,6 +222,19 @@ async def test_a_start_that_fails_says_why(units, text, timeout_s, reason):
     with pytest.raises(ServiceError, match=reason):
         await service.start(0, timeout_s)
     await kill(service)
+
+
+async def test_a_start_that_hangs_names_the_member(units, monkeypatch):
+    monkeypatch.setattr(service_set, "_DIAGNOSIS_S", 60)
+    service = await units.service(
+        "t-app.target", {"t-app.target": f"[Unit]\nWants={UNIT}\n", UNIT: f"{SLEEP}Type=notify\n"}
+    )
+    starting = asyncio.create_task(service.start(0, 60))
+    await until(lambda: guard.processes(UNIT))
+    with pytest.raises(ServiceError, match=f"^{UNIT} did not start within 0.5 s"):
+        await service.start(0, 0.5)
+    await kill(service)
+    await asyncio.gather(starting, return_exceptions=True)
 
 
 @pytest.mark.parametrize("restart", ["no", "always"])

@@ -72,7 +72,7 @@ def manager_with(cluster: Cluster, name: str, *lines: str) -> None:
     ids=["fails", "hangs"],
 )
 def test_row_22_a_manager_that_does_not_start(cluster: Cluster, fault: tuple[str, ...]) -> None:
-    """Three times on the best node, then the next one."""
+    """Three times on the best node, or once if it hangs; then the next one."""
     master = cluster.settle()
     second = cluster.best(without=master)
     (third,) = set(cluster.lab.names) - {master, second}
@@ -83,7 +83,7 @@ def test_row_22_a_manager_that_does_not_start(cluster: Cluster, fault: tuple[str
     assert cluster.settle() == third
     failed = cluster.lines(second, "step-failed", since=marks)
     cluster.checker.prove(f"{len(failed)} steps failed on {second}: {failed[0]}")
-    assert len(failed) >= 3
+    assert len(failed) == (1 if "sleep" in fault[0] else 3)
     cluster.wait_line(second, "alarm", "what=promotion", since=marks)
     cluster.finish()
 

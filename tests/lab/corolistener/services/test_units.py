@@ -60,6 +60,7 @@ def test_a_target_with_an_alias_and_a_mount_runs_on_the_master_alone(cluster):
         cluster.shell(name, UNITS)
     cluster.edit(lambda text: text.replace("service: vmmgr.service", "service: app.target"))
     assert "0 errors, 0 warnings" in cluster.lab.run(master, "coroctl", "conf", "lint")
+    wait_check(cluster, third, 1, "the master still runs vmmgr.service")
     cluster.lab.run(master, "coroctl", "promote", following, "--yes", timeout_s=90)
     assert cluster.settle() == following
     gate = "/run/systemd/system/app.target.d/50-corolistener.conf"
