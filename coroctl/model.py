@@ -142,6 +142,8 @@ class Node(NamedTuple):
     """Whether the node's corolistener could vote for a master now; None if not known."""
     key: str = ""
     """The fingerprint of the key that the node's corolistener encrypts with; empty if not known."""
+    fenced_at: int | None = None
+    """When the node was fenced, in seconds since 1970, if it has been off since; else None."""
 
 
 class Quorum(NamedTuple):

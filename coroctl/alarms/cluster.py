@@ -87,6 +87,8 @@ def margin(snapshot: Snapshot, found: Iterable[Alarm]) -> Iterator[Alarm]:
 def _to_gain_reserve(snapshot: Snapshot) -> str:
     """Return what to do so that one more node may fail."""
     device, vote, expected = snapshot.qdevice, snapshot.quorum, _votes(snapshot)
+    if fenced := [node for node in missing(snapshot) if node.fenced_at is not None]:
+        return "; ".join(f"{was_fenced(node)}: power it on" for node in fenced)
     if gone := missing(snapshot):
         runs = all(any(link.connected for link in node.links) for node in gone)
         how = "its link is up; does it reach every other node?" if runs else "look at power and network"
@@ -189,8 +191,15 @@ def _own_fault(snapshot: Snapshot) -> str:
     return f"mend this node's configuration first: {conf.problem}" if conf and conf.problem and is_alone else ""
 
 
+def was_fenced(node: Node) -> str:
+    return f"{label(node)} was fenced at {time.strftime('%H:%M:%S', time.localtime(node.fenced_at))}"
+
+
 def nodes(snapshot: Snapshot) -> Iterator[Alarm]:
     for node in missing(snapshot):
+        if node.fenced_at is not None:
+            yield Alarm(Severity.WARNING, Kind.NODE, was_fenced(node), "power it on", node.nodeid)
+            continue
         if node.status is NodeStatus.LEFT:
             text = f"{label(node)} has left the cluster"
         elif node.status is NodeStatus.ABSENT:

@@ -63,6 +63,8 @@ _WARNINGS: Final = {
     "FORMER_SERVICE": (Kind.CONFIGURATION, "move the role to put the new service into use: coroctl promote NODE"),
     "ADDRESS_CONFLICT": (Kind.SERVICE, "find the host with that MAC address, and remove the cluster address there"),
     clients.UNREACHABLE: (Kind.SERVICE, clients.ADVICE),
+    "FENCE_AGENT": (Kind.LISTENER, "correct fence_conf, then run coroctl fence test"),
+    "WATCHDOG": (Kind.LISTENER, "free the device or set another watchdog_device, then restart corolistener"),
     "NETWORK": (
         Kind.LISTENER,
         "look at the link's address, at the names in corosync.conf, and at who has the port (ss -tuap)",

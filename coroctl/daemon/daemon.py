@@ -22,6 +22,7 @@ from coroctl.daemon.core_loop import Adapters, CoreLoop
 from coroctl.daemon.corosync_events import Corosync, CorosyncEvent, Gone, Links, Reloaded, View
 from coroctl.daemon.event_log.cluster_events import ClusterEvents
 from coroctl.daemon.event_log.entries import Level
+from coroctl.daemon.fencing import fenced_nodes
 from coroctl.daemon.file_in_force import FileInForce
 from coroctl.daemon.inventory.vm_service import VmService
 from coroctl.daemon.master_steps import Master
@@ -35,7 +36,7 @@ from coroctl.daemon.service.client_probe import ClientProbe
 from coroctl.daemon.service.supervisors import GuardLink, Systemd, SystemdProbe
 from coroctl.daemon.state import state_file
 from coroctl.daemon.state.runtime_file import read_run
-from coroctl.daemon.status.daemon_facts import facts_of, warnings_of
+from coroctl.daemon.status.daemon_facts import facts_of, fenced_by, warnings_of
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.snapshot import status, visible
 from coroctl.daemon.worker_thread import Tasks
@@ -319,7 +320,7 @@ class Daemon:
         alarms = ((alarm.name, detail) for alarm, (_, detail) in self._shared_alarms.items())
         # One warning of each code is enough: a heartbeat should fit into one packet.
         warnings = {one.code: one.text for one in warnings_of(self)}
-        self.peer_network.transport.set_alarms((*alarms, *warnings.items()))
+        self.peer_network.transport.set_alarms((*alarms, *warnings.items(), *fenced_nodes.as_alarms(fenced_by(self))))
 
     async def _answer(self, question: Question) -> Reply:
         match question.about:

@@ -66,6 +66,10 @@ class Environment(NamedTuple):
     shared_disk: bool = False
     majority_at: int = 0
     """When this node last heard a majority."""
+    quorum_since: int = 0
+    """When quorum last returned after an outage (quorum_return.py); 0: this daemon has never had it."""
+    quorum_lost_at: int = 0
+    """Since when this node has no quorum; 0 while it has."""
     paused: bool | None = None
     """True if this run of the daemon paused the node's VMs. None: it did not, but a former run may have."""
     role: Role = Role.SLAVE

@@ -61,9 +61,11 @@ def draw_with_disk(seed: int) -> Schedule:
         at, node = random.randint(5 * SECOND, LAST_BEGIN), random.choice(nodes)
         faults.append(Fault(at, Kind.MOUNT_BUSY, node, span(random, at)))
         faults.append(Fault(at, random.choice((Kind.ISOLATE, Kind.FREEZE)), node, span(random, at)))
+    fencing = random.choice(tuple(Fencing))
     return drawn._replace(
         faults=tuple(sorted(faults, key=lambda one: one.at)),
-        fencing=random.choice((Fencing.AGENT, Fencing.NONE)),
+        fencing=fencing,
+        watchdog_s=2 if fencing is Fencing.WATCHDOG else 0,
         shared_disk=tuple(node for node in nodes if node != without),
         check_liveness=False,
     )

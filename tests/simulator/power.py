@@ -29,6 +29,7 @@ SAID_US = 1500 * MS
 """The time until `status` has answered."""
 HANGS_US = 15 * SECOND
 ARMED_US = 20 * MS
+OPEN_US = 100 * MS
 FEEDS_A_TIMEOUT = 5
 DISARM_US = 5 * SECOND
 """A daemon that is being stopped waits for its watchdog at most this long."""
@@ -42,7 +43,7 @@ class Power:
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         self.timeout_us = 0
-        """The timeout of every node's watchdog; 0: there are no watchdogs."""
+        """The time from a daemon's last feed to the reset, as every node announces it; 0: there are no watchdogs."""
         self.agents: dict[NodeId, str] = {}
         """The kind of each agent, by the node that it switches off; good ones are not listed."""
         self.fed: dict[NodeId, int] = {}
@@ -84,23 +85,34 @@ class Power:
     # Watchdogs
 
     def arm(self, sim_node: Node) -> None:
-        """Start the node's watchdog: the daemon has opened the device."""
+        """Have a daemon that starts open the device."""
         if self.timeout_us:
-            self.feed(sim_node)
-            self.cluster.timeline.after(
-                ARMED_US, sim_node.vm_core.deliver_to, sim_node.incarnation, Watchdog(self.timeout_us)
-            )
-            self.beat(sim_node, sim_node.incarnation)
+            self.open(sim_node, sim_node.incarnation)
 
-    def beat(self, sim_node: Node, incarnation: int) -> None:
-        """Feed the watchdog if the daemon may, and look again later, as the daemon's loop does."""
-        if sim_node.incarnation != incarnation or sim_node.node not in self.fed:
+    def open(self, sim_node: Node, incarnation: int) -> None:
+        """Open the device as soon as the daemon may feed it. That starts the countdown anew."""
+        after = self.cluster.timeline.after
+        if sim_node.incarnation != incarnation or sim_node.vm_core.state is None:
             return
+        if self.is_fed_by(sim_node):
+            self.beat(sim_node, incarnation, opens=True)
+            after(ARMED_US, sim_node.vm_core.deliver_to, incarnation, Watchdog(self.timeout_us))
+        else:
+            after(OPEN_US, self.open, sim_node, incarnation)
+
+    def is_fed_by(self, sim_node: Node) -> bool:
+        """Return True if the node's daemon runs, and may feed its watchdog now."""
         lease, vm_state = sim_node.state, sim_node.vm_core.state
-        if lease is not None and vm_state is not None and not sim_node.frozen and not sim_node.all_frozen:
-            now = sim_node.clock.read(self.cluster.timeline.now)
-            if may_feed(vm_state, facts_of(lease, now)):
-                self.feed(sim_node)
+        if lease is None or vm_state is None or sim_node.frozen or sim_node.all_frozen:
+            return False
+        return may_feed(vm_state, facts_of(lease, sim_node.clock.read(self.cluster.timeline.now)))
+
+    def beat(self, sim_node: Node, incarnation: int, *, opens: bool = False) -> None:
+        """Feed the watchdog if the daemon may, and look again later, as the daemon's loop does."""
+        if sim_node.incarnation != incarnation or not (opens or sim_node.node in self.fed):
+            return
+        if self.is_fed_by(sim_node):
+            self.feed(sim_node)
         self.cluster.timeline.after(self.timeout_us // FEEDS_A_TIMEOUT, self.beat, sim_node, incarnation)
 
     def feed(self, sim_node: Node) -> None:

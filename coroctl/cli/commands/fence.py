@@ -7,7 +7,7 @@ import asyncio
 import sys
 import time
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.errors import ConfigError
 
@@ -18,6 +18,14 @@ if TYPE_CHECKING:
 EXIT_OK, EXIT_ERROR = 0, 1
 
 
+class Answer(NamedTuple):
+    node: NodeId
+    text: str
+    fault: str
+    """Why a fence of this node would fail, or prove nothing; empty if it would work."""
+    off: bool = False
+
+
 def configure(parser: argparse.ArgumentParser) -> None:
     from coroctl.conf.files import DEFAULT_FILE
 
@@ -26,7 +34,10 @@ def configure(parser: argparse.ArgumentParser) -> None:
     test = verbs.add_parser("test", help=text, description=text)
     test.add_argument("nodes", metavar="NODE", nargs="*", help="name, else nodeid; none: all nodes")
     test.add_argument("--conf", metavar="PATH", default=DEFAULT_FILE, help=f"default: {DEFAULT_FILE}")
-    test.epilog = "exit codes: 0 every agent has answered on or off, 1 one has not, or there is none. It takes root."
+    test.epilog = (
+        "exit codes: 0 every agent has answered on or off; 1 one has not, is missing or cannot prove a fence,"
+        " a running node reads off, or two nodes have the same outlet. It takes root."
+    )
 
 
 def run(args: argparse.Namespace) -> int:
@@ -45,28 +56,55 @@ def run(args: argparse.Namespace) -> int:
     missing = [node for node in wanted if node not in devices]
     if missing == wanted:
         raise ConfigError(file, 0, f"there is no section for {', '.join(names[node] or str(node) for node in missing)}")
-    code = asyncio.run(_test([node for node in wanted if node in devices], devices, names))
+    answers = asyncio.run(_ask_all([node for node in wanted if node in devices], devices, names))
+    answers = _checked_against_members(answers, args.conf, cluster.cluster_name)
+    for answer in answers:
+        print(plain(f"{names[answer.node] or answer.node}: {answer.text}" + (answer.fault and f": {answer.fault}")))
     for node in missing:
         print(plain(f"{names[node] or node}: there is no section in {file}: it cannot be fenced"))
-    return EXIT_ERROR if missing else code
+    return EXIT_ERROR if missing or any(answer.fault for answer in answers) else EXIT_OK
 
 
-async def _test(wanted: Sequence[NodeId], devices: Mapping[NodeId, Device], names: Mapping[NodeId, str]) -> int:
-    """Ask all agents at once, and print their answers in order."""
-    lines = await asyncio.gather(*(_line(node, devices[node], names[node] or str(node)) for node in wanted))
-    print("\n".join(line for line, _ in lines))
-    return EXIT_OK if all(answered for _, answered in lines) else EXIT_ERROR
+async def _ask_all(
+    wanted: Sequence[NodeId], devices: Mapping[NodeId, Device], names: Mapping[NodeId, str]
+) -> list[Answer]:
+    return await asyncio.gather(*(_ask(node, devices, names) for node in wanted))
 
 
-async def _line(node: NodeId, device: Device, name: str) -> tuple[str, bool]:
-    from coroctl.cli.text import plain
-    from coroctl.daemon.fencing.fence_conf import Power, status
+async def _ask(node: NodeId, devices: Mapping[NodeId, Device], names: Mapping[NodeId, str]) -> Answer:
+    from coroctl.daemon.fencing.fence_conf import Power, refusal, status
 
+    device = devices[node]
+    if why := await refusal(node, devices, names):
+        return Answer(node, f"unknown ({device.agent.name}, not asked)", why)
     begin = time.monotonic()
     power, words = await status(node, device)
-    took = f"{device.agent.name}, {time.monotonic() - begin:.1f} s"
-    answered = power is not Power.UNKNOWN
-    return f"{plain(name)}: {power.value} ({took})" + ("" if answered else f": {plain(words)}"), answered
+    text = f"{power.value} ({device.agent.name}, {time.monotonic() - begin:.1f} s)"
+    return Answer(node, text, words if power is Power.UNKNOWN else "", power is Power.OFF)
+
+
+def _checked_against_members(answers: list[Answer], conf: str, cluster_name: str) -> list[Answer]:
+    """Return the answers, with a fault for each node that reads off although it runs."""
+    from coroctl.alarms.cluster import HEARD_MS
+    from coroctl.model import Availability, NodeStatus
+    from coroctl.sources.query import everything
+
+    if not any(answer.off for answer in answers):
+        return answers
+    snapshot = everything(conf)
+    is_this_cluster = snapshot.cluster_name == cluster_name
+    if not is_this_cluster or snapshot.availability is not Availability.ANSWERED:
+        text = "this cluster's corosync does not answer here, so a node that reads off may be running"
+        print(f"coroctl: warning: {text}", file=sys.stderr)
+    running = {
+        node.nodeid
+        for node in (snapshot.nodes if is_this_cluster else ())
+        if node.status is NodeStatus.JOINED
+        or any(link.connected for link in node.links)
+        or (node.heard_ms is not None and node.heard_ms < HEARD_MS)
+    }
+    fault = "but it is running, so its section names the wrong outlet"
+    return [answer._replace(fault=fault) if answer.off and answer.node in running else answer for answer in answers]
 
 
 def _node(word: str, names: Mapping[NodeId, str], file: str) -> NodeId:

@@ -13,6 +13,7 @@ It has one section per node, by name or nodeid, and `[*]` for what all nodes hav
     ip = 192.0.2.7
 
 `agent` and `timeout_s` are for corolistener; all other lines go to the agent unchanged, on its standard input.
+`nodename` is not added, against the API's advice: fence_pve takes it for the name of the hypervisor.
 Reading may block: do not call it on the event loop.
 """
 
@@ -27,6 +28,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.clock import now_us
+from coroctl.daemon.fencing import agent_metadata, outlets
 from coroctl.daemon.programs.outside_program import Said, run
 from coroctl.daemon.state.atomic_files import read_secret
 from coroctl.errors import ConfigError
@@ -46,6 +48,9 @@ _KEY = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,63}")
 _AGENT = re.compile(r"fence_[A-Za-z0-9_.-]{1,64}")
 _OURS = frozenset({"agent", "timeout_s"})
 _NOT_THEIRS = {"action": "corolistener says what is done", "option": "corolistener says what is done"}
+_SECRET = re.compile(r"pass|secret|token|community|(api|access)_?key", re.IGNORECASE)
+_PYTHON_WARNING = re.compile(r"^\S+:\d+: \w+Warning: .*\n(  .*\n?)?", re.MULTILINE)
+_LOG_TIME = re.compile(r"^\d{4}-\d\d-\d\d [\d:,]+ ", re.MULTILINE)
 ON, OFF = 0, 2
 """Exit codes of `status`. Every other one, and every delay, proves nothing."""
 
@@ -210,33 +215,62 @@ class Outcome(NamedTuple):
     """CLOCK_BOOTTIME in microseconds, before that `status` was begun; 0: there was none."""
 
 
-async def status(node: NodeId, device: Device) -> tuple[Power, str]:
-    """Ask the agent whether the node is on. Return that, and the agent's message."""
-    said = await _call(node, device, "status")
+async def refusal(node: NodeId, devices: Mapping[NodeId, Device], names: Mapping[NodeId, str]) -> str:
+    """Return why the node's device could prove nothing, whatever it answers; empty if it could. Switches nothing."""
+    if problem := await _unfit(devices[node]):
+        return problem
+    others = ", ".join(names[other] or str(other) for other in outlets.sharing(node, devices))
+    return f"its section in fence_conf names the same outlet as that of {others}" if others else ""
+
+
+async def status(node: NodeId, device: Device, unit: str = "") -> tuple[Power, str]:
+    """Ask the agent whether the node is on. Return that, and the agent's message.
+
+    Without a `unit` the question cannot get in the way of a fence.
+    """
+    said = await _call(node, device, "status", unit)
     power = {ON: Power.ON, OFF: Power.OFF}.get(-1 if said.code is None else said.code, Power.UNKNOWN)
-    return power, _words("status", said)
+    return power, _words("status", said, device)
 
 
 async def fence(node: NodeId, device: Device) -> Outcome:
-    """Switch the node off and have that confirmed: C1 of docs/vms.md. Takes twice the device's timeout at most."""
-    said = await _call(node, device, "off")
+    """Switch the node off and have that confirmed: C1 of docs/vms.md. The device's timeout bounds each call."""
+    if problem := await _unfit(device):
+        return Outcome(off=False, power=Power.UNKNOWN, why=problem, asked_at=0)
+    unit = f"corolistener-fence-{node}"
+    said = await _call(node, device, "off", unit)
     if said.code != 0:
-        return Outcome(off=False, power=Power.UNKNOWN, why=_words("off", said), asked_at=0)
+        return Outcome(off=False, power=Power.UNKNOWN, why=_words("off", said, device), asked_at=0)
     asked_at = now_us()
-    power, words = await status(node, device)
+    power, words = await status(node, device, unit)
     why = {Power.OFF: "", Power.ON: "off was reported as done, but status says on"}.get(power, words)
     return Outcome(power is Power.OFF, power, why, asked_at)
 
 
-def _words(action: str, said: Said) -> str:
+async def _unfit(device: Device) -> str:
+    problem = await asyncio.to_thread(check_agent, device.agent)
+    return problem or await agent_metadata.objection(device.agent, device.timeout_s)
+
+
+def _words(action: str, said: Said, device: Device) -> str:
+    """Return how a call ended. Only its beginning fits into an alarm, so noise is left out."""
     how = "was not called or did not end" if said.code is None else f"ended with {said.code}"
-    return f"{action} {how}" + (f": {' '.join(said.text.split())}" if said.text else "")
+    text = " ".join(_LOG_TIME.sub("", _PYTHON_WARNING.sub("", _masked(said.text, device))).split())
+    return f"{action} {how}" + (f": {text}" if text else "")
 
 
-async def _call(node: NodeId, device: Device, action: str) -> Said:
+def _masked(text: str, device: Device) -> str:
+    """Return an agent's output without secrets: every user sees alarms. Agents quote lines that they ignore."""
+    for key, value in device.parameters:
+        text = text.replace(f"{key}={value}", f"{key}=***")
+        if value and _SECRET.search(key):
+            text = re.sub(rf"(?<!\w){re.escape(value)}(?!\w)", "***", text)
+    return text
+
+
+async def _call(node: NodeId, device: Device, action: str, unit: str) -> Said:
     if problem := await asyncio.to_thread(check_agent, device.agent):
         return Said(None, problem, begun=False)
     lines = [*device.parameters, ("action", action)]
     given = "".join(f"{key}={value}\n" for key, value in lines).encode()
-    description, unit = f"Fence agent for node {node}", f"corolistener-fence-{node}"
-    return await run(device.agent, device.timeout_s, description, unit=unit, given=given)
+    return await run(device.agent, device.timeout_s, f"Fence agent for node {node}", unit=unit, given=given)

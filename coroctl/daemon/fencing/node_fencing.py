@@ -2,17 +2,19 @@
 
 fence_conf is read anew for each call of an agent, and the agent's timeouts bound the call. A result that is not known
 is reported as not proven. The loop feeds the watchdog several times per timeout, while the VM core allows it. So a loop
-that hangs feeds nothing.
+that hangs feeds nothing. The device is not even opened before that is allowed, because opening feeds it.
 """
 
 from __future__ import annotations
 
 import asyncio
+import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.event_log.entries import Level
-from coroctl.daemon.fencing.fence_conf import Outcome, Power, fence, load_fences
+from coroctl.daemon.fencing.fence_conf import Outcome, Power, fence, load_fences, refusal
+from coroctl.daemon.fencing.fenced_nodes import FencedAt
 from coroctl.daemon.fencing.watchdog import Watchdog, WatchdogError
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.vms import events
@@ -27,6 +29,11 @@ if TYPE_CHECKING:
 
 LEAVE_S = 5.0
 """How long a stop waits until a majority has heard that the watchdog will be disarmed."""
+OPEN_S = 0.1
+"""How often a daemon that starts asks whether it may open the watchdog."""
+REVIEW_S = 10.0
+"""How often fence_conf is checked for what would make a fence fail."""
+NOWAYOUT = "its driver is set to nowayout: this node is reset if corolistener stays stopped"
 
 
 class NodeFencing:
@@ -39,36 +46,41 @@ class NodeFencing:
         may_feed: Callable[[], bool],
         note: Note,
     ) -> None:
+        self.warnings: dict[str, str] = {}
+        """What keeps fencing from working, by the warning's code."""
+        self.fenced: dict[NodeId, FencedAt] = {}
+        """When this daemon last switched each node off."""
         self._conf = conf
         self._post_event = post_event
         self._may_feed = may_feed
         self._note = note
-        self._calls = Tasks()
+        self._tasks = Tasks()
         self._watchdog: Watchdog | None = None
+        self._nowayout = False
         self._beat: asyncio.TimerHandle | None = None
         self._disarming: asyncio.Task[None] | None = None
+        self._opened = asyncio.Event()
+        """The attempt to arm the watchdog is over."""
         self._disarmed = asyncio.Event()
+        """The attempt to disarm it is over."""
 
     async def begin(self, device: str | None, timeout_s: int) -> None:
-        """Arm the watchdog, if there is one. A failure is logged, and does not keep the daemon from starting."""
+        """Arm the watchdog, if there is one, as soon as it may be fed. A failure is a warning, and no error."""
         if not device:
             return
-        watchdog = Watchdog(device, timeout_s, lambda why: self._note(Level.ALERT, "watchdog-not-fed", why=why))
-        try:
-            armed = await watchdog.arm()
-        except WatchdogError as error:
-            self._note(Level.ALERT, "watchdog-not-armed", why=str(error))
-            return
-        self._watchdog = watchdog
-        self._note(
-            Level.NOTICE, "watchdog-armed", device=device, driver=armed.name, timeout_ms=armed.timeout_us // 1000
-        )
-        self._post_event(events.Watchdog(armed.timeout_us))
-        self._feed(watchdog)
+        self._watchdog = Watchdog(device, timeout_s, lambda why: self._note(Level.ALERT, "watchdog-not-fed", why=why))
+        if self._may_feed():
+            await self._arm(self._watchdog)
+        else:
+            self._tasks.begin(self._arm(self._watchdog))
+
+    def review_agents(self, in_use: Callable[[], bool]) -> None:
+        """From now on, while `in_use`, warn of what would make a fence fail. No fence device is contacted for that."""
+        self._tasks.begin(self._review(in_use))
 
     def fence(self, action: Fence) -> None:
         """Have a node switched off. Ends in Fenced."""
-        self._calls.begin(self._fence(action))
+        self._tasks.begin(self._fence(action))
 
     def disarm(self) -> None:
         """Disarm the watchdog now: a majority knows that it will be."""
@@ -79,10 +91,21 @@ class NodeFencing:
         """Before the daemon stops: disarm, if that is safe in time; else log that the node will be reset."""
         if self._watchdog is None:
             return
-        self._post_event(events.Disarm())
         with suppress(TimeoutError):
-            await asyncio.wait_for(self._disarmed.wait(), LEAVE_S)
-        if not self._disarmed.is_set():
+            async with asyncio.timeout(LEAVE_S):
+                await self._opened.wait()
+                if not self._watchdog.timeout_us:
+                    return
+                if self._nowayout:
+                    self._note(Level.ALERT, "watchdog-left-armed", text=NOWAYOUT)
+                    return
+                self._post_event(events.Disarm())
+                await self._disarmed.wait()
+        if not self._opened.is_set():
+            self._watchdog = None
+            text = "no quorum: if an earlier run has left the watchdog armed, this node will be reset"
+            self._note(Level.WARNING, "watchdog-not-opened", text=text)
+        elif not self._disarmed.is_set():
             self._note(Level.ALERT, "watchdog-left-armed", text="no majority could be told: this node will be reset")
 
     async def close(self) -> None:
@@ -90,22 +113,74 @@ class NodeFencing:
 
         The next incarnation of the daemon feeds an armed watchdog in time, or the node is reset.
         """
+        await self._tasks.close()
         if self._beat is not None:
             self._beat.cancel()
-        await self._calls.close()
         if self._disarming is not None:
             await asyncio.gather(self._disarming, return_exceptions=True)
 
+    # Agents
+
     async def _fence(self, action: Fence) -> None:
-        path, names = self._conf()
-        try:
-            device = (await asyncio.to_thread(load_fences, path, names)).devices.get(action.node)
-            why = f"{path}: there is no section for node {action.node}"
-        except ConfigError as error:
-            device, why = None, str(error)
-        outcome = await fence(action.node, device) if device is not None else Outcome(False, Power.UNKNOWN, why, 0)
+        outcome = await self._outcome(action.node)
+        if outcome.off:
+            self.fenced[action.node] = FencedAt(outcome.asked_at, int(time.time()))
         on = outcome.power is Power.ON
         self._post_event(events.Fenced(action.number, outcome.off, outcome.asked_at, on, outcome.why))
+
+    async def _outcome(self, node: NodeId) -> Outcome:
+        path, names = self._conf()
+        try:
+            devices = (await asyncio.to_thread(load_fences, path, names)).devices
+        except ConfigError as error:
+            return Outcome(False, Power.UNKNOWN, str(error), 0)
+        why = await refusal(node, devices, names) if node in devices else f"{path}: there is no section for node {node}"
+        return Outcome(False, Power.UNKNOWN, why, 0) if why else await fence(node, devices[node])
+
+    async def _review(self, in_use: Callable[[], bool]) -> None:
+        while True:
+            problem = await self._first_problem() if in_use() else ""
+            if not problem:
+                self.warnings.pop("FENCE_AGENT", None)
+            elif problem != self.warnings.get("FENCE_AGENT"):
+                self.warnings["FENCE_AGENT"] = problem
+                self._note(Level.WARNING, "fence-agent-unusable", why=problem)
+            await asyncio.sleep(REVIEW_S)
+
+    async def _first_problem(self) -> str:
+        """Return what is wrong with fence_conf. A node without a section may be meant so: a witness runs nothing."""
+        path, names = self._conf()
+        try:
+            devices = (await asyncio.to_thread(load_fences, path, names)).devices
+        except ConfigError as error:
+            return f"no node can be fenced: {error}"
+        for node in sorted(devices):
+            if why := await refusal(node, devices, names):
+                return f"{names[node] or node} cannot be fenced: {why}"
+        return ""
+
+    # The watchdog
+
+    async def _arm(self, watchdog: Watchdog) -> None:
+        while not self._may_feed():
+            await asyncio.sleep(OPEN_S)
+            if self._watchdog is None:
+                return  # The daemon is stopping, and would not disarm it.
+        try:
+            armed = await watchdog.arm()
+        except WatchdogError as error:
+            self.warnings["WATCHDOG"] = f"the watchdog is not armed: {error}"
+            self._note(Level.ALERT, "watchdog-not-armed", why=str(error))
+            return
+        finally:
+            self._opened.set()
+        self._nowayout = armed.nowayout
+        facts = {"timeout_ms": armed.timeout_us // 1000, "resets_within_ms": armed.resets_within_us // 1000}
+        self._note(Level.NOTICE, "watchdog-armed", device=watchdog.path, driver=armed.name, **facts)
+        if armed.nowayout:
+            self._note(Level.WARNING, "watchdog-nowayout", text=NOWAYOUT)
+        self._post_event(events.Watchdog(armed.resets_within_us))
+        self._feed(watchdog)
 
     def _feed(self, watchdog: Watchdog) -> None:
         if not watchdog.timeout_us:
@@ -122,4 +197,4 @@ class NodeFencing:
             self._note(Level.ALERT, "watchdog-left-armed", why=str(error))
         else:
             self._note(Level.NOTICE, "watchdog-disarmed")
-            self._disarmed.set()
+        self._disarmed.set()

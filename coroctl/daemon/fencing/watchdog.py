@@ -3,6 +3,8 @@
 `feed` is called on the event loop, and a thread writes to the device, since a driver may take its time. A feed that is
 late is not written: the loop said that all was well *then*. The device is never closed without need: a daemon that dies
 leaves it armed, and the node restarts unless the next incarnation of the daemon feeds it in time.
+
+The kernel also feeds a watchdog whenever the device is opened, and when it is closed without being disarmed.
 """
 
 from __future__ import annotations
@@ -17,6 +19,7 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.clock import now_us
+from coroctl.daemon.fencing import watchdog_drivers
 from coroctl.daemon.worker_thread import WorkerThread
 from coroctl.errors import CoroctlError
 
@@ -25,9 +28,11 @@ if TYPE_CHECKING:
 
 # <linux/watchdog.h>; a test compares them with what a C compiler makes of it.
 WDIOC_GETSUPPORT = 0x80285700
+WDIOC_SETOPTIONS = 0x80045704
 WDIOC_SETTIMEOUT = 0xC0045706
 WDIOC_GETTIMEOUT = 0x80045707
 WDIOF_MAGICCLOSE = 0x0100
+WDIOS_DISABLECARD = 0x0001
 INFO = struct.Struct("II32s")
 """struct watchdog_info: options, firmware_version, identity."""
 MAGIC = b"V"
@@ -48,6 +53,10 @@ class Armed(NamedTuple):
     """The timeout that the driver has set; it may differ from the wanted one."""
     name: str
     """The driver's name for itself; for people."""
+    resets_within_us: int
+    """The longest time from the daemon's last feed to the reset. This is what the other nodes wait for (C2)."""
+    nowayout: bool = False
+    """The device cannot be disarmed."""
 
 
 class Watchdog:
@@ -125,21 +134,23 @@ def _open(path: str, timeout_s: int) -> Armed:
 
 
 def _prepared(descriptor: int, path: str, timeout_s: int) -> Armed:
-    mode = os.fstat(descriptor).st_mode
-    if stat.S_ISFIFO(mode):
+    status = os.fstat(descriptor)
+    if stat.S_ISFIFO(status.st_mode):
         # The program that reads the FIFO counts in the place of hardware, and knows the timeout.
-        return Armed(descriptor, timeout_s * 1_000_000, "FIFO")
-    if not stat.S_ISCHR(mode):
+        return Armed(descriptor, timeout_s * 1_000_000, "FIFO", timeout_s * 1_000_000)
+    if not stat.S_ISCHR(status.st_mode):
         raise WatchdogError(f"{path}: this is no watchdog")
     try:
         options, _, identity = INFO.unpack(fcntl.ioctl(descriptor, WDIOC_GETSUPPORT, bytes(INFO.size)))
     except OSError as error:
         raise WatchdogError(f"{path}: this is no watchdog ({error.strerror})") from None
-    if not options & WDIOF_MAGICCLOSE:
-        raise WatchdogError(f"{path}: its driver disarms it when the daemon dies (no magic close): it protects nothing")
-    return Armed(
-        descriptor, _set_timeout(descriptor, path, timeout_s), identity.partition(b"\0")[0].decode("ascii", "replace")
-    )
+    name = identity.partition(b"\0")[0].decode("ascii", "replace")
+    driver = watchdog_drivers.examine(name, status.st_rdev, magic_close=bool(options & WDIOF_MAGICCLOSE))
+    if driver.objection:
+        raise WatchdogError(f"{path}: {driver.objection}: it protects nothing")
+    timeout_us = _set_timeout(descriptor, path, timeout_s)
+    os.write(descriptor, FEED)  # The IPMI driver starts its timer with the first feed.
+    return Armed(descriptor, timeout_us, name, timeout_us * driver.timeouts, driver.nowayout)
 
 
 def _set_timeout(descriptor: int, path: str, timeout_s: int) -> int:
@@ -157,16 +168,27 @@ def _set_timeout(descriptor: int, path: str, timeout_s: int) -> int:
 def _close(descriptor: int, path: str) -> None:
     try:
         os.write(descriptor, MAGIC)
+        if _refuses_to_stop(descriptor):
+            raise WatchdogError(f"{path}: not disarmed: its driver is set to nowayout")
     except OSError as error:
         raise WatchdogError(f"{path}: not disarmed: {error.strerror}") from None
     finally:
         os.close(descriptor)
 
 
+def _refuses_to_stop(descriptor: int) -> bool:
+    """Ask the driver to stop. Unlike a close, this reports nowayout, which a kernel need not show in sysfs."""
+    try:
+        fcntl.ioctl(descriptor, WDIOC_SETOPTIONS, struct.pack("i", WDIOS_DISABLECARD))
+    except OSError as error:
+        return error.errno == errno.EBUSY
+    return False
+
+
 def _why_not(error: OSError) -> str:
     match error.errno:
         case errno.EBUSY:
-            return "another program uses it (systemd's RuntimeWatchdogSec, watchdog, sbd): not armed"
+            return "another program uses it (systemd's RuntimeWatchdogSec, Proxmox VE's watchdog-mux, sbd, watchdog)"
         case errno.ENXIO:
             return "nobody reads this FIFO"
         case _:

@@ -78,6 +78,11 @@ class VmService:
         self.core_loop.begin(kept, state, lost=replica_lost or bool(kept.problem))
         listener = self._loaded().cluster.listener
         await self._fencing.begin(listener.watchdog_device, listener.watchdog_s)
+        self._fencing.review_agents(lambda: self._loaded().cluster.listener.fencing == "agent")
+
+    @property
+    def fencing(self) -> NodeFencing:
+        return self._fencing
 
     def node_leaves(self) -> None:
         """Tell the VM core that the whole node is shutting down, not this daemon alone (C3 of docs/vms.md)."""

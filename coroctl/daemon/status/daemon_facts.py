@@ -9,6 +9,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl import __version__
+from coroctl.daemon.fencing import fenced_nodes
 from coroctl.daemon.service.unit_checks import Fault
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.model import Load, NodeId, NodeStatus
@@ -94,6 +95,8 @@ class Facts(NamedTuple):
     """Wall clock, seconds since 1970."""
     program: str = ""
     past: RecentHistory = RecentHistory()
+    fenced: Mapping[NodeId, int] = {}
+    """The nodes that this daemon has fenced and not heard since, and when, in seconds since 1970."""
 
 
 def facts_of(daemon: Daemon) -> Facts:
@@ -124,7 +127,15 @@ def facts_of(daemon: Daemon) -> Facts:
         started=daemon.started,
         program=__version__,
         past=daemon.recent_history,
+        fenced=fenced_by(daemon),
     )
+
+
+def fenced_by(daemon: Daemon) -> dict[NodeId, int]:
+    contacts = daemon.recent_history.contacts
+    nodes = (node.nodeid for node in daemon.file.now.cluster.nodes if node.nodeid is not None)
+    heard_at = {node: contacts[node].at if node in contacts else 0 for node in nodes}
+    return fenced_nodes.still_off(daemon.vm_service.fencing.fenced, heard_at)
 
 
 def warnings_of(daemon: Daemon) -> tuple[Warned, ...]:
@@ -138,6 +149,7 @@ def warnings_of(daemon: Daemon) -> tuple[Warned, ...]:
         )
     if (state := daemon.core_loop.state) is not None and not state.environment.systemd_answers:
         found.append(Warned(NO_SYSTEMD, "systemd does not answer: the service can be neither started nor stopped"))
+    found += [Warned(*warning) for warning in daemon.vm_service.fencing.warnings.items()]
     return (*found, *safety_warnings(dead_man_of(resources), guard=daemon.guard.is_there()))
 
 

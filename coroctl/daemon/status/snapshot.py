@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from coroctl.daemon.fencing import fenced_nodes
 from coroctl.daemon.status.daemon_facts import Facts, Names
 from coroctl.daemon.status.node_roles import Holder, holder_of, role, why_not_master
 from coroctl.decision.actions import Alarm
@@ -98,6 +99,7 @@ def _node(ctx: StepContext, facts: Facts, node: NodeId, holder: Holder | None) -
     contact = facts.past.contacts.get(node)
     reason = ctx.environment.reason if own else advertised.reason if advertised else None
     lease_state = ctx.claim.lease_state if own else advertised.lease_state if advertised else None
+    told = () if own or advertised is None else facts.alarms.get(node, ())
     other_key = node in facts.with_another_key and not own and advertised is None
     return {
         "nodeid": node,
@@ -123,9 +125,16 @@ def _node(ctx: StepContext, facts: Facts, node: NodeId, holder: Holder | None) -
         "skew_ms": facts.skew_ms.get(node),
         "key": facts.key_fingerprints.get(node, "") if own or advertised else "",
         "hears": _hears(ctx, facts, node),
-        "alarms": [] if own or advertised is None else [_alarm(*one) for one in facts.alarms.get(node, ())],
+        "alarms": [_alarm(code, detail) for code, detail in told if code != fenced_nodes.CODE],
+        "fenced_at": None if own or advertised else _fenced_at(ctx, facts, node),
         "load": facts.loads[node]._asdict() if node in facts.loads else None,
     }
+
+
+def _fenced_at(ctx: StepContext, facts: Facts, node: NodeId) -> int | None:
+    """Return when the node was fenced, by this daemon or one that it hears, if it has been off since."""
+    told = fenced_nodes.from_alarms(alarm for peer in ctx.heard for alarm in facts.alarms.get(peer, ()))
+    return facts.fenced.get(node, told.get(node))
 
 
 def _hears(ctx: StepContext, facts: Facts, node: NodeId) -> list[Json] | None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import LogEvent, Step
-from coroctl.decision.lease import peers
+from coroctl.decision.lease import peers, quorum_return
 from coroctl.decision.lease.cleanup import begin
 from coroctl.decision.lease_types import CLAIMS, Eligibility, LeaseState, Reason, eligibility_of
 from coroctl.decision.log import log
@@ -144,6 +144,7 @@ def update_role(ctx: StepContext, survey: Survey) -> None:
 
     Pause the managed VMs of a suspended node. Later, resume only VMs that this daemon has paused.
     """
+    quorum_return.track(ctx, lost=survey.quorum_lost)
     environment, role_change = ctx.environment, ctx.role_change
     role, why = Role.SLAVE, environment.reason
     if ctx.claim.lease_state is LeaseState.HOLDER and role_change.has_resources:

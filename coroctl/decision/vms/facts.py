@@ -75,7 +75,7 @@ class Facts(NamedTuple):
     stopping: bool
     """This daemon is stopping."""
     has_resources: bool
-    """The cluster address, the service or the lock file may be on this node."""
+    """The cluster address, the service or the lock file may be on this node, also while they are being removed."""
     quorate: bool
     """This node has not lost quorum (eligibility.quorum_lost)."""
     sent_at: int
@@ -88,6 +88,9 @@ class Facts(NamedTuple):
     """On a holder: the nodes for whose fencing the cluster address waits (former_holders.py)."""
     resumed_by: int
     """The number of this incarnation, if a former one had claimed the lease that it holds (L15); else 0."""
+    quorum_since: int = 0
+    """When quorum last returned to this node: after an outage, or when a daemon that the majority needs was started."""
+    service_stop_us: int = 0
 
 
 def facts_of(state: State, now: int) -> Facts:
@@ -115,7 +118,7 @@ def facts_of(state: State, now: int) -> Facts:
         max(claim.promise_us, settings.promise_us),
         state.environment.members,
         state.instance.stopping,
-        state.role_change.has_resources,
+        state.role_change.has_resources or bool(state.role_change.cleaning),
         not quorum_lost(StepContext(state, now, 0)),
         state.heartbeat.sequence,
         settings.fencing,
@@ -123,7 +126,23 @@ def facts_of(state: State, now: int) -> Facts:
         settings.recover_stopped,
         waited_for_here(state),
         state.disk.durable.counter if claim.resumed else 0,
+        max(state.environment.quorum_since, majority_since(state, nodes, now)),
+        settings.service_stop_us,
     )
+
+
+def majority_since(state: State, nodes: dict[NodeId, NodeFact], now: int) -> int:
+    """Return since when this node has known the daemons of a majority that it hears; `now` if it hears none.
+
+    This notices a reboot that was too quick to count as an outage (lease/quorum_return.py).
+    """
+    heard = [(state.peers[node].since, node) for node, fact in nodes.items() if fact.heard]
+    weight = 0
+    for since, node in sorted([(0, state.instance.node), *heard]):
+        weight += state.files.voters.weights.get(node, 0)
+        if weight >= state.files.voters.majority:
+            return since
+    return now
 
 
 def node_fact(peer: Peer, advertised: AdvertisedState, floor: int, state: State, node: NodeId) -> NodeFact:

@@ -173,6 +173,8 @@ class Fences(NamedTuple):
     calls: dict[NodeId, Call] = {}  # noqa: RUF012
     waits: dict[NodeId, Wait] = {}  # noqa: RUF012
     watchdog: WatchdogState = WatchdogState()
+    cleaning_since: dict[NodeId, int] = {}  # noqa: RUF012
+    """The former holders that are waited for although they live, and when this holder first noticed that."""
 
 
 class VmState(NamedTuple):

@@ -154,6 +154,7 @@ def _with_role(node: Node, row: Json) -> Node:
         current=row["current"],
         skew_ms=row["skew_ms"],
         key=row.get("key", ""),
+        fenced_at=row.get("fenced_at") if node.status is not NodeStatus.JOINED else None,
         alarms=_alarms(row.get("alarms", ())),
         can_vote=row.get("can_vote"),
         eligible=None if row.get("may_be") is None else row["may_be"] == "master",

@@ -7,7 +7,7 @@ from itertools import dropwhile
 from typing import TYPE_CHECKING
 
 from coroctl.alarms.alarm import serves
-from coroctl.alarms.cluster import described
+from coroctl.alarms.cluster import described, was_fenced
 from coroctl.model import NodeStatus, Role, label
 from coroctl.tui.presenters.times import lasting
 from coroctl_widgets import Note, Tone, spark
@@ -36,6 +36,8 @@ def line(name: str, text: str, tone: Tone = Tone.NORMAL) -> Note:
 def standing(snapshot: Snapshot, node: Node) -> Note:
     """Return what the node does for the cluster, in one sentence."""
     name = label(node)
+    if node.fenced_at is not None:
+        return Note(was_fenced(node), Tone.BAD)
     if node.status is not NodeStatus.JOINED:
         return Note(f"{name} is {'lost' if node.status is NodeStatus.LEFT else node.status.value}", Tone.BAD)
     if node.role is Role.MASTER:

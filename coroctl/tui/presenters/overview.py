@@ -110,7 +110,7 @@ def _cells(node: Node, view: View, current: int | None, vms: Mapping[NodeId, int
     return (
         Cell(label(node), Tone.STRONG if node.role is Role.MASTER else Tone.NORMAL),
         _role(node, _manager(snapshot)),
-        Cell("‖ suspended", Tone.WARN) if suspended and node.status is NodeStatus.JOINED else _STATUS[node.status],
+        Cell("‖ suspended", Tone.WARN) if suspended and node.status is NodeStatus.JOINED else _status(node),
         Cell(str(vms.get(node.nodeid, 0)) if vms and node.status is NodeStatus.JOINED else "-"),
         Cell("-", Tone.DIM) if node.prio is None else Cell(str(node.prio)),
         _links(node),
@@ -120,6 +120,10 @@ def _cells(node: Node, view: View, current: int | None, vms: Mapping[NodeId, int
         _config(node, snapshot, current),
         Cell(_why(node, view), Tone.DIM),
     )
+
+
+def _status(node: Node) -> Cell:
+    return _STATUS[node.status] if node.fenced_at is None else Cell("○ fenced", Tone.BAD)
 
 
 def _role(node: Node, manager: Manager | None) -> Cell:
@@ -158,6 +162,8 @@ def _load(node: Node) -> Cell:
 def _why(node: Node, view: View) -> str:
     """Return why the node has its role, in a few words."""
     told = view.snapshot.mastership
+    if node.fenced_at is not None:
+        return f"since {moment(node.fenced_at, view.now)}"
     if node.status is not NodeStatus.JOINED and node.heard_ms is not None:
         return f"for {lasting(node.heard_ms / 1000)}"
     if node.role is Role.MASTER and told is not None and told.since is not None:

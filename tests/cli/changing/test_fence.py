@@ -9,6 +9,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from coroctl.cli.main import main
+from coroctl.model import Availability, Node, NodeId, NodeStatus
+from coroctl.sources import query
+from coroctl.sources.config.snapshot import from_file
+from tests.alarms.build import ONE, changed
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -39,8 +43,9 @@ corolistener {{
 
 
 @pytest.fixture
-def conf(tmp_path: Path) -> str:
-    """n7 is off; the agent of n9 answers nothing that makes sense."""
+def conf(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
+    """n7 is off; the agent of n9 answers nothing that makes sense. corosync does not run."""
+    monkeypatch.setattr(query, "everything", lambda path: from_file(path, Availability.DOWN, "not running"))
     for name, code in (("off", 2), ("broken", 3)):
         agent = tmp_path / name
         agent.write_text(f"#!/bin/sh\ngrep -qx action=status && exit {code}; exit 99")
@@ -64,6 +69,28 @@ def test_without_a_node_all_are_asked(conf: str, capsys: pytest.CaptureFixture[s
     assert first.startswith("n7: off")
     assert second.startswith("n9: unknown (broken, ")
     assert second.endswith(": status ended with 3")
+
+
+@pytest.mark.parametrize(("status", "code"), [(NodeStatus.JOINED, 1), (NodeStatus.LEFT, 0)])
+def test_a_member_must_not_read_off(
+    conf: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, status: NodeStatus, code: int
+) -> None:
+    snapshot = changed(ONE)._replace(cluster_name="c", nodes=(Node(NodeId(7), "n7", "", status),))
+    monkeypatch.setattr(query, "everything", lambda _: snapshot)
+    assert main(["fence", "test", "n7", "--conf", conf]) == code
+    printed = capsys.readouterr()
+    assert ("wrong outlet" in printed.out, printed.err) == (bool(code), "")
+
+
+def test_off_is_not_checked_without_corosync(conf: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["fence", "test", "n7", "--conf", conf]) == 0
+    assert "a node that reads off may be running" in capsys.readouterr().err
+
+
+def test_two_nodes_must_not_share_an_outlet(conf: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "fence.conf").write_text(f"[*]\nagent = {tmp_path}/off\n[n7]\nplug = 1\n[n9]\nplug = 1\n")
+    assert main(["fence", "test", "n7", "--conf", conf]) == 1
+    assert "the same outlet as that of n9" in capsys.readouterr().out
 
 
 def test_who_has_no_agent_is_named(conf: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

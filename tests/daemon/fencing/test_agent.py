@@ -139,6 +139,21 @@ def test_much_that_is_printed_is_cut(make_device: Callable[[str], Device]) -> No
     assert len(outcome.why) < 3000
 
 
+@pytest.mark.parametrize(
+    ("metadata", "why"),
+    [
+        ("""echo '<actions><action name="off"/></actions>'""", "has no status action"),
+        ("""echo '<actions><action name=off></actions>'""", "is not valid XML"),
+        ("kill -9 $$", "did not print its metadata"),
+        ("exit 1", ""),
+    ],
+)
+def test_an_agent_with_metadata_is_judged_by_it(make_device: Callable[[str], Device], metadata: str, why: str) -> None:
+    outcome = run_fence(make_device(HONEST.replace("*) exit 1", f"metadata) {metadata}")))
+    assert outcome.off == (not why)
+    assert why in outcome.why
+
+
 def test_an_agent_that_others_could_change_is_not_run(make_device: Callable[[str], Device]) -> None:
     device = make_device(HONEST)
     device.agent.chmod(0o777)

@@ -6,9 +6,9 @@ import asyncio
 import os
 from typing import TYPE_CHECKING, Any
 
-from coroctl.daemon.fencing import node_fencing
+from coroctl.daemon.fencing import node_fencing, watchdog
 from coroctl.daemon.fencing.node_fencing import NodeFencing
-from coroctl.daemon.fencing.watchdog import FEED, MAGIC
+from coroctl.daemon.fencing.watchdog import FEED, MAGIC, Armed
 from coroctl.decision.vms.actions import Fence
 from coroctl.decision.vms.events import Disarm, Fenced, Watchdog
 from coroctl.model import NodeId
@@ -37,7 +37,7 @@ class FakeVmCore:
         os.mkfifo(self.fifo)
         self._reader = os.open(self.fifo, os.O_RDONLY | os.O_NONBLOCK)
         self.conf = folder / "fence.conf"
-        names = {NodeId(2): "n2"}
+        names = {NodeId(2): "n2", NodeId(3): "n3"}
         self.side = NodeFencing(lambda: (str(self.conf), names), self.tell, lambda: self.may_feed, self.note)
 
     def tell(self, event: Event) -> None:
@@ -87,12 +87,64 @@ def test_what_may_not_be_fed_is_not(tmp_path: Path) -> None:
 
         def may_feed() -> bool:
             asked.append(vm_core.read())
-            return False
+            return not vm_core.told
 
         vm_core.side = NodeFencing(lambda: ("", {}), vm_core.tell, may_feed, vm_core.note)
         await vm_core.side.begin(str(vm_core.fifo), 1)
-        await turns_until(lambda: len(asked) >= 4)
-        assert asked[:4] == [b""] * 4
+        await turns_until(lambda: len(asked) >= 6)
+        assert asked[2:6] == [b""] * 4
+        await vm_core.side.close()
+
+    asyncio.run(live())
+
+
+def test_it_is_not_opened_before_it_may_be_fed(tmp_path: Path) -> None:
+    """Opening feeds it, and so does the close at the daemon's death: a daemon that restarts in a loop would."""
+
+    async def live() -> None:
+        vm_core = FakeVmCore(tmp_path)
+        asked = []
+
+        def may_feed() -> bool:
+            asked.append(vm_core.read())
+            return len(asked) > 3
+
+        vm_core.side = NodeFencing(lambda: ("", {}), vm_core.tell, may_feed, vm_core.note)
+        await vm_core.side.begin(str(vm_core.fifo), 1)
+        await turns_until(lambda: vm_core.told)
+        assert asked[:4] == [None] * 4
+        assert vm_core.told == [Watchdog(1_000_000)]
+        await vm_core.side.close()
+
+    asyncio.run(live())
+
+
+def test_a_daemon_that_stops_does_not_arm_it_afterwards(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(node_fencing, "LEAVE_S", 0.05)
+
+    async def live() -> None:
+        vm_core = FakeVmCore(tmp_path)
+        vm_core.may_feed = False
+        await vm_core.side.begin(str(vm_core.fifo), 1)
+        await vm_core.side.leave()
+        vm_core.may_feed = True
+        await turns_until(lambda: len(asyncio.all_tasks()) == 1)
+        assert (vm_core.told, vm_core.notes, vm_core.read()) == ([], ["watchdog-not-opened"], None)
+
+    asyncio.run(live())
+
+
+def test_with_nowayout_no_disarming_is_announced(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(watchdog, "_prepared", lambda descriptor, *_: Armed(descriptor, 10**6, "dog", 2 * 10**6, True))
+
+    async def live() -> None:
+        vm_core = FakeVmCore(tmp_path)
+        await vm_core.side.begin(str(vm_core.fifo), 1)
+        await vm_core.side.leave()
+        assert vm_core.told == [Watchdog(2_000_000)]
+        assert vm_core.notes == ["watchdog-armed", "watchdog-nowayout", "watchdog-left-armed"]
+        assert MAGIC not in (vm_core.read() or b"")
+        await turns_until(lambda: vm_core.read() == FEED)
         await vm_core.side.close()
 
     asyncio.run(live())
@@ -119,6 +171,7 @@ def test_no_watchdog_is_said_and_stops_nothing(tmp_path: Path) -> None:
         await vm_core.side.begin(str(tmp_path / "none"), 10)
         await vm_core.side.leave()
         assert (vm_core.told, vm_core.notes) == ([], ["watchdog-not-armed"])
+        assert "No such file" in vm_core.side.warnings["WATCHDOG"]
         await vm_core.side.close()
 
     asyncio.run(live())
@@ -148,3 +201,28 @@ def test_a_call_of_an_agent_ends_in_one_event(tmp_path: Path) -> None:
     by_number = {one.number: one for one in others if isinstance(one, Fenced)}
     assert by_number[2].off
     assert "no section for node 4" in by_number[3].why
+
+
+@as_root
+def test_a_shared_outlet_is_warned_of_and_never_switched(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(node_fencing, "REVIEW_S", 0.01)
+    agent = tmp_path / "agent"
+    agent.write_text('#!/bin/sh\ntouch "$0.called"\ngrep -q action=off && exit 0; exit 2\n')
+    agent.chmod(0o755)
+
+    async def live() -> None:
+        vm_core = FakeVmCore(tmp_path)
+        vm_core.conf.write_text(f"[*]\nagent = {agent}\n[n2]\nplug = 2\n[n3]\nplug = 2\n")
+        vm_core.conf.chmod(0o600)
+        vm_core.side.review_agents(lambda: True)
+        vm_core.side.fence(Fence(1, NodeId(2)))
+        await turns_until(lambda: vm_core.told and vm_core.side.warnings)
+        why = "its section in fence_conf names the same outlet as that of n3"
+        assert vm_core.told == [Fenced(1, off=False, asked_at=0, on=False, why=why)]
+        assert vm_core.side.warnings == {"FENCE_AGENT": f"n2 cannot be fenced: {why}"}
+        vm_core.conf.write_text(f"[*]\nagent = {agent}\n[n2]\nplug = 2\n[n3]\nplug = 3\n")
+        await turns_until(lambda: not vm_core.side.warnings)
+        await vm_core.side.close()
+
+    asyncio.run(live())
+    assert not (tmp_path / "agent.called").exists()

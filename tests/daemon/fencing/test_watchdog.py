@@ -14,11 +14,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.daemon.fencing import watchdog
+from coroctl.daemon.fencing import watchdog, watchdog_drivers
 from coroctl.daemon.fencing.watchdog import Watchdog, WatchdogError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
     from pathlib import Path
 
 PROBE = """
@@ -26,7 +26,8 @@ PROBE = """
 #include <linux/watchdog.h>
 int main(void)
 {
-    printf("%u %u %u %u %zu\\n", (unsigned)WDIOC_GETSUPPORT, (unsigned)WDIOC_SETTIMEOUT, (unsigned)WDIOC_GETTIMEOUT,
+    printf("%u %u %u %u %u %u %zu\\n", (unsigned)WDIOC_GETSUPPORT, (unsigned)WDIOC_SETTIMEOUT,
+           (unsigned)WDIOC_GETTIMEOUT, (unsigned)WDIOC_SETOPTIONS, (unsigned)WDIOS_DISABLECARD,
            (unsigned)WDIOF_MAGICCLOSE, sizeof(struct watchdog_info));
     return 0;
 }
@@ -81,6 +82,8 @@ def test_constants_are_the_headers(tmp_path: Path) -> None:
         watchdog.WDIOC_GETSUPPORT,
         watchdog.WDIOC_SETTIMEOUT,
         watchdog.WDIOC_GETTIMEOUT,
+        watchdog.WDIOC_SETOPTIONS,
+        watchdog.WDIOS_DISABLECARD,
         watchdog.WDIOF_MAGICCLOSE,
         watchdog.INFO.size,
     ]
@@ -163,7 +166,9 @@ def test_what_is_not_armed(tmp_path: Path, name: str, why: str) -> None:
 class Driver:
     """A driver of the kernel, as far as ioctl goes: there is none here that would not restart this machine."""
 
-    def __init__(self, options: int, timeout_s: int, *, settable: bool = True) -> None:
+    def __init__(self, options: int, timeout_s: int, *, settable: bool = True, name: bytes = b"test dog") -> None:
+        self.name = name
+        self.nowayout = False
         self.options = options
         self.timeout_s = timeout_s
         self.settable = settable
@@ -171,9 +176,11 @@ class Driver:
     def ioctl(self, _descriptor: int, request: int, argument: bytes) -> bytes:
         match request:
             case watchdog.WDIOC_GETSUPPORT:
-                return watchdog.INFO.pack(self.options, 1, b"test dog")
+                return watchdog.INFO.pack(self.options, 1, self.name)
             case watchdog.WDIOC_SETTIMEOUT if self.settable:
                 self.timeout_s = max(self.timeout_s, struct.unpack("i", argument)[0])
+            case watchdog.WDIOC_SETOPTIONS if self.nowayout:
+                raise OSError(errno.EBUSY, os.strerror(errno.EBUSY))
             case watchdog.WDIOC_GETTIMEOUT:
                 pass
             case _:
@@ -203,6 +210,72 @@ def test_a_driver_that_disarms_on_any_close_protects_nothing(monkeypatch: pytest
     monkeypatch.setattr(fcntl, "ioctl", Driver(0x8000, 1).ioctl)
     with pytest.raises(WatchdogError, match="no magic close"):
         asyncio.run(made("/dev/null")[0].arm())
+
+
+@pytest.fixture
+def sysfs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str, str], None]:
+    """Writes a file of an otherwise empty /sys."""
+    monkeypatch.setattr(watchdog_drivers, "SYSFS", tmp_path)
+
+    def write(name: str, text: str) -> None:
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(f"{text}\n")
+
+    return write
+
+
+@pytest.mark.usefixtures("sysfs")
+@pytest.mark.parametrize(
+    ("name", "options", "resets_within_s"),
+    [
+        (b"Software Watchdog", watchdog.WDIOF_MAGICCLOSE, 20),
+        (b"IPMI", 0, 20),
+        (b"iTCO_wdt", watchdog.WDIOF_MAGICCLOSE, 40),
+    ],
+)
+def test_the_others_wait_for_the_feed_at_close_and_for_a_second_count(
+    monkeypatch: pytest.MonkeyPatch, name: bytes, options: int, resets_within_s: int
+) -> None:
+    monkeypatch.setattr(fcntl, "ioctl", Driver(options, 1, name=name).ioctl)
+    armed = asyncio.run(made("/dev/null")[0].arm())
+    assert (armed.timeout_us, armed.resets_within_us, armed.nowayout) == (10**7, resets_within_s * 10**6, False)
+
+
+@pytest.mark.parametrize(
+    ("identity", "device", "file", "text"),
+    [
+        ("iTCO_wdt", os.makedev(10, 130), "class/watchdog/watchdog0/nowayout", "1"),
+        ("iTCO_wdt", os.makedev(243, 1), "dev/char/243:1/nowayout", "1"),
+        ("IPMI", os.makedev(10, 130), "module/ipmi_watchdog/parameters/nowayout", "Y"),
+    ],
+)
+def test_nowayout_is_read_from_sysfs(
+    sysfs: Callable[[str, str], None], identity: str, device: int, file: str, text: str
+) -> None:
+    assert not watchdog_drivers.examine(identity, device, magic_close=True).nowayout
+    sysfs(file, text)
+    driver = watchdog_drivers.examine(identity, device, magic_close=False)
+    assert (driver.nowayout, driver.objection) == (True, "")
+
+
+def test_an_ipmi_watchdog_without_an_action_protects_nothing(sysfs: Callable[[str, str], None]) -> None:
+    sysfs("module/ipmi_watchdog/parameters/action", "none")
+    assert "action=none" in watchdog_drivers.examine("IPMI", 0, magic_close=False).objection
+
+
+@pytest.mark.usefixtures("sysfs")
+def test_nowayout_that_sysfs_does_not_show_is_noticed_at_the_stop(monkeypatch: pytest.MonkeyPatch) -> None:
+    driver = Driver(watchdog.WDIOF_MAGICCLOSE, 1)
+    driver.nowayout = True
+    monkeypatch.setattr(fcntl, "ioctl", driver.ioctl)
+
+    async def live() -> None:
+        device, _ = made("/dev/null")
+        await device.arm()
+        await device.disarm()
+
+    with pytest.raises(WatchdogError, match=r"not disarmed.*nowayout"):
+        asyncio.run(live())
 
 
 def test_busy_is_not_armed(monkeypatch: pytest.MonkeyPatch) -> None:

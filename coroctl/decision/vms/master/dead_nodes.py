@@ -20,12 +20,18 @@ the node fed it until t, later than T0 + F. Then a voter of the holder's majorit
 and named it to the holder in its next heartbeat. That would have been a sign after T0, unless t is within L of now. So
 the watchdog was not fed at any time from T0 + F to now - L. That is at least its timeout w: w + max(10 s, 2 P + 6 s)
 have gone by since T0, and F + L < 2 P + 5 s. For a new holder T0 is not before its lease began.
+w is what the node announces: the longest time from its daemon's last feed to the reset (daemon/fencing/watchdog.py).
 
 **C3.** The node itself announced that it was shutting down as a whole, that no VM ran there, and that none would be
 started.
 
 **C4.** An operator confirms that the node is dead. That holds for the incarnation that was heard last: any sign of life
 since then makes it void.
+
+**When an agent is called.** Waiting longer is always safe, and there are two reasons for it. After a power failure the
+nodes boot at different speeds, and the first ones to reach quorum would switch the others off: a node that has been
+missing since quorum returned gets BOOT_US. A node that fails later gets none, so an ordinary failover is not delayed.
+And a former holder that is heard gets time to stop its service and to unmount its disks.
 """
 
 from __future__ import annotations
@@ -50,8 +56,11 @@ if TYPE_CHECKING:
 GRACE_US = 10 * SECOND
 JOIN_US = 10 * SECOND
 """Time for a booting node, from its first heartbeat, to join corosync: else it would be switched off again."""
+BOOT_US = 60 * SECOND
+"""Time for a missing node, from the return of quorum, to boot."""
+BOOTING = "it may still be booting; confirm-dead ends the wait"
 CLEAN_US = 20 * SECOND
-"""A former master that is heard has removed the address and killed the service by then, or never will."""
+"""The least time that a former holder gets for its clean-up; it gets twice `service_stop_s` if that is more."""
 RETRY_US = 2 * SECOND
 RETRY_MAX_US = 300 * SECOND
 WHY_MAX = 200
@@ -67,6 +76,7 @@ def follow(ctx: VmStepContext) -> None:
                 ctx.over(what, about)
         return
     signs_of_life.update(ctx)
+    note_cleaning(ctx)
     owners = concerned(ctx)
     for node in sorted({*ctx.fences.lost, *owners}):
         if node in owners and is_lost(ctx, node):
@@ -84,16 +94,34 @@ def concerned(ctx: VmStepContext) -> set[NodeId]:
     }
 
 
+def note_cleaning(ctx: VmStepContext) -> None:
+    """Note when each awaited former holder was first found alive. A restart of its daemon gains it no more time."""
+    found = {}
+    for node in ctx.facts.unreleased:
+        fact, signs = ctx.facts.nodes.get(node), ctx.fences.signs_of_life.get(node)
+        alive = (fact is not None and fact.heard_at > ctx.fences.since) or (signs is not None and signs.born)
+        if alive or node in ctx.fences.cleaning_since:
+            found[node] = ctx.fences.cleaning_since.get(node, ctx.now)
+    ctx.fences = ctx.fences._replace(cleaning_since=found)
+
+
+def is_missing(ctx: VmStepContext, node: NodeId) -> bool:
+    """Return True if the node has not been heard since quorum returned."""
+    fact = ctx.facts.nodes.get(node)
+    return fact is None or fact.heard_at < ctx.facts.quorum_since
+
+
 def is_lost(ctx: VmStepContext, node: NodeId) -> bool:
     """Return True if a node counts as lost: corosync does not list it, and it has not been heard for P
     (facts.promise_us).
 
     A node whose daemon has just started gets JOIN_US to join corosync. A former holder that may still have the cluster
     address counts as lost even while corosync lists it, once it has been silent for P + JOIN_US. Even while it is heard
-    it counts as lost if it has not cleaned up within CLEAN_US.
+    it counts as lost once its time for the clean-up is over.
     """
     listed = node in ctx.facts.members
-    if node in ctx.facts.unreleased and ctx.is_due(ctx.fences.since + CLEAN_US):
+    cleaning_since = ctx.fences.cleaning_since.get(node)
+    if cleaning_since is not None and ctx.is_due(cleaning_since + max(CLEAN_US, 2 * ctx.facts.service_stop_us)):
         return True
     if listed and node not in ctx.facts.unreleased:
         return False
@@ -136,6 +164,8 @@ def lost(ctx: VmStepContext, node: NodeId) -> None:
         wait(ctx, node, WaitsFor.STOPPED)
     else:
         match ctx.facts.fencing:
+            case Fencing.AGENT if is_missing(ctx, node) and ctx.now < ctx.facts.quorum_since + BOOT_US:
+                wait(ctx, node, WaitsFor.RETRY, ctx.facts.quorum_since + BOOT_US, BOOTING)
             case Fencing.AGENT:
                 call_agent(ctx, node)
             case Fencing.WATCHDOG:
@@ -146,13 +176,15 @@ def lost(ctx: VmStepContext, node: NodeId) -> None:
 
 def failed(ctx: VmStepContext, node: NodeId, why: str, actor: str = "") -> None:
     """Free the VMs of a node that surely runs nothing (C1 to C4) for other nodes, and stop waiting for its fencing."""
-    took_s = (ctx.now - ctx.fences.lost.get(node, ctx.now)) / SECOND
+    took = f"{(ctx.now - ctx.fences.lost.get(node, ctx.now)) / SECOND:.1f} s after it was lost"
+    if is_missing(ctx, node):
+        took = f"missing since before quorum returned, {(ctx.now - ctx.facts.quorum_since) / SECOND:.0f} s ago"
     if replication.leads(ctx):
         replication.make(ctx, NodeFailed(node, incarnation_of(ctx, node), why), actor)
     if node in ctx.facts.unreleased:
         ctx.facts = ctx.facts._replace(unreleased=ctx.facts.unreleased - {node})
         ctx.do(Silenced(node))
-    ctx.log(LogEvent.NODE_FAILED, node=node, detail=f"{why}; {took_s:.1f} s after it was lost")
+    ctx.log(LogEvent.NODE_FAILED, node=node, detail=f"{why}; {took}")
     back(ctx, node)
 
 

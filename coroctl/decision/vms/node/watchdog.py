@@ -31,11 +31,24 @@ def own_last_heard(ctx: VmStepContext) -> tuple[LastHeard, ...]:
 
 
 def may_feed(vm_state: VmState, facts: Facts) -> bool:
-    """C2: return True if the watchdog may be fed: the node is quorate, or holds nothing that another could be given."""
+    """C2: return True if the watchdog may be fed: the node is quorate, or holds nothing that another could be given.
+
+    Opening the device feeds it, too.
+    """
     local = vm_state.local
     unknown = local.domains is None and bool(local.remembered.managed)
     holds = facts.has_resources or unknown or vm_state.vm_status.running > 0
-    return facts.quorate or not holds or not vm_state.instance.mutation_flags.feed_needs_quorum
+    quorate = facts.quorate and has_heard_majority(vm_state, facts)
+    return quorate or not holds or not vm_state.instance.mutation_flags.feed_needs_quorum
+
+
+def has_heard_majority(vm_state: VmState, facts: Facts) -> bool:
+    """Return True if this incarnation has ever heard a majority.
+
+    A daemon counts as quorate for its first seconds even if it hears nobody. One that restarts in a loop would always.
+    """
+    heard = {vm_state.instance.node} | {node for node, fact in facts.nodes.items() if fact.heard_at or fact.stopping}
+    return sum(facts.weights.get(node, 0) for node in heard) >= facts.majority
 
 
 def follow(ctx: VmStepContext) -> None:

@@ -1,0 +1,56 @@
+"""Finds out from a fence agent's metadata whether its `off` and `status` can prove that a node is powered off."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from typing import TYPE_CHECKING
+from xml.etree import ElementTree as ET
+
+from coroctl.daemon.programs.outside_program import run
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+_KNOWS_METADATA = re.compile(rb"metadata|from fencing import|import fencing")
+"""A program without these words is never asked: a home-made agent may take every action but `status` for `off`."""
+_ACTIONS = re.compile(r"<actions>.*</actions>", re.DOTALL)
+"""Only the end of an agent's output is kept, and the actions come last."""
+
+_answers: dict[tuple[Path, int, int], str] = {}
+"""By program, inode and time of its last change, so that a fence need not wait for the question."""
+
+
+async def objection(agent: Path, timeout_s: int) -> str:
+    """Return why the agent cannot prove a fence; empty if it can, or has no metadata. It is given no parameters."""
+    try:
+        status = await asyncio.to_thread(agent.stat)
+        key = agent, status.st_ino, status.st_ctime_ns
+        if key not in _answers and not _KNOWS_METADATA.search(await asyncio.to_thread(agent.read_bytes)):
+            _answers[key] = ""
+    except OSError as error:
+        return f"{agent}: {error.strerror}"
+    if key not in _answers:
+        said = await run(agent, timeout_s, "Metadata of a fence agent", given=b"action=metadata\n")
+        if said.code is None:
+            return f"{agent.name} did not print its metadata: {' '.join(said.text.split())}"
+        _answers[key] = objection_in(said.text, agent.name)
+    return _answers[key]
+
+
+def objection_in(metadata: str, name: str) -> str:
+    """Return what speaks against an agent with this metadata; empty if nothing does, or if it lists no actions."""
+    found = _ACTIONS.search(metadata)
+    try:
+        listed = ET.fromstring(found[0]) if found else None  # noqa: S314  (the output of a program that only root can change)
+    except ET.ParseError:
+        return f"the metadata of {name} is not valid XML"
+    if listed is None:
+        return ""
+    actions = {one.get("name"): one for one in listed.iter("action")}
+    on = actions.get("on")
+    if on is not None and {on.get("automatic"), on.get("on_target")} & {"1", "true"}:
+        return f"{name} needs unfencing and leaves the node running; use an agent that cuts the power"
+    if missing := [action for action in ("off", "status") if action not in actions]:
+        return f"{name} has no {' and no '.join(missing)} action, so it cannot prove that a node is off"
+    return ""

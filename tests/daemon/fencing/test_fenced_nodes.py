@@ -1,0 +1,32 @@
+"""A fenced node is shown as fenced until it is heard again."""
+
+from __future__ import annotations
+
+from coroctl.alarms import Kind, alarms, judge
+from coroctl.daemon.fencing.fenced_nodes import FencedAt, as_alarms, from_alarms, still_off
+from coroctl.daemon.peers.wire_format import NAME_MAX
+from coroctl.model import NodeId, NodeStatus
+from tests.alarms.build import THREE, changed
+
+
+def test_a_fence_is_forgotten_when_the_node_is_heard_or_removed() -> None:
+    fenced = {NodeId(node): FencedAt(500, 1_700_000_000 + node) for node in (1, 2, 3)}
+    assert still_off(fenced, {NodeId(1): 400, NodeId(2): 600}) == {1: 1_700_000_001}
+
+
+def test_it_survives_a_heartbeat() -> None:
+    fenced = {NodeId(2**32 - node): 1_700_000_000 for node in range(1, 7)}
+    [(code, detail)] = as_alarms(fenced)
+    assert len(detail) <= NAME_MAX
+    assert from_alarms([("NETWORK", "node 1 fenced at 2"), (code, detail)]) == fenced
+    assert as_alarms({}) == []
+
+
+def test_the_advice_is_to_power_it_on() -> None:
+    snapshot = changed(THREE, status=NodeStatus.LEFT, role=None, links=(), fenced_at=1_700_000_000)
+    found = alarms(snapshot, 1_700_000_100)
+    [alarm] = [one for one in found if one.kind is Kind.NODE]
+    assert (" was fenced at " in alarm.text, alarm.todo, alarm.code) == (True, "power it on", "node")
+    step = judge(snapshot, found).next
+    assert step is not None
+    assert step.text.endswith("power it on")
