@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import subprocess
 import sys
 from typing import TYPE_CHECKING
@@ -211,3 +212,9 @@ def test_a_program_that_starts_after_its_caller_gave_up_is_not_run(tmp_path: Pat
     ended = subprocess.run(command, capture_output=True, text=True, check=False)
     assert "its caller no longer waits" in ended.stderr
     assert (other.read_text(), (tmp_path / "ran").exists()) == ("kept", False)
+
+
+def test_the_daemon_of_the_former_release_can_still_run_its_hooks_during_an_upgrade():
+    command = [sys.executable, "-IS", run_program.__file__, "60", "/bin/cat"]
+    said = subprocess.run(command, input="demote", capture_output=True, text=True, check=True).stdout
+    assert json.loads(said) == {"code": 0, "text": "demote", "begun": True}

@@ -4,6 +4,9 @@ Standard library only, and nothing of coroctl: systemd starts this script, outsi
 descriptor of the caller, below /proc, and holds the program's input. The script appends one line of JSON to it: `code`,
 the program's exit code, or null if it did not end by itself in time and was killed; `text`, the end of its output; and
 `begun`, false if it could not be started.
+
+During an upgrade, the daemon of the former release calls this file until it has ended. It gives no FILE, and uses
+standard input and output.
 """
 
 from __future__ import annotations
@@ -17,8 +20,11 @@ import sys
 TEXT_MAX = 2000
 
 
-def main(timeout_s: float, agent: str, file: str, inode: str) -> None:
+def main(timeout_s: float, agent: str, file: str = "", inode: str = "") -> None:
     """Run the program, unless the caller has given up: its descriptor is closed then, or leads to another file."""
+    if not file:
+        sys.stdout.buffer.write(_run(timeout_s, agent, sys.stdin.buffer.read()))
+        return
     try:
         found = os.open(file, os.O_PATH)
     except OSError as error:
