@@ -14,6 +14,11 @@ from coroctl.conf.document import Document
 from coroctl.conf.schema import IHTTPD_PORTS, LINKS, SECTIONS, Type, key_of, number
 from coroctl.model import NodeId
 
+HEARTBEATS_A_LEASE = 4
+"""The fewest heartbeats that a lease may have."""
+LONGER_LEASE_MS = 2000
+"""The default of lease_ms in release 0.1, with which a heartbeat_ms of up to 500 is valid."""
+
 
 class NodeConf(NamedTuple):
     position: int
@@ -170,7 +175,19 @@ def _ihttpd_ports(keys: Mapping[str, str | int]) -> tuple[int, ...]:
 
 def _listener(keys: Mapping[str, str | int], *, present: bool) -> ListenerConf:
     values = {key: _setting(key, _text(keys, f"corolistener.{key}")) for key in ListenerConf._fields[1:]}
-    return ListenerConf(present, **values)
+    return _with_timing_defaults(ListenerConf(present, **values), keys)
+
+
+def _with_timing_defaults(listener: ListenerConf, keys: Mapping[str, str | int]) -> ListenerConf:
+    """Adapt the default of lease_ms or heartbeat_ms to the other key, if a lease would have too few heartbeats."""
+    if listener.heartbeat_ms * HEARTBEATS_A_LEASE <= listener.lease_ms:
+        return listener
+    if "corolistener.lease_ms" not in keys:
+        return listener._replace(lease_ms=LONGER_LEASE_MS)
+    if "corolistener.heartbeat_ms" not in keys:
+        shortest = SECTIONS["corolistener"]["heartbeat_ms"].low
+        return listener._replace(heartbeat_ms=max(listener.lease_ms // (HEARTBEATS_A_LEASE + 1), shortest))
+    return listener
 
 
 def _setting(key: str, value: str | None) -> Any:

@@ -253,7 +253,7 @@ SECTIONS: dict[str, dict[str, Key]] = {
         "service_restarts": _number(0, 100, 2),
         "service_check": Key(Type.CHECK),
         "service_probe": _switch("on"),
-        "lease_ms": _number(800, 60_000, 1000, "ms"),
+        "lease_ms": _number(200, 60_000, 1000, "ms"),
         "heartbeat_ms": _number(50, 15_000, 200, "ms"),
         "start_holdoff_ms": _number(1, 600_000, None, "ms"),
         "failback": _switch("off"),

@@ -10,6 +10,7 @@ from hypothesis import given
 
 from coroctl.conf.cluster import Identity, identity, read_cluster
 from coroctl.conf.document import Document
+from coroctl.conf.lint import lint
 from coroctl.conf.schema import SECTIONS, number
 from coroctl.errors import ConfigError
 from tests.conf import strategies
@@ -124,3 +125,22 @@ def test_the_path_of_coroctl_l_stays_cheap() -> None:
     )
     ran = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
     assert ran.stdout == "[]\n"
+
+
+@pytest.mark.parametrize(
+    ("keys", "lease_ms", "heartbeat_ms"),
+    [
+        (["heartbeat_ms: 250"], 1000, 250),
+        (["heartbeat_ms: 251"], 2000, 251),
+        (["heartbeat_ms: 500"], 2000, 500),
+        (["lease_ms: 800"], 800, 200),
+        (["lease_ms: 500"], 500, 100),
+        (["lease_ms: 200"], 200, 50),
+        (["lease_ms: 500", "heartbeat_ms: 125"], 500, 125),
+    ],
+)
+def test_the_default_of_lease_or_heartbeat_follows_the_other(keys, lease_ms, heartbeat_ms):
+    data = with_keys("corolistener", *keys)
+    listener = read_cluster(Document.parse(data)).listener
+    assert (listener.lease_ms, listener.heartbeat_ms) == (lease_ms, heartbeat_ms)
+    assert [finding.code for finding in lint(data)] == (["short-lease"] if lease_ms < 800 else [])

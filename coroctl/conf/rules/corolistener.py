@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 from math import ceil
 
+from coroctl.conf.cluster import HEARTBEATS_A_LEASE
 from coroctl.conf.diff import WORDS
 from coroctl.conf.escape import quoted
 from coroctl.conf.lint_input import Remark, Subject, address, error, repeated, rule, warning
@@ -14,7 +15,8 @@ from coroctl.conf.schema import OUR_NODE_KEYS, SLACK_MS, integer, key_of, number
 TICKET_MS = 100
 GRANULARITY_MS = 20
 DRIFT = 0.005
-HEARTBEATS_A_LEASE = 4
+STEADY_LEASE_MS = 800
+"""The shortest lease that has caused no needless failover under load (docs/numbers.md)."""
 
 
 def slack_needed_ms(lease_ms: int) -> int:
@@ -88,6 +90,15 @@ def _heartbeat(subject: Subject) -> Iterator[Remark]:
     if listener.heartbeat_ms * HEARTBEATS_A_LEASE > listener.lease_ms:
         message = f"heartbeat_ms {listener.heartbeat_ms} is more than a quarter of lease_ms ({listener.lease_ms})"
         yield error(_timing_line(subject), message, f"at most {listener.lease_ms // HEARTBEATS_A_LEASE}")
+
+
+@rule("short-lease")
+def _short_lease(subject: Subject) -> Iterator[Remark]:
+    """Warn only: a short lease is as safe as a long one."""
+    lease = subject.cluster.listener.lease_ms
+    if lease < STEADY_LEASE_MS:
+        message = f"lease_ms {lease}: busy nodes that lose some packets can fail over needlessly"
+        yield warning(subject.line("corolistener.lease_ms"), message, f"{STEADY_LEASE_MS} or more avoids that")
 
 
 @rule("slack")
