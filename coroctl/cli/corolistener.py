@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from typing import TYPE_CHECKING
 
@@ -28,7 +29,7 @@ def main() -> int:
     if args.list:
         return print_listing()
     try:
-        return _check(args.config) if args.check_config else _run(args.config)
+        return _check(args.config) if args.check_config else _run(args.config, wait=not args.no_wait)
     except ModuleNotFoundError as error:
         _complain((str(ModuleMissing(error)),))
         return EXIT_ERROR
@@ -47,6 +48,9 @@ def parser() -> argparse.ArgumentParser:
     what = made.add_mutually_exclusive_group()
     what.add_argument("-l", "--list", action="store_true", help="print the node list and exit")
     what.add_argument("--check-config", action="store_true", help="say whether the daemon would start here, and exit")
+    what.add_argument(
+        "--no-wait", action="store_true", help="exit with 78 instead of waiting until a start is possible"
+    )
     conf = "/etc/corosync/corosync.conf"
     made.add_argument("--config", type=Path, metavar="FILE", default=Path(conf), help=f"default: {conf}")
     return made
@@ -71,12 +75,16 @@ def _check(conf: Path) -> int:
     return 0
 
 
-def _run(conf: Path) -> int:
+def _run(conf: Path, *, wait: bool) -> int:
     from coroctl.daemon.main import run
     from coroctl.daemon.paths import Paths
+    from coroctl.daemon.startup_checks import StartRefused
 
     try:
-        run(Paths(conf=conf), _complain)
+        run(Paths(conf=conf), _complain, wait=wait)
+    except StartRefused as refused:
+        _complain(refused.reasons)
+        return os.EX_CONFIG
     except CoroctlError as error:
         _complain((str(error),))
         return EXIT_ERROR

@@ -23,10 +23,13 @@ if TYPE_CHECKING:
 AGAIN_S = 2.0
 
 
-def run(paths: Paths, complain: Callable[[tuple[str, ...]], None]) -> None:
-    """Run the daemon until it is stopped. `complain` gets what a start waits for. Raises a CoroctlError if it fails."""
+def run(paths: Paths, complain: Callable[[tuple[str, ...]], None], *, wait: bool = True) -> None:
+    """Run the daemon until it is stopped. Raises a CoroctlError if it fails.
+
+    `complain` gets what a start waits for. Without `wait`, that raises StartRefused.
+    """
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # Ctrl-C ends the wait; the daemon installs its own handler
-    ready = asyncio.run(until_ready(paths, complain))
+    ready = asyncio.run(until_ready(paths, complain)) if wait else _look(paths)
     for folder in (paths.run, paths.state):
         folder.mkdir(mode=0o755, parents=True, exist_ok=True)
     with single_instance(paths.lock):

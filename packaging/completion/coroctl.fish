@@ -87,6 +87,7 @@ complete -c coroctl -n '_shtab_coroctl_using conf restore' -l dry-run -d 'show t
 complete -c coroctl -n '_shtab_coroctl_using conf restore' -l json -d 'one JSON object instead of text (docs/actions.md)'
 complete -c coroctl -n '_shtab_coroctl_using conf; and test $_shtab_coroctl_npos -eq 0' -a adopt -d 'A node never takes the cluster'"'"'s file by itself where something of its own would be lost: where it has another file of the same version, a higher version than the cluster'"'"'s, or one that never was the cluster'"'"'s. This shows the difference, and takes the cluster'"'"'s file. Run it on the node whose file is to be replaced; what it had goes into its history.'
 complete -c coroctl -n '_shtab_coroctl_using conf adopt' -s h -l help -d 'show this help message and exit'
+complete -c coroctl -n '_shtab_coroctl_using conf adopt' -l from -xka "(sed -n 's/^[[:space:]]*name:[[:space:]]*//p' /etc/corosync/corosync.conf 2>/dev/null)" -d 'refuse unless NODE has the cluster'"'"'s file'
 complete -c coroctl -n '_shtab_coroctl_using conf adopt' -l yes -d 'answer every question with yes'
 complete -c coroctl -n '_shtab_coroctl_using conf adopt' -l force -x -d 'go on although this check fails; not for checks of safety; may be given again'
 complete -c coroctl -n '_shtab_coroctl_using conf adopt' -l dry-run -d 'show the preflight, change nothing'

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import subprocess
+import sys
+
 import pytest
 
 from coroctl.cli.main import commands, main
@@ -53,3 +56,10 @@ def test_every_command_has_help(name: str, capsys: pytest.CaptureFixture[str]) -
 def test_what_is_wrong_outside_is_one_line(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["conf", "diff", "/nonexistent/a", "/nonexistent/b"]) != 0
     assert capsys.readouterr().err.count("\n") <= 2
+
+
+def test_corolistener_exits_with_78_on_request_where_it_would_wait(tmp_path):
+    command = [sys.executable, "-m", "coroctl.cli.corolistener", "--no-wait", "--config", str(tmp_path / "none.conf")]
+    ended = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert ended.returncode == 78
+    assert "none.conf" in ended.stderr

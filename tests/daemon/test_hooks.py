@@ -6,6 +6,7 @@ import asyncio
 import json
 import subprocess
 import sys
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
@@ -21,8 +22,6 @@ from coroctl.model import Role
 from tests.somebody import as_root
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from coroctl.daemon.event_log.entries import Value
 
 pytestmark = as_root
@@ -214,7 +213,8 @@ def test_a_program_that_starts_after_its_caller_gave_up_is_not_run(tmp_path: Pat
     assert (other.read_text(), (tmp_path / "ran").exists()) == ("kept", False)
 
 
-def test_the_daemon_of_the_former_release_can_still_run_its_hooks_during_an_upgrade():
-    command = [sys.executable, "-IS", run_program.__file__, "60", "/bin/cat"]
+@pytest.mark.parametrize("script", ["fencing/call.py", "programs/run_program.py"])
+def test_the_daemon_of_a_former_release_can_still_run_its_hooks_during_an_upgrade(script):
+    command = [sys.executable, "-IS", Path(run_program.__file__).parents[1] / script, "60", "/bin/cat"]
     said = subprocess.run(command, input="demote", capture_output=True, text=True, check=True).stdout
     assert json.loads(said) == {"code": 0, "text": "demote", "begun": True}

@@ -20,6 +20,7 @@ from coroctl.model import NodeId
 from coroctl.sources.snapshot_json import plain_json
 
 if TYPE_CHECKING:
+    from coroctl.control.client import Json
     from coroctl.daemon.config_files.history import History
 
     Verbs = argparse._SubParsersAction[argparse.ArgumentParser]
@@ -145,6 +146,7 @@ def _configure_history(commands: Verbs) -> None:
     for command in (show, restore):
         command.add_argument("number", metavar="N", type=int, help="its number in the history")
     adopt = commands.add_parser("adopt", help=ChangeKind.ADOPT.help, description=ADOPTING)
+    adopt.add_argument("--from", dest="source", metavar="NODE", help="refuse unless NODE has the cluster's file")
     change.configure_options(restore, ChangeKind.RESTORE)
     change.configure_options(adopt, ChangeKind.ADOPT)
     restore.epilog = f"{restore.epilog} The history is root's."
@@ -162,10 +164,26 @@ def _run_history(args: argparse.Namespace) -> int:
             case "restore":
                 return _restore(args, history)
             case _:
-                return change.perform(args, lambda _snapshot: OperationRequest(ChangeKind.ADOPT, NodeId(0), words=()))
+                return change.perform(args, lambda snapshot: _adoption(args.source, snapshot))
     except PermissionError:
         raise CoroctlError(f"{STATE} is root's: run this as root") from None
     return EXIT_OK
+
+
+def _adoption(source: str | None, snapshot: Json) -> OperationRequest:
+    """Return the request. Raises Rejected if `source` names a node whose file is not the one that would be taken."""
+    from coroctl.control.client import Rejected
+    from coroctl.control.operations import find_node
+    from coroctl.sources.corolistener.snapshot import snapshot_of
+
+    if source is not None:
+        known = snapshot_of(snapshot)
+        node = known.node(find_node(known, source))
+        if node is None or not node.current:
+            raise Rejected(
+                "refused", f"{source} is not known to have the cluster's file, and only that one can be adopted"
+            )
+    return OperationRequest(ChangeKind.ADOPT, NodeId(0), words=() if source is None else ("--from", source))
 
 
 def _history() -> History:

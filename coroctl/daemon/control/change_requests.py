@@ -96,7 +96,7 @@ class ChangeRequests:
         return answer
 
     def denied(self, verb: str, actor: Actor) -> None:
-        """Log a change requested at status.sock, which takes none; at most once a second per user."""
+        """Log a change that was requested without the right to it; at most once a second per user."""
         now = self._daemon.clock()
         if now - self._denied.get(actor.uid, -DENIED_EVERY_US) >= DENIED_EVERY_US:
             self._denied[actor.uid] = now

@@ -9,11 +9,12 @@ from __future__ import annotations
 import asyncio
 import grp
 import os
+import socket
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.conf.diff import concealed
-from coroctl.daemon.control import protocol
+from coroctl.daemon.control import protocol, refusals
 from coroctl.daemon.control.connection import Connection
 from coroctl.daemon.control.protocol import Call, Refused, Verb
 from coroctl.daemon.control.rate_limits import LIMITS, Limits, Usage
@@ -23,7 +24,6 @@ from coroctl.daemon.worker_thread import Tasks
 from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
-    import socket
     from collections.abc import Awaitable, Callable, Coroutine
     from pathlib import Path
 
@@ -81,6 +81,7 @@ class Sockets:
         self._tasks = Tasks()
         self._followers: dict[Connection, asyncio.Task[None]] = {}
         self._check: asyncio.TimerHandle | None = None
+        self._refusals: refusals.Refusals | None = None
 
     async def start(self) -> None:
         """Create the sockets and serve them. Raises OSError if they cannot be created."""
@@ -90,8 +91,13 @@ class Sockets:
             listener.listen(BACKLOG)
             self._listeners[listener] = name == CONTROL
             self._listen(listener)
+        bound = self._socket_files.open(refusals.REFUSED, refusals.MODE, -1, socket.SOCK_DGRAM)
+        self._refusals = refusals.Refusals(bound, self._change_requests.denied)
 
     async def close(self) -> None:
+        if self._refusals is not None:
+            self._refusals.close()
+            self._refusals = None
         self._socket_files.remove()
         for listener in self._listeners:
             asyncio.get_running_loop().remove_reader(listener)

@@ -110,6 +110,9 @@ async def test_the_clusters_file_is_adopted(tmp_path: Path, monkeypatch: Any, ca
         cluster.load_by_hand(NodeId(3), settings, "hand")
         assert await shell.type("conf", "adopt", "--dry-run") == 0
         assert "From the command line: coroctl conf adopt --yes" in capsys.readouterr().out
+        assert await shell.type("conf", "adopt", "--from", "node3", "--yes") == 4
+        assert "node3 is not known to have the cluster's file" in "".join(capsys.readouterr())
+        assert await shell.type("conf", "adopt", "--from", "node1", "--dry-run") == 0
         assert await shell.type("conf", "adopt", "--yes") == 0
         assert cluster.sim_nodes[NodeId(3)].loaded == cluster.sim_nodes[NodeId(1)].loaded
         assert await shell.type("conf", "adopt") == 0
