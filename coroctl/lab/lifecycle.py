@@ -67,6 +67,10 @@ class Wanted:
     """Whether Pacemaker runs on every node, with pcs and crmsh beside it."""
     service: str = catalog.PAGE
     """One of `catalog.NAMES`. A real service is set up without corolistener, too, and brings the fence agent."""
+    disks: bool = False
+    """Whether the VMs have qcow2 disks on the shared folder, and some of them NVRAM and a TPM."""
+    adopt: bool = False
+    """Whether corolistener manages the VMs from the start."""
 
 
 def check_host() -> None:
@@ -117,6 +121,8 @@ def up(wanted: Wanted, *, owner: Owner | None = None, timeout_s: float | None = 
                 _enable_corolistener(plan)
         if plan.machines:
             lab_vms.begin(plan)
+        if wanted.adopt:
+            lab_vms.adopt(plan)
         plan = replace(plan, owner=owner)
         save(plan)
     except BaseException:  # Ctrl-C and a test's end, too: nothing may stay behind
@@ -137,8 +143,12 @@ def _check(wanted: Wanted) -> None:
         raise LabError(f"a lab has no service {wanted.service!r} (it has {', '.join(catalog.NAMES)})")
     if wanted.pacemaker and wanted.service != catalog.PAGE:
         raise LabError(f"a lab has either Pacemaker or {wanted.service}: choose one")
+    if (wanted.disks or wanted.adopt) and not wanted.vms:
+        raise LabError("--disks and --adopt are about VMs: add --machines M")
+    if wanted.adopt and not wanted.listener:
+        raise LabError("only corolistener can adopt VMs: add --corolistener")
     if wanted.vms:
-        lab_vms.check_host(wanted.vms)
+        lab_vms.check_host(wanted.vms, disks=wanted.disks)
 
 
 def _enable_corolistener(plan: Plan) -> None:

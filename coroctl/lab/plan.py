@@ -66,6 +66,7 @@ class Plan:
     fencing: str = ""
     pacemaker: bool = False
     service_name: str = ""
+    disks: bool = False
 
     @property
     def service(self) -> Service | None:
@@ -130,6 +131,7 @@ def make_plan(wanted: Wanted, index: int, nodes: tuple[tuple[str, int], ...], ow
         machines=wanted.vms,
         fencing=wanted.fencing,
         pacemaker=wanted.pacemaker,
+        disks=wanted.disks,
         service_name=wanted.service,
     )
 
@@ -160,5 +162,6 @@ def load(name: str) -> Plan:
         machines=stored.get("machines", 0),  # a lab of an earlier coroctl has none of these
         fencing=stored.get("fencing", ""),
         pacemaker=stored.get("pacemaker", False),
+        disks=stored.get("disks", False),
         service_name=stored.get("service_name", ""),
     )

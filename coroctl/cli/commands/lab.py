@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import json
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -73,6 +74,8 @@ def _configure_life(verbs: _Verbs) -> None:
     up.add_argument("--lease", type=int, metavar="MS", help="lease_ms of corolistener (default: its own)")
     up.add_argument("--heartbeat", type=int, metavar="MS", help="heartbeat_ms of corolistener (default: its own)")
     up.add_argument("--machines", type=int, metavar="M", default=0, help="VMs in all")
+    up.add_argument("--disks", action="store_true", help="the VMs write to qcow2 disks; some have NVRAM and a TPM")
+    up.add_argument("--adopt", action="store_true", help="corolistener manages the VMs from the start")
     up.add_argument("--fencing", choices=fencing.KINDS, default="", help="how corolistener makes sure of a lost node")
     _add(verbs, "down", _down, "remove a lab and everything of it")
     status = _add(verbs, "status", _status, "what the lab consists of and which nodes are on")
@@ -129,7 +132,7 @@ def _configure_faults(verbs: _Verbs) -> None:
 def _up(args: argparse.Namespace) -> None:
     more = (args.corolistener, args.lease, args.heartbeat, args.machines, args.fencing, args.pacemaker, args.service)
     wanted = lifecycle.Wanted(args.name, args.nodes, args.token, args.transport, args.networks, args.conf, *more)
-    plan = lifecycle.up(wanted)
+    plan = lifecycle.up(replace(wanted, disks=args.disks, adopt=args.adopt))
     print(
         f"lab {plan.name}: {plural(len(plan.nodes), 'node')}, quorate ({', '.join(each.name for each in plan.nodes)})"
     )

@@ -40,6 +40,20 @@ start:
     outb %al, $0x40
     movb $0xe9, %al
     outb %al, $0x40
+    # NVRAM, if there is one and it is blank, gets four bytes of the time stamp counter: 0x10 programs a byte.
+    movl $0xfffe0000, %edi
+    cmpl $0xffffffff, (%edi)
+    jne counting
+    rdtsc
+    movw $4, %cx
+program:
+    movb $0x10, (%edi)
+    movb %al, (%edi)
+    movb $0xff, (%edi)
+    shrl $8, %eax
+    incl %edi
+    loop program
+counting:
     xorl %ebx, %ebx
 again:
     sti
@@ -61,7 +75,74 @@ decimal:
     loop digit
     movb $10, %al
     call put
+    testb $15, %bl
+    jnz again
+    # The first IDE disk, if there is one: sector 0 is read, and gets the next number, as does the sector of that number.
+    movw $0x1f6, %dx
+    movb $0xe0, %al
+    outb %al, %dx
+    incw %dx
+    inb %dx, %al
+    andb $0xc0, %al
+    cmpb $0x40, %al
+    jne again
+    xorw %si, %si
+    movb $0x20, %ah
+    call command
+    inw %dx, %ax
+    movw %ax, %bp
+    movw $255, %cx
+skip:
+    inw %dx, %ax
+    loop skip
+    incw %bp
+    movw %bp, %si
+    andw $0x7ff, %si
+    call write
+    xorw %si, %si
+    call write
     jmp again
+    # Fill sector %si with the number in %bp, followed by the time stamp counter.
+write:
+    movb $0x30, %ah
+    call command
+    movw %bp, %ax
+    outw %ax, %dx
+    rdtsc
+    movw $0x1f0, %dx
+    movw $255, %cx
+fill:
+    outw %ax, %dx
+    roll $16, %eax
+    loop fill
+    call ready
+    # Flush, or a power cut would lose what qemu has cached of the image's tables.
+    movb $0xe7, %ah
+    # Give the command in %ah for sector %si. Returns the data port in %dx.
+command:
+    movw $0x1f2, %dx
+    movb $1, %al
+    outb %al, %dx
+    xchgw %ax, %si
+    incw %dx
+    outb %al, %dx
+    incw %dx
+    movb %ah, %al
+    outb %al, %dx
+    xchgw %ax, %si
+    incw %dx
+    movb $0, %al
+    outb %al, %dx
+    movw $0x1f7, %dx
+    movb %ah, %al
+    outb %al, %dx
+ready:
+    movw $0x1f7, %dx
+    inb %dx, %al
+    testb $0x80, %al
+    jnz ready
+    movw $0x1f0, %dx
+    ret
 put:
     movb %al, %ah
     movw $0x3fd, %dx

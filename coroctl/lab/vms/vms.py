@@ -3,6 +3,9 @@
 The lab's shared folder is at `SHARED` on every node. Guests write to `WRITES`, which is another subfolder of the shared
 folder on each node. So the file that qemu writes names the VM, and its folder names the node that ran the VM. The XML
 is the same on all nodes, as it must be for a VM that moves.
+
+In a lab with `disks`, each VM has a qcow2 image in the shared folder. Every fourth one also has NVRAM and an emulated
+TPM, which libvirt keeps on the VM's node.
 """
 
 from __future__ import annotations
@@ -10,10 +13,12 @@ from __future__ import annotations
 import shutil
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 from coroctl.errors import LabError
 from coroctl.lab import node
+from coroctl.lab.host.run import run, until
 from coroctl.lab.plan import NodePlan, Plan
 from coroctl.lab.vms import guest_firmware
 
@@ -23,11 +28,13 @@ PROGRAMS = {
     "qemu-system-x86_64": "libvirt-daemon-driver-qemu qemu-system-x86",
 }
 """The host's programs that the nodes run, and the Debian packages of each."""
+DISK_PROGRAMS = ("qemu-img", "swtpm", "swtpm_setup")
 MOST = 200
 SHARED = "/srv/coroctl-lab/shared"
 WRITES = "/srv/coroctl-lab/writes"
 
 _ROM = "guest.rom"
+_NVRAM = "blank.nvram"
 _START_S = 60
 
 _UNIT = """\
@@ -80,6 +87,8 @@ security_driver = "none"
 namespaces = [ ]
 cgroup_controllers = [ ]
 stdio_handler = "file"
+swtpm_user = "root"
+swtpm_group = "root"
 """
 
 _DOMAIN = """\
@@ -90,26 +99,34 @@ _DOMAIN = """\
   <vcpu>1</vcpu>
   <os>
     <type arch='x86_64' machine='pc'>hvm</type>
-    <loader type='rom'>{rom}</loader>
+    {firmware}
   </os>
-  <features><apic/></features>
+  <features>{features}<apic/></features>
   <devices>
     <emulator>/usr/bin/qemu-system-x86_64</emulator>
     <controller type='usb' model='none'/>
     <serial type='file'>
       <source path='{writes}/{name}' append='on'/>
     </serial>
-    <memballoon model='none'/>
+    <memballoon model='none'/>{devices}
   </devices>
 </domain>
 """
+_DISK = """
+    <disk type='file' device='disk'>
+      <driver name='qemu' type='qcow2'/>
+      <source file='{image}'/>
+      <target dev='hda' bus='ide'/>
+    </disk>"""
+_TPM = """
+    <tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>"""
 
 
-def check_host(count: int) -> None:
+def check_host(count: int, *, disks: bool = False) -> None:
     """Raise LabError unless a lab can have that many VMs, and the host has what the nodes need for them."""
     if not 1 <= count <= MOST:
         raise LabError(f"a lab has 1 to {MOST} machines, not {count}")
-    missing = {program: packages for program, packages in PROGRAMS.items() if shutil.which(program) is None}
+    missing = [program for program in (*PROGRAMS, *(DISK_PROGRAMS if disks else ())) if shutil.which(program) is None]
     if missing:
         raise LabError(f"{', '.join(missing)} not found: scripts/debian-packages machines")
 
@@ -123,9 +140,23 @@ def owner(plan: Plan, name: str) -> NodePlan:
     return plan.nodes[names(plan.machines).index(name) % len(plan.nodes)]
 
 
-def xml(name: str) -> str:
-    """Return the definition of a VM, which is the same for any node."""
-    return _DOMAIN.format(name=name, uuid=uuid.uuid5(uuid.NAMESPACE_DNS, name), rom=f"{SHARED}/{_ROM}", writes=WRITES)
+def has_tpm(plan: Plan, name: str) -> bool:
+    """Return True if the VM has NVRAM and a TPM: vm1, vm5, vm9 and so on in a lab with disks."""
+    return plan.disks and names(plan.machines).index(name) % 4 == 0
+
+
+def xml(name: str, *, disk: bool = False, tpm: bool = False) -> str:
+    """Return the definition of a VM, which is the same for any node. With `tpm` it has NVRAM, too."""
+    rom = f"<loader type='rom'>{SHARED}/{_ROM}</loader>"
+    flash = f"<loader readonly='yes' type='pflash'>{SHARED}/{_ROM}</loader><nvram template='{SHARED}/{_NVRAM}'/>"
+    return _DOMAIN.format(
+        name=name,
+        uuid=uuid.uuid5(uuid.NAMESPACE_DNS, name),
+        firmware=flash if tpm else rom,
+        features="<acpi/>" if disk or tpm else "",  # for hot plugging, and libvirt requires it for NVRAM
+        devices=(_DISK.format(image=f"{SHARED}/{name}.qcow2") if disk else "") + (_TPM if tpm else ""),
+        writes=WRITES,
+    )
 
 
 def folder(plan: Plan) -> Path:
@@ -141,10 +172,16 @@ def prepare(plan: Plan) -> None:
     for each in plan.nodes:
         writes(plan, each).mkdir(parents=True)
     (folder(plan) / _ROM).write_bytes(guest_firmware.rom())
+    if plan.disks:
+        (folder(plan) / _NVRAM).write_bytes(b"\xff" * len(guest_firmware.rom()))
+        for name in names(plan.machines):
+            run(["qemu-img", "create", "-q", "-f", "qcow2", str(folder(plan) / f"{name}.qcow2"), "16M"])
 
 
 def keys(plan: Plan) -> dict[str, str]:
-    return {"migration_uri": "qemu+tcp://%s/system"} if plan.machines else {}
+    # libvirt takes the shared folder for a local file system, and would refuse to migrate a VM with a disk in it.
+    uri = "qemu+tcp://%s/system?unsafe=1" if plan.disks else "qemu+tcp://%s/system"
+    return {"migration_uri": uri} if plan.machines else {}
 
 
 def binds(plan: Plan, on: NodePlan) -> tuple[tuple[Path, str], ...]:
@@ -175,5 +212,17 @@ def _begin_on(plan: Plan, on: NodePlan) -> None:
     node.run_on(plan, on, "systemctl", "start", "libvirtd", timeout_s=_START_S)
     for name in names(plan.machines):
         if owner(plan, name) is on:
-            script = f"virsh -q define /dev/stdin <<'END' && virsh -q start {name}\n{xml(name)}END"
+            definition = xml(name, disk=plan.disks, tpm=has_tpm(plan, name))
+            script = f"virsh -q define /dev/stdin <<'END' && virsh -q start {name}\n{definition}END"
             node.run_on(plan, on, "sh", "-ec", script, timeout_s=_START_S)
+
+
+def adopt(plan: Plan) -> None:
+    """Hand every VM over to corolistener, where it runs. The first adoption waits until there is a master."""
+    for name in names(plan.machines):
+        on = owner(plan, name)
+        until(partial(_adopted, plan, on, name), _START_S, f"{name} to be adopted on {on.name}", every_s=1)
+
+
+def _adopted(plan: Plan, on: NodePlan, name: str) -> bool:
+    return node.ask(plan, on, "coroctl", "vm", "adopt", name, on.name, "--yes").returncode == 0
