@@ -297,6 +297,18 @@ class Paused(NamedTuple):
     machines: int
 
 
+class VmNotice(NamedTuple):
+    """What a node tells about a VM: a warning, or why the VM cannot be started."""
+
+    machine: str
+    node: NodeId
+    text: str
+    unplaced: bool = False
+    """The VM should run, and no node could start it so far; `node` is the master."""
+    retry_s: float | None = None
+    """When the next start is tried, in seconds since 1970; None: as soon as a node can take the VM."""
+
+
 class VmSummary(NamedTuple):
     """A summary of what this node's corolistener reports about VMs."""
 
@@ -307,6 +319,7 @@ class VmSummary(NamedTuple):
     """The latest failures, the oldest first."""
     troubles: tuple[Trouble, ...]
     paused: tuple[Paused, ...] = ()
+    notices: tuple[VmNotice, ...] = ()
 
 
 class ManagedNode(NamedTuple):

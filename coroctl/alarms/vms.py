@@ -6,16 +6,18 @@ from collections.abc import Iterator
 from typing import Final
 
 from coroctl.alarms.alarm import Alarm, Kind, Severity, which
-from coroctl.model import Snapshot, Wait, named
+from coroctl.model import Snapshot, VmNotice, Wait, named
 
 NOT_RECOVERED: Final = "NOT_RECOVERED"
 """Not shown, because the alarms about recovery say more."""
+NOT_PLACED: Final = "NOT_PLACED"
 ADVICE: Final = {
     "STORE": "look at the disk of /var/lib/corolistener: full, read-only or broken",
     "BEHIND": "look at that node's corolistener and disk: coroctl inventory status",
     "UNOPENED": "bring the nodes with `replication: on` back: coroctl inventory status",
     "COMMAND": "coroctl events says what it was told; virsh list --all there",
-    "NOT_PLACED": "coroctl vms says where it failed; then coroctl vm move NAME NODE",
+    "NOT_PLACED": "coroctl vms says why, and when it is tried again; coroctl vm move NAME NODE tries at once",
+    "NOT_STORED": "upgrade corolistener on the master, or store it now: coroctl vm adopt NAME NODE",
     "FENCING": "coroctl fence test; if that node surely has no power: coroctl confirm-dead NODE",
     "NOT_FENCED": "its fence agent switches another host, or lies: look at fence_conf",
 }
@@ -35,13 +37,35 @@ def about_vms(snapshot: Snapshot, now: float) -> Iterator[Alarm]:
         text = f"{count} VM{'s are' if count > 1 else ' is'} paused on {name}"
         todo = f"resume {name}"
         yield Alarm(Severity.WARNING, Kind.VMS, text, todo, node, "paused", "resume")
+    yield from (_noticed(snapshot, notice, now) for notice in vm_summary.notices)
+    explained = {(NOT_PLACED, notice.machine) for notice in vm_summary.notices if notice.unplaced}
     for trouble in vm_summary.troubles:
-        if trouble.code != NOT_RECOVERED:
+        if trouble.code != NOT_RECOVERED and (trouble.code, trouble.about) not in explained:
             text = (
                 trouble._replace(about=named(snapshot, trouble.node)).text if trouble.node is not None else trouble.text
             )
             todo = ADVICE.get(trouble.code, _LOOK)
             yield Alarm(Severity.CRITICAL, Kind.VMS, text, todo, trouble.node, which(trouble.code))
+
+
+def _noticed(snapshot: Snapshot, notice: VmNotice, now: float) -> Alarm:
+    """Return the alarm for a notice. The countdown is in the advice, because the text identifies the alarm."""
+    if not notice.unplaced:
+        name = named(snapshot, notice.node)
+        todo = f"correct this on {name}; coroctl vms there lists all warnings"
+        return Alarm(
+            Severity.WARNING, Kind.VMS, f"{notice.machine} on {name}: {notice.text}", todo, notice.node, "warning"
+        )
+    todo = f"{next_attempt(notice.retry_s, now)}; coroctl vm move {notice.machine} NODE tries at once"
+    text = f"no node could start {notice.machine}: {notice.text}"
+    return Alarm(Severity.CRITICAL, Kind.VMS, text, todo, None, which(NOT_PLACED))
+
+
+def next_attempt(retry_s: float | None, now: float) -> str:
+    """Say when a VM that could not be started is tried again."""
+    if retry_s is None:
+        return "next attempt as soon as a node can take it"
+    return f"next attempt in {retry_s - now:.0f} s" if retry_s > now else "next attempt now"
 
 
 def _waiting(snapshot: Snapshot, wait: Wait, now: float, what: str) -> Alarm:

@@ -82,6 +82,7 @@ def _vm_summary(summary: VmSummary) -> Json:
         ],
         "failures": plain_json(summary.failures),
         "paused": plain_json(summary.paused),
+        "notices": plain_json(summary.notices),
         "alarms": plain_json(summary.troubles),
     }
 

@@ -63,7 +63,7 @@ def say(one: Holder, node: NodeId, seen: Seen, *, given_up: bool = False, stayed
 
 def shows(one: Holder, seen: Seen, **more: bool) -> list[Action]:
     """This node's hypervisor has it, in that state."""
-    return one.feed(Hypervisor((Domain("a", "uuid of a", seen, **more),), one.free_mib))
+    return one.feed(Hypervisor((Domain("a", "uuid of a", seen, **more, definition=""),), one.free_mib))
 
 
 def orders(one: Holder) -> list[tuple[VmCommand, str]]:
@@ -288,7 +288,7 @@ def target(*, seen: Seen | None = None, **more: bool) -> Holder:
     one = holder(managed_vm("a", TWO))
     if seen is not None:
         one.vm_state = one.vm_state._replace(
-            local=one.vm_state.local._replace(domains={"a": Domain("a", "uuid of a", seen, **more)})
+            local=one.vm_state.local._replace(domains={"a": Domain("a", "uuid of a", seen, **more, definition="")})
         )
     move(one, ME)
     return one

@@ -21,8 +21,13 @@ if TYPE_CHECKING:
 
 
 def define_vms(cluster: Cluster, fault: Fault) -> None:
-    """Define VMs on a node and start them, as an operator does. They are not managed yet."""
+    """Define VMs on a node and start them, as an operator does. They are not managed yet.
+
+    Without names, define anew the VMs that run there: the operator edits them.
+    """
     here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
+    if not fault.extra:
+        here.edit_all()
     for name in fault.extra:
         here.put(sim_vm(str(name), Seen.RUNNING))
 

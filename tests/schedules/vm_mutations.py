@@ -27,6 +27,7 @@ DIRECTED = {
     "arriving_is_left": "machines-arriving",
     "leftover_is_destroyed": "migration-source-dies-after-the-copy",
     "copying_is_aborted": "migration-suspended",
+    "definition_follows": "machines-edited-and-moved",
     "status_after_off": "fence-lies-about-a-frozen-node",
     "signs_through_others": "watchdog-cut-off-in-two-steps",
     "watchdog_from_last_sign": "watchdog-cut-off-in-two-steps",

@@ -89,6 +89,15 @@ def draw_late_pulls(seed: int) -> Schedule:
     return drawn._replace(faults=tuple(sorted((*drawn.faults, *faults), key=lambda one: one.at)))
 
 
+def draw_edits(seed: int) -> Schedule:
+    """Return a schedule with VMs that operators edit, often just before they ask for a move."""
+    drawn = draw_with_vms(seed)
+    random = Random(f"edits of {seed}")  # noqa: S311  (a schedule, not a secret)
+    times = [one.at + random.randint(-50, 500) * MS for one in drawn.faults if one.at > 8 * SECOND]
+    faults = [Fault(min(at, LAST_BEGIN), Kind.DEFINE_VM, random.randint(1, drawn.nodes)) for at in times]
+    return drawn._replace(faults=tuple(sorted((*drawn.faults, *faults), key=lambda one: one.at)))
+
+
 def late_pulls(random: Random, nodes: int) -> list[Fault]:
     """Delay answers for longer than a lease, but for less than the daemon waits. A node is lost meanwhile."""
     at = random.randint(10 * SECOND, LAST_BEGIN - 2 * SECOND)

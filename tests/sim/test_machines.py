@@ -9,7 +9,7 @@ from coroctl.sim.clock import SECOND
 from tests.schedules import schedule, vm_mutations
 from tests.schedules.schedule import Schedule
 from tests.schedules.vm_mutations import DIRECTED, SEEDS, by_scenario, by_seed
-from tests.schedules.vm_schedule import draw_late_pulls, draw_with_vms
+from tests.schedules.vm_schedule import draw_edits, draw_late_pulls, draw_with_vms
 from tests.sim.scenarios import FOLDER
 from tests.simulator.fault_types import Fault, Kind
 
@@ -25,6 +25,14 @@ def test_random_schedules_with_machines(batch: int) -> None:
         assert not result.violations, f"seed {seed}: {result.violations[0]}"
         acknowledged += len(cluster.checker.vms.good)
     assert acknowledged > 25
+
+
+@pytest.mark.thorough
+def test_schedules_in_which_operators_edit_vms() -> None:
+    for seed in range(3):
+        result, cluster = schedule.run(draw_edits(seed))
+        assert not result.violations, f"seed {seed}: {result.violations[0]}"
+        assert cluster.checker.vms.edits
 
 
 @pytest.mark.thorough
@@ -52,7 +60,8 @@ def test_a_schedule_that_once_broke_a_promise(seed: int, _what: str) -> None:
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
 def test_soak_with_machines() -> None:
-    for draw, seeds in ((draw_with_vms, range(2 * BATCH, 650)), (draw_late_pulls, range(10_000, 10_300))):
+    plan = {draw_with_vms: range(2 * BATCH, 650), draw_late_pulls: range(10_000, 10_300), draw_edits: range(3, 200)}
+    for draw, seeds in plan.items():
         for seed in seeds:
             result, _ = schedule.run(draw(seed))
             assert not result.violations, f"{draw.__name__} {seed}: {result.violations[0]}"
@@ -62,7 +71,7 @@ def test_soak_with_machines() -> None:
 def test_a_missing_rule_is_noticed_by_its_scenario(rule: str) -> None:
     found = by_scenario(rule, FOLDER)
     assert found
-    assert {one.promise for one in found} <= {"P2", "P3", "M3", "M4", "M6", "I3"}
+    assert {one.promise for one in found} <= {"P2", "P3", "M3", "M4", "M6", "M7", "I3"}
     # More than the rule by its own words: something that was promised to people.
     assert {one.promise for one in found} != {"I3"}
 

@@ -49,8 +49,20 @@ class Hypervisor(SimHypervisor):
         self.rests(vm.domain.name)
         if vm.domain.seen is Seen.RUNNING:
             self.sim_node.cluster.checker.vms.runs(self.sim_node, vm.domain.name, vm.copied_at)
+            self.sim_node.cluster.checker.vms.has_definition(self.sim_node, vm.domain.name, vm.xml)
             vm = vm._replace(copied_at=0)
         super().put(vm)
+
+    def edit_all(self) -> None:
+        """Change the definition of each VM that runs here and is not about to be migrated."""
+        cluster = self.sim_node.cluster
+        for name in sorted(self.running()):
+            if all(one.command is not VmCommand.MIGRATE for one in self.waiting.get(name, ())):
+                xml = f"<domain>{name} as of {cluster.timeline.now // MS} ms</domain>"
+                self.all[name] = self.all[name]._replace(xml=xml)
+                cluster.checker.vms.edits[name] = xml
+                self.sim_node.note(f"machine {name} is edited")
+        self.sim_node.vm_core.show()
 
     def rests(self, name: str) -> None:
         """If a VM runs, record that it ran until now. It may go on at once."""

@@ -1,4 +1,4 @@
-"""Checks the promises about VMs after every step: P2, P3 for changes of the inventory, I3, M4 and M6.
+"""Checks the promises about VMs after every step: P2, P3 for changes of the inventory, I3, M4, M6 and M7.
 
 P3 is checked by the chain of operations: each names the one that it was made on. So whatever was answered ok must be
 found by walking back from wherever a later epoch is opened, and from the last operation in the end.
@@ -13,7 +13,7 @@ from coroctl.decision.vms.events import Input, Tick
 from coroctl.decision.vms.facts import facts_of
 from coroctl.decision.vms.node.local_vms import running
 from coroctl.decision.vms.state import VmStepContext
-from coroctl.decision.vms.types import NOTHING, Opened, Operation, Position, Seen, Wanted
+from coroctl.decision.vms.types import NOTHING, NodeFailed, Opened, Operation, Position, Seen, Wanted
 from coroctl.model import Role
 from coroctl.sim.clock import MS, SECOND
 
@@ -53,6 +53,8 @@ class VmChecker:
         """By place: managed VMs that run on a suspended node, and since when that is known."""
         self.ran_until: dict[str, int] = {}
         """When each VM was last seen to stop or pause, on any node."""
+        self.edits: dict[str, str] = {}
+        """The newest definition of each VM that an operator has edited."""
 
     # P2
 
@@ -87,6 +89,19 @@ class VmChecker:
         if name not in sim_node.vm_core.kept.remembered.paused:
             self.checker.violated("M4", f"{sim_node.node} pauses {name}, and would not know it after a crash")
 
+    # M7
+
+    def has_definition(self, sim_node: Node, name: str, xml: str) -> None:
+        """M7: a VM runs with its newest definition."""
+        if self.edits.get(name, xml) != xml:
+            self.checker.violated("M7", f"{name} runs on {sim_node.node} as {xml}, and was {self.edits[name]}")
+
+    def node_failed(self, operation: Operation, inventory: Inventory) -> None:
+        """Nothing is promised about an edit that had not reached the inventory when its node failed."""
+        for move in inventory.moves:
+            if move.position == operation.position and self.edits.get(move.name) != inventory.vms[move.name].xml:
+                self.edits.pop(move.name, None)
+
     # I3
 
     def follows(self, sim_node: Node, former: Position, inventory: Inventory) -> None:
@@ -112,6 +127,8 @@ class VmChecker:
             change = operation.change
             self.note(sim_node, operation, change.on if isinstance(change, Opened) else former)
             former = operation.position
+            if isinstance(change, NodeFailed):
+                self.node_failed(operation, after.replica.inventory)
 
     def note(self, sim_node: Node, operation: Operation, on: Position) -> None:
         """Record one operation. P3: no other one has its position, and whatever was answered ok is before it."""

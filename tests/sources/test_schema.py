@@ -33,6 +33,7 @@ from coroctl.model import (
     Token,
     Transition,
     Trouble,
+    VmNotice,
     VmSummary,
     Wait,
 )
@@ -159,7 +160,7 @@ def test_every_key_is_documented() -> None:
         ),
         vm_summary=VmSummary(
             1, (Wait(NodeId(1), "", None, ""),), (Failure(NodeId(1), "", 1, 1),), (Trouble("", "", None),)
-        ),
+        )._replace(notices=(VmNotice("", NodeId(1), ""),)),
         manager=Manager("", (("DC", ""),), (ManagedNode(NodeId(1), "", ""),), (("", ""),)),
     )
     documented = set(re.findall(r"`(\w+)`", DOCUMENT.read_text()))

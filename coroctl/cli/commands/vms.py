@@ -6,6 +6,7 @@ import argparse
 import json
 import time
 
+from coroctl.alarms.vms import next_attempt
 from coroctl.cli.text import plain, table
 from coroctl.control.client import Client, Json
 
@@ -14,16 +15,18 @@ _HEADER = ("NAME", "NODE", "STATE", "WANTED", "PRIO", "MEMORY", "LAST MOVE")
 
 def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "--json", action="store_true", help='{"machines": [...], "recovery": [...]}, as in docs/control-sockets.md'
+        "--json",
+        action="store_true",
+        help='{"machines": [...], "recovery": [...], "notices": [...]}, as in docs/control-sockets.md',
     )
 
 
 def run(args: argparse.Namespace) -> int:
     """Print the VMs. Without a corolistener on this node, this is an error with exit code 1."""
     found = Client().vms()
-    vms = found["machines"]
+    vms, notices = found["machines"], found.get("notices", [])
     if args.json:
-        print(json.dumps({"machines": vms, "recovery": found["recovery"]}))
+        print(json.dumps({"machines": vms, "recovery": found["recovery"], "notices": notices}))
         return 0
     for one in found["recovery"]:
         print(_wait(one, time.time()))
@@ -31,7 +34,16 @@ def run(args: argparse.Namespace) -> int:
         print("no VMs are managed")
     else:
         print("\n".join(table(_HEADER, [_row(one) for one in vms], right=(1, 4, 5))))
+    for one in notices:
+        print(_notice(one, time.time()))
     return 0
+
+
+def _notice(one: Json, now: float) -> str:
+    name, text = plain(str(one["machine"])), plain(str(one["text"]))
+    if one["unplaced"]:
+        return f"{name} waits: {text}; {next_attempt(one['retry_s'], now)}"
+    return f"warning: {name} on node {one['node']}: {text}"
 
 
 def _wait(one: Json, now: float) -> str:
@@ -46,7 +58,8 @@ def _row(one: Json) -> tuple[str, ...]:
     elsewhere = one["seen_on"] not in (None, one["node"])
     state = f"{one['seen']} on {one['seen_on']}" if elsewhere else str(one["seen"])
     if one["failed_on"]:
-        state += f", failed on {' '.join(map(str, one['failed_on']))}"
+        failed = f"failed on {' '.join(map(str, sorted(one['failed_on'])))}"
+        state = failed if one["seen"] == "failed" else f"{state}, {failed}"
     last = one["last_move"]
     if one["live"]:
         state += ", moves live" if one["node"] else ""

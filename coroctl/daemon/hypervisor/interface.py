@@ -78,6 +78,8 @@ class Route(NamedTuple):
     """A migration that takes longer is aborted: a guest that writes faster than the network carries never arrives."""
     memory: str = ""
     """Where the memory is sent, as a URI; empty: to the name that the other node gives as its own."""
+    unsafe: bool = False
+    """Skip libvirt's check of the disks, which takes a shared file system that it does not know for a local one."""
 
 
 def free_mib(domains: Iterable[Domain], meminfo: Path = Path("/proc/meminfo")) -> int:

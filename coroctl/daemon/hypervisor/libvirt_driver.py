@@ -13,7 +13,7 @@ import contextlib
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from coroctl.daemon.hypervisor import libvirt_session
+from coroctl.daemon.hypervisor import libvirt_errors
 from coroctl.daemon.hypervisor.interface import (
     Domain,
     DomainList,
@@ -50,6 +50,7 @@ PAUSE_S = 5.0
 START_S = 60.0
 END_S = 45.0
 """libvirt waits 15 s for a qemu that is to end, and 15 s more for one that it has killed."""
+MEMORY_STEP = 0.05
 
 
 class _Call(NamedTuple):
@@ -86,6 +87,7 @@ class Libvirt:
         self._domains: dict[str, Domain] = {}
         self._reported: tuple[Domain, ...] | None = None
         """The VMs in the last DomainList; None if Gone was reported after it."""
+        self._free_mib = 0
         self._shown = asyncio.Event()
         """Set, and replaced by a new event, with each change."""
         self._calls: dict[tuple[str, bool], _Call] = {}
@@ -102,18 +104,40 @@ class Libvirt:
             await asyncio.wait({self._following})
         self._leave()
 
+    def is_connected(self) -> bool:
+        return self._session is not None
+
+    def measure_memory(self) -> None:
+        """Report the free memory if it has changed much: other programs take and release it, too."""
+        if self._reported is not None and abs(free_mib(self._reported) - self._free_mib) > MEMORY_STEP * self._free_mib:
+            self._reported = None
+            self._show()
+
     # Operations on VMs
+
+    async def look(self, what: str, work: Callable[[Session], T]) -> T:
+        """Make a call that changes nothing. It does not wait for other calls, and none waits for it."""
+        deadline = self._loop.time() + BRIEF_S
+        session = await self._ready(what, deadline)
+        answer = self._begin_thread(what, partial(_made, what, partial(work, session)))
+        if not await _answered(answer, deadline):
+            raise HypervisorError(f"{what}: libvirtd has not answered within {BRIEF_S:g} s")
+        return answer.result()
+
+    async def change(self, verb: str, name: str, change: Callable[[Session, str], None]) -> None:
+        """Make a brief change of a VM's definition."""
+        await self._do(verb, name, BRIEF_S, change)
 
     async def define(self, name: str, xml: str) -> None:
         """Define a new VM, or change the definition of one from its next start on."""
         await self._call("store", f"the definition of {name}", BRIEF_S, lambda session: session.define(xml))
 
     async def undefine(self, name: str) -> None:
-        """Remove a VM's definition and its saved memory; its disks and firmware variables stay."""
+        """Remove a VM's definition and its saved memory; its disks, NVRAM and TPM state stay."""
         await self._do("undefine", name, BRIEF_S, Session.undefine)
 
     async def start(self, name: str) -> None:
-        """Boot the VM. Saved memory may be older than the disks, and is thrown away."""
+        """Boot the VM, or restore its managed save. `undefine` removes that before the VM runs on another node."""
         await self._do("start", name, START_S, Session.start)
 
     async def pause(self, name: str) -> None:
@@ -168,7 +192,7 @@ class Libvirt:
         timer = self._loop.call_later(route.limit_s, lambda: late.append(self._loop.create_task(self.abort(name))))
         try:
             limit_s = route.limit_s + END_S
-            await self._do(MIGRATE, name, limit_s, lambda session, name: session.migrate(name, route.uri, route.memory))
+            await self._do(MIGRATE, name, limit_s, lambda session, name: session.migrate(name, route))
         except HypervisorError:
             if late:
                 raise HypervisorError(f"migrate {name}: aborted, it had not arrived in {route.limit_s:g} s") from None
@@ -269,7 +293,7 @@ class Libvirt:
             try:
                 return Session(self._uri, changed, lost)
             except virt.libvirtError as error:
-                raise HypervisorAway(libvirt_session.away(error, self._uri)) from None
+                raise HypervisorAway(libvirt_errors.away(error, self._uri)) from None
 
         return make
 
@@ -316,8 +340,8 @@ class Libvirt:
         shown.set()
         domains = tuple(self._domains[name] for name in sorted(self._domains))
         if self._gone is None and domains != self._reported:
-            self._reported = domains
-            self._report(DomainList(domains, free_mib(domains)))
+            self._reported, self._free_mib = domains, free_mib(domains)
+            self._report(DomainList(domains, self._free_mib))
 
     def _be_gone(self, why: str) -> None:
         self._leave()
@@ -356,4 +380,4 @@ def _made(what: str, work: Callable[[], T]) -> T:
     try:
         return work()
     except virt.libvirtError as error:
-        raise libvirt_session.translate(error, what) from None
+        raise libvirt_errors.translate(error, what) from None

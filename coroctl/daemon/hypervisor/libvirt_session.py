@@ -1,8 +1,7 @@
-"""One connection to libvirt, and what its errors mean.
+"""One connection to libvirt.
 
 Its methods block for as long as libvirtd does not answer, may be called from any thread, and raise libvirt's own
-errors. `translate` says what such an error means for operators, and whether the request is known to have failed.
-Changes are reported from libvirt's event thread.
+errors, which `libvirt_errors` explains. Changes are reported from libvirt's event thread.
 """
 
 from __future__ import annotations
@@ -13,61 +12,16 @@ import threading
 from functools import cache
 from typing import TYPE_CHECKING, Any
 
-from coroctl.daemon.hypervisor.interface import Domain, HypervisorAway, HypervisorError, HypervisorUnknown, State
+from coroctl.daemon.hypervisor.interface import Domain, HypervisorAway, HypervisorError, Route, State
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from coroctl.errors import CoroctlError
-
-# Numbers of libvirt/virterror.h, which never change: this module must do without the library.
-_FROM_RPC = 7
-_FROM_REMOTE = 13
-_LOST = frozenset({_FROM_RPC, _FROM_REMOTE})
-"""Error domains of the connection to libvirtd, or from there to another one: the outcome of the call is unknown."""
-_SENTENCES = {
-    9: "failed",  # VIR_ERR_OPERATION_FAILED
-    27: "its definition is not valid",  # VIR_ERR_XML_ERROR
-    28: "is defined already, with another UUID",  # VIR_ERR_DOM_EXIST
-    35: "its definition is not valid XML",  # VIR_ERR_XML_DETAIL
-    42: "is not defined here",  # VIR_ERR_NO_DOMAIN
-    55: "is not in a state for that",  # VIR_ERR_OPERATION_INVALID
-    68: "another operation on it is under way",  # VIR_ERR_OPERATION_TIMEOUT
-    78: "was aborted",  # VIR_ERR_OPERATION_ABORTED
-    84: "this hypervisor cannot do that",  # VIR_ERR_OPERATION_UNSUPPORTED
-    87: "another operation on it is under way",  # VIR_ERR_RESOURCE_BUSY
-}
-_REFUSED = frozenset({29, 45, 79, 88, 94})
-"""OPERATION_DENIED, AUTH_FAILED, AUTH_CANCELLED, ACCESS_DENIED, AUTH_UNAVAILABLE."""
+_UNDEFINE_KEEP_TPM = 1 << 6
+"""VIR_DOMAIN_UNDEFINE_KEEP_TPM, which libvirt refuses before 8.9."""
 KEEPALIVE_S = 5
 KEEPALIVE_TIMES = 3
 """After so many unanswered keepalives the connection is closed: all calls that wait for libvirtd then end."""
-
-
-def translate(error: Any, what: str) -> CoroctlError:
-    """Return HypervisorUnknown if the connection failed, else HypervisorError.
-
-    ``error``: a libvirt.libvirtError; ``what`` was tried, such as "start vm1".
-    """
-    said = one_line(error.get_error_message() or str(error))
-    if error.get_error_domain() in _LOST:
-        return HypervisorUnknown(f"{what}: the connection failed before an answer came ({said})")
-    if error.get_error_code() in _REFUSED:
-        return HypervisorError(f"{what}: libvirt does not let us ({said})")
-    sentence = _SENTENCES.get(error.get_error_code())
-    return HypervisorError(f"{what}: {sentence} ({said})" if sentence else f"{what}: {said}")
-
-
-def away(error: Any, uri: str) -> str:
-    said = one_line(error.get_error_message() or str(error))
-    if "No such file" in said or "Connection refused" in said:
-        return f"libvirtd does not run here ({said})"
-    return f"no connection to {uri}: {said}"
-
-
-def one_line(text: str) -> str:
-    """Return the text as one line, as the log needs it; qemu's last words may have many."""
-    return "; ".join(line.strip() for line in text.splitlines() if line.strip())
 
 
 @cache
@@ -132,7 +86,7 @@ class Session:
             self._connection.close()
 
     @contextlib.contextmanager
-    def _kept_open(self) -> Iterator[Any]:
+    def kept_open(self) -> Iterator[Any]:
         """Yield the connection for a call. `close` waits for the block, or libvirt would use freed memory.
 
         Calls on a domain need no such care: each domain has its own reference to the connection.
@@ -149,7 +103,7 @@ class Session:
     # Reading
 
     def read_all(self) -> dict[str, Domain]:
-        with self._kept_open() as connection:
+        with self.kept_open() as connection:
             domains = connection.listAllDomains()
         found = (self._describe(domain) for domain in domains)
         return {one.name: one for one in found if one is not None}
@@ -158,12 +112,12 @@ class Session:
         return {name: self.read(name) for name in names}
 
     def read(self, name: str) -> Domain | None:
-        domain = self._find(name)
+        domain = self.find(name)
         return None if domain is None else self._describe(domain)
 
     def xml(self, name: str) -> str:
         flags = self._virt.VIR_DOMAIN_XML_INACTIVE | self._virt.VIR_DOMAIN_XML_SECURE
-        text: str = self._need(name).XMLDesc(flags)
+        text: str = self.need(name).XMLDesc(flags)
         return text
 
     def _describe(self, domain: Any) -> Domain | None:
@@ -183,17 +137,17 @@ class Session:
                 return None
             raise
 
-    def _find(self, name: str) -> Any | None:
+    def find(self, name: str) -> Any | None:
         try:
-            return self._need(name)
+            return self.need(name)
         except self._virt.libvirtError as error:
             if error.get_error_code() == self._virt.VIR_ERR_NO_DOMAIN:
                 return None
             raise
 
-    def _need(self, name: str) -> Any:
+    def need(self, name: str) -> Any:
         """Return libvirt's object for the VM. Raises libvirt's own error if there is none of that name."""
-        with self._kept_open() as connection:
+        with self.kept_open() as connection:
             return connection.lookupByName(name)
 
     def _state(self, domain: Any) -> State:
@@ -212,96 +166,118 @@ class Session:
     # Changes
 
     def define(self, xml: str) -> None:
-        with self._kept_open() as connection:
+        with self.kept_open() as connection:
             connection.defineXML(xml)
 
+    def make_persistent(self, name: str) -> None:
+        domain = self.find(name)
+        if domain is not None and not domain.isPersistent():
+            self.define(self.xml(name))
+
     def undefine(self, name: str) -> None:
-        domain = self._find(name)
+        domain = self.find(name)
         if domain is None or not domain.isPersistent():
             return
         virt = self._virt
-        domain.undefineFlags(
+        flags = (
             virt.VIR_DOMAIN_UNDEFINE_MANAGED_SAVE
             | virt.VIR_DOMAIN_UNDEFINE_SNAPSHOTS_METADATA
             | virt.VIR_DOMAIN_UNDEFINE_CHECKPOINTS_METADATA
             | virt.VIR_DOMAIN_UNDEFINE_KEEP_NVRAM
         )
+        try:
+            domain.undefineFlags(flags | _UNDEFINE_KEEP_TPM)
+        except virt.libvirtError as error:
+            if error.get_error_code() != virt.VIR_ERR_INVALID_ARG:
+                raise
+            domain.undefineFlags(flags)
 
     def start(self, name: str) -> None:
-        domain = self._need(name)
+        domain = self.need(name)
         self._reach(domain, frozenset({State.RUNNING}), lambda: self._create(domain, name))
 
     def _create(self, domain: Any, name: str) -> None:
         if self._state(domain) is State.PAUSED:
             raise HypervisorError(f"start {name}: it is paused here; it can be resumed")
-        if domain.hasManagedSaveImage():
-            domain.managedSaveRemove()
+        saved = domain.hasManagedSaveImage()
         domain.create()
+        if saved and self._state(domain) is State.PAUSED:
+            domain.resume()
+
+    def _wake(self, domain: Any) -> None:
+        """Wake a guest that has suspended itself: libvirt neither pauses it nor asks it to shut down."""
+        if domain.state()[0] == self._virt.VIR_DOMAIN_PMSUSPENDED:
+            domain.pMWakeup()
 
     def pause(self, name: str) -> None:
-        domain = self._need(name)
+        domain = self.need(name)
         silent = frozenset({State.PAUSED, State.OFF, State.CRASHED})
+        self._wake(domain)
         self._reach(domain, silent, domain.suspend)
 
     def resume(self, name: str) -> None:
-        domain = self._need(name)
+        domain = self.need(name)
         self._reach(domain, frozenset({State.RUNNING}), domain.resume)
 
     def shutdown(self, name: str) -> None:
-        domain = self._need(name)
+        domain = self.need(name)
+        self._wake(domain)
         self._reach(domain, frozenset({State.OFF}), domain.shutdown)
 
     def destroy(self, name: str) -> None:
-        domain = self._find(name)
+        domain = self.find(name)
         if domain is not None and domain.isActive():
             self._reach(domain, frozenset({State.OFF}), domain.destroy)
 
     def autostart_off(self, name: str) -> None:
-        domain = self._need(name)
+        domain = self.need(name)
         if domain.isPersistent() and domain.autostart():
             domain.setAutostart(0)
 
     def settled(self, name: str) -> State:
-        """Return the VM's state after all earlier changes. libvirtd makes changes of one VM one by one: a change that
-        changes nothing waits for those before it.
-        """
-        domain = self._find(name)
-        if domain is None:
-            return State.OFF
-        if domain.isPersistent():
-            domain.setAutostart(domain.autostart())
-        if self._migrates(domain):
+        """Return the VM's state after all earlier changes, such as a start: the query of its job waits for them."""
+        if self.migrates(name):
             raise HypervisorError(f"look at {name}: a migration of it is under way")
-        return self._state(domain)
+        domain = self.find(name)
+        return State.OFF if domain is None else self._state(domain)
 
-    def _migrates(self, domain: Any) -> bool:
-        """Return True if a migration of the VM is under way: it does not keep such changes waiting."""
+    def migrates(self, name: str) -> bool:
+        """Return True if the VM is being migrated or saved: such a job does not keep other calls waiting."""
+        virt, domain = self._virt, self.find(name)
         try:
-            kind: int = domain.jobInfo()[0]
-        except self._virt.libvirtError:  # it is off
-            return False
-        return kind in (self._virt.VIR_DOMAIN_JOB_BOUNDED, self._virt.VIR_DOMAIN_JOB_UNBOUNDED)
+            job = {} if domain is None else domain.jobStats()
+        except virt.libvirtError as error:
+            code = error.get_error_code()
+            if code == virt.VIR_ERR_OPERATION_UNSUPPORTED:  # only the source of a migration has its statistics
+                return True
+            # It is off, or this driver has no jobs. Any other error, such as a timeout, proves nothing.
+            if code in (virt.VIR_ERR_OPERATION_INVALID, virt.VIR_ERR_NO_DOMAIN, virt.VIR_ERR_NO_SUPPORT):
+                return False
+            raise
+        runs = job.get("type") in (virt.VIR_DOMAIN_JOB_BOUNDED, virt.VIR_DOMAIN_JOB_UNBOUNDED)
+        return runs and job.get("operation") != virt.VIR_DOMAIN_JOB_OPERATION_BACKUP
 
-    def migrate(self, name: str, uri: str, memory: str) -> None:
+    def migrate(self, name: str, route: Route) -> None:
         """Migrate on a separate connection: libvirtd takes five calls at once from each, and this one may take long."""
         connection = self._virt.open(self._uri)
         try:
             with contextlib.suppress(self._virt.libvirtError):
                 connection.setKeepAlive(KEEPALIVE_S, KEEPALIVE_TIMES)
-            way = {self._virt.VIR_MIGRATE_PARAM_URI: memory} if memory else {}
-            connection.lookupByName(name).migrateToURI3(uri, way, migration_flags(self._virt, uri))
+            way = {self._virt.VIR_MIGRATE_PARAM_URI: route.memory} if route.memory else {}
+            unsafe = self._virt.VIR_MIGRATE_UNSAFE if route.unsafe else 0
+            connection.lookupByName(name).migrateToURI3(route.uri, way, migration_flags(self._virt, route.uri) | unsafe)
         finally:
             connection.close()
 
     def abort(self, name: str) -> None:
-        self._need(name).abortJob()
+        self.need(name).abortJob()
 
 
 def migration_flags(virt: Any, uri: str) -> int:
     """Return the flags on which M6 (docs/vms.md) rests.
 
     PAUSED: the copy waits for its grant. No UNDEFINE_SOURCE: "off (migrated)" proves that the VM has left. No POSTCOPY:
-    a VM in two halves is lost with either node. No UNSAFE: libvirt's check of the disks counts.
+    a VM in two halves is lost with either node. UNSAFE is the operator's choice (`Route.unsafe`).
     """
     flags: int = (
         virt.VIR_MIGRATE_LIVE

@@ -7,9 +7,11 @@ without libvirt has no hypervisor: that is logged, and nothing else is different
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from typing import TYPE_CHECKING, assert_never
 
 from coroctl.daemon.event_log.entries import Level
+from coroctl.daemon.hypervisor.definition_store import DefinitionStore
 from coroctl.daemon.hypervisor.interface import (
     STOP_GRACE_S,
     DomainList,
@@ -22,14 +24,16 @@ from coroctl.daemon.hypervisor.interface import (
     State,
 )
 from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
+from coroctl.daemon.hypervisor.vm_watch import VmWatch
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.vms import events
 from coroctl.decision.vms.actions import Command, VmCommand
 from coroctl.decision.vms.events import DomainRead, Event
-from coroctl.decision.vms.types import Domain, ManagedVm, Seen
+from coroctl.decision.vms.types import Domain, ManagedVm, Notice, Seen
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Mapping
+    from pathlib import Path
 
     from coroctl.daemon.hypervisor import interface as hypervisor
     from coroctl.daemon.master_resources import Note
@@ -52,32 +56,31 @@ ARRIVING = frozenset({"migration", "starting up"})
 """libvirt's reasons for a VM that is paused, and will run or vanish again by itself."""
 REACHED: dict[VmCommand, frozenset[State]] = {
     VmCommand.START: frozenset({State.RUNNING}),
+    VmCommand.DEFINE: frozenset(),
     VmCommand.STOP: frozenset({State.OFF}),
     VmCommand.PAUSE: frozenset({State.PAUSED, State.OFF, State.CRASHED}),
     VmCommand.RESUME: frozenset({State.RUNNING}),
     VmCommand.DESTROY: frozenset(),
     VmCommand.MIGRATE: frozenset({State.OFF}),
 }
-"""The states that prove that a command was carried out if its answer is missing; DESTROY is given again."""
+"""The states that prove that a command was carried out if its answer is missing; DEFINE and DESTROY are given again."""
+STUCK = {
+    (State.PAUSED, "ioerror"): "it is paused after an I/O error; repair its storage, then: virsh resume",
+    (State.PAUSED, "watchdog"): "it was paused by its watchdog, and is not restarted",
+    (State.PAUSED, "crashed"): "its guest has crashed, and is preserved; to restart it: virsh destroy",
+    (State.CRASHED, "panicked"): "its guest has crashed, and is preserved; to restart it: virsh destroy",
+}
+"""States in which a VM stands still because its definition says so (error_policy, on_crash): they need an operator."""
 
 
-def domain(one: hypervisor.Domain) -> Domain:
+def domain(one: hypervisor.Domain, definition: str = "") -> Domain:
     """Return the VM in the VM core's terms.
 
     libvirt shows a VM that is being migrated to this node as starting up at first, just like one that is being started.
     """
     arriving = one.state is State.PAUSED and one.reason in ARRIVING
-    return Domain(one.name, one.uuid, SEEN[one.state], arriving, one.state is State.OFF and one.reason == LEFT)
-
-
-def event_of(what: HypervisorEvent) -> events.Hypervisor | events.HypervisorGone:
-    match what:
-        case DomainList():
-            return events.Hypervisor(tuple(map(domain, what.domains)), what.free_mib)
-        case Gone():
-            return events.HypervisorGone()
-        case _:
-            assert_never(what)
+    left = one.state is State.OFF and one.reason == LEFT
+    return Domain(one.name, one.uuid, SEEN[one.state], arriving, left, definition)
 
 
 class NodeHypervisor:
@@ -88,12 +91,16 @@ class NodeHypervisor:
         post_event: Callable[[Event], None],
         note: Note,
         route: Callable[[NodeId], Awaitable[Route]],
+        folder: Path,
         driver: Callable[..., Libvirt] = Libvirt,
     ) -> None:
         self._post_event = post_event
         self._note = note
         self._driver = driver(self._heard)
         self._route = route
+        self._store = DefinitionStore(self._driver, folder, note)
+        self._watch = VmWatch(self._driver, self._store, self._tell)
+        self._told: tuple[events.Hypervisor | events.HypervisorGone | None, tuple[Notice, ...]] = None, ()
         self._migrating: dict[str, bool] = {}
         """VMs that are being migrated to another node; False: the migration is to be aborted."""
         self._commands = Tasks()
@@ -114,25 +121,41 @@ class NodeHypervisor:
         self._commands.begin(self._carry_out(command))
 
     async def read(self, name: str) -> DomainRead:
-        """Return a VM as it is now, with its definition. Raises HypervisorError or HypervisorUnknown."""
-        xml = await self._driver.xml(name)
-        domain_list = self._last
-        shown = domain_list.domains if isinstance(domain_list, DomainList) else ()
-        for one in shown:
-            if one.name == name:
-                return DomainRead(0, domain(one), xml, one.memory_mib)
-        raise HypervisorError(f"read {name}: it has just been defined or undefined; ask again")
+        """Return a VM as it is now, with its definition. Raises HypervisorError or HypervisorUnknown.
+
+        Of a VM that is not managed yet only the XML is read; the rest follows its adoption as a change (M7).
+        """
+        text = await self._watch.refresh(name) if self._watch.is_managed(name) else await self._driver.xml(name)
+        found = self._shown(name)
+        if text is None or found is None:
+            raise HypervisorError(f"read {name}: it is not defined here, or only since a moment ago")
+        return DomainRead(0, domain(found), text, found.memory_mib)
+
+    async def own_warnings(self, name: str) -> tuple[str, ...]:
+        """Return what of a VM on this node would be lost in a move or a recovery. Raises as `read` does."""
+        reading = await self._store.read(name, state=False)
+        return () if reading is None else reading.warnings
+
+    async def lacks(self, name: str, text: str) -> tuple[str, ...]:
+        """Return why this node could not start a VM; nothing if it has no hypervisor. Raises as `read` does."""
+        return (await self._watch.lacks({name: text})).get(name, ()) if self._driver.is_connected() else ()
 
     def manages(self, names: frozenset[str]) -> None:
         """Set the VMs that this node owns: nothing but corolistener may start them."""
         self._managed = names
+        self._watch.set_own(names)
         self._switch_autostart_off()
+
+    def knows(self, vms: Mapping[str, ManagedVm]) -> None:
+        """Set all VMs of the inventory."""
+        self._watch.set_inventory(vms)
 
     async def close(self) -> None:
         """Disconnect. VMs stay as they are (M5); commands under way end by themselves, without an event."""
         for task in self._switching.values():
             task.cancel()
         await self._commands.close()
+        await self._watch.close()
         await self._driver.close()
 
     def _heard(self, what: HypervisorEvent) -> None:
@@ -147,7 +170,30 @@ class NodeHypervisor:
                     self._switching = {name: task for name, task in self._switching.items() if not task.done()}
                     self._note(Level.NOTICE, "hypervisor", machines=len(domains), free_mib=free_mib)
                 self._switch_autostart_off()
-        self._post_event(event_of(what))
+        self._tell()
+
+    def _shown(self, name: str) -> hypervisor.Domain | None:
+        shown = self._last.domains if isinstance(self._last, DomainList) else ()
+        return next((one for one in shown if one.name == name), None)
+
+    def _tell(self) -> None:
+        """Tell the VM core of the VMs and of the warnings, as far as they have changed."""
+        if self._last is None:
+            return
+        shown: events.Hypervisor | events.HypervisorGone = events.HypervisorGone()
+        stuck: list[Notice] = []
+        if isinstance(self._last, DomainList):
+            domains, texts = self._last.domains, self._watch.definitions
+            shown = events.Hypervisor(
+                tuple(domain(one, texts.get(one.name, "")) for one in domains), self._last.free_mib
+            )
+            own = (one for one in domains if one.name in self._managed)
+            stuck = [Notice(one.name, why) for one in own if (why := STUCK.get((one.state, one.reason)))]
+        before, self._told = self._told, (shown, (*stuck, *self._watch.warnings()))
+        if shown != before[0]:
+            self._post_event(shown)
+        if self._told[1] != before[1]:
+            self._post_event(events.Inspected(self._told[1]))
 
     def _switch_autostart_off(self) -> None:
         """Keep libvirtd from starting this node's VMs at boot: another node may own them by then."""
@@ -172,6 +218,10 @@ class NodeHypervisor:
         try:
             await self._do(command.command, command.vm)
         except (HypervisorError, HypervisorUnknown) as error:
+            if command.command in (VmCommand.START, VmCommand.MIGRATE):
+                # The VM may be given up now, or be waiting for its definition to be stored.
+                with contextlib.suppress(HypervisorError, HypervisorUnknown):
+                    await self._watch.refresh(command.vm.name)
             self._post_event(events.Failed(command.number, str(error)))
         else:
             self._post_event(events.Done(command.number))
@@ -185,16 +235,22 @@ class NodeHypervisor:
         except (HypervisorError, HypervisorUnknown) as error:
             # Refused or not: an earlier request, maybe of a former incarnation of this daemon, may still succeed.
             if await self._settled(vm.name) not in REACHED[command]:
-                raise HypervisorError(f"{error}; it has not") from None
+                raise HypervisorError(
+                    f"{error}; it has not" if isinstance(error, HypervisorUnknown) else str(error)
+                ) from None
+        if command is VmCommand.STOP and not ((found := self._shown(vm.name)) and domain(found).left):
+            await self._watch.refresh(vm.name)  # what the guest wrote last must reach the next owner
 
     async def _ask(self, command: VmCommand, vm: ManagedVm) -> None:
         hypervisor, name = self._driver, vm.name
         match command:
             case VmCommand.START:
-                await hypervisor.define(vm.name, vm.xml)
-                await hypervisor.autostart_off(name)
+                await self._define(vm)
                 await hypervisor.start(name)
+            case VmCommand.DEFINE:
+                await self._define(vm)
             case VmCommand.STOP:
+                await self._store.make_persistent(name)
                 await hypervisor.stop(name, STOP_GRACE_S)
                 if await self._settled(name) is not State.OFF:
                     raise HypervisorError(f"stop {name}: a start of it was under way, and has succeeded")
@@ -204,24 +260,37 @@ class NodeHypervisor:
                     await hypervisor.abort(name)
                 await hypervisor.pause(name)
             case VmCommand.RESUME:
-                while not self._migrating.get(name, True):  # at its end, the aborted migration pauses the VM again
-                    await asyncio.sleep(AGAIN_S)
-                await self._settled(name)
-                await hypervisor.resume(name)
+                await self._resume(vm)
             case VmCommand.DESTROY:
+                with contextlib.suppress(HypervisorError):  # nothing may keep a VM running that another node owns
+                    await self._store.make_persistent(name)
                 await hypervisor.destroy(name)
-                await hypervisor.undefine(name)
+                await self._store.remove(vm)
+                self._watch.forget(name)
             case VmCommand.MIGRATE:
                 await self._migrate(vm)
             case _:
                 assert_never(command)
 
+    async def _define(self, vm: ManagedVm) -> None:
+        await self._store.install(vm)
+        await self._driver.autostart_off(vm.name)
+
+    async def _resume(self, vm: ManagedVm) -> None:
+        while not self._migrating.get(vm.name, True):  # at its end, the aborted migration pauses the VM again
+            await asyncio.sleep(AGAIN_S)
+        await self._settled(vm.name)
+        if vm.seen is Seen.LEFT:
+            await self._store.arrived(vm)
+        await self._driver.resume(vm.name)
+
     async def _migrate(self, vm: ManagedVm) -> None:
         self._migrating[vm.name] = True
         try:
             route = await self._route(vm.to)
-            if wanted := self._migrating[vm.name]:
-                await self._driver.migrate(vm.name, route)
+            async with self._store.migrating(vm):
+                if wanted := self._migrating[vm.name]:
+                    await self._driver.migrate(vm.name, route)
         except (HypervisorError, HypervisorUnknown):
             if not self._migrating[vm.name]:
                 # When a migration fails, libvirt resumes the VM, even if it was paused meanwhile.

@@ -269,6 +269,17 @@ def unpacked_domain(data: bytes) -> DomainRead:
     return DomainRead(0, domain, text(xml), number(memory_mib))
 
 
+def packed_texts(texts: tuple[str, ...]) -> bytes:
+    return zlib.compress(json.dumps(texts).encode(), LEVEL)
+
+
+def unpacked_texts(data: bytes) -> tuple[str, ...]:
+    found = parsed(_inflated(data))
+    if not isinstance(found, list):
+        raise RowError("it is no list of texts")
+    return tuple(map(text, found))
+
+
 def _inflated(data: bytes) -> bytes:
     inflating = zlib.decompressobj()
     try:

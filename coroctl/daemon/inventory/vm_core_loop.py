@@ -24,6 +24,7 @@ from coroctl.decision.vms.node.watchdog import may_feed
 from coroctl.decision.vms.replication import serve
 from coroctl.decision.vms.summary import inventory_json, summary_json
 from coroctl.errors import CoroctlError
+from coroctl.model import NodeId
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -38,7 +39,6 @@ if TYPE_CHECKING:
     from coroctl.decision.state import State
     from coroctl.decision.vms.actions import Action
     from coroctl.decision.vms.state import VmState
-    from coroctl.model import NodeId
 
 READ_S = 10.0
 LOOK_S = 3.0
@@ -77,6 +77,7 @@ class VmCoreLoop:
         """Create the VM core's state. Its first step comes with the first event that concerns it."""
         self.state = core.boot(core.Start(self._node, kept.inventory, kept.remembered, lost, kept.problem))
         self._adapters.hypervisor.manages(kept.remembered.managed)
+        self._adapters.hypervisor.knows(kept.inventory.vms)
         self.after(None, state)
 
     async def close(self) -> None:
@@ -118,7 +119,10 @@ class VmCoreLoop:
             return
         now = now_us()
         given = events.Input(now, int(time.time()), facts_of(self._lease, now), event)
+        vms = self.state.replica.inventory.vms
         self.state, asked = core.step(self.state, given)
+        if self.state.replica.inventory.vms is not vms:
+            self._adapters.hypervisor.knows(self.state.replica.inventory.vms)
         for action in asked:
             self._perform(action)
 
@@ -130,7 +134,7 @@ class VmCoreLoop:
 
     def inventory_json(self) -> dict[str, Any]:
         known = self.known()
-        return {"inventory": None, "recovery": [], "machines": []} if known is None else inventory_json(*known)
+        return inventory_json(*known) if known else {"inventory": None, "recovery": [], "notices": [], "machines": []}
 
     def summary_json(self) -> dict[str, Any] | None:
         """Return the part for the snapshot; None if no node has anything to do with VMs."""
@@ -141,9 +145,31 @@ class VmCoreLoop:
         """Look for a VM on a node's hypervisor, within LOOK_S, since an operator waits. Never raises."""
         try:
             async with asyncio.timeout(LOOK_S):
-                return Lookup(await self._definition(node, name))
+                found = await self._definition(node, name)
         except (CoroctlError, OSError, TimeoutError) as error:
             return Lookup(None, str(error) or "it did not answer in time")
+        known = self.known()
+        others = {other: fact.vm_status for other, fact in known.facts.nodes.items() if fact.heard} if known else {}
+        asked = sorted({self._node, *(other for other, status in others.items() if status.free_mib >= 0)})
+        answers = await asyncio.gather(*(self._ask_for_warnings(other, node, name) for other in asked))
+        warnings = tuple((other, text) for other, texts in zip(asked, answers, strict=True) for text in texts)
+        return Lookup(found._replace(warnings=warnings))
+
+    async def _ask_for_warnings(self, asked: NodeId, node: NodeId, name: str) -> tuple[str, ...]:
+        """Return the warnings of node `asked` about a VM of `node`. Never raises."""
+        try:
+            async with asyncio.timeout(LOOK_S):
+                if asked == self._node:
+                    return await self._warnings(node, name)
+                return json_rows.unpacked_texts(await self._adapters.peers.vm_definition(asked, f"{node}/{name}"))
+        except (CoroctlError, OSError, TimeoutError):
+            return ("not checked: the node did not answer in time, or runs an earlier release",)
+
+    async def _warnings(self, node: NodeId, name: str) -> tuple[str, ...]:
+        hypervisor = self._adapters.hypervisor
+        if node == self._node:
+            return await hypervisor.own_warnings(name)
+        return await hypervisor.lacks(name, (await self._definition(node, name)).xml)
 
     def may_feed(self) -> bool:
         """Return True if this node's watchdog may be fed now (C2)."""
@@ -168,8 +194,14 @@ class VmCoreLoop:
             del self._steps[number]
 
     async def answer(self, question: Question) -> Flow:
-        """Answer another node that asks for missing operations, or for a VM of this node's hypervisor."""
-        if self.state is None or question.position is None:
+        """Answer another node that asks for missing operations, or for a VM of this node's hypervisor.
+
+        libvirt allows no slash in a name. ``2/web`` asks for this node's warnings about the VM ``web`` of node 2.
+        """
+        node, slash, name = question.vm.partition("/")
+        if slash and node.isdecimal():
+            data = json_rows.packed_texts(await self._warnings(NodeId(int(node)), name))
+        elif self.state is None or question.position is None:
             data = json_rows.packed_domain(await self._read(question.vm))
         else:
             data = await asyncio.to_thread(json_rows.packed, serve(self.state, question.position))

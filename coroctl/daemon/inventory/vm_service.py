@@ -29,6 +29,9 @@ if TYPE_CHECKING:
     from coroctl.decision.state import State
     from coroctl.model import NodeId
 
+UNSAFE = "unsafe=1"
+"""A parameter of `migration_uri` that is not libvirt's: it stands for `virsh migrate --unsafe`."""
+
 
 def route(cluster: Cluster, node: NodeId, link: int) -> Route:
     """Return the way to a node's hypervisor over a link, for live migration. HypervisorError if corosync.conf has no
@@ -43,7 +46,11 @@ def route(cluster: Cluster, node: NodeId, link: int) -> Route:
     # In a URI, colons in an address must not be taken for the one before a port.
     host = f"[{address}]" if ":" in address else address
     # Without a third value libvirt sends the memory to the node's own name, which mostly is its first link's address.
-    return Route(uri.replace("%s", host), cluster.listener.migration_s, "" if address == first else f"tcp://{host}")
+    memory = "" if address == first else f"tcp://{host}"
+    base, _, query = uri.replace("%s", host).partition("?")
+    parameters = query.split("&")
+    rest = "&".join(one for one in parameters if one != UNSAFE)
+    return Route(f"{base}?{rest}" if rest else base, cluster.listener.migration_s, memory, UNSAFE in parameters)
 
 
 class VmService:
@@ -65,7 +72,7 @@ class VmService:
 
         self._storage = StorageThread(folder, post)
         self._fencing = NodeFencing(self._fence_conf, post, lambda: self.core_loop.may_feed(), reporter.note)
-        self._hypervisor = NodeHypervisor(post, reporter.note, self._route)
+        self._hypervisor = NodeHypervisor(post, reporter.note, self._route, folder)
         adapters = VmAdapters(self._storage, pull, reporter, self._hypervisor, self._fencing)
         self.core_loop = VmCoreLoop(node, adapters, post_event)
 

@@ -26,6 +26,7 @@ from coroctl.daemon.peers.codec import (
     decode,
     optional,
 )
+from coroctl.daemon.peers.vm_status_format import VmStatusFormat
 from coroctl.decision.lease_types import (
     AdvertisedState,
     Ballot,
@@ -42,7 +43,7 @@ from coroctl.decision.lease_types import (
 )
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
 from coroctl.decision.release_0_1 import FormerProposal, FormerStaged, from_release_0_1, to_release_0_1
-from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Report, Seen, VmStatus, Wait, WaitsFor
+from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Seen, VmStatus, Wait, WaitsFor
 from coroctl.model import NodeId
 
 NODES_MAX = 1024
@@ -173,8 +174,8 @@ class MessageIds:
 
 
 POSITION = Numbers(Position, epoch=COUNT, seq=COUNT)
-REPORT = Record(
-    Report,
+REPORT: Record[tuple[Any, ...]] = Record(
+    tuple,
     name=Text(NAME_MAX),
     grant=POSITION,
     seen=Choice(Seen.RUNNING, Seen.PAUSED, Seen.OFF, Seen.FAILED, Seen.UNKNOWN, Seen.LEFT),
@@ -186,8 +187,7 @@ LAST_HEARD = Record(LastHeard, node=NODE, incarnation=COUNT, watchdog_us=DURATIO
 WAIT = Record(Wait, node=NODE, waits_for=Choice(*WaitsFor), until_s=COUNT, why=Text(WHY_MAX))
 AMOUNT = Number("i", -1, 2**31 - 1)
 VM_STATUS: Sparse[VmStatus] = Sparse(
-    Record(
-        VmStatus,
+    VmStatusFormat(
         position=POSITION,
         head=POSITION,
         acknowledged=POSITION,

@@ -116,6 +116,8 @@ def _adoptable(subject: Subject) -> Iterator[Check]:
     if found is not None:
         text = f"{subject.name} is on {where}: {found.domain.seen.value}, {found.memory_mib} MiB"
         yield Check("found", Verdict.PASS, text)
+        for node, warning in found.warnings:
+            yield Check("portable", Verdict.WARN, f"{subject.name} on {subject.label(node)}: {warning}")
     else:
         yield Check("found", Verdict.FAIL, f"{subject.name} on {where}: {subject.looked_up.vm.why}")
     if vm is None:
@@ -231,6 +233,9 @@ def _move(subject: Subject) -> Iterator[Effect]:
         text = f"{name} ({vm.memory_mib} MiB) is shut down on {subject.label(vm.node)}"
         grace = f"switched off after {STOP_GRACE_S:g} s if it goes on"
         yield Effect("machine", f"{text} ({grace}), and then {starts}: it is down meanwhile")
+    elif vm.seen is Seen.PAUSED:
+        text = f"{name} is paused, and cannot shut down: it is switched off on {subject.label(vm.node)}"
+        yield Effect("machine", f"{text}, and then {starts}; resume it first to keep what is in its memory")
     else:
         yield Effect("machine", f"{name} leaves {subject.label(vm.node)}, and is {starts}")
 

@@ -20,6 +20,7 @@ from coroctl.decision.vms.events import (
     Hypervisor,
     HypervisorGone,
     Input,
+    Inspected,
     Leaving,
     Pulled,
     StepAsked,
@@ -30,9 +31,9 @@ from coroctl.decision.vms.events import (
     Watchdog,
 )
 from coroctl.decision.vms.inventory import EMPTY, Inventory
-from coroctl.decision.vms.master import dead_nodes, placement, requests
+from coroctl.decision.vms.master import dead_nodes, owner_reports, placement, requests
 from coroctl.decision.vms.mutation_flags import NO_MUTATION, MutationFlags
-from coroctl.decision.vms.node import local_vms, watchdog
+from coroctl.decision.vms.node import definitions, local_vms, remembered, watchdog
 from coroctl.decision.vms.state import Instance, LocalVms, Replica, VmState, VmStepContext
 from coroctl.decision.vms.types import NOTHING
 
@@ -75,9 +76,10 @@ def step(vm_state: VmState, given: Input) -> tuple[VmState, list[Action]]:
     replication.follow(ctx)
     dead_nodes.follow(ctx)
     watchdog.follow(ctx)
-    requests.take_reports(ctx)
+    owner_reports.take_reports(ctx)
     placement.follow(ctx)
     local_vms.act(ctx)
+    definitions.watch(ctx)
     replication.store(ctx)
     requests.follow_up(ctx)
     requests.follow_steps(ctx)
@@ -93,24 +95,28 @@ def absorb(ctx: VmStepContext, event: Event) -> None:  # noqa: C901  (one line a
             pass
         case Stored(number):
             replication.stored(ctx, number)
-            local_vms.remembered_stored(ctx, number, well=True)
+            remembered.remembered_stored(ctx, number, well=True)
         case StoreFailed(number, why):
             replication.store_failed(ctx, number, why)
-            local_vms.remembered_stored(ctx, number, well=False)
+            remembered.remembered_stored(ctx, number, well=False)
         case Pulled(number, batch):
             replication.pulled(ctx, number, batch)
         case Hypervisor(domains, free_mib):
             local_vms.shown(ctx, domains, free_mib)
         case HypervisorGone():
             local_vms.gone(ctx)
+        case Inspected(warnings):
+            ctx.local = ctx.local._replace(warnings=warnings)
         case Done(number):
             local_vms.ended(ctx, number, None)
         case Failed(number, why):
             replication.pull_failed(ctx, number)
             requests.read_failed(ctx, number, why)
+            owner_reports.read_failed(ctx, number)
             local_vms.ended(ctx, number, why)
         case DomainRead():
             requests.read(ctx, event)
+            owner_reports.read(ctx, event)
         case Fenced():
             dead_nodes.fenced(ctx, event)
         case Watchdog(timeout_us):

@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from coroctl.decision.operator_requests import ChangeKind
     from coroctl.decision.vms.facts import Facts
     from coroctl.decision.vms.inventory import Inventory
-    from coroctl.decision.vms.types import Domain, Operation
+    from coroctl.decision.vms.types import Domain, Notice, Operation
     from coroctl.model import NodeId
 
 
@@ -54,6 +54,12 @@ class Hypervisor(NamedTuple):
 
 class HypervisorGone(NamedTuple):
     """The hypervisor cannot be asked, until the next Hypervisor event."""
+
+
+class Inspected(NamedTuple):
+    """All warnings about managed VMs that this node has; sent again whenever they change."""
+
+    warnings: tuple[Notice, ...]
 
 
 class Done(NamedTuple):
@@ -104,6 +110,8 @@ class DomainRead(NamedTuple):
     domain: Domain
     xml: str
     memory_mib: int
+    warnings: tuple[tuple[NodeId, str], ...] = ()
+    """For a preflight: what would make a move or a recovery of the VM fail, and the node that says so."""
 
 
 class StepAsked(NamedTuple):
@@ -136,6 +144,7 @@ Event = (
     | Pulled
     | Hypervisor
     | HypervisorGone
+    | Inspected
     | Done
     | Failed
     | DomainRead

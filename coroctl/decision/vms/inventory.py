@@ -126,7 +126,8 @@ def altered(
             asked = settled_down(vm)._replace(to=to, live=operation.position if live else NOTHING, stayed=why)
             return put(inventory, asked)
         case GivenUp(_, seen, why):
-            tried = (*vm.tried, vm.node) if seen is Seen.FAILED else vm.tried
+            others = (node for node in vm.tried if node != vm.node)
+            tried = (*others, vm.node) if seen is Seen.FAILED else vm.tried
             return moved(inventory, operation, vm._replace(seen=seen, seen_on=vm.node, tried=tried), NOBODY, why)
         case Granted(_, node, why):
             arrives = vm.seen is Seen.LEFT and node == vm.to

@@ -29,6 +29,8 @@ class MutationFlags(NamedTuple):
     """M6 (d): an owner resumes a copy only if it was granted the VM on the former owner's word."""
     copying_is_aborted: bool = True
     """M6 (e): below quorum a live migration is aborted, and the VM paused."""
+    definition_follows: bool = True
+    """M7: an owner reports a changed definition, and the inventory has it before the VM gets another owner."""
     pause_below_quorum: bool = True
     """M4: below quorum, or suspended, a node pauses its managed VMs."""
     noted_before_paused: bool = True

@@ -13,7 +13,7 @@ from coroctl.decision.vms.actions import Action, EndAlarm, Log, RaiseAlarm, Reme
 from coroctl.decision.vms.inventory import EMPTY, Inventory
 from coroctl.decision.vms.mutation_flags import NO_MUTATION, MutationFlags
 from coroctl.decision.vms.types import EMPTY as NO_VMS
-from coroctl.decision.vms.types import NOTHING, Domain, Operation, Position, Seen, VmStatus, Wait
+from coroctl.decision.vms.types import NOTHING, Domain, Notice, Operation, Position, Report, Seen, VmStatus, Wait
 
 if TYPE_CHECKING:
     from coroctl.decision.actions import Step
@@ -74,6 +74,30 @@ class AdoptionRead(NamedTuple):
     request: VmRequest
 
 
+class DefinitionRead(NamedTuple):
+    """The reading of a definition that its owner has reported as changed (M7)."""
+
+    number: int
+    """0: the reading has ended without a result."""
+    report: Report
+    again_at: int = 0
+
+
+class Unplaced(NamedTuple):
+    """A VM that should run, and that no node could start so far."""
+
+    why: str = ""
+    """What the VM waits for; empty as long as there is a node that has not tried yet."""
+    failure: str = ""
+    """What the node said whose start failed last."""
+    pauses: int = 0
+    """How many pauses there have been between attempts."""
+    retry_at: int = 0
+    """When the present pause ends; 0: there is none."""
+    retry_s: int = 0
+    """The same in seconds since 1970, for people."""
+
+
 class MasterState(NamedTuple):
     """What this node knows as holder."""
 
@@ -91,6 +115,8 @@ class MasterState(NamedTuple):
     """Steps that the lease core has asked for and that are not done: number, step, time of the request."""
     stranded: dict[str, int] = {}  # noqa: RUF012  (replaced, never changed)
     """VMs without an owner that their target cannot take, and since when."""
+    definitions: dict[str, DefinitionRead] = {}  # noqa: RUF012
+    unplaced: dict[str, Unplaced] = {}  # noqa: RUF012
 
 
 class OutgoingMigration(NamedTuple):
@@ -103,6 +129,16 @@ class OutgoingMigration(NamedTuple):
     """Why the migration failed; empty if it has not."""
 
 
+class Released(NamedTuple):
+    """A VM that is not started here any more under a grant."""
+
+    grant: Position
+    seen: Seen
+    """What became of the VM: OFF, FAILED or LEFT."""
+    why: str = ""
+    """Why its start failed."""
+
+
 class LocalVms(NamedTuple):
     """This node's own VMs."""
 
@@ -113,8 +149,11 @@ class LocalVms(NamedTuple):
     """Commands under way, by VM (at most one each): number and command."""
     again: dict[str, tuple[VmCommand, int]] = {}  # noqa: RUF012
     """The last command for each VM, and when the same command may be given again."""
-    given_up: dict[str, tuple[Position, Seen]] = {}  # noqa: RUF012
-    """Grants under which a VM is not started here any more, and what became of the VM: OFF, FAILED or LEFT."""
+    given_up: dict[str, Released] = {}  # noqa: RUF012
+    unstored: dict[tuple[str, Position], int] = {}  # noqa: RUF012
+    """Name and grant of own VMs whose definition differs from the inventory's, and since when (M7)."""
+    warnings: tuple[Notice, ...] = ()
+    """What the driver has found that would make a move or a recovery fail."""
     departures: dict[str, OutgoingMigration] = {}  # noqa: RUF012
     expected: dict[str, Position] = {}  # noqa: RUF012
     """VMs that are to come by live migration: the requests that were known here before any copy came."""

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms.actions import Alarm
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE, START_FAILED
-from coroctl.decision.vms.types import BY_ITSELF, LOST, NOTHING, REPORTS_MAX, Seen
+from coroctl.decision.vms.node import reports
+from coroctl.decision.vms.types import BY_ITSELF, LOST, NOTHING, NOTICES_MAX, REPORTS_MAX, Seen
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.facts import Facts
@@ -37,6 +38,7 @@ def inventory_json(vm_state: VmState, facts: Facts) -> dict[str, Any]:
             "alarms": alarms(vm_state),
         },
         "recovery": [wait(one) for one in waits(vm_state, facts)],
+        "notices": notices(vm_state, facts),
         "machines": [row(vm, last.get(vm.name), vm_state, facts) for _, vm in sorted(inventory.vms.items())],
     }
 
@@ -48,6 +50,7 @@ def summary_json(vm_state: VmState, facts: Facts) -> dict[str, Any]:
         "recovery": [wait(one) for one in waits(vm_state, facts)],
         "failures": failures(vm_state.replica.inventory),
         "paused": paused(vm_state, facts),
+        "notices": notices(vm_state, facts, NOTICES_MAX),
         "alarms": alarms(vm_state),
     }
 
@@ -59,6 +62,17 @@ def paused(vm_state: VmState, facts: Facts) -> list[dict[str, Any]]:
     vms = vm_state.replica.inventory.vms.values() if suspended else ()
     found = Counter(vm.seen_on for vm in vms if vm.seen_on in suspended and seen(vm, vm_state, facts) is Seen.PAUSED)
     return [{"node": node, "machines": count} for node, count in sorted(found.items())]
+
+
+def notices(vm_state: VmState, facts: Facts, most: int | None = None) -> list[dict[str, Any]]:
+    """Return the notices of this node (all, or the first `most`), and those in the heartbeats of the others."""
+    by_node = {node: list(fact.vm_status.notices) for node, fact in facts.nodes.items() if fact.heard}
+    by_node[vm_state.instance.node] = reports.notices(vm_state.master, vm_state.local)[:most]
+    return [
+        {"machine": one.name, "node": node, "text": one.text, "unplaced": one.unplaced, "retry_s": one.retry_s or None}
+        for node, found in sorted(by_node.items())
+        for one in found
+    ]
 
 
 def alarms(vm_state: VmState) -> list[dict[str, Any]]:
@@ -144,6 +158,6 @@ def row(vm: ManagedVm, move: Move | None, vm_state: VmState, facts: Facts) -> di
         "moving_to": vm.to or None,
         "live": vm.live > NOTHING,
         "stayed": vm.stayed or None,
-        "failed_on": list(vm.tried),
+        "failed_on": sorted(vm.tried),
         "last_move": moved,
     }

@@ -61,7 +61,8 @@ class ManagedVm(NamedTuple):
     """libvirt's name of the VM, unique in the cluster."""
     uuid: str
     xml: str
-    """The definition from which any node starts the VM."""
+    """The definition from which any node starts the VM. Opaque here: a comment at its end may hold snapshot records,
+    NVRAM and TPM state (daemon/hypervisor/definition.py)."""
     node: NodeId
     """The owner: the one node that may run the VM. 0: no node."""
     wanted: Wanted = Wanted.RUNNING
@@ -75,7 +76,7 @@ class ManagedVm(NamedTuple):
     to: NodeId = NOBODY
     """The node that is to get the VM: its owner is asked to give it up. 0: no move is asked for."""
     tried: tuple[NodeId, ...] = ()
-    """The nodes that have failed to start the VM since it last ran."""
+    """The nodes that have failed to start the VM since it last ran, the latest failure last."""
     live: Position = NOTHING
     """M6: the position of the operation that asks for a live migration to `to`. NOTHING: the VM is stopped first."""
     stayed: str = ""
@@ -173,7 +174,20 @@ class Report(NamedTuple):
     stayed: Position = NOTHING
     """M6 (c): the live migration that was asked for at this position has failed."""
     why: str = ""
-    """Why that live migration failed."""
+    """Why that live migration failed, or the start of a VM that is given up as FAILED."""
+    redefined: bool = False
+    """M7: the definition on this node differs from the inventory's. Never set together with `stayed`."""
+
+
+class Notice(NamedTuple):
+    """Something that an operator should know about a VM. No decision depends on it."""
+
+    name: str
+    text: str
+    unplaced: bool = False
+    """From a holder: the VM should run and does not, and `text` says why. Otherwise the notice is a warning."""
+    retry_s: int = 0
+    """When the next start is tried, in seconds since 1970; 0: as soon as a node can take the VM."""
 
 
 class LastHeard(NamedTuple):
@@ -241,14 +255,23 @@ class VmStatus(NamedTuple):
     last_heard: tuple[LastHeard, ...] = ()
     waits: tuple[Wait, ...] = ()
     """From a holder: what the recovery of lost nodes waits for."""
+    notices: tuple[Notice, ...] = ()
+    """The sender's first notices. They use room that `reports` leave."""
 
 
 EMPTY = VmStatus()
 """The status of a node that has nothing to do with VMs."""
 WHY_MAX = 200
-"""Maximum length of a report's reason, in characters."""
+"""Maximum length of a report's reason, in bytes of UTF-8."""
 REPORTS_MAX = 16
 """Maximum number of reports in one heartbeat; the others follow when these are in the inventory."""
+NOTICES_MAX = 3
+"""Maximum number of notices in one heartbeat. They may stand for months, and a heartbeat should fit in one packet."""
+
+
+def shortened(why: str) -> str:
+    """Return as much of a text as a heartbeat has room for."""
+    return why.encode("utf-8", "replace")[:WHY_MAX].decode("utf-8", "ignore")
 
 
 class Domain(NamedTuple):
@@ -263,3 +286,5 @@ class Domain(NamedTuple):
     is being started, and on the source in the last moment of a migration."""
     left: bool = False
     """The VM is off because a live migration took it away."""
+    definition: str = ""
+    """What `ManagedVm.xml` would be if the VM were read now; empty if that is not known."""

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.vms.actions import Command, VmCommand
 from coroctl.decision.vms.events import Done, Failed, Hypervisor
-from coroctl.decision.vms.types import Domain, Seen
+from coroctl.decision.vms.types import Domain, ManagedVm, Seen
 from coroctl.sim.clock import MS, SECOND
 
 if TYPE_CHECKING:
@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 TOTAL_MIB = 64_000
 DURATIONS = {
     VmCommand.START: 500 * MS,
+    VmCommand.DEFINE: 20 * MS,
     VmCommand.STOP: 1 * SECOND,
     VmCommand.PAUSE: 10 * MS,
     VmCommand.RESUME: 10 * MS,
@@ -46,6 +47,11 @@ def sim_vm(name: str, seen: Seen, memory_mib: int = 512) -> SimVm:
     return SimVm(Domain(name, f"uuid of {name}", seen), f"<domain>{name}</domain>", memory_mib)
 
 
+def defined(vm: ManagedVm) -> SimVm:
+    """Return a VM as it is defined from the inventory."""
+    return SimVm(Domain(vm.name, vm.uuid, Seen.OFF), vm.xml, vm.memory_mib)
+
+
 class SimHypervisor:
     def __init__(self, sim_node: SimNode) -> None:
         self.sim_node = sim_node
@@ -56,7 +62,8 @@ class SimHypervisor:
     def domain_list(self) -> Hypervisor:
         """Return all VMs and the free memory, as the driver reports them."""
         used = sum(vm.memory_mib for vm in self.all.values() if vm.domain.seen in LIVE)
-        return Hypervisor(tuple(self.all[name].domain for name in sorted(self.all)), TOTAL_MIB - used)
+        domains = tuple(vm.domain._replace(definition=vm.xml) for _, vm in sorted(self.all.items()))
+        return Hypervisor(domains, TOTAL_MIB - used)
 
     def put(self, vm: SimVm) -> None:
         """Define a VM or change its state."""
@@ -96,14 +103,15 @@ class SimHypervisor:
             return "no such machine"
         if command is VmCommand.DESTROY:
             self.drop(action.vm.name)
+        elif command is VmCommand.DEFINE:
+            self.put(known or defined(action.vm))
         elif known is not None or command is VmCommand.START:
             self.apply(action, known)
         return ""
 
     def apply(self, action: Command, known: SimVm | None) -> None:
         """Change the state of a VM. Define the VM first if it is not defined."""
-        wanted = action.vm
-        vm = known or SimVm(Domain(wanted.name, wanted.uuid, Seen.OFF), wanted.xml, wanted.memory_mib)
+        vm = known or defined(action.vm)
         off = vm.domain.seen is Seen.OFF
         if off and action.command in (VmCommand.PAUSE, VmCommand.RESUME):
             return

@@ -31,6 +31,7 @@ from coroctl.model import (
     Source,
     Transition,
     Trouble,
+    VmNotice,
     VmSummary,
     Wait,
 )
@@ -288,6 +289,7 @@ def vm_summary_of(summary: Json | None) -> VmSummary | None:
             for one in summary["alarms"]
         ),
         tuple(Paused(NodeId(one["node"]), one["machines"]) for one in summary.get("paused", ())),
+        tuple(VmNotice(*(one[field] for field in VmNotice._fields)) for one in summary.get("notices", ())),
     )
 
 

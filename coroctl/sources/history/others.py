@@ -23,6 +23,7 @@ TEMPLATES = {
     "node-failed": (Level.WARNING, "{of} surely runs nothing any more: {text}"),
     "machine-stayed": (Level.WARNING, "{machine} was not moved: {text}"),
     "machine-adopted": (Level.INFO, "{machine} on {of} is managed now"),
+    "machine-definition-kept": (Level.WARNING, "{who} had another definition of {machine}; it is kept in {file}"),
     "machine-forgotten": (Level.INFO, "{machine} is managed no more"),
 }
 """The sentences. `words` has what they may ask for."""

@@ -14,6 +14,8 @@ from coroctl.decision.vms.types import ManagedVm
 from coroctl.model import NodeId
 
 if TYPE_CHECKING:
+    from pathlib import Path
+
     import pytest
 
     from coroctl.daemon.event_log.entries import Level, Value
@@ -31,6 +33,11 @@ class CutOff:
         self._turn = asyncio.Lock()
 
     async def close(self) -> None: ...
+
+    async def look(self, *_: object) -> None:
+        """It tells nothing of definitions."""
+
+    change = look
 
     async def migrate(self, _name: str, _route: Route) -> None:
         self.migrates.set()
@@ -65,11 +72,13 @@ async def route(_: NodeId) -> Route:
     return Route("qemu+tcp://node2/system", 60)
 
 
-async def test_a_migration_that_ends_late_does_not_pause_a_resumed_vm(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_migration_that_ends_late_does_not_pause_a_resumed_vm(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
     """The node had lost quorum for a moment. Nobody would resume the VM again."""
     monkeypatch.setattr(node_hypervisor, "AGAIN_S", 0.001)
     libvirtd, ends = CutOff(), asyncio.Queue[Event]()
-    runner = NodeHypervisor(ends.put_nowait, unheard, route, lambda _: cast("Libvirt", libvirtd))
+    runner = NodeHypervisor(ends.put_nowait, unheard, route, tmp_path, lambda _: cast("Libvirt", libvirtd))
     async with asyncio.timeout(100):
         runner.give(Command(1, VmCommand.MIGRATE, VM))
         await libvirtd.migrates.wait()

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gzip
 import sys
 from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, TypeVar
 
 import pytest
@@ -28,12 +31,18 @@ if TYPE_CHECKING:
 libvirt = pytest.importorskip("libvirt", reason="libvirt-python is not installed (scripts/debian-packages libvirt)")
 
 URI = "test:///default"
-XML = "<domain type='test'><name>{}</name><memory unit='MiB'>32</memory><os><type>hvm</type></os></domain>"
+UUID = "00000000-0000-0000-0000-000000000001"
+XML = (
+    f"<domain type='test'><name>{{}}</name><uuid>{UUID}</uuid><memory>32768</memory><os><type>hvm</type></os></domain>"
+)
 T = TypeVar("T")
 
 
 class Received:
     """What the estate and the journal were told."""
+
+    folder: Path
+    """The daemon's state directory."""
 
     def __init__(self) -> None:
         self.events: list[Event] = []
@@ -74,23 +83,27 @@ async def connected(
     route: Callable[[NodeId], Awaitable[Route]] = route,
 ) -> AsyncIterator[tuple[NodeHypervisor, Received]]:
     received = Received()
-    side = NodeHypervisor(received.tell, received.note, route, partial(Libvirt, uri=URI))
-    try:
-        yield side, received
-    finally:
-        await side.close()
+    with TemporaryDirectory() as folder:
+        received.folder = Path(folder)
+        side = NodeHypervisor(received.tell, received.note, route, received.folder, partial(Libvirt, uri=URI))
+        try:
+            yield side, received
+        finally:
+            await side.close()
 
 
 @pytest.fixture
-def vm1() -> Iterator[ManagedVm]:
-    """Gone afterwards: the test driver's machines are the process's."""
-    yield ManagedVm("vm1", "00000000-0000-0000-0000-000000000001", XML.format("vm1"), NodeId(1))
+def vm1(monkeypatch: pytest.MonkeyPatch) -> Iterator[ManagedVm]:
+    """Gone afterwards: the test driver's machines are the process's. It knows neither NVRAM nor checkpoint flags."""
+    undefine, flags = libvirt.virDomain.undefineFlags, libvirt.VIR_DOMAIN_UNDEFINE_SNAPSHOTS_METADATA
+    monkeypatch.setattr(libvirt.virDomain, "undefineFlags", lambda domain, given: undefine(domain, given & flags))
+    yield ManagedVm("vm1", UUID, XML.format("vm1"), NodeId(1))
     connection = libvirt.open(URI)
     with contextlib.suppress(libvirt.libvirtError):
         found = connection.lookupByName("vm1")
         if found.isActive():
             found.destroy()
-        found.undefine()
+        found.undefineFlags(libvirt.VIR_DOMAIN_UNDEFINE_SNAPSHOTS_METADATA)
     connection.close()
 
 
@@ -134,7 +147,7 @@ async def test_a_machine_that_is_paused_while_its_way_is_looked_for_stays(vm1: M
     async with connected(slow_route) as (side, received):
         side.begin()
         assert await ordered(side, received, VmCommand.START, vm1) == Done(7)
-        side.give(Command(8, VmCommand.MIGRATE, vm1))
+        side.give(Command(8, VmCommand.MIGRATE, vm1._replace(xml=(await side.read("vm1")).xml)))
         await asked.wait()
         assert await ordered(side, received, VmCommand.PAUSE, vm1) == Done(7)
         found.set()
@@ -181,3 +194,83 @@ async def test_a_node_without_the_library_has_no_hypervisor(monkeypatch: pytest.
         failed = await ordered(side, received, VmCommand.START, vm1)
         assert isinstance(failed, Failed)
         assert "libvirt-python is not installed" in failed.why
+
+
+async def test_a_start_keeps_an_operators_definition_and_a_removal_archives_it(vm1: ManagedVm) -> None:
+    async with connected() as (side, received):
+        side.begin()
+        assert await ordered(side, received, VmCommand.DEFINE, vm1) == Done(7)
+        other = libvirt.open(URI)
+        other.defineXML(vm1.xml.replace("</name>", "</name><title>edited</title>"))
+        other.close()
+        assert await ordered(side, received, VmCommand.START, vm1) == Done(7)
+        assert "edited" in (await side.read("vm1")).xml
+        assert await ordered(side, received, VmCommand.DESTROY, vm1) == Done(7)
+        (archive,) = (received.folder / "kept").iterdir()
+        assert received.noted(f"machine-definition-kept machine=vm1 file={archive}")
+        assert b"edited" in gzip.decompress(archive.read_bytes())
+
+
+async def test_snapshot_records_come_with_the_definition(vm1: ManagedVm) -> None:
+    async with connected() as (side, received):
+        side.begin()
+        side.knows({"vm1": vm1})
+        await ordered(side, received, VmCommand.DEFINE, vm1)
+        other = libvirt.open(URI)
+        for name in ("parent", "child"):
+            other.lookupByName("vm1").snapshotCreateXML(f"<domainsnapshot><name>{name}</name></domainsnapshot>")
+        stored = vm1._replace(xml=(await side.read("vm1")).xml)
+        for command in (VmCommand.DESTROY, VmCommand.DEFINE):
+            assert await ordered(side, received, command, stored) == Done(7)
+        current = other.lookupByName("vm1").snapshotCurrent()
+        assert (current.getName(), current.getParent().getName()) == ("child", "parent")
+        other.close()
+
+
+async def test_another_vm_of_the_same_name_is_not_started(vm1: ManagedVm) -> None:
+    async with connected() as (side, received):
+        side.begin()
+        await ordered(side, received, VmCommand.DEFINE, vm1)
+        failed = await ordered(side, received, VmCommand.START, vm1._replace(uuid="another"))
+        assert failed == Failed(7, "define vm1: another VM of that name is defined here")
+
+
+async def test_a_suspended_guest_is_woken_up_to_be_paused(vm1: ManagedVm, monkeypatch: pytest.MonkeyPatch) -> None:
+    """libvirt's test driver has no such state, so these two calls stand in for it."""
+    async with connected() as (side, received):
+        side.begin()
+        await ordered(side, received, VmCommand.START, vm1)
+        calls: list[str] = []
+        state = libvirt.virDomain.state
+        asleep = [libvirt.VIR_DOMAIN_PMSUSPENDED, 0]
+        monkeypatch.setattr(libvirt.virDomain, "state", lambda domain: state(domain) if calls else asleep)
+        monkeypatch.setattr(libvirt.virDomain, "pMWakeup", lambda _: calls.append("wakeup"))
+        assert await ordered(side, received, VmCommand.PAUSE, vm1) == Done(7)
+        assert (calls, received.seen("vm1")) == (["wakeup"], Seen.PAUSED)
+
+
+@pytest.mark.parametrize(
+    ("job", "waits"),
+    [
+        ({"type": libvirt.VIR_DOMAIN_JOB_UNBOUNDED, "operation": libvirt.VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT}, True),
+        ({"type": libvirt.VIR_DOMAIN_JOB_UNBOUNDED, "operation": libvirt.VIR_DOMAIN_JOB_OPERATION_BACKUP}, False),
+        (libvirt.VIR_ERR_OPERATION_TIMEOUT, True),
+        (libvirt.VIR_ERR_OPERATION_UNSUPPORTED, True),
+        (libvirt.VIR_ERR_OPERATION_INVALID, False),
+    ],
+)
+def test_only_a_definite_answer_settles_a_vm(job: object, waits: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    def job_stats(_: object) -> object:
+        if isinstance(job, int):
+            error = libvirt.libvirtError("")
+            error.err = (job, 0, "", 0)
+            raise error
+        return job
+
+    monkeypatch.setattr(libvirt.virDomain, "jobStats", job_stats)
+    session = libvirt_session.Session(URI, lambda _: None, lambda _: None)
+    with (
+        contextlib.closing(session),
+        pytest.raises((HypervisorError, libvirt.libvirtError)) if waits else contextlib.nullcontext(),
+    ):
+        assert session.settled("test").value == "running"

@@ -134,7 +134,7 @@ class House:
 
     def ignored(self, *_: Any) -> None: ...
 
-    begin = catch_up = manages = send_heartbeat = repeated = ignored
+    begin = catch_up = knows = manages = send_heartbeat = repeated = ignored
     write_run = logged = alarm_raised = configured = failed = file_failed = ignored
 
 

@@ -54,14 +54,17 @@ marks = st.dictionaries(nodes, st.builds(MessageId, counts, counts), max_size=5)
 weights = st.dictionaries(nodes, durations, max_size=5).map(lambda one: tuple(sorted(one.items())))
 entries = st.builds(Entry, ballots, identities, weights, st.lists(nodes, max_size=3).map(tuple), st.booleans())
 positions = st.builds(Position, counts, counts)
+made_positions = positions.filter(lambda one: one.epoch or not one.seq)
+"""No operation has epoch 0. What stands for changed definitions and notices is in test_vm_status_format.py."""
 reports = st.builds(
     Report,
     st.text(st.characters(exclude_categories=["Cs"]), max_size=40),
-    positions,
+    made_positions,
     st.sampled_from(Seen),
     st.booleans(),
-    positions,
+    made_positions,
     st.text(st.characters(exclude_categories=["Cs"]), max_size=40),
+    st.just(False),
 )
 short = st.text(st.characters(exclude_categories=["Cs"]), max_size=40)
 stocks = st.builds(
@@ -78,6 +81,7 @@ stocks = st.builds(
     st.booleans(),
     st.lists(st.builds(LastHeard, nodes, counts, durations, st.booleans()), max_size=3).map(tuple),
     st.lists(st.builds(Wait, nodes, st.sampled_from(WaitsFor), counts, short), max_size=3).map(tuple),
+    st.just(()),
 )
 all_news = st.builds(
     AdvertisedState,

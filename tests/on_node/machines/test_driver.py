@@ -10,6 +10,7 @@ import contextlib
 import os
 import signal
 import subprocess
+import uuid
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -36,6 +37,8 @@ if TYPE_CHECKING:
     from coroctl.decision.vms.types import Domain
 
 NAME = "vm1"
+UUID = str(uuid.uuid5(uuid.NAMESPACE_DNS, NAME))
+STATE = Path("/var/lib/corolistener")
 THERE = Route("qemu+tcp://node2/system", 60)
 WRITTEN = Path(WRITES) / NAME
 
@@ -132,7 +135,7 @@ async def test_a_machine_that_does_not_hear_is_stopped_all_the_same() -> None:
         goes_on()
 
 
-async def test_what_a_machine_saved_is_not_what_it_starts_with() -> None:
+async def test_a_managed_save_is_restored() -> None:
     async with running() as node:
         goes_on()
         subprocess.run(["virsh", "managedsave", NAME], check=True)
@@ -140,7 +143,7 @@ async def test_what_a_machine_saved_is_not_what_it_starts_with() -> None:
         WRITTEN.write_bytes(b"")
         await node.hypervisor.start(NAME)
         until(lambda: counted() > 0, 60, "the guest to count")
-        assert WRITTEN.read_bytes().startswith(b"00000001\n")
+        assert not WRITTEN.read_bytes().startswith(b"00000001\n")
 
 
 async def test_a_killed_qemu_is_an_event() -> None:
@@ -217,9 +220,10 @@ async def there(_: NodeId) -> Route:
 async def ordered(node: Node, command: VmCommand, timeout_s: float = 30) -> events.Event:
     """How the estate's order about vm1 ends."""
     ends: asyncio.Queue[events.Event] = asyncio.Queue()
-    orders = NodeHypervisor(ends.put_nowait, unheard, there, lambda _: node.hypervisor)
+    orders = NodeHypervisor(ends.put_nowait, unheard, there, STATE, lambda _: node.hypervisor)
     try:
-        orders.give(Command(7, command, ManagedVm(NAME, "", xml(NAME), NodeId(1), to=NodeId(2))))
+        definition = await node.hypervisor.xml(NAME) if command is VmCommand.MIGRATE else xml(NAME)
+        orders.give(Command(7, command, ManagedVm(NAME, UUID, definition, NodeId(1), to=NodeId(2))))
         return await asyncio.wait_for(ends.get(), timeout_s)
     finally:
         await orders._commands.close()
@@ -333,8 +337,8 @@ async def test_a_pause_does_not_wait_for_a_migration(monkeypatch: pytest.MonkeyP
     monkeypatch.setattr(libvirt_driver, "ABORT_S", abort_s)
     async with grown() as node:
         ends: asyncio.Queue[events.Event] = asyncio.Queue()
-        orders = NodeHypervisor(ends.put_nowait, unheard, there, lambda _: node.hypervisor)
-        vm = ManagedVm(NAME, "", "", NodeId(1), to=NodeId(2))
+        orders = NodeHypervisor(ends.put_nowait, unheard, there, STATE, lambda _: node.hypervisor)
+        vm = ManagedVm(NAME, UUID, await node.hypervisor.xml(NAME), NodeId(1), to=NodeId(2))
         orders.give(Command(7, VmCommand.MIGRATE, vm))
         await begun()
         orders.give(Command(8, VmCommand.PAUSE, vm))

@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
-from coroctl.decision.vms.actions import Alarm, LogEvent
+from coroctl.decision.vms.actions import LogEvent
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE
-from coroctl.decision.vms.master import requests
+from coroctl.decision.vms.master import requests, retries
 from coroctl.decision.vms.types import RECOVERY, MoveRequested, Seen, Wanted
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.state import VmStepContext
-    from coroctl.decision.vms.types import ManagedVm
+    from coroctl.decision.vms.types import ManagedVm, VmStatus
     from coroctl.model import NodeId
 
 STARTS_AT_ONCE = 4
@@ -33,11 +33,12 @@ STRANDED_US = 10 * SECOND
 class Host:
     """A node that VMs can be given to, during one step."""
 
-    __slots__ = ("free_mib", "node", "starting")
+    __slots__ = ("free_mib", "node", "starting", "vm_status")
 
-    def __init__(self, node: NodeId, free_mib: int) -> None:
+    def __init__(self, node: NodeId, vm_status: VmStatus) -> None:
         self.node = node
-        self.free_mib = free_mib
+        self.vm_status = vm_status
+        self.free_mib = vm_status.free_mib
         self.starting = 0
 
     def take(self, vm: ManagedVm) -> None:
@@ -51,20 +52,13 @@ def follow(ctx: VmStepContext) -> None:
     if replication.leads(ctx):
         place_moved(ctx)
     queue = [one for one in ctx.inventory.queue() if one.wanted is Wanted.RUNNING and one.to == NOBODY]
-    left: set[str] = set()
     if queue and replication.leads(ctx):
         hosts = list(hosts_of(ctx).values())
-        for at, vm in enumerate(queue):
+        for vm in queue:
             if hosts and all(host.starting >= STARTS_AT_ONCE for host in hosts):
-                left.update(one.name for one in queue[at:])
                 break
-            why = place(ctx, vm, hosts)
-            if why:
-                left.add(vm.name)
-                ctx.alarm(Alarm.NOT_PLACED, vm.name, why)
-    for what, about in sorted(ctx.alarms, key=str):
-        if what is Alarm.NOT_PLACED and about not in left:
-            ctx.over(what, about)
+            place(ctx, vm, hosts)
+    retries.forget_placed(ctx)
 
 
 def place_moved(ctx: VmStepContext) -> None:
@@ -113,26 +107,35 @@ def host_of(ctx: VmStepContext, node: NodeId) -> Host | None:
     if vm_status is None or vm_status.free_mib < 0 or vm_status.obeys.epoch != ctx.master.opened or vm_status.leaving:
         return None
     if node == ctx.instance.node:
-        return None if ctx.facts.suspended or ctx.facts.stopping else Host(node, vm_status.free_mib)
+        return None if ctx.facts.suspended or ctx.facts.stopping else Host(node, vm_status)
     if fact is None or fact.suspended or fact.stopping or node not in ctx.facts.members:
         return None
-    return Host(node, vm_status.free_mib)
+    return Host(node, vm_status)
 
 
-def place(ctx: VmStepContext, vm: ManagedVm, hosts: list[Host]) -> str:
-    """Grant a VM to the node with most free memory that suffices. Return why no node can have it, or nothing."""
-    able = [host for host in hosts if host.node not in vm.tried]
-    if not hosts:
-        return "no node can be given VMs"
-    if not able:
-        return f"its start failed on node {', '.join(map(str, vm.tried))}"
-    fitting = [one for one in able if one.free_mib >= vm.memory_mib]
+def place(ctx: VmStepContext, vm: ManagedVm, hosts: list[Host]) -> None:
+    """Grant a VM to the node with most free memory that suffices, or note what it waits for.
+
+    When all such nodes have failed to start it, they get it again in turn, each after a pause.
+    """
+    fitting = [one for one in hosts if one.free_mib >= vm.memory_mib]
     if not fitting:
-        return f"no node has {vm.memory_mib} MiB free"
+        retries.wait_for(ctx, vm, f"no node has {vm.memory_mib} MiB free" if hosts else "no node can be given VMs")
+        return
+    able = [one for one in fitting if one.node not in vm.tried]
+    if not able and not retries.is_due(ctx, vm):
+        return
     # A node whose starts hang must not keep VMs from the other nodes.
-    ready = [one for one in fitting if one.starting < STARTS_AT_ONCE]
-    if ready:
+    ready = [
+        one
+        for one in able or fitting
+        if one.starting < STARTS_AT_ONCE and not requests.may_have_leftover(vm, one.node, one.vm_status)
+    ]
+    if not ready:
+        return
+    if able:
         best = max(ready, key=lambda one: (one.free_mib, -one.node))
-        best.take(vm)
-        requests.grant(ctx, vm, best.node, RECOVERY)
-    return ""
+    else:
+        best = min(ready, key=lambda one: vm.tried.index(one.node))
+    best.take(vm)
+    requests.grant(ctx, vm, best.node, RECOVERY)

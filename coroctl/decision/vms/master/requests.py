@@ -14,22 +14,19 @@ from coroctl.decision.operator_requests import ChangeKind, Verdict
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import Alarm, Answer, LogEvent, ReadDomain, StepDone, StepFailed
-from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE, START_FAILED
 from coroctl.decision.vms.master import dead_nodes
 from coroctl.decision.vms.node import live_migration, local_vms, reports, watchdog
 from coroctl.decision.vms.state import AdoptionRead, Waiting
 from coroctl.decision.vms.types import (
     EMPTY,
     NOTHING,
+    REPORTS_MAX,
     Adopted,
     Forgotten,
-    GivenUp,
     Granted,
     ManagedVm,
     MoveRequested,
     Position,
-    Report,
-    Reported,
     Seen,
     VmStatus,
     Wanted,
@@ -46,8 +43,6 @@ STEP_US = 30 * SECOND
 """A promotion does not wait longer for its inventory."""
 PAUSE_US = 10 * SECOND
 REMEMBERED = 256
-GIVEN_UP = {Seen.FAILED: START_FAILED, Seen.LEFT: MOVED_LIVE}
-"""Why a VM was given up, by the state that its owner reported; for every other state: it was moved."""
 
 
 # Requests
@@ -138,11 +133,16 @@ def misfit(vm: ManagedVm, node: NodeId, vm_status: VmStatus | None, epoch: int, 
         return "that node has no hypervisor"
     if suspended:
         return "that node is suspended"
-    if vm_status.obeys.epoch != epoch:
+    if vm_status.obeys.epoch != epoch or may_have_leftover(vm, node, vm_status):
         return "that node has not caught up with the inventory"
     # A copy that has arrived has its memory already.
     enough = vm_status.free_mib >= vm.memory_mib or (vm.seen is Seen.LEFT and node == vm.to)
     return "" if enough else "that node has not enough free memory"
+
+
+def may_have_leftover(vm: ManagedVm, node: NodeId, vm_status: VmStatus) -> bool:
+    """M7: return True if a former owner may still have the VM's definition, and would take it for the current one."""
+    return vm.node == NOBODY and vm.seen_on == node and vm_status.obeys < vm.grant
 
 
 def vm_status_of(ctx: VmStepContext, node: NodeId) -> VmStatus | None:
@@ -263,36 +263,6 @@ def note_behind(ctx: VmStepContext) -> None:
         ctx.alarm(Alarm.BEHIND, node)
 
 
-# Reports
-
-
-def take_reports(ctx: VmStepContext) -> None:
-    """Record in the inventory what owners report of their VMs. Only reports of the grant in force count (M2 a)."""
-    if not replication.leads(ctx):
-        return
-    reports_of = {node: fact.vm_status.reports for node, fact in replication.heard(ctx).items()}
-    reports_of[ctx.instance.node] = reports.reports(ctx)
-    for node, said in sorted(reports_of.items()):
-        for report in said:
-            take_report(ctx, node, report)
-
-
-def take_report(ctx: VmStepContext, node: NodeId, report: Report) -> None:
-    vm = ctx.inventory.vms.get(report.name)
-    if vm is None or (vm.node, vm.grant) != (node, report.grant):
-        return
-    if report.given_up:
-        why = GIVEN_UP.get(report.seen, MOVED)
-        replication.make(ctx, GivenUp(report.name, report.seen, why))
-        ctx.log(LogEvent.GIVEN_UP, report.name, node, why)
-    elif report.stayed > NOTHING:
-        if report.stayed == vm.live:
-            replication.make(ctx, MoveRequested(report.name, NOBODY, why=report.why))
-            ctx.log(LogEvent.STAYED, report.name, node, report.why)
-    elif (report.seen, node) != (vm.seen, vm.seen_on):
-        replication.make(ctx, Reported(report.name, report.seen))
-
-
 def grant(ctx: VmStepContext, vm: ManagedVm, node: NodeId, why: str) -> None:
     """M2: make a node the owner of a VM that no node owns. The new owner starts it once this is acknowledged."""
     replication.make(ctx, Granted(vm.name, node, why))
@@ -357,6 +327,7 @@ def own_vm_status(ctx: VmStepContext) -> VmStatus:
     nothing = ctx.local.domains is None and ctx.inventory.position == NOTHING
     if not replication.keeps(ctx) and not leads and nothing and not said and not watchdog_us:
         return EMPTY
+    own_reports = reports.reports(ctx)
     return VmStatus(
         replication.advertised_position(ctx),
         ctx.inventory.position if leads else NOTHING,
@@ -365,9 +336,10 @@ def own_vm_status(ctx: VmStepContext) -> VmStatus:
         reports.processes(ctx),
         bool(ctx.local.remembered.paused),
         ctx.local.free_mib,
-        reports.reports(ctx),
+        own_reports,
         watchdog_us,
         ctx.instance.leaving and not ctx.local.commands,
         said,
         tuple(wait for _, wait in sorted(ctx.fences.waits.items())),
+        reports.first_notices(ctx, REPORTS_MAX - len(own_reports)),
     )

@@ -15,8 +15,9 @@ from typing import TYPE_CHECKING
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms.actions import LogEvent
+from coroctl.decision.vms.node import definitions
 from coroctl.decision.vms.state import OutgoingMigration
-from coroctl.decision.vms.types import NOTHING, WHY_MAX, Domain, ManagedVm, Seen
+from coroctl.decision.vms.types import NOTHING, Domain, ManagedVm, Seen, shortened
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.state import VmStepContext
@@ -46,12 +47,22 @@ def departs(ctx: VmStepContext, vm: ManagedVm) -> bool:
 
 
 def waits(ctx: VmStepContext, vm: ManagedVm) -> bool:
-    """Return True if the target is not ready yet. After READY_US the migration has failed."""
-    if is_ready(ctx, vm):
+    """Return True if the target or the inventory is not ready yet. After READY_US the migration has failed."""
+    if not is_ready(ctx, vm):
+        why = f"node {vm.to} is not heard, or does not follow the inventory"
+    elif definitions.differs(ctx, vm):
+        why = "the master has not stored its changed definition"
+    else:
         return False
-    if ctx.is_due(ctx.local.departures[vm.name].since + READY_US):
-        stay(ctx, vm.name, f"node {vm.to} is not heard, or does not follow the inventory")
+    if not may_wait(ctx, vm):
+        stay(ctx, vm.name, why)
     return True
+
+
+def may_wait(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """Return True if the migration was asked for less than READY_US ago."""
+    known = ctx.local.departures.get(vm.name)
+    return known is not None and not ctx.is_due(known.since + READY_US)
 
 
 def is_ready(ctx: VmStepContext, vm: ManagedVm) -> bool:
@@ -64,7 +75,7 @@ def stay(ctx: VmStepContext, name: str, why: str) -> None:
     """M6 (c): record that the migration has failed and why; it is not tried again for this request."""
     known = ctx.local.departures.get(name)
     if known is not None and not known.stayed:
-        failed = known._replace(stayed=why[:WHY_MAX] or "for no reason that is known")
+        failed = known._replace(stayed=shortened(why) or "for no reason that is known")
         ctx.local = ctx.local._replace(departures={**ctx.local.departures, name: failed})
         ctx.log(LogEvent.STAYED, name, detail=failed.stayed)
 
@@ -111,12 +122,12 @@ def is_expected(ctx: VmStepContext, vm: ManagedVm, domain: Domain) -> bool:
 
 
 def is_leftover(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> bool:
-    """Return True if a migration has left a paused process of this node's own VM here.
+    """Return True if this node's own VM was here before its grant: as a migration's paused copy, or only defined.
 
     That is so if this node has not reported on the VM since it became the owner: then neither corolistener nor an
-    operator has paused it.
+    operator has paused it, and its definition may be older than the inventory's (M7).
     """
-    if domain is None or domain.seen is not Seen.PAUSED or vm.name in ctx.local.remembered.paused:
+    if domain is None or domain.seen not in (Seen.PAUSED, Seen.OFF) or vm.name in ctx.local.remembered.paused:
         return False
     return vm.seen_on != ctx.instance.node
 

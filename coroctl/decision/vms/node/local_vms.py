@@ -14,9 +14,21 @@ from typing import TYPE_CHECKING
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
-from coroctl.decision.vms.actions import Alarm, Command, LogEvent, RememberedVms, StoreRememberedVms, VmCommand
-from coroctl.decision.vms.node import live_migration
-from coroctl.decision.vms.types import NOTHING, RECOVERY, UNKNOWN_COUNT, Domain, ManagedVm, Position, Seen, Wanted
+from coroctl.decision.vms.actions import Alarm, Command, LogEvent, VmCommand
+from coroctl.decision.vms.node import definitions, live_migration
+from coroctl.decision.vms.node.remembered import forget_paused, store_remembered
+from coroctl.decision.vms.state import Released
+from coroctl.decision.vms.types import (
+    NOTHING,
+    RECOVERY,
+    UNKNOWN_COUNT,
+    Domain,
+    ManagedVm,
+    Position,
+    Seen,
+    Wanted,
+    shortened,
+)
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.state import VmStepContext
@@ -25,13 +37,13 @@ AGAIN_US = 10 * SECOND
 """The same command is not repeated for a VM before this time has passed."""
 PAUSE_AGAIN_US = SECOND // 2
 """This time for a pause: it is urgent, but one that fails at once must not be repeated without end."""
-STORE_AGAIN_US = SECOND
 STORED_US = SECOND // 2
 """A pause waits that long for its note: a disk that hangs or is full must not keep VMs running."""
 LATE_US = SECOND // 10
 LIVE = frozenset({Seen.RUNNING, Seen.PAUSED})
 ENDED = {
     VmCommand.START: LogEvent.STARTED,
+    VmCommand.DEFINE: LogEvent.DEFINED,
     VmCommand.STOP: LogEvent.STOPPED,
     VmCommand.PAUSE: LogEvent.PAUSED,
     VmCommand.RESUME: LogEvent.RESUMED,
@@ -189,7 +201,11 @@ def start_or_resume(ctx: VmStepContext, vm: ManagedVm) -> None:
     if vm.name in ctx.local.given_up:
         return
     if vm.to not in (NOBODY, ctx.instance.node) and vm.live == NOTHING:
-        stop_and_release(ctx, vm, seen)
+        # M7: a VM that runs is not stopped for a move that would lose its definition.
+        if seen is Seen.OFF or not definitions.differs(ctx, vm):
+            stop_and_release(ctx, vm, seen)
+        elif vm.name in ctx.local.remembered.paused:
+            keep_running(ctx, vm, domain)
     elif live_migration.departs(ctx, vm) or live_migration.has_left(vm, domain):
         migrate_away(ctx, vm, domain)
     else:
@@ -201,7 +217,8 @@ def keep_running(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> No
     seen = domain.seen if domain is not None else Seen.OFF
     if live_migration.is_leftover(ctx, vm, domain):
         if not arriving(ctx, vm):
-            give_command(ctx, VmCommand.RESUME if live_migration.arrived(ctx, vm) else VmCommand.DESTROY, vm)
+            goes_on = seen is Seen.PAUSED and live_migration.arrived(ctx, vm)
+            give_command(ctx, VmCommand.RESUME if goes_on else VmCommand.DESTROY, vm)
     elif live_migration.is_stuck(vm, domain):
         give_command(ctx, VmCommand.RESUME, vm)
     elif seen in LIVE and vm.name in ctx.local.remembered.paused and not arriving(ctx, vm):
@@ -209,6 +226,8 @@ def keep_running(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> No
         give_command(ctx, VmCommand.RESUME, vm)
     elif seen is Seen.OFF and vm.wanted is Wanted.RUNNING and not ctx.instance.leaving:
         give_command(ctx, VmCommand.START, vm)
+    elif domain is None and vm.wanted is Wanted.OFF and vm.seen_on == ctx.instance.node:
+        give_command(ctx, VmCommand.DEFINE, vm)
 
 
 def migrate_away(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> None:
@@ -238,9 +257,9 @@ def stop_and_release(ctx: VmStepContext, vm: ManagedVm, seen: Seen) -> None:
         give_up(ctx, vm, Seen.OFF)
 
 
-def give_up(ctx: VmStepContext, vm: ManagedVm, seen: Seen) -> None:
+def give_up(ctx: VmStepContext, vm: ManagedVm, seen: Seen, why: str = "") -> None:
     """Never start the VM again under this grant. `seen`: what became of it: off, failed or left."""
-    given_up = {**ctx.local.given_up, vm.name: (vm.grant, seen)}
+    given_up = {**ctx.local.given_up, vm.name: Released(vm.grant, seen, shortened(why))}
     ctx.local = ctx.local._replace(given_up=given_up)
     forget_paused(ctx, vm.name)
 
@@ -253,7 +272,7 @@ def forget_given_up(ctx: VmStepContext) -> None:
     departing = {name: one for name, one in departing.items() if vms[name].live == one.live}
     if len(departing) < len(ctx.local.departures):
         ctx.local = ctx.local._replace(departures=departing)
-    kept = {name: one for name, one in given_up.items() if name in vms and vms[name].grant == one[0]}
+    kept = {name: one for name, one in given_up.items() if name in vms and vms[name].grant == one.grant}
     if len(kept) < len(given_up):
         ctx.local = ctx.local._replace(given_up=kept)
 
@@ -300,26 +319,35 @@ def ended(ctx: VmStepContext, number: int, why: str | None) -> None:
         elif command is VmCommand.RESUME:
             resumed(ctx, found)
         if command is not VmCommand.START:
-            again = {name: one for name, one in local.again.items() if name != found}
-            ctx.local = ctx.local._replace(again=again)
+            allow_again(ctx, found)
         return
     ctx.log(LogEvent.COMMAND_FAILED, found, detail=f"{command.value}: {why}")
     vm = ctx.inventory.vms.get(found)
     if command is VmCommand.START and vm is not None and vm.node == ctx.instance.node:
         if is_off(ctx, vm):
-            give_up(ctx, vm, Seen.FAILED)
+            give_up(ctx, vm, Seen.FAILED, why)
+            allow_again(ctx, found)  # the master decides when
     elif command is VmCommand.MIGRATE:
-        # The next request for a migration is a new one, and is not delayed.
-        ctx.local = ctx.local._replace(again={name: one for name, one in ctx.local.again.items() if name != found})
+        allow_again(ctx, found)  # the next request for a migration is a new one
         not_copied(ctx, found, why)
     else:
         ctx.alarm(Alarm.COMMAND, found, f"{command.value}: {why}")
 
 
+def allow_again(ctx: VmStepContext, name: str) -> None:
+    """Let the VM's last command be given again without a delay."""
+    ctx.local = ctx.local._replace(again={other: one for other, one in ctx.local.again.items() if other != name})
+
+
 def not_copied(ctx: VmStepContext, name: str, why: str) -> None:
-    """M6 (c): after a failed migration the VM stays here, unless it is off, for whatever reason."""
+    """M6 (c): after a failed migration the VM stays here, unless it is off, for whatever reason.
+
+    The driver refuses to begin if it finds that the definition has just changed. Then the migration waits for M7.
+    """
     vm = ctx.inventory.vms.get(name)
-    if vm is not None and not is_off(ctx, vm):
+    if vm is None or is_off(ctx, vm):
+        return
+    if not (definitions.differs(ctx, vm) and live_migration.may_wait(ctx, vm)):
         live_migration.stay(ctx, name, why)
 
 
@@ -352,38 +380,3 @@ def is_off(ctx: VmStepContext, vm: ManagedVm) -> bool:
     """Return True if the hypervisor shows the VM as off; an operator may have started it meanwhile."""
     domain = domain_of(ctx, vm)
     return ctx.local.domains is not None and (domain is None or domain.seen is Seen.OFF)
-
-
-# Notes
-
-
-def forget_paused(ctx: VmStepContext, name: str) -> None:
-    """Remove the note that corolistener has paused the VM."""
-    remembered = ctx.local.remembered
-    if name in remembered.paused:
-        ctx.local = ctx.local._replace(remembered=remembered._replace(paused=remembered.paused - {name}))
-
-
-def store_remembered(ctx: VmStepContext) -> None:
-    """Store the names on the disk if they have changed. A pause is stored before it is commanded."""
-    local = ctx.local
-    if replication.caught_up(ctx) and not ctx.facts.suspended:
-        names = frozenset(vm.name for vm in owned(ctx))
-        foreign_names = ctx.inventory.vms.keys() - names
-        ctx.local = local = local._replace(remembered=RememberedVms(names, local.remembered.paused - foreign_names))
-    if local.storing or local.remembered == local.stored or not ctx.is_due(local.store_again_at):
-        return
-    number = ctx.number()
-    ctx.local = local._replace(storing=number, storing_what=local.remembered)
-    ctx.do(StoreRememberedVms(number, local.remembered))
-
-
-def remembered_stored(ctx: VmStepContext, number: int, *, well: bool) -> None:
-    """Record that the names are stored, or must be stored again."""
-    local = ctx.local
-    if number != local.storing:
-        return
-    if well:
-        ctx.local = local._replace(storing=0, stored=local.storing_what)
-    else:
-        ctx.local = local._replace(storing=0, store_again_at=ctx.now + STORE_AGAIN_US)

@@ -4,38 +4,62 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.vms.node import live_migration
+from coroctl.decision.vms.node import definitions, live_migration
 from coroctl.decision.vms.node.local_vms import LIVE, domain_of, owned
-from coroctl.decision.vms.types import REPORTS_MAX, UNKNOWN_COUNT, ManagedVm, Report, Seen
+from coroctl.decision.vms.types import (
+    NOTICES_MAX,
+    REPORTS_MAX,
+    UNKNOWN_COUNT,
+    ManagedVm,
+    Notice,
+    Report,
+    Seen,
+    shortened,
+)
 
 if TYPE_CHECKING:
-    from coroctl.decision.vms.state import VmStepContext
+    from coroctl.decision.vms.state import LocalVms, MasterState, VmStepContext
 
 
 def reports(ctx: VmStepContext) -> tuple[Report, ...]:
-    """Return reports of this node's own VMs for which the inventory says otherwise, REPORTS_MAX at most."""
-    found = []
-    for vm in owned(ctx):
-        report = report_of(ctx, vm)
-        if report is not None:
-            found.append(report)
-        if len(found) >= REPORTS_MAX:
-            break
-    return tuple(found)
+    """Return reports of this node's own VMs for which the inventory says otherwise, REPORTS_MAX at most.
+
+    Those that only tell of a changed definition come last: a master of an earlier release never takes them.
+    """
+    found = [report for vm in owned(ctx) if (report := report_of(ctx, vm)) is not None]
+    return tuple(sorted(found, key=lambda one: one.redefined and not one.given_up)[:REPORTS_MAX])
 
 
 def report_of(ctx: VmStepContext, vm: ManagedVm) -> Report | None:
     """Return the report of one VM; None if there is nothing to report."""
-    if vm.name in ctx.local.given_up:
-        return Report(vm.name, vm.grant, ctx.local.given_up[vm.name][1], given_up=True)
+    released = ctx.local.given_up.get(vm.name)
+    if released is not None:
+        # A live migration has taken the definition along, and the guest is silent until it is granted.
+        redefined = released.seen is not Seen.LEFT and definitions.differs(ctx, vm)
+        return Report(vm.name, vm.grant, released.seen, given_up=True, why=released.why, redefined=redefined)
     domain = domain_of(ctx, vm)
     if vm.name in ctx.local.commands or live_migration.is_leftover(ctx, vm, domain):
         return None
+    if ctx.local.domains is None and vm.seen_on != ctx.instance.node:
+        return None  # there may be a leftover, which is only recognized until the first report
     seen, why = seen_of(ctx, vm), live_migration.stayed(ctx, vm)
     if why and not live_migration.is_stuck(vm, domain):
         return Report(vm.name, vm.grant, seen, stayed=vm.live, why=why)
-    changed = (seen, ctx.instance.node) != (vm.seen, vm.seen_on)
-    return Report(vm.name, vm.grant, seen) if changed else None
+    if (seen, ctx.instance.node) != (vm.seen, vm.seen_on):
+        return Report(vm.name, vm.grant, seen)
+    return Report(vm.name, vm.grant, seen, redefined=True) if definitions.differs(ctx, vm) else None
+
+
+def notices(master: MasterState, local: LocalVms) -> list[Notice]:
+    """Return all that this node has to tell operators about VMs, the worst first."""
+    waiting = sorted((name, one) for name, one in master.unplaced.items() if one.why)
+    return [*(Notice(name, one.why, unplaced=True, retry_s=one.retry_s) for name, one in waiting), *local.warnings]
+
+
+def first_notices(ctx: VmStepContext, room: int) -> tuple[Notice, ...]:
+    """Return the notices for a heartbeat that has room for so many."""
+    first = notices(ctx.master, ctx.local)[: min(room, NOTICES_MAX)]
+    return tuple(one._replace(text=shortened(one.text)) for one in first)
 
 
 def seen_of(ctx: VmStepContext, vm: ManagedVm) -> Seen:

@@ -159,7 +159,7 @@ def test_row_26_a_stopped_daemon_recovers_nothing(vm_cluster: VmCluster) -> None
 
 
 @pytest.mark.slow
-def test_row_23_a_machine_that_starts_nowhere_is_left_for_the_operator(vm_cluster: VmCluster) -> None:
+def test_row_23_a_machine_that_starts_nowhere_is_an_alarm_until_it_does(vm_cluster: VmCluster) -> None:
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
     others = [name for name in cluster.lab.names if name != victim]
     for name in others:
@@ -173,8 +173,6 @@ def test_row_23_a_machine_that_starts_nowhere_is_left_for_the_operator(vm_cluste
     finally:
         for name in others:
             cluster.lab.run(name, "umount", QEMU)
-    for name in names:
-        assert vm_cluster.order("machine", "move", name, others[0])
     vm_cluster.wait_elsewhere(names, victim)
     cluster.lab.start(victim)
     vm_cluster.wait_nothing_of(names, victim)

@@ -1,0 +1,224 @@
+"""Reads and writes whole definitions on this node (M7 of docs/vms.md): in libvirt, and in the files beside it.
+
+Nothing is overwritten or removed of which the inventory may lack a copy; it is kept in an archive first. Every method
+ends in bounded time, and raises HypervisorError or HypervisorUnknown. Calls about one VM are made one after the other.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections import defaultdict
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
+
+from coroctl.daemon.event_log.entries import Level
+from coroctl.daemon.hypervisor import libvirt_metadata, state_files
+from coroctl.daemon.hypervisor.definition import SNAPSHOT, Definition, Record, StateCopy, from_text
+from coroctl.daemon.hypervisor.interface import HypervisorError, HypervisorUnknown
+from coroctl.daemon.hypervisor.libvirt_session import Session
+from coroctl.daemon.hypervisor.requirements import hot_plugged_disks
+from coroctl.daemon.hypervisor.vm_files import VmFiles
+from coroctl.daemon.worker_thread import on_thread
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncIterator, Callable
+
+    from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
+    from coroctl.daemon.hypervisor.libvirt_metadata import Metadata
+    from coroctl.daemon.master_resources import Note
+    from coroctl.decision.vms.types import ManagedVm
+
+T = TypeVar("T")
+
+FILES_S = 5.0
+DEFINITION_KEPT, STATE_KEPT = "machine-definition-kept", "machine-state-kept"
+
+
+class Reading(NamedTuple):
+    definition: Definition
+    warnings: tuple[str, ...]
+    """What of the VM would be lost in a move or a recovery."""
+
+
+class FileCalls:
+    """Runs calls that may hang on a file system on threads; while one hangs, no other is begun for the same key."""
+
+    def __init__(self) -> None:
+        self._calls: dict[str, asyncio.Future[object]] = {}
+
+    async def __call__(self, key: str, work: Callable[[], T]) -> T:
+        if (former := self._calls.get(key)) is not None:
+            await asyncio.wait({former}, timeout=FILES_S)
+        if key not in self._calls:
+            answer = on_thread(f"files: {key}", work)
+            self._calls[key] = answer  # type: ignore[assignment]
+            answer.add_done_callback(lambda _: (self._calls.pop(key), answer.exception()))
+            await asyncio.wait({answer}, timeout=FILES_S)
+            if answer.done():
+                try:
+                    return answer.result()
+                except OSError as error:
+                    raise HypervisorError(str(error)) from None
+        raise HypervisorError(f"the file system has not answered within {FILES_S:g} s")
+
+
+class DefinitionStore:
+    def __init__(self, driver: Libvirt, folder: Path, note: Note) -> None:
+        self._driver = driver
+        self._files = VmFiles(folder)
+        self._note = note
+        self._on_disk = FileCalls()
+        self._locks: dict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._leaving: set[str] = set()
+        """VMs whose snapshot records must stay out of libvirt for now."""
+        self._arrived: dict[str, tuple[Record, ...]] = {}
+        """Pending records that are not in their file, by UUID."""
+        self._copies: dict[Path, tuple[state_files.Stamp, StateCopy | None]] = {}
+
+    async def read(self, name: str, *, state: bool = True) -> Reading | None:
+        """Return the VM's definition; None if it is not defined. Without `state`, no file is read or written."""
+        async with self._locks[name]:
+            found = await self._metadata(name)
+            if found is None:
+                return None
+            if not state:
+                return Reading(Definition(found.xml), tuple(_warnings(found)))
+            definition, warnings = await self._complete(name, found)
+            return Reading(definition, (*warnings, *await self._add_pending(name, found.uuid)))
+
+    async def install(self, vm: ManagedVm) -> None:
+        """Define the VM as the inventory has it, unless it is defined: then the definition here is the newest."""
+        async with self._locks[vm.name]:
+            found = await self._metadata(vm.name)
+            if found is not None and found.uuid != vm.uuid:
+                raise HypervisorError(f"define {vm.name}: another VM of that name is defined here")
+            if found is not None:
+                return
+            wanted = from_text(vm.xml)
+            await self._restore_state(vm.name, wanted)
+            await self._set_pending(vm.name, vm.uuid, wanted.records)
+            await self._driver.define(vm.name, wanted.xml)
+            await self._add_pending(vm.name, vm.uuid)
+
+    async def arrived(self, vm: ManagedVm) -> None:
+        """Note the records of a VM that came by live migration; libvirt has brought everything else."""
+        if records := from_text(vm.xml).records:
+            self._arrived[vm.uuid] = records
+            with contextlib.suppress(HypervisorError):  # a full disk must not keep the guest paused
+                await self._set_pending(vm.name, vm.uuid, records)
+
+    @contextlib.asynccontextmanager
+    async def migrating(self, vm: ManagedVm) -> AsyncIterator[None]:
+        """Prepare a live migration. libvirt refuses it while it has snapshot records; they wait in a file meanwhile."""
+        try:
+            async with self._locks[vm.name]:
+                self._leaving.add(vm.name)
+                await self.make_persistent(vm.name)
+                if (found := await self._metadata(vm.name)) is not None:
+                    await self._prepare_migration(vm, (await self._complete(vm.name, found)).definition)
+            yield
+        finally:
+            self._leaving.discard(vm.name)
+
+    async def _prepare_migration(self, vm: ManagedVm, here: Definition) -> None:
+        if not here.configured_like(from_text(vm.xml)):
+            raise HypervisorError(f"migrate {vm.name}: its definition has just been changed")
+        if any(one.kind == SNAPSHOT for one in here.records):
+            await self._set_pending(vm.name, vm.uuid, here.records)
+            await self._driver.change(
+                "remove the snapshot records of", vm.name, libvirt_metadata.remove_snapshot_records
+            )
+
+    async def make_persistent(self, name: str) -> None:
+        """Define a transient VM. When its process ends, libvirt would forget it, and delete its TPM state."""
+        await self._driver.change("define", name, Session.make_persistent)
+
+    async def remove(self, vm: ManagedVm) -> None:
+        """Undefine a VM that is off. Its NVRAM and TPM state stay, for they may be on shared storage."""
+        async with self._locks[vm.name]:
+            found = await self._metadata(vm.name)
+            if found is not None:
+                here, known = (await self._complete(vm.name, found)).definition, from_text(vm.xml)
+                if not here.configured_like(known):
+                    await self._keep(vm.name, here, Level.WARNING, DEFINITION_KEPT)
+                elif here.records or not _same_content(here.state, known.state):
+                    # A next owner of an earlier release would not take the records.
+                    await self._keep(vm.name, here, Level.INFO, STATE_KEPT)
+                for copy in here.state:
+                    self._copies.pop(Path(copy.path), None)
+            await self._driver.undefine(vm.name)
+            await self._set_pending(vm.name, vm.uuid, ())
+
+    async def _metadata(self, name: str) -> Metadata | None:
+        return await self._driver.look(f"read {name}", lambda session: libvirt_metadata.read(session, name))
+
+    async def _complete(self, name: str, found: Metadata) -> Reading:
+        """Add to libvirt's answer what is in files."""
+        pending = await self._pending(name, found.uuid)
+        records = libvirt_metadata.in_order((*found.records, *pending))
+        copies, warnings = [], _warnings(found)
+        for where in state_files.paths_of(found.xml):
+            try:
+                self._copies[where.path] = await self._on_disk(str(where.path), partial(self._copy, where))
+            except HypervisorError as error:
+                warnings.append(f"its {where.what} cannot be copied to other nodes: {error}")
+            # If the files cannot be read now, the inventory keeps the last copy.
+            copies.append(self._copies.get(where.path, ((), None))[1])
+        return Reading(Definition(found.xml, records, tuple(filter(None, copies))), tuple(warnings))
+
+    def _copy(self, where: state_files.StatePath) -> tuple[state_files.Stamp, StateCopy | None]:
+        stamp = state_files.stamp([*where.files(), where.marker])
+        known = self._copies.get(where.path)
+        return known if known is not None and known[0] == stamp else (stamp, state_files.read(where))
+
+    async def _pending(self, name: str, uuid: str) -> tuple[Record, ...]:
+        return self._arrived.get(uuid) or await self._on_disk(name, partial(self._files.pending, uuid))
+
+    async def _set_pending(self, name: str, uuid: str, records: tuple[Record, ...]) -> None:
+        await self._on_disk(name, partial(self._files.set_pending, uuid, records))
+        self._arrived.pop(uuid, None)
+
+    async def _add_pending(self, name: str, uuid: str) -> tuple[str, ...]:
+        """Give libvirt the pending records, unless the VM migrates. Return a warning if libvirt refuses them."""
+        pending = await self._pending(name, uuid)
+        if not pending or name in self._leaving:
+            return ()
+        try:
+            if await self._driver.look(f"look at {name}", lambda session: session.migrates(name)):
+                return ()
+            await self._driver.change("add snapshot records to", name, partial(libvirt_metadata.add_records, pending))
+        except (HypervisorError, HypervisorUnknown) as error:
+            return (f"libvirt does not list its snapshots: {error}",)
+        await self._set_pending(name, uuid, ())
+        return ()
+
+    async def _restore_state(self, name: str, wanted: Definition) -> None:
+        copies = {one.path: one for one in wanted.state}
+        for where in state_files.paths_of(wanted.xml):
+            copy, on_disk = copies.get(str(where.path)), partial(self._on_disk, str(where.path))
+            if copy is None or not await on_disk(partial(state_files.is_outdated, where, copy)):
+                continue
+            former = await on_disk(partial(state_files.read, where))
+            if isinstance(former, StateCopy) and former.files != copy.files:
+                await self._keep(name, Definition(wanted.xml, state=(former,)), Level.INFO, STATE_KEPT)
+            await on_disk(partial(state_files.write, where, copy))
+
+    async def _keep(self, name: str, definition: Definition, level: Level, event: str) -> None:
+        path = await self._on_disk(name, partial(self._files.keep, name, definition))
+        self._note(level, event, machine=name, file=str(path))
+
+
+def _warnings(found: Metadata) -> list[str]:
+    disks = hot_plugged_disks(found.live_xml, found.xml)
+    warnings = [
+        f"disk {one} is not in its persistent definition, and would be missing after a restart" for one in disks
+    ]
+    if found.saved:
+        warnings.append("its managed save is on this node only, and would be discarded by a move or a recovery")
+    return warnings
+
+
+def _same_content(one: tuple[StateCopy, ...], other: tuple[StateCopy, ...]) -> bool:
+    return [(each.path, each.files) for each in one] == [(each.path, each.files) for each in other]

@@ -1,0 +1,113 @@
+"""Calls to libvirt about what belongs to a VM's definition: its XML, and the records of snapshots and checkpoints.
+
+Like the methods of `Session`, these functions block, and raise libvirt's own errors.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from coroctl.daemon.hypervisor.definition import CHECKPOINT, SNAPSHOT, Record, parsed
+from coroctl.daemon.hypervisor.libvirt_session import library
+from coroctl.daemon.hypervisor.requirements import Lookup
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from coroctl.daemon.hypervisor.libvirt_session import Session
+    from coroctl.daemon.hypervisor.requirements import Requirement
+
+
+class Metadata(NamedTuple):
+    uuid: str
+    xml: str
+    """For the VM's next start, passwords included."""
+    live_xml: str
+    records: tuple[Record, ...]
+    saved: bool
+    """The VM has a managed save: its memory is in a file on this node."""
+
+
+def read(session: Session, name: str) -> Metadata | None:
+    """Return what libvirt has of a VM; None if it does not know the VM."""
+    domain = session.find(name)
+    if domain is None:
+        return None
+    saved = bool(domain.hasManagedSaveImage())
+    return Metadata(domain.UUIDString(), session.xml(name), domain.XMLDesc(), _records(domain), saved)
+
+
+def _records(domain: Any) -> tuple[Record, ...]:
+    virt = library()
+    snapshots = [
+        Record(SNAPSHOT, one.getName(), one.getXMLDesc(virt.VIR_DOMAIN_SNAPSHOT_XML_SECURE), bool(one.isCurrent()))
+        for one in domain.listAllSnapshots()
+    ]
+    checkpoints = [
+        Record(CHECKPOINT, one.getName(), one.getXMLDesc(virt.VIR_DOMAIN_CHECKPOINT_XML_SECURE))
+        for one in domain.listAllCheckpoints()
+    ]
+    return in_order((*snapshots, *checkpoints))
+
+
+def in_order(records: Iterable[Record]) -> tuple[Record, ...]:
+    """Sort records the same way on every node, parents first. Of two with the same name the last one counts."""
+    by_name = {(one.kind, one.name): one for one in records}
+    parents = {key: (one.kind, parsed(one.xml).findtext("parent/name", "")) for key, one in by_name.items()}
+
+    def depth(key: tuple[str, str]) -> int:
+        steps = 0
+        while (key := parents[key]) in parents and steps < len(parents):
+            steps += 1
+        return steps
+
+    return tuple(by_name[key] for key in sorted(by_name, key=lambda key: (depth(key), key)))
+
+
+def add_records(records: tuple[Record, ...], session: Session, name: str) -> None:
+    """Tell libvirt of the snapshots and checkpoints that it does not know. No disk image is changed."""
+    virt, domain = library(), session.need(name)
+    known = {(one.kind, one.name) for one in _records(domain)}
+    for record in records:
+        if (record.kind, record.name) in known:
+            continue
+        if record.kind == CHECKPOINT:
+            domain.checkpointCreateXML(record.xml, virt.VIR_DOMAIN_CHECKPOINT_CREATE_REDEFINE)
+        else:
+            current = virt.VIR_DOMAIN_SNAPSHOT_CREATE_CURRENT if record.current else 0
+            domain.snapshotCreateXML(record.xml, virt.VIR_DOMAIN_SNAPSHOT_CREATE_REDEFINE | current)
+
+
+def remove_snapshot_records(session: Session, name: str) -> None:
+    """Make libvirt forget the VM's snapshots. No disk image is changed."""
+    virt = library()
+    whole_tree = virt.VIR_DOMAIN_SNAPSHOT_DELETE_METADATA_ONLY | virt.VIR_DOMAIN_SNAPSHOT_DELETE_CHILDREN
+    for root in session.need(name).listAllSnapshots(virt.VIR_DOMAIN_SNAPSHOT_LIST_ROOTS):
+        root.delete(whole_tree)
+
+
+def missing(wanted: set[Requirement], session: Session) -> set[Requirement]:
+    """Return the networks, storage pools and secrets that this libvirt does not have, or has not started."""
+    return {one for one in wanted if not _exists(session, one)}
+
+
+def _exists(session: Session, one: Requirement) -> bool:
+    virt = library()
+    try:
+        with session.kept_open() as connection:
+            if one.lookup is Lookup.SECRET:
+                return connection.secretLookupByUUIDString(one.key) is not None
+            find = (
+                connection.networkLookupByName if one.lookup is Lookup.NETWORK else connection.storagePoolLookupByName
+            )
+            return bool(find(one.key).isActive())
+    except virt.libvirtError as error:
+        absent = (
+            virt.VIR_ERR_NO_NETWORK,
+            virt.VIR_ERR_NO_STORAGE_POOL,
+            virt.VIR_ERR_NO_SECRET,
+            virt.VIR_ERR_NO_SUPPORT,
+        )
+        if error.get_error_code() in absent:
+            return False
+        raise

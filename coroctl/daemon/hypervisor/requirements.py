@@ -1,0 +1,143 @@
+"""What a VM's XML requires of the node that starts it, and which of the files and devices this node lacks.
+
+Only existence is checked. A file of the same name with other content on each node is not noticed.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.daemon.hypervisor.definition import parsed
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from xml.etree.ElementTree import Element
+
+SYS = Path("/sys")
+
+
+class Lookup(Enum):
+    """Where to look for a requirement."""
+
+    PATH = "path"
+    USB = "usb"
+    NETWORK = "network"
+    POOL = "pool"
+    SECRET = "secret"  # noqa: S105 - the kind of a libvirt object
+
+
+IN_LIBVIRT = frozenset({Lookup.NETWORK, Lookup.POOL, Lookup.SECRET})
+
+
+class Requirement(NamedTuple):
+    what: str
+    """For people, such as ``disk /srv/vms/web.qcow2``."""
+    lookup: Lookup
+    key: str
+    """A path, ``vendor:product``, or the name or UUID of a libvirt object."""
+
+
+_BY_ATTRIBUTE = (
+    ("devices/filesystem/source", "dir", "directory", Lookup.PATH),
+    ("devices/tpm/backend/device", "path", "TPM device", Lookup.PATH),
+    ("devices/interface[@type='network']/source", "network", "network", Lookup.NETWORK),
+    ("devices/disk//source", "pool", "storage pool", Lookup.POOL),
+    ("devices/disk//secret", "uuid", "secret", Lookup.SECRET),
+    ("devices/tpm/backend/encryption", "secret", "secret", Lookup.SECRET),
+)
+_INTERFACES = (("bridge", "bridge", "bridge"), ("direct", "dev", "interface"))
+"""The type of an interface, the attribute of its source that names a device of the node, and the word for that."""
+_BY_TEXT = ("os/loader", "os/kernel", "os/initrd", "devices/emulator")
+
+
+def requirements_of(xml: str) -> tuple[Requirement, ...]:
+    """Return each requirement once, disks first. Raises HypervisorError if the XML is not well-formed."""
+    domain = parsed(xml)
+    found = [*_disks(domain), *_host_devices(domain)]
+    for path, attribute, word, lookup in _BY_ATTRIBUTE:
+        keys = (one.get(attribute) for one in domain.iterfind(path))
+        found += [Requirement(f"{word} {key}", lookup, key) for key in keys if key]
+    for kind, attribute, word in _INTERFACES:
+        names = (one.get(attribute) for one in domain.iterfind(f"devices/interface[@type='{kind}']/source"))
+        found += [Requirement(f"{word} {name}", Lookup.PATH, f"{SYS}/class/net/{name}") for name in names if name]
+    for path in _BY_TEXT:
+        if file := domain.findtext(path, "").strip():
+            found.append(Requirement(f"{path.partition('/')[2]} {file}", Lookup.PATH, file))
+    return tuple(dict.fromkeys(found))
+
+
+def _disks(domain: Element) -> Iterator[Requirement]:
+    """Yield the images of all disks, with their backing chains as far as the XML names them."""
+    for source in domain.iterfind("devices/disk//source"):
+        path = source.get("file") or source.get("dev") or source.get("dir")
+        if path and source.get("startupPolicy") != "optional":
+            yield Requirement(f"disk {path}", Lookup.PATH, path)
+
+
+def _host_devices(domain: Element) -> Iterator[Requirement]:
+    sources = (
+        *domain.iterfind("devices/hostdev/source"),
+        *domain.iterfind("devices/interface[@type='hostdev']/source"),
+    )
+    for source in sources:
+        address, vendor, product = (source.find(tag) for tag in ("address", "vendor", "product"))
+        if source.get("startupPolicy") == "optional":
+            continue
+        if vendor is not None and product is not None:
+            ids = f"{_number(vendor, 'id'):04x}:{_number(product, 'id'):04x}"
+            yield Requirement(f"USB device {ids}", Lookup.USB, ids)
+        elif address is not None and "slot" in address.attrib:
+            parts = (_number(address, part) for part in ("domain", "bus", "slot", "function"))
+            name = "{:04x}:{:02x}:{:02x}.{:x}".format(*parts)
+            yield Requirement(f"PCI device {name}", Lookup.PATH, f"{SYS}/bus/pci/devices/{name}")
+        elif address is not None and (uuid := address.get("uuid")):
+            yield Requirement(f"mediated device {uuid}", Lookup.PATH, f"{SYS}/bus/mdev/devices/{uuid}")
+
+
+def _number(element: Element, attribute: str) -> int:
+    """Return a number that libvirt has written as ``0x1f``."""
+    return int(element.get(attribute, "0"), 16)
+
+
+def missing_on_host(wanted: set[Requirement]) -> set[Requirement]:
+    """Return the files and devices that surely do not exist. Blocks, on a hung NFS mount for ever."""
+    usb = _usb_devices() if any(one.lookup is Lookup.USB for one in wanted) else set()
+    return {
+        one
+        for one in wanted
+        if (one.lookup is Lookup.PATH and _is_missing(Path(one.key)))
+        or (one.lookup is Lookup.USB and one.key not in usb)
+    }
+
+
+def _is_missing(path: Path) -> bool:
+    try:
+        path.stat()
+    except (FileNotFoundError, NotADirectoryError):
+        return True
+    except OSError:  # qemu may be allowed to open what root is not, as with NFS's root_squash
+        return False
+    return False
+
+
+def _usb_devices() -> set[str]:
+    vendors = SYS.glob("bus/usb/devices/*/idVendor")
+    return {f"{one.read_text().strip()}:{one.with_name('idProduct').read_text().strip()}" for one in vendors}
+
+
+def hot_plugged_disks(live_xml: str, xml: str) -> list[str]:
+    """Return the targets, such as ``vdb``, of writable disks that the VM uses now and would not after a restart."""
+    kept = _writable(parsed(xml))
+    return [target for target, image in _writable(parsed(live_xml)).items() if kept.get(target) != image]
+
+
+def _writable(domain: Element) -> dict[str, tuple[str | None, ...]]:
+    found = {}
+    for disk in domain.iterfind("devices/disk"):
+        source, target = disk.find("source"), disk.find("target")
+        lasting = disk.find("readonly") is None and disk.find("transient") is None
+        if source is not None and target is not None and lasting:
+            found[target.get("dev", "")] = tuple(map(source.get, ("file", "dev", "name", "volume")))
+    return found

@@ -1,0 +1,140 @@
+"""A VM's NVRAM and TPM state as files on this node: where they are, and how they are read and written. Blocks.
+
+They may be on shared storage, where a copy from the inventory must never replace them: it can only be older. So a
+marker with a random text lies beside each, and a copy names the marker of its origin. A node that finds the same marker
+sees the very files from which the copy was read.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import grp
+import os
+import pwd
+import secrets
+import shutil
+from pathlib import Path
+from typing import NamedTuple
+
+from coroctl.daemon.hypervisor.definition import StateCopy, packed, parsed, unpacked
+from coroctl.daemon.state.atomic_files import replace
+
+TPM_ROOT = Path("/var/lib/libvirt/swtpm")
+PACKED_MAX = 512 << 10
+"""The most that one copy may add to the inventory. OVMF's variables take 1 to 60 KiB, a TPM's state less than 10."""
+READS = 3
+
+Stamp = tuple[tuple[int, int, int] | None, ...]
+
+
+class StatePath(NamedTuple):
+    what: str
+    """``NVRAM`` or ``TPM state``."""
+    path: Path
+    is_directory: bool = False
+
+    @property
+    def marker(self) -> Path:
+        return self.path.with_name(f"{self.path.name}.corolistener")
+
+    def files(self) -> list[Path]:
+        """Return the files that exist, without swtpm's lock and the files that it is still writing."""
+        if not self.is_directory:
+            return [self.path] if self.path.is_file() else []
+        found = sorted(self.path.iterdir()) if self.path.is_dir() else []
+        return [one for one in found if one.is_file() and not one.name.startswith((".", "TMP"))]
+
+
+def paths_of(xml: str) -> list[StatePath]:
+    """Return where the VM keeps its NVRAM and the state of its emulated TPM."""
+    domain, found = parsed(xml), []
+    for nvram in domain.iterfind("os/nvram"):
+        source = nvram.find("source")
+        if path := (nvram.text or "").strip() if source is None else source.get("file", ""):
+            found.append(StatePath("NVRAM", Path(path)))
+    for backend in domain.iterfind("devices/tpm/backend[@type='emulator']"):
+        source = backend.find("source")
+        if source is not None:
+            found.append(StatePath("TPM state", Path(source.get("path", "")), source.get("type") == "dir"))
+        else:
+            version = "tpm1.2" if backend.get("version") == "1.2" else "tpm2"
+            found.append(StatePath("TPM state", TPM_ROOT / domain.findtext("uuid", "") / version, is_directory=True))
+    return found
+
+
+def stamp(paths: list[Path]) -> Stamp:
+    """Return a value that changes whenever one of the files does."""
+    return tuple(map(_stamp, paths))
+
+
+def _stamp(path: Path) -> tuple[int, int, int] | None:
+    try:
+        found = path.stat()
+    except OSError:
+        return None
+    return found.st_ino, found.st_size, found.st_ctime_ns
+
+
+def read(where: StatePath) -> StateCopy | None:
+    """Return a copy; None if the VM has never been started. Raises OSError if there is state that cannot be copied."""
+    for _ in range(READS):
+        files = where.files()
+        if not files:
+            return None
+        before = stamp(files)
+        content = {one.name: packed(one.read_bytes()) for one in files}
+        if stamp(where.files()) == before:
+            if sum(map(len, content.values())) > PACKED_MAX:
+                raise OSError(f"it is larger than {PACKED_MAX >> 10} KiB when compressed")
+            return StateCopy(str(where.path), _origin(where) or _mark(where), *_owner(files[0]), content)
+    raise OSError("it changes all the time")
+
+
+def is_outdated(where: StatePath, copy: StateCopy) -> bool:
+    """Return True if the files here are missing, or are what an earlier stay of the VM on this node has left."""
+    return not where.files() or _origin(where) != copy.origin
+
+
+def write(where: StatePath, copy: StateCopy) -> None:
+    """Replace the files by the copy, durably. Raises OSError."""
+    for folder in reversed(where.path.parents):
+        if not folder.exists():
+            folder.mkdir()
+            folder.chmod(0o711)
+    if where.is_directory:
+        where.path.mkdir(mode=0o700, exist_ok=True)
+        _give(where.path, copy)
+    wanted = {where.path / Path(name).name if where.is_directory else where.path: name for name in copy.files}
+    for path, name in wanted.items():
+        replace(path, unpacked(copy.files[name]), durable=True)
+        _give(path, copy)
+    for path in set(where.files()) - wanted.keys():
+        path.unlink()
+
+
+def _origin(where: StatePath) -> str:
+    try:
+        return where.marker.read_text(errors="replace")
+    except FileNotFoundError:
+        return ""
+
+
+def _mark(where: StatePath) -> str:
+    origin = secrets.token_hex(16)
+    replace(where.marker, origin.encode(), durable=True)
+    return origin
+
+
+def _owner(path: Path) -> tuple[str, str]:
+    """Return names, since the numbers of system users differ from node to node."""
+    found = os.lstat(path)
+    try:
+        return pwd.getpwuid(found.st_uid).pw_name, grp.getgrgid(found.st_gid).gr_name
+    except KeyError:
+        return "root", "root"
+
+
+def _give(path: Path, copy: StateCopy) -> None:
+    # Unless `dynamic_ownership` is off, libvirt sets the owner itself when it starts the VM.
+    with contextlib.suppress(LookupError, PermissionError):
+        shutil.chown(path, copy.user, copy.group)

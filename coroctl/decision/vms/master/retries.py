@@ -1,0 +1,69 @@
+"""As master: VMs that no node could start. What each one waits for, its alarm, and when it is tried again.
+
+This is kept in memory only. The next master begins with the shortest pause, and learns the reason from its first try.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.decision.lease_types import NOBODY
+from coroctl.decision.settings import SECOND
+from coroctl.decision.vms import replication
+from coroctl.decision.vms.actions import Alarm
+from coroctl.decision.vms.state import Unplaced
+from coroctl.decision.vms.types import Seen, Wanted
+
+if TYPE_CHECKING:
+    from coroctl.decision.vms.state import VmStepContext
+    from coroctl.decision.vms.types import ManagedVm
+
+PAUSES_S = (2, 4, *(8,) * 20, 30, 60, 120, 300)
+"""The pauses between attempts; the last one repeats. They stay short for the first three minutes, because an NFSv4
+server releases the disk locks of a dead client after about 90 s."""
+
+
+def start_failed(ctx: VmStepContext, name: str, why: str) -> None:
+    """Note why a start has failed. If the next node has failed before, too, a new pause comes first."""
+    known = ctx.master.unplaced.get(name, Unplaced())
+    note(ctx, name, known._replace(failure=why, retry_at=0))
+
+
+def is_due(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """Return True if the pause after the VM's last failed start is over. Begin that pause if there is none yet."""
+    known = ctx.master.unplaced.get(vm.name, Unplaced())
+    if not known.retry_at:
+        pause_s = PAUSES_S[min(known.pauses, len(PAUSES_S) - 1)]
+        nodes = f"its start failed on node {', '.join(map(str, sorted(vm.tried)))}"
+        why = f"{nodes}: {known.failure}" if known.failure else nodes
+        known = Unplaced(why, known.failure, known.pauses + 1, ctx.now + pause_s * SECOND, ctx.wall_s + pause_s)
+        note(ctx, vm.name, known)
+        ctx.alarm(Alarm.NOT_PLACED, vm.name, why)
+    return ctx.is_due(known.retry_at)
+
+
+def wait_for(ctx: VmStepContext, vm: ManagedVm, why: str) -> None:
+    """Note that no node can take the VM at present. It is placed as soon as one can."""
+    known = ctx.master.unplaced.get(vm.name, Unplaced())
+    note(ctx, vm.name, known._replace(why=why, retry_at=0, retry_s=0))
+    ctx.alarm(Alarm.NOT_PLACED, vm.name, why)
+
+
+def note(ctx: VmStepContext, name: str, unplaced: Unplaced) -> None:
+    if ctx.master.unplaced.get(name) != unplaced:
+        ctx.master = ctx.master._replace(unplaced={**ctx.master.unplaced, name: unplaced})
+
+
+def forget_placed(ctx: VmStepContext) -> None:
+    """End the alarms of VMs that wait no longer. An alarm stands during a new attempt, until that has succeeded."""
+    vms = ctx.inventory.vms if replication.leads(ctx) else {}
+    kept = {name: one for name, one in ctx.master.unplaced.items() if name in vms and waits(vms[name])}
+    if len(kept) < len(ctx.master.unplaced):
+        for name in sorted(ctx.master.unplaced.keys() - kept.keys()):
+            ctx.over(Alarm.NOT_PLACED, name)
+        ctx.master = ctx.master._replace(unplaced=kept)
+
+
+def waits(vm: ManagedVm) -> bool:
+    """Return True if the VM should run and has no owner, or one that is trying again."""
+    return vm.wanted is Wanted.RUNNING and (vm.node == NOBODY or (bool(vm.tried) and vm.seen is not Seen.PAUSED))

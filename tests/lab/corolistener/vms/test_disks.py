@@ -1,0 +1,285 @@
+"""VMs with qcow2 disks, NVRAM and a TPM: what an operator does with virsh, and what a guest writes, is kept."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import json
+import struct
+import subprocess
+import time
+from typing import TYPE_CHECKING, NamedTuple
+
+import pytest
+
+from coroctl.lab.host.run import until
+from coroctl.lab.lifecycle import Wanted
+from coroctl.lab.vms import vms
+from coroctl.lab.vms.vms import SHARED
+from tests.lab.corolistener.operations.test_upgrade import GIT_ENVIRONMENT, PROGRAM, install
+from tests.lab.corolistener.vms.vm_cluster import RECOVERED_S, VmCluster
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+    from tests.lab.corolistener.cluster import Cluster
+
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(400)]
+
+FORMER_RELEASE = "ace2a5d7"
+SECTOR = 512
+STATE_FILES = "/var/lib/libvirt/qemu/nvram/vm1_VARS.fd /var/lib/libvirt/swtpm/*/tpm2/tpm2-00.permall"
+
+
+@pytest.fixture(scope="module")
+def wanted() -> Wanted:
+    return Wanted(token_ms=1000, vms=3, fencing="agent", disks=True, adopt=True)
+
+
+@pytest.fixture
+def vm_cluster(cluster: Cluster) -> VmCluster:
+    vm_cluster = VmCluster(cluster)
+    vm_cluster.make_whole()
+    cluster.checker.mark()
+    return vm_cluster
+
+
+class Vm(NamedTuple):
+    """One VM, wherever it runs."""
+
+    vm_cluster: VmCluster
+    name: str
+
+    def node(self) -> str:
+        (found,) = until(lambda: self.vm_cluster.where(self.name) or None, RECOVERED_S, f"{self.name} to run")
+        return found
+
+    def other_node(self, *but: str) -> str:
+        return next(one for one in self.vm_cluster.cluster.on() if one not in (self.node(), *but))
+
+    def shell(self, script: str) -> str:
+        return self.vm_cluster.cluster.shell(self.node(), script)
+
+    def move(self, to: str, *options: str) -> None:
+        assert self.vm_cluster.order("vm", "move", self.name, to, *options)
+        self.vm_cluster.cluster.checker.wait_running(self.name, to)
+
+    def move_cold(self, to: str) -> None:
+        """The lab's guest ignores the power button: the operator does not wait a minute for it."""
+        source, lab = self.node(), self.vm_cluster.lab
+        lab.run(source, "systemd-run", "-q", "coroctl", "vm", "move", self.name, to, "--cold", "--yes")
+        until(lambda: self.vm_cluster.picture()[self.name]["moving_to"], 60, "the move to be asked for")
+        lab.run(source, "virsh", "destroy", self.name)
+        self.vm_cluster.cluster.checker.wait_running(self.name, to)
+
+    def disks(self) -> dict[str, str]:
+        """Target -> name of the image in the shared folder."""
+        rows = (line.split() for line in self.shell(f"virsh -q domblklist {self.name}").splitlines())
+        return {target: path.removeprefix(f"{SHARED}/") for target, path in rows}
+
+    def snapshots(self) -> list[str]:
+        return self.shell(f"virsh -q snapshot-list {self.name} --name").split()
+
+    def log(self) -> bytes:
+        """The sectors that the guest has appended to its first disk, through the whole backing chain."""
+        copy = f"/tmp/{self.name}.raw"
+        image = f"{SHARED}/{self.disks()['hda']}"
+        data = bytes.fromhex(self.shell(f"qemu-img convert -U {image} {copy} && od -An -v -tx1 -N 1M {copy}"))
+        return data[SECTOR : SECTOR * int.from_bytes(data[:2], "little")]
+
+    def log_beyond(self, former: bytes) -> bytes:
+        return until(lambda: now if len(now := self.log()) > len(former) else None, 60, "the guest to write")
+
+    def check_images(self) -> None:
+        """A VM that is paused has flushed its images."""
+        node, lab = self.node(), self.vm_cluster.lab
+        images = " ".join(f"{SHARED}/{one}" for one in self.disks().values())
+        script = f"virsh -q suspend {self.name}; for one in {images}; do qemu-img check -U $one; done"
+        lab.run(node, "sh", "-ec", f"trap 'virsh -q resume {self.name}' EXIT; {script}")
+
+    def wait_stored(self, text: str) -> None:
+        """Until the replicas of all other nodes have the text in the VM's definition."""
+        lab = self.vm_cluster.lab
+        for node in set(self.vm_cluster.cluster.on()) - {self.node()}:
+            exported = lambda node=node: text in lab.run(node, "coroctl", "inventory", "export")  # noqa: E731
+            lab.until(exported, 60, f"the inventory on {node} to have {text}")
+
+
+def alarms(vm_cluster: VmCluster, node: str) -> str:
+    """The alarms about VMs that a node shows, with their advice."""
+    found = json.loads(vm_cluster.lab.ask(node, "coroctl", "status", "--json").stdout)["alarms"]
+    return "\n".join(f"{one['text']} -> {one['todo']}" for one in found if one["kind"] == "machines")
+
+
+def test_a_snapshot_a_second_disk_nvram_and_tpm_survive_moves_and_a_power_cut(vm_cluster: VmCluster) -> None:
+    vm, lab = Vm(vm_cluster, "vm1"), vm_cluster.lab
+    written = vm.log_beyond(b"")
+    vm.shell(
+        f"qemu-img create -q -f qcow2 {SHARED}/data.qcow2 1M && virsh snapshot-create-as vm1 today --disk-only"
+        f" && virsh attach-disk vm1 {SHARED}/data.qcow2 vdb --subdriver qcow2 --persistent"
+    )
+    for command in ("write -P 35 0 4k", "flush"):  # the guest has no virtio driver: its qemu writes for it
+        vm.shell(f"virsh qemu-monitor-command vm1 --hmp 'qemu-io -d virtio-disk1/virtio-backend \"{command}\"'")
+    written, state = vm.log_beyond(written), vm.shell(f"sha256sum {STATE_FILES}")
+
+    def check(disks: dict[str, str], snapshots: list[str]) -> None:
+        nonlocal written
+        assert vm.disks() == disks
+        lab.until(lambda: vm.snapshots() == snapshots, 60, f"libvirt to list {snapshots}")
+        before, written = written, vm.log_beyond(written)
+        assert written.startswith(before)
+        vm.shell(f"qemu-io -U -r -c 'read -P 35 0 4k' {SHARED}/data.qcow2")
+        assert vm.shell(f"sha256sum {STATE_FILES}") == state
+        vm.check_images()
+
+    first = vm.node()
+    vm.move(vm.other_node())
+    check({"hda": "vm1.today", "vdb": "data.qcow2"}, ["today"])
+    vm.move_cold(vm.other_node(first))
+    check({"hda": "vm1.today", "vdb": "data.qcow2"}, ["today"])
+
+    vm.shell("virsh snapshot-create-as vm1 later --disk-only --diskspec vdb,snapshot=no")
+    vm.wait_stored("vm1.later")
+    written, victim = vm.log_beyond(written), vm.node()
+    for node in set(lab.names) - {victim}:  # what earlier stays have left must not be what saves the VM
+        vm_cluster.cluster.shell(node, f"for one in {STATE_FILES}; do echo outdated >$one; done")
+    lab.kill(victim)
+    vm_cluster.cluster.checker.prove(f"{victim} was switched off")
+    vm_cluster.wait_elsewhere(("vm1",), victim)
+    check({"hda": "vm1.later", "vdb": "data.qcow2"}, ["later", "today"])
+    vm_cluster.finish(("vm1",), victim)
+
+
+@pytest.mark.slow
+def test_a_transient_vm_survives_a_live_move(vm_cluster: VmCluster) -> None:
+    vm = Vm(vm_cluster, "vm2")
+    to = vm.other_node()
+    counts = vms.writes(vm_cluster.lab.plan, vm_cluster.lab.plan.node(to)) / vm.name
+    before = counts.stat().st_size if counts.exists() else 0
+    vm.shell("virsh undefine vm2")
+    vm.move(to)
+    assert int(counts.read_bytes()[before:].split()[1], 16) > 2
+
+
+@pytest.mark.slow
+def test_a_block_commit_and_an_edit_are_kept(vm_cluster: VmCluster) -> None:
+    vm = Vm(vm_cluster, "vm2")
+    vm.shell("virsh snapshot-create-as vm2 backup --disk-only --no-metadata")
+    vm.wait_stored("vm2.backup")
+    written = vm.log_beyond(vm.log())
+    vm.shell(f"virsh blockcommit vm2 hda --active --pivot && rm {SHARED}/vm2.backup && virsh desc vm2 --config edited")
+    vm.move_cold(vm.other_node())
+    assert vm.disks() == {"hda": "vm2.qcow2"}
+    assert vm.shell("virsh desc vm2").strip() == "edited"
+    assert vm.log_beyond(written).startswith(written)
+
+
+@pytest.mark.slow
+def test_a_disk_that_other_nodes_lack_is_a_warning_and_a_failed_move_keeps_the_snapshots(vm_cluster: VmCluster) -> None:
+    vm, lab = Vm(vm_cluster, "vm3"), vm_cluster.lab
+    here, there, local = vm.node(), vm.other_node(), "/var/lib/libvirt/local.img"
+    vm.shell(
+        f"virsh snapshot-create-as vm3 kept --disk-only; truncate -s 1M {local}; virsh attach-disk vm3 {local} vdb"
+    )
+    lab.until(lambda: "disk vdb is not in its persistent definition" in alarms(vm_cluster, there), 60, "a warning")
+    vm.shell(f"virsh attach-disk vm3 {local} vdb --config")
+    warning = f"vm3 on {there}: it could not start there, for lack of disk {local}"
+    lab.until(lambda: warning in alarms(vm_cluster, here), 60, "a warning")
+    assert warning in " ".join(lab.run(here, "coroctl", "vm", "adopt", "vm3", here, "--dry-run").split())
+    assert not vm_cluster.order("vm", "move", "vm3", there)
+    assert (vm.node(), vm.snapshots()) == (here, ["kept"])
+    vm.shell("virsh detach-disk vm3 vdb --config; virsh destroy vm3")
+    lab.until(lambda: not alarms(vm_cluster, here), 60, "the warnings to end")
+
+
+@pytest.mark.slow
+def test_an_edit_that_the_inventory_never_got_is_kept_in_a_file(vm_cluster: VmCluster) -> None:
+    vm, lab = Vm(vm_cluster, "vm2"), vm_cluster.lab
+    victim, marks = vm.node(), vm_cluster.cluster.marks()
+    lab.freeze(victim, "corolistener")
+    lab.run(victim, "virsh", "desc", "vm2", "--config", "too late")
+    lab.kill(victim)
+    vm_cluster.wait_elsewhere(("vm2",), victim)
+    lab.start(victim)
+    vm_cluster.wait_nothing_of(("vm2",), victim)
+    (line,) = vm_cluster.cluster.lines(victim, "machine-definition-kept", "vm2", since=marks)
+    assert "too late" in lab.run(victim, "tar", "-xOf", line.partition("file=")[2].split()[0], "domain.xml")
+
+
+@pytest.mark.slow
+def test_a_vm_that_is_off_is_defined_on_the_node_that_it_moves_to(vm_cluster: VmCluster) -> None:
+    lab = vm_cluster.lab
+    source, target = lab.names[:2]
+    vm_cluster.cluster.shell(source, f"virsh define /dev/stdin <<'END'\n{vms.xml('spare')}END")
+    assert vm_cluster.order("vm", "adopt", "spare", source)
+    assert vm_cluster.order("vm", "move", "spare", target)
+    lab.until(lambda: "shut off" in lab.ask(target, "virsh", "domstate", "spare").stdout, 60, "it to be defined")
+    vm_cluster.wait_nothing_of(("spare",), source)
+    assert vm_cluster.order("vm", "forget", "spare")
+
+
+@contextlib.contextmanager
+def locked(image: Path) -> Iterator[None]:
+    """Hold the locks that a qemu which writes has on its image, as an NFS server does for a client that has died."""
+    with image.open("rb") as file:
+        for byte in (100, 101, 201):
+            fcntl.fcntl(file, fcntl.F_OFD_SETLK, struct.pack("hhqqi", fcntl.F_RDLCK, 0, byte, 1, 0))
+        yield
+
+
+@pytest.mark.slow
+def test_a_disk_lock_that_outlives_its_node_by_40_s_delays_the_recovery_and_no_more(vm_cluster: VmCluster) -> None:
+    vm, lab = Vm(vm_cluster, "vm3"), vm_cluster.lab
+    victim, witness, image = vm.node(), vm.other_node(), vm.disks()["hda"]
+    vm.wait_stored(image)
+    written = vm.log_beyond(b"")
+    with locked(vms.folder(lab.plan) / image):
+        lab.kill(victim)
+        died = time.monotonic()
+        vm_cluster.cluster.checker.prove(f"{victim} was switched off")
+        alarm = lab.until(lambda: alarms(vm_cluster, witness) or None, 40, "an alarm")
+        print(alarm, lab.run(witness, "coroctl", "vms"), sep="\n")
+        assert f"disk {SHARED}/{image} is locked by another process or host -> next attempt" in alarm
+        vm_cluster.cluster.checker.watch(40 - (time.monotonic() - died))
+        assert not vm_cluster.where("vm3")
+    released = time.monotonic()
+    vm_cluster.wait_elsewhere(("vm3",), victim, 15)
+    print(f"it runs {time.monotonic() - released:.1f} s after the lock has gone")
+    assert vm.log_beyond(written).startswith(written)
+    lab.until(lambda: not alarms(vm_cluster, witness), 60, "the alarm to end")
+    vm_cluster.finish(("vm3",), victim)
+
+
+@pytest.mark.slow
+def test_an_upgrade_brings_the_inventory_up_to_date(vm_cluster: VmCluster, tmp_path: Path) -> None:
+    """The owner is upgraded first: nodes of the former release decode what it reports, and store what it has read."""
+    vm, lab, cluster = Vm(vm_cluster, "vm1"), vm_cluster.lab, vm_cluster.cluster
+    archive = ["git", "-C", str(PROGRAM.parent), "archive", FORMER_RELEASE, "coroctl"]
+    found = subprocess.run(archive, env=GIT_ENVIRONMENT, capture_output=True, check=False)
+    if found.returncode:
+        pytest.skip(f"release {FORMER_RELEASE} is not here: {found.stderr.decode()}")
+    subprocess.run(["tar", "-x", "-C", tmp_path], input=found.stdout, check=True)
+
+    def change_release(node: str, program: Path) -> None:
+        install(cluster, node, program)
+        lab.run(node, "systemctl", "restart", "corolistener", timeout_s=60)
+        cluster.settle()
+
+    for node in lab.names:
+        change_release(node, tmp_path / "coroctl")
+    if vm.node() == cluster.settle():
+        assert vm_cluster.order("promote", vm.other_node())
+    vm.shell("virsh snapshot-create-as vm1 unnoticed --disk-only --no-metadata")
+    vm.shell(f"truncate -s 1M {SHARED}/hot.img; virsh attach-disk vm1 {SHARED}/hot.img vdc")
+    owner, master = vm.node(), cluster.settle()
+    change_release(owner, PROGRAM)
+    lab.until(lambda: "disk vdc" in alarms(vm_cluster, owner), 60, "a notice in the heartbeats")
+    assert not vm_cluster.order("vm", "move", "vm1", master)
+    assert "has not stored its changed definition" in str(vm_cluster.picture()["vm1"]["stayed"])
+    assert "vm1.unnoticed" not in lab.run(master, "coroctl", "inventory", "export")
+    change_release(master, PROGRAM)
+    vm.wait_stored("vm1.unnoticed")
+    change_release(vm.other_node(master), PROGRAM)
+    vm.move_cold(master)
+    assert vm.disks()["hda"] == "vm1.unnoticed"
