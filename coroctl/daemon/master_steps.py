@@ -11,7 +11,6 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from coroctl.conf.cluster import unit_names
 from coroctl.daemon import master_resources
 from coroctl.daemon.clock import TooLate, now_us
 from coroctl.daemon.event_log.entries import Level
@@ -117,7 +116,7 @@ class Master:
 
     def _service(self, name: str, former: GuardFacts) -> ServiceSet:
         """Return a service that also ends the units of the previous run, be they members or not."""
-        return ServiceSet(name, self, former.units or unit_names(former.service), shared_disk=former.shared_disk)
+        return ServiceSet(name, self, former.units, shared_disk=former.shared_disk)
 
     async def keep_units(self) -> None:
         """Hold the service's members back, and go on doing so in a task. Takes as long as systemd does."""

@@ -55,7 +55,7 @@ class Facts:
         self.lease_until = _moment(values.get("lease_until"))
         self.guard_until = _moment(values.get("guard_until"))
         self.prefix = _moment(values.get("prefix"))
-        units = values.get("units") or [values.get("service")]  # earlier releases write only "service"
+        units = values.get("units", [values.get("service")])  # earlier releases write only "service"
         self.units = [unit for unit in map(_word, units if isinstance(units, list) else ()) if unit]
         self.address = _word(values.get("address"))
         self.device = _word(values.get("device"))

@@ -108,9 +108,8 @@ class ServiceSet:
             looked_at = _reloads()
             await self.find_members()
             self._needs_reload |= drop_ins.write(self.found.names, free_others=free_others and not self.found.refusal)
-            if self._needs_reload or not {unit.Id for unit in self._not_held_back()} <= {
-                one.Id for one in self._unheeded
-            }:
+            hopeless = {unit.Id for unit in self._unheeded}  # the last reload has not helped them
+            if self._needs_reload or any(unit.Id not in hopeless for unit in self._not_held_back()):
                 await systemctl.reload()
                 self._needs_reload, looked_at = False, _reloads()
                 await self.find_members()

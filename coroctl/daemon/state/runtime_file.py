@@ -116,8 +116,8 @@ def read_facts(path: Path) -> GuardFacts:
     if not all(isinstance(text, str) for text in texts) or type(prefix) is not int or not 0 <= prefix <= MOST_PREFIX:
         return NO_FACTS
     service, address, device, lock = map(str, texts)
-    listed = document.get("units")
-    units = tuple(unit for unit in listed if isinstance(unit, str)) if isinstance(listed, list) else ()
+    listed = document.get("units", [service])  # earlier releases write only "service"
+    units = tuple(unit for unit in listed if unit and isinstance(unit, str)) if isinstance(listed, list) else ()
     return GuardFacts(service, address, prefix, device, lock, False, units, document.get("shared_disk") is True)
 
 

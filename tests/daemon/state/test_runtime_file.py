@@ -179,3 +179,13 @@ def test_the_guard_does_not_believe_what_it_reads_during_a_renewal(
     facts = guard.read(str(tmp_path))
     assert facts is not None
     assert facts.guard_until == 200_187_499
+
+
+@pytest.mark.parametrize(
+    ("more", "units"), [({}, ["corosync.service"]), ({"units": []}, [])], ids=["former", "refused"]
+)
+def test_the_service_stands_for_its_units_only_in_the_file_of_a_former_release(tmp_path, more, units):
+    """A service that was refused has no units, and must not be killed under its name."""
+    values = {"service": "corosync.service", "address": "", "prefix": 0, "device": "", "lock": "", **more}
+    (tmp_path / "run.json").write_text(json.dumps(values))
+    assert list(read_facts(tmp_path / "run.json").units) == guard.read(str(tmp_path)).units == units
