@@ -135,7 +135,9 @@ def _mastership(before: Snapshot, after: Snapshot) -> Iterator[Change]:
     begun = [one for one in new.alarms if one not in alarms]
     yield from (Change(Level.BAD, f"ALARM: {one.text}", recorded=True, alarm=True) for one in begun)
     yield from (Change(Level.GOOD, f"over: {one.text}", alarm=True) for one in alarms if one not in new.alarms)
-    yield from (Change(Level.WARNING, one.text, alarm=True) for one in new.warnings if one not in warnings)
+    for one in new.warnings:
+        if one not in warnings:
+            yield Change(Level.WARNING, one.text, recorded=one.code == "UNREACHABLE", alarm=True)
 
 
 def _vms(before: Snapshot, after: Snapshot) -> Iterator[Change]:

@@ -35,16 +35,17 @@ _AT_ONCE = 64
 class Message(NamedTuple):
     kind: int
     body: bytes
+    flags: int = 0
 
 
 def messages(datagram: bytes) -> Iterator[Message]:
     """Yield the messages in a datagram, except one that is cut off at the end."""
     at = 0
     while at + _HEADER.size <= len(datagram):
-        length, kind, *_ = _HEADER.unpack_from(datagram, at)
+        length, kind, flags, *_ = _HEADER.unpack_from(datagram, at)
         if length < _HEADER.size or at + length > len(datagram):
             return
-        yield Message(kind, datagram[at + _HEADER.size : at + length])
+        yield Message(kind, datagram[at + _HEADER.size : at + length], flags)
         at += (length + 3) & ~3
 
 

@@ -33,7 +33,9 @@ _REQUEST = 0x1
 _ACK = 0x4
 _REPLACE = 0x100
 _CREATE = 0x400
-DUMP = 0x300
+_DUMP = 0x300
+_DUMP_INTERRUPTED = 0x10
+_DUMPS = 10
 _IFA_ADDRESS = 1
 _IFA_LOCAL = 2
 _IFA_CACHEINFO = 6
@@ -74,7 +76,7 @@ NO_LINK = Link(0, up=False)
 
 def addresses(device: int = 0) -> list[Held]:
     """Return all IPv4 addresses of this node, or of one device."""
-    found = (_held(one.body) for one in exchange(_RTM_GETADDR, DUMP, _IFADDR.pack(socket.AF_INET, 0, 0, 0, 0)))
+    found = (_held(one.body) for one in dump(_RTM_GETADDR, _IFADDR.pack(socket.AF_INET, 0, 0, 0, 0)))
     return [one for one in found if one is not None and device in {0, one.device}]
 
 
@@ -83,13 +85,13 @@ def set_address(held: Held, seconds: int, *, route: bool = False) -> None:
     kind, value = (_IFA_RT_PRIORITY, _METRIC) if route else (_IFA_FLAGS, _IFA_F_NOPREFIXROUTE)
     flags = attribute(kind, struct.pack("=I", value))
     lifetime = attribute(_IFA_CACHEINFO, struct.pack("=IIII", 0, seconds, 0, 0))
-    for _ in exchange(RTM_NEWADDR, _ACK | _CREATE | _REPLACE, _address(held) + flags + lifetime):
+    for _ in _exchange(RTM_NEWADDR, _ACK | _CREATE | _REPLACE, _address(held) + flags + lifetime):
         pass
 
 
 def delete_address(held: Held) -> None:
     """Remove an address. Raises OSError with EADDRNOTAVAIL or ENODEV if it did not exist."""
-    for _ in exchange(RTM_DELADDR, _ACK, _address(held)):
+    for _ in _exchange(RTM_DELADDR, _ACK, _address(held)):
         pass
 
 
@@ -99,14 +101,14 @@ def promote_secondaries(device: int) -> None:
     body = _IFINFO.pack(socket.AF_UNSPEC, 0, device, 0, 0) + attribute(
         _IFLA_AF_SPEC, attribute(socket.AF_INET, setting)
     )
-    for _ in exchange(_RTM_SETLINK, _ACK, body):
+    for _ in _exchange(_RTM_SETLINK, _ACK, body):
         pass
 
 
 def link(name: str) -> Link:
     try:
         device = socket.if_nametoindex(name)
-        for one in exchange(_RTM_GETLINK, 0, _IFINFO.pack(socket.AF_UNSPEC, 0, device, 0, 0)):
+        for one in _exchange(_RTM_GETLINK, 0, _IFINFO.pack(socket.AF_UNSPEC, 0, device, 0, 0)):
             return link_of(one.body)
     except OSError:
         # The device may disappear between the two calls.
@@ -115,7 +117,7 @@ def link(name: str) -> Link:
 
 
 def links() -> list[Link]:
-    return [link_of(one.body) for one in exchange(_RTM_GETLINK, DUMP, _IFINFO.pack(socket.AF_UNSPEC, 0, 0, 0, 0))]
+    return [link_of(one.body) for one in dump(_RTM_GETLINK, _IFINFO.pack(socket.AF_UNSPEC, 0, 0, 0, 0))]
 
 
 def link_of(body: bytes) -> Link:
@@ -151,7 +153,16 @@ def attributes(body: bytes, at: int) -> dict[int, bytes]:
     return found
 
 
-def exchange(kind: int, flags: int, body: bytes, protocol: int = NETLINK_ROUTE) -> Iterator[Message]:
+def dump(kind: int, body: bytes, protocol: int = NETLINK_ROUTE) -> list[Message]:
+    """Return a whole list. One that has changed while it was read may lack entries, and is read again."""
+    for _ in range(_DUMPS):
+        found = list(_exchange(kind, _DUMP, body, protocol))
+        if not any(one.flags & _DUMP_INTERRUPTED for one in found):
+            break
+    return [one for one in found if one.kind != _NLMSG_DONE]
+
+
+def _exchange(kind: int, flags: int, body: bytes, protocol: int = NETLINK_ROUTE) -> Iterator[Message]:
     """Send a request, and yield the kernel's answers until it reports the end."""
     request = _HEADER.pack(_HEADER.size + len(body), kind, _REQUEST | flags, 1, 0) + body
     with socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, protocol) as route:
@@ -159,11 +170,11 @@ def exchange(kind: int, flags: int, body: bytes, protocol: int = NETLINK_ROUTE) 
         while True:
             # The kernel answers within `send`, and goes on with a dump within `recv`: there is nothing to wait for.
             for one in messages(route.recv(_DATAGRAM, socket.MSG_DONTWAIT)):
-                if one.kind == _NLMSG_DONE:
-                    return
                 if one.kind == _NLMSG_ERROR:
                     code = -struct.unpack_from("=i", one.body)[0]
                     if code:
                         raise OSError(code, os.strerror(code))
                     return
                 yield one
+                if one.kind == _NLMSG_DONE:
+                    return

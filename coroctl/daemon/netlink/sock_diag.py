@@ -9,7 +9,7 @@ import socket
 import struct
 from typing import NamedTuple
 
-from coroctl.daemon.netlink.rtnetlink import DUMP, attributes, exchange
+from coroctl.daemon.netlink.rtnetlink import attributes, dump
 
 _NETLINK_SOCK_DIAG = 4
 _SOCK_DIAG_BY_FAMILY = 20
@@ -31,7 +31,7 @@ def listeners() -> list[Listener]:
     found = []
     for family, size in ((socket.AF_INET, 4), (socket.AF_INET6, 16)):
         request = _REQUEST.pack(family, socket.IPPROTO_TCP, 1 << _TCP_LISTEN)
-        for one in exchange(_SOCK_DIAG_BY_FAMILY, DUMP, request, _NETLINK_SOCK_DIAG):
+        for one in dump(_SOCK_DIAG_BY_FAMILY, request, _NETLINK_SOCK_DIAG):
             port, address = _ANSWER.unpack_from(one.body)
             group = attributes(one.body, _ANSWER.size).get(_INET_DIAG_CGROUP_ID, bytes(8))
             found.append(Listener(socket.inet_ntop(family, address[:size]), port, struct.unpack("=Q", group)[0]))

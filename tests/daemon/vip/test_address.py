@@ -321,6 +321,24 @@ async def test_every_address_of_the_node_is_listed() -> None:
 
 
 @in_namespace
+async def test_a_list_that_changes_while_it_is_read_is_read_again():
+    cable()
+    device = rtnetlink.link(DEVICE).device
+    held = [rtnetlink.Held(device, f"10.20.{number // 200}.{number % 200 + 1}", 32) for number in range(1000)]
+    for one in held:
+        rtnetlink.set_address(one, 600)
+    read = rtnetlink.messages
+
+    def disturbed(datagram):  # in this test's own process
+        rtnetlink.messages = read
+        rtnetlink.delete_address(held.pop(0))
+        return read(datagram)
+
+    rtnetlink.messages = disturbed
+    assert {one for one in rtnetlink.addresses(device) if one.prefix == 32} == set(held)
+
+
+@in_namespace
 async def test_a_refresh_costs_little() -> None:
     cable()
     address = Address(ADDRESS, 32, DEVICE)
