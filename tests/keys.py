@@ -32,7 +32,7 @@ WHERE = {
 def table() -> str:
     """A row for each part of the console: its keys, and their names."""
     rows: dict[str, dict[str, None]] = {}
-    for key in catalogue():
+    for key in (one for one in catalogue() if one.keys):
         keys = " ".join(f"`{shown(one)}`" for one in key.keys)
         rows.setdefault(WHERE[key.owner], {})[f"{keys} {key.name or key.text.lower()}"] = None
     lines = [f"| {where} | {', '.join(entries)} |" for where, entries in rows.items()]

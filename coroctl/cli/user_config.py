@@ -1,22 +1,27 @@
 """Read the user's own configuration file, ``~/.config/coroctl/config.toml``.
 
 An error in the file is reported, and the rest of the file still applies. If the file or its read_only value cannot be
-understood, the console is read-only, because that may be what the file asked for.
+understood, the console is read-only, because that may be what the file asked for. A setting counts in whichever table
+it stands, and `-` and `_` in a name are the same.
 """
 
 from __future__ import annotations
 
 import os
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from coroctl.conf.escape import plain, quoted
 from coroctl.errors import ConfigError
 
 COLOURS = ("red", "green", "yellow", "blue", "magenta", "cyan", "white")
 THEMES = ("auto", "dark", "light")
 NAME_MAX = 24
+PROBLEMS_MAX = 20
+_SETTINGS = ("name", "colour", "read_only", "bell", "theme", "keys")
+_SPELLINGS = {"color": "colour", "readonly": "read_only"}
 
 
 class Preferences(NamedTuple):
@@ -35,6 +40,8 @@ class Preferences(NamedTuple):
     """Maps the name of a key binding, as in the table in docs/keys.md, to the key that the user wants."""
     problems: tuple[str, ...] = ()
     """What is wrong in the file, each with file, line and reason."""
+    key_lines: Mapping[str, int] = {}
+    """The line of each name in `keys`."""
 
 
 def path() -> Path:
@@ -45,34 +52,75 @@ def path() -> Path:
 
 def load(file: Path) -> Preferences:
     """Read the file; return the defaults if there is none. Never raises: errors are in `Preferences.problems`."""
-    import tomllib
-
-    text = ""
-    try:
-        text = file.read_text()
-        answer = tomllib.loads(text)
-    except FileNotFoundError:
+    if _is_absent(file):
         return Preferences()
-    except OSError as error:
-        return _unusable(file, 0, error.strerror or str(error))
-    except ValueError as error:
-        return _unusable(file, _line_of(error, text), f"not TOML: {error}")
+    from coroctl.cli.toml_file import read_toml
+
+    try:
+        values, lines = read_toml(file)
+    except ConfigError as error:
+        return Preferences(read_only=True, problems=(f"{error}; the console is read-only until that is mended",))
     good: dict[str, Any] = {}
-    problems = []
-    for key, value in answer.items():
-        reason = _wrong(key, value)
+    keys: dict[str, str] = {}
+    key_lines: dict[str, int] = {}
+    problems: list[str] = []
+    read_only = False
+    for table, typed, value in _entries(values):
+        name = _spelt(typed)
+        is_key = table == "keys" and name not in _SETTINGS
+        into, name = (keys, name.replace("_", "-")) if is_key else (good, name)
+        reason = _wrong_key(typed, value) if is_key else _wrong(name, value)
+        if not reason and into.setdefault(name, value) != value:
+            reason = f"{name} is given twice"
+        if is_key:
+            key_lines.setdefault(name, lines.get(typed, 0))
+        if _may_ask_for_read_only(name, value):
+            read_only = True
+            reason += "; the console is read-only" if reason else ""
         if reason:
-            problems.append(problem(file, key, reason))
-        else:
-            good[key] = value
-    if "read_only" in answer and "read_only" not in good:
-        good["read_only"] = True
-    return Preferences(**good, problems=tuple(problems))
+            problems.append(problem(file, lines.get(typed, 0), reason))
+    good |= {"read_only": read_only, "keys": keys}
+    return Preferences(**good, problems=tuple(problems), key_lines=key_lines)
 
 
-def _unusable(file: Path, line: int, reason: str) -> Preferences:
-    text = f"{ConfigError(str(file), line, reason)}; the console is read-only until that is mended"
-    return Preferences(read_only=True, problems=(text,))
+def _is_absent(file: Path) -> bool:
+    """Whether there is no file. A link that leads nowhere is one that cannot be read."""
+    try:
+        file.lstat()
+    except OSError as error:
+        return isinstance(error, FileNotFoundError)
+    return False
+
+
+def _spelt(name: str) -> str:
+    usual = name.strip().lower().replace("-", "_").replace(" ", "_")
+    return _SPELLINGS.get(usual, usual)
+
+
+def _entries(values: Mapping[str, Any], table: str = "") -> Iterator[tuple[str, str, Any]]:
+    """Yield table, name and value of each entry, however deep. A table with a setting's name counts as a value."""
+    for name, value in values.items():
+        inner = value if isinstance(value, list) and value else [value]
+        is_table = all(isinstance(one, dict) for one in inner)
+        if not is_table or (_spelt(name) in _SETTINGS and _spelt(name) != "keys"):
+            yield table, name, value
+        for one in inner:
+            if isinstance(one, dict):
+                yield from _entries(one, _spelt(name))
+
+
+def _may_ask_for_read_only(name: str, value: object) -> bool:
+    """Whether the entry is read_only, also misspelt, with any value but false; or such as ``mode = "read-only"``."""
+    from difflib import get_close_matches
+
+    if value is False or (name in _SETTINGS and name != "read_only" and not _wrong(name, value)):
+        return False
+    words = [re.sub("[^a-z]", "", str(one)[:64].lower()) for one in (name, value)]
+    return any("readonly" in word for word in words) or bool(get_close_matches("readonly", words, 1, 0.8))
+
+
+def _wrong_key(name: str, value: object) -> str:
+    return "" if isinstance(value, str) else f'{quoted(name)} needs a key in quotes, as in links = "L"'
 
 
 def _wrong(key: str, value: object) -> str:
@@ -82,35 +130,17 @@ def _wrong(key: str, value: object) -> str:
             return "" if isinstance(value, bool) else f"{key} must be true or false"
         case "name":
             good = isinstance(value, str) and value.isprintable() and len(value) <= NAME_MAX
-            return "" if good else f"name must be a text of at most {NAME_MAX} characters"
+            return "" if good else f"name must be a text of at most {NAME_MAX} characters, none of them invisible"
         case "colour":
             return "" if value in COLOURS else f"colour must be one of {', '.join(COLOURS)}"
         case "theme":
             return "" if value in THEMES else f"theme must be one of {', '.join(THEMES)}"
         case "keys":
-            good = isinstance(value, dict) and all(isinstance(one, str) for one in value.values())
-            return "" if good else 'keys must be a table such as [keys], with lines such as links = "L"'
+            return 'keys must be a table such as [keys], with lines such as links = "L"'
         case _:
-            known = [name for name in Preferences._fields if name != "problems"]
-            return f"unknown key {key}; known are {', '.join(known)}"
+            return f"unknown key {key[:60]}; known are {', '.join(_SETTINGS[:-1])}, and key bindings below [keys]"
 
 
-def problem(file: Path, key: str, reason: str) -> str:
-    """Return an error message about a key, with the key's line number."""
-    return str(ConfigError(str(file), _line_with(file, key), reason))
-
-
-def _line_with(file: Path, key: str) -> int:
-    """Return the number of the line that sets the key; 0 if it cannot be found."""
-    found = re.compile(rf"""\s*\[?["']?{re.escape(key)}["']?\s*[]=]""")
-    try:
-        lines = file.read_text().splitlines()
-    except (OSError, ValueError):
-        return 0
-    return next((number for number, line in enumerate(lines, 1) if found.match(line)), 0)
-
-
-def _line_of(error: ValueError, text: str) -> int:
-    """Return the line number that tomllib's error message names, else that of the last line."""
-    found = re.search(r"at line (\d+)", str(error))
-    return int(found[1]) if found else len(text.splitlines())
+def problem(file: Path, line: int, reason: str) -> str:
+    """Return an error message about a line of the file."""
+    return str(ConfigError(str(file), line, plain(reason)))

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from textual.binding import Binding
 from textual.keys import Keys, format_key
 
+from coroctl.conf.escape import quoted
 from coroctl.tui.screens.alarms import Alarms
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import ChoiceScreen
@@ -26,7 +27,7 @@ from coroctl.tui.terminal_app import TerminalApp
 from coroctl_widgets import AnnotatedText, ConfirmDialog, LiveTable, LogView
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
+    from collections.abc import Iterator, Mapping
 
     from textual.dom import DOMNode
 
@@ -58,7 +59,7 @@ class Key(NamedTuple):
     name: str
     """The binding's name in the user's file; empty if the user cannot change its keys."""
     keys: tuple[str, ...]
-    """In Textual's spelling."""
+    """In Textual's spelling. A former name has none."""
     text: str
 
 
@@ -73,6 +74,8 @@ def _keys(place: str, owner: type[DOMNode]) -> Iterator[Key]:
             for one in kind.__dict__.get("BINDINGS", ()):
                 assert isinstance(one, Binding)
                 yield Key(place, kind.__name__, one.id or "", tuple(one.key.split(",")), one.description)
+            for former, now in kind.__dict__.get("FORMER_KEYS", {}).items():
+                yield Key(place, kind.__name__, former, (), now)
 
 
 def shown(key: str) -> str:
@@ -82,16 +85,24 @@ def shown(key: str) -> str:
 
 
 def granted(bindings: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]]:
-    """Return the wishes (name -> keys, separated by commas) that can be granted, and the reasons against the others."""
+    """Return the wishes (name -> keys, separated by commas) that are granted, and what is wrong, by name.
+
+    A default never stands in the way of a wish. Two wishes for one key are both granted, and reported if they meet.
+    """
     known = catalogue()
     names = {key.name for key in known if key.name}
-    refused = {name: f"there is no key named {name!r}; see docs/keys.md" for name in bindings if name not in names}
+    wishes, wrong = {}, {}
     for name, keys in bindings.items():
-        if name not in refused and (wrong := next((key for key in _split(keys) if not _is_key(key)), None)) is not None:
-            refused[name] = f"{wrong!r} is no key"
-    while found := _clash({name: keys for name, keys in bindings.items() if name not in refused}, known):
-        refused |= found
-    return {name: ",".join(_split(keys)) for name, keys in bindings.items() if name not in refused}, refused
+        split = list(dict.fromkeys(_split(keys)))
+        if name not in names:
+            wrong[name] = f"there is no key named {quoted(name)}; see docs/keys.md"
+        elif (bad := next((key for key in split if not _is_key(key)), None)) is not None:
+            wrong[name] = f"{quoted(bad)} is no key"
+        elif "ctrl+c" in split and name != "quit":
+            wrong[name] = "'ctrl+c' always quits"
+        else:
+            wishes[name] = ",".join("comma" if key == "," else key for key in split)
+    return wishes, wrong | dict(_clashes(wishes, known))
 
 
 def _split(keys: str) -> list[str]:
@@ -105,32 +116,13 @@ def _is_key(key: str) -> bool:
     return set(modifiers) <= _MODIFIERS and (last in _NAMED or len(last) == 1 or len(format_key(last)) == 1)
 
 
-def _shared(here: Iterable[Key], screen: str) -> set[str]:
-    """Return the keys that both the screen and a widget on it have by default.
-
-    That is intended (the widget gets the key first), so it does not count as a clash.
-    """
-    sides: tuple[set[str], set[str]] = (set(), set())
-    for key in here:
-        sides[key.owner == screen].update(map(shown, key.keys))
-    return sides[0] & sides[1]
-
-
-def _clash(bindings: Mapping[str, str], known: Iterable[Key]) -> dict[str, str]:
-    """Return the first wish for a key that another binding in the same place has, with the reason, or {}."""
-    everywhere = [key for key in known if key.place == EVERYWHERE]
-    for place in PLACES:
-        here = [*everywhere, *(key for key in known if key.place == place)]
-        shared = _shared(here, PLACES[place][0].__name__)
-        for name, keys in bindings.items():
-            if name not in {key.name for key in here}:
-                continue
-            wanted = {shown(key) for key in _split(keys)}
-            own = {key.owner for key in here if key.name == name}
-            for other in here:
-                taken = {shown(key) for key in (_split(bindings[other.name]) if other.name in bindings else other.keys)}
-                if other.owner not in own:
-                    taken -= shared
-                if other.name != name and wanted & taken:
-                    return {name: f"{keys!r} is {other.text.lower()} ({other.place})"}
-    return {}
+def _clashes(wishes: Mapping[str, str], known: tuple[Key, ...]) -> Iterator[tuple[str, str]]:
+    """Yield each name whose key another wish has on the same screen, with a message. A default of both is no clash."""
+    for place in reversed(list(PLACES)):
+        defaults = {key.name: set(map(shown, key.keys)) for key in known if key.place in {place, EVERYWHERE}}
+        first: dict[str, str] = {}
+        for name in (name for name in wishes if name in defaults):
+            for key in map(shown, wishes[name].split(",")):
+                other = first.setdefault(key, name)
+                if other != name and key not in defaults[name] & defaults[other]:
+                    yield name, f"{key!r} is given to {other}, too; only one of them gets it ({place})"

@@ -60,12 +60,13 @@ class TerminalApp(App[None]):
             os.environ["COLORTERM"] = "truecolor"  # rich would convert the colours otherwise
         super().__init__(driver_class=BackpressureDriver, ansi_color=True)
         self.profile = profile
+        self.user_keys = self._normalize_keymap(profile.keys)
+        """The profile's keys in Textual's spelling, for `UserKeysScreen`."""
         self._before = tty.settings()
         self.animation_level = "none"
         self.theme = "ansi-dark"  # Textual itself paints nothing here; its other themes fill the ground
 
     def on_mount(self) -> None:
-        self.set_keymap(self.profile.keys)
         if not self.is_headless:
             tty.end_on_signals(lambda code: self.exit(return_code=code), self._before)
             tty.end_with_terminal()

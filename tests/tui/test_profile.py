@@ -12,8 +12,10 @@ from coroctl.tui import keys
 from coroctl.tui.app import Console
 from coroctl.tui.bell import REST_S, Bell
 from coroctl.tui.profile import Profile
+from coroctl.tui.screens.history import HistoryScreen
 from coroctl.tui.screens.links import Links
-from coroctl_widgets import Band, Keys, LiveTable
+from coroctl.tui.screens.overview import Overview
+from coroctl_widgets import Band, Keys, KeyTable, LiveTable
 from tests.alarms.build import NOW, THREE, WELL, changed
 from tests.tui.feeds import ByHand
 from tests.tui.test_screens import Compare, Stage
@@ -76,8 +78,10 @@ def test_no_two_bindings_of_one_place_have_one_name_and_two_meanings() -> None:
     [
         ({"links": "L"}, {}),
         ({"links": "a", "alarms": "l"}, {}),
-        ({"links": "?"}, {"links": "'?' is help (overview)"}),
-        ({"quit": "l"}, {"quit": "'l' is links (overview)"}),
+        ({"links": "?"}, {}),
+        ({"quit": "q", "promote": "b", "back": "escape", "all-rows": "escape"}, {}),
+        ({"nodes": "n", "events": "e", "whole-log": "O", "next": "right", "previous": "left"}, {}),
+        ({"links": "ctrl+c"}, {"links": "'ctrl+c' always quits"}),
         ({"link": "x"}, {"link": "there is no key named 'link'; see docs/keys.md"}),
         ({"links": "hyper+x"}, {"links": "'hyper+x' is no key"}),
         ({"links": ""}, {"links": "'' is no key"}),
@@ -88,6 +92,55 @@ def test_what_can_be_wished(wanted: dict[str, str], refused: dict[str, str]) -> 
     had, why = keys.granted(wanted)
     assert why == refused
     assert had.keys() == wanted.keys() - refused.keys()
+
+
+def test_two_wishes_for_one_key_are_granted_and_reported():
+    wanted = {"links": "L", "follow": "L"}
+    assert keys.granted(wanted) == (wanted, {"follow": "'L' is given to links, too; only one of them gets it (log)"})
+
+
+def drawn(widget):
+    return " ".join("".join(piece.text for y in range(widget.size.height) for piece in widget.line(y)).split())
+
+
+async def test_the_users_key_wins_over_a_default_and_help_and_footer_say_so():
+    stage = staged(Profile(keys={"links": "j", "alarms": "h", "copy": ":"}))
+    async with stage.console.run_test(size=(120, 40)) as pilot:
+        await stage.show(pilot, WELL)
+        footer = drawn(pilot.app.screen.query_one(Keys))
+        assert "j Links" in footer
+        assert "h Alarms" in footer
+        assert "^p Go to" in footer
+        assert "History" not in footer + drawn(pilot.app.screen.query_one("#past-title"))
+        await pilot.press("?")
+        listed = drawn(pilot.app.screen.query_one(KeyTable))
+        assert "j Links" in listed
+        assert "↓ Down" in listed
+        assert "History" not in listed
+        await pilot.press("escape", "j")
+        assert isinstance(pilot.app.screen, Links)
+
+
+async def test_a_default_keeps_its_key_where_the_users_action_is_not_available():
+    stage = staged(Profile(keys={"back": "l", "find": "l", "promote": "j", "quit": "q"}))
+    async with stage.console.run_test(size=(80, 24)) as pilot:
+        await stage.show(pilot, WELL, "j")
+        assert pilot.app.screen.query_one(LiveTable).cursor_key == "2"
+        await pilot.press("l")
+        assert isinstance(pilot.app.screen, Links)
+        await pilot.press("l")
+        assert isinstance(pilot.app.screen, Overview)
+
+
+async def test_former_names_add_a_key_and_quit_may_have_q_on_every_screen():
+    stage = staged(Profile(keys={"events": "E", "quit": "q"}))
+    async with stage.console.run_test(size=(80, 24)) as pilot:
+        await stage.show(pilot, WELL, "h")
+        assert isinstance(pilot.app.screen, HistoryScreen)
+        await pilot.press("escape", "E")
+        assert isinstance(pilot.app.screen, HistoryScreen)
+        await pilot.press("q")
+        assert pilot.app.return_code == 0
 
 
 def critical(node: int) -> Alarm:

@@ -63,5 +63,8 @@ def profile(liked: Preferences) -> Profile:
         from coroctl.tui.keys import granted
 
         keys, refused = granted(keys)
-        problems += [user_config.problem(user_config.path(), name, why) for name, why in refused.items()]
+        file = user_config.path()
+        problems += [user_config.problem(file, liked.key_lines.get(name, 0), why) for name, why in refused.items()]
+    if (more := len(problems) - user_config.PROBLEMS_MAX) > 1:
+        problems[user_config.PROBLEMS_MAX :] = [f"{user_config.path()}: {more} more problems are not shown"]
     return Profile(liked.name, liked.colour, liked.bell, liked.theme, keys, tuple(problems))

@@ -6,7 +6,7 @@ The node's ID, or the VM's name, is fixed when the action is chosen, even if the
 from __future__ import annotations
 
 import threading
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, ClassVar, Final, Protocol
 
 from textual import on
 
@@ -48,6 +48,8 @@ class Operator(Protocol):
 
 class ActionScreen(ModalPage[None]):
     """The dialog, over the screen where the action was chosen."""
+
+    FORMER_KEYS: ClassVar[Mapping[str, str]] = {"next": "down", "previous": "up"}
 
     def __init__(
         self, operator: Operator, wanted: Wanted, action: ChangeKind, names: Mapping[NodeId, str] = _NOBODY

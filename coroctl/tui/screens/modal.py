@@ -9,6 +9,7 @@ from textual.binding import Binding
 from textual.renderables.background_screen import BackgroundScreen
 from textual.screen import ModalScreen
 
+from coroctl.tui.keymap import UserKeysScreen
 from coroctl_widgets import Band
 
 if TYPE_CHECKING:
@@ -22,7 +23,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 
-class ModalPage(ModalScreen[T]):
+class ModalPage(ModalScreen[T], UserKeysScreen[T]):
     """A dialog hides the application's key bindings, so it needs its own."""
 
     BINDINGS: ClassVar[list[BindingType]] = [

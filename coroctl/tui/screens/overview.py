@@ -18,7 +18,7 @@ from coroctl_widgets import Heading, LiveTable, NodeMap, Note, TimeLines, Tone
 from coroctl_widgets.band import Form
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
     from textual.app import ComposeResult
     from textual.binding import BindingType
@@ -43,6 +43,7 @@ class Overview(NodeActing):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("slash", "filter", "Filter", show=False, key_display="/", id="filter"),
     ]
+    FORMER_KEYS: ClassVar[Mapping[str, str]] = {"nodes": "next-part", "events": "history", "whole-log": "log"}
 
     CSS = """
     #map, #also, #also-title, #own-links, #own-links-title, #guests { display: none; }
@@ -72,6 +73,7 @@ class Overview(NodeActing):
         self._links = LiveTable(links.COLUMNS, id="own-links")
         """Shown where no corolistener records a past for the time lines."""
         self._past = past
+        self._past_title = Heading("Since yesterday", id="past-title")
         self._events = LiveTable(history.BRIEF, history.recent(past, now), newest_last=True, id="events")
         self._guests = Vertical(id="guests")
         self._vms_title = Heading("VMs", id="vms-title")
@@ -93,14 +95,15 @@ class Overview(NodeActing):
         yield self._links
         with Horizontal():
             with Vertical(id="past"):
-                yield Heading("Since yesterday", Note("h", Tone.PRESS), Note(" History", Tone.DIM), id="past-title")
+                yield self._past_title
                 yield self._events
             with self._guests:
                 yield self._vms_title
                 yield self._vms
 
     def on_mount(self) -> None:
-        self._nodes_table.focus()
+        self.set_focus(self._nodes_table)
+        self._past_title.value = self._leads_to("history", "History")
         self._look_again = self.read_often(LOOK_S, self._read_vms, self._show_vms, self._wants_vms)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
@@ -154,7 +157,7 @@ class Overview(NodeActing):
         room -= height - 1
         also = overview.more(self._view, min(room - 2, 6))
         self._also_title.display = self._also.display = bool(also)
-        self._also_title.value = (Note(key_of(self, "alarms"), Tone.PRESS), Note(" Alarms", Tone.DIM))
+        self._also_title.value = self._leads_to("alarms", "Alarms")
         self._also.styles.height = max(len(also), 1)
         self._also.set_rows(also)
         room -= (len(also) + 2) * bool(also)
@@ -170,6 +173,11 @@ class Overview(NodeActing):
         if is_many:  # well nodes get half of the lines that are left, and the events the other half
             room -= (self._lines.needed + 2) * self._lines.display + (self._links.needed + 2) * has_links
             self._nodes_table.styles.height = min(self._nodes_table.needed, height + max(room, 0) // 2)
+
+    def _leads_to(self, name: str, place: str) -> tuple[Note, ...]:
+        """Return the hint at the key that opens a screen; nothing if the user has given that key away."""
+        key = key_of(self, name)
+        return (Note(key, Tone.PRESS), Note(f" {place}", Tone.DIM)) if key else ()
 
     def _wants_vms(self) -> bool:
         """Whether there are some, but not too many, and room for them."""

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
 from textual.binding import Binding
 from textual.containers import Vertical, VerticalScroll
-from textual.screen import Screen
 
 from coroctl.changes import IN_CONSOLE, ChangeKind
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeStatus, Role, label
+from coroctl.tui.keymap import UserKeysScreen
 from coroctl.tui.messages import ShellWanted, Wanted
 from coroctl.tui.presenters.band import headline
 from coroctl_widgets import Band, Keys, Note, Notes
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
     from textual.app import ComposeResult
     from textual.binding import BindingType
+    from textual.screen import Screen
 
     from coroctl.model import Node
     from coroctl.tui.view import View
@@ -44,7 +45,7 @@ def key_of(screen: Screen[Any], name: str) -> str:
     return next((screen.app.get_key_display(binding) for binding in named), "")
 
 
-class Page(Screen[None]):
+class Page(UserKeysScreen[None]):
     """A screen that follows the cluster. `view` is None until the first snapshot has arrived."""
 
     PLACE: ClassVar[str] = ""
@@ -61,7 +62,7 @@ class Page(Screen[None]):
         Binding("c", "app.open('configuration')", "Config", id="configuration"),
         Binding("x", "app.next_step", "Next step", show=False, id="next-step"),
         Binding("tab", "app.focus_next", "Next part", show=False, id="next-part"),
-        Binding("colon,ctrl+p", "app.go_to", "Go to", key_display=":", id="palette"),
+        Binding("colon,ctrl+p", "app.go_to", "Go to", id="palette"),
         Binding("question_mark", "app.help", "Help", key_display="?", id="help"),
     ]
 

@@ -1,0 +1,64 @@
+"""Apply the user's keys to the bindings of a screen.
+
+Textual's own keymap lets a widget's default hide the key that the user gave to a screen. Here the user's key wins, but
+only where and while its action is available; elsewhere the default keeps the key. Key presses, the footer and the help
+all read the same chain of bindings, so they agree.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, ClassVar, TypeVar
+
+from textual.binding import BindingsMap
+from textual.screen import Screen
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from textual.binding import Binding
+    from textual.dom import DOMNode
+
+T = TypeVar("T")
+
+
+class UserKeysScreen(Screen[T]):
+    """A screen whose bindings, and those of its widgets, follow the keys in the application's profile."""
+
+    FORMER_KEYS: ClassVar[Mapping[str, str]] = {}
+    """Names that release 0.1 had on this screen, each with the binding that gets its keys in addition."""
+
+    @property
+    def _modal_binding_chain(self) -> list[tuple[DOMNode, BindingsMap]]:
+        chain = super()._modal_binding_chain
+        wishes: Mapping[str, str] = getattr(self.app, "user_keys", {})
+        if not wishes:
+            return chain
+        bound = [(node, list(self._rebound(node, bindings, wishes))) for node, bindings in chain]
+        taken = {
+            one.key
+            for node, bindings in bound
+            for one, wins in bindings
+            if wins and self.app._check_action_state(one.action, node) is not False
+        }
+        return [
+            (node, BindingsMap(one for one, wins in bindings if wins or one.key not in taken))
+            for node, bindings in bound
+        ]
+
+    def _rebound(self, node: DOMNode, given: BindingsMap, wishes: Mapping[str, str]) -> Iterator[tuple[Binding, bool]]:
+        """Yield the node's bindings with the user's keys, and whether each wins over a default.
+
+        A key that is the binding's default anyway does not win: Esc clears a filter before it leaves the screen. The
+        application's keys do, so that ``quit = "q"`` quits on every screen.
+        """
+        defaults = {(one.id, key) for key, one in given}
+        done = set()
+        for _, one in given:
+            name = one.id or ""
+            if name not in wishes:
+                yield one, False
+            if name not in done:
+                done.add(name)
+                names = (name, *(former for former, now in self.FORMER_KEYS.items() if now == name))
+                for key in (key for each in names if each in wishes for key in wishes[each].split(",")):
+                    yield one.with_key(key), node is self.app or (name, key) not in defaults
