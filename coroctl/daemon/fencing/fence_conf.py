@@ -29,6 +29,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.fencing import agent_metadata, outlets
+from coroctl.daemon.fencing.fence_sections import OURS, Entry, Section, doubts, sections_of
 from coroctl.daemon.programs.outside_program import Said, run
 from coroctl.daemon.state.atomic_files import read_secret
 from coroctl.errors import ConfigError
@@ -41,13 +42,10 @@ if TYPE_CHECKING:
 AGENTS = Path("/usr/sbin")
 TIMEOUT_S = 60
 SIZE_MAX = 256 * 1024
+WARNINGS_MAX = 200
 
 _ALL = "*"
-_SECTION = re.compile(r"\[\s*([^\[\]]+?)\s*\]")
-_KEY = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,63}")
 _AGENT = re.compile(r"fence_[A-Za-z0-9_.-]{1,64}")
-_OURS = frozenset({"agent", "timeout_s"})
-_NOT_THEIRS = {"action": "corolistener says what is done", "option": "corolistener says what is done"}
 _SECRET = re.compile(r"pass|secret|token|community|(api|access)_?key", re.IGNORECASE)
 _PYTHON_WARNING = re.compile(r"^\S+:\d+: \w+Warning: .*\n(  .*\n?)?", re.MULTILINE)
 _LOG_TIME = re.compile(r"^\d{4}-\d\d-\d\d [\d:,]+ ", re.MULTILINE)
@@ -68,16 +66,8 @@ class Device(NamedTuple):
 
 class Fences(NamedTuple):
     devices: dict[NodeId, Device]
-    strangers: tuple[str, ...]
-    """Sections of nodes that are not, or no longer, in the cluster, each with its file and line."""
-
-
-class Entry(NamedTuple):
-    value: str
-    line: int
-
-
-Section = dict[str, Entry]
+    warnings: tuple[str, ...]
+    """Doubtful lines, and sections of nodes that are not in the cluster, each with its file and line."""
 
 
 def load_fences(path: str | Path, names: Mapping[NodeId, str]) -> Fences:
@@ -90,19 +80,19 @@ def load_fences(path: str | Path, names: Mapping[NodeId, str]) -> Fences:
 
 def parse_fences(data: bytes, file: str, names: Mapping[NodeId, str]) -> Fences:
     """Return the devices in the bytes. Raises ConfigError, which names the file as `file`."""
-    sections = _sections(data, file)
+    sections = sections_of(data, file)
+    warnings = [doubt for section in sections.values() for doubt in doubts(section, file)]
     common = sections.pop(_ALL, {})
     found: dict[NodeId, Device] = {}
-    strangers = []
     for word, (line, section) in ((word, _own(one)) for word, one in sections.items()):
         node = _node(word, names, file, line)
         if node is None:
-            strangers.append(f"{file}:{line}: [{word}]: no node of the cluster has this name or nodeid")
+            warnings.append(f"{file}:{line}: [{word}]: no node of the cluster has this name or nodeid")
             continue
         if node in found:
             raise ConfigError(file, line, f"node {node} has a section already, by its other name")
         found[node] = _device({**common, **section}, word, file, line)
-    return Fences(found, tuple(strangers))
+    return Fences(found, tuple(warnings[:WARNINGS_MAX]))
 
 
 def check_agent(agent: Path) -> str:
@@ -128,47 +118,6 @@ def _read(name: str) -> bytes:
     return data
 
 
-def _sections(data: bytes, file: str) -> dict[str, Section]:
-    """Return the sections by the word in brackets. The entry "" of each has the line where it begins."""
-    sections: dict[str, Section] = {}
-    section: Section | None = None
-    for number, line in _lines(data, file):
-        if head := _SECTION.fullmatch(line):
-            if head[1] in sections:
-                raise ConfigError(file, number, f"[{head[1]}] stands in line {sections[head[1]][''].line} already")
-            section = sections[head[1]] = {"": Entry("", number)}
-        elif section is None:
-            raise ConfigError(file, number, "a section is expected first: [NODE] or [*]")
-        else:
-            _add(section, line, file, number)
-    return sections
-
-
-def _lines(data: bytes, file: str) -> list[tuple[int, str]]:
-    found = []
-    for number, raw in enumerate(data.split(b"\n"), 1):
-        try:
-            line = raw.decode().strip()
-        except UnicodeDecodeError:
-            raise ConfigError(file, number, "this is no UTF-8 text") from None
-        if not line.isprintable():
-            raise ConfigError(file, number, "there are control characters in this line")
-        if line and not line.startswith(("#", ";")):
-            found.append((number, line))
-    return found
-
-
-def _add(section: Section, line: str, file: str, number: int) -> None:
-    key, equals, value = (part.strip() for part in line.partition("="))
-    if not equals or not _KEY.fullmatch(key):
-        raise ConfigError(file, number, "`key = value` or [NODE] is expected")
-    if key in section:
-        raise ConfigError(file, number, f"{key} stands in line {section[key].line} already")
-    if key in _NOT_THEIRS:
-        raise ConfigError(file, number, f"{key} cannot be set: {_NOT_THEIRS[key]}")
-    section[key] = Entry(value, number)
-
-
 def _own(section: Section) -> tuple[int, Section]:
     return section[""].line, section
 
@@ -187,14 +136,14 @@ def _device(section: Section, word: str, file: str, line: int) -> Device:
         raise ConfigError(file, line, f"[{word}] names no agent")
     if not (_AGENT.fullmatch(agent.value) or Path(agent.value).is_absolute()):
         raise ConfigError(file, agent.line, f"agent {agent.value!r}: fence_... or an absolute path is expected")
-    parameters = tuple((key, entry.value) for key, entry in section.items() if key and key not in _OURS)
+    parameters = tuple((key, entry.value) for key, entry in section.items() if key and key not in OURS)
     return Device(AGENTS / agent.value, _timeout(section.get("timeout_s"), file), parameters)
 
 
 def _timeout(entry: Entry | None, file: str) -> int:
     if entry is None:
         return TIMEOUT_S
-    if not entry.value.isascii() or not entry.value.isdecimal() or not 1 <= int(entry.value) <= 600:
+    if not re.fullmatch("[0-9]{1,100}", entry.value) or not 1 <= int(entry.value) <= 600:
         raise ConfigError(file, entry.line, f"timeout_s {entry.value!r}: 1 to 600 seconds are expected")
     return int(entry.value)
 

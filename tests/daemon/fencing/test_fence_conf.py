@@ -38,6 +38,42 @@ def test_a_section_wins_over_what_all_have_in_common() -> None:
     }
 
 
+FORMS = {
+    **{codec: GOOD.decode().encode(codec) for codec in ("utf-8-sig", "utf-16", "utf-16-be", "utf-32")},
+    "CRLF": GOOD.replace(b"\n", b"\r\n"),
+    "CR": GOOD.replace(b"\n", b"\r"),
+    "tabs": GOOD.replace(b"e = ", b"e\t=\t").replace(b"# ", b"#\t"),
+    "no-break spaces": GOOD.replace(b"e = ", "e\xa0=\xa0".encode()),
+    "Latin-1 in a comment": b"# f\xfcr alle\n" + GOOD,
+    "comments after tabs": GOOD.replace(b"\n", b"\t# why\n"),
+    "comments": GOOD.replace(b"]\n", b"] ; a\n").replace(b"107", b"107 # b").replace(b"lan", b"lan  # c"),
+}
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_a_typed_form_means_the_same_as_the_clean_one(form):
+    assert parse_fences(FORMS[form], "fence.conf", NAMES) == parse_fences(GOOD, "fence.conf", NAMES)
+
+
+@pytest.mark.parametrize(
+    ("key", "value", "warning"),
+    [
+        ("password", "s3#cret", ""),
+        ("password", "#s3;cret", ""),
+        ("password", '"s3 #cret"', ""),
+        ("password", "s3 #cret", "looks like a comment"),
+        ("plug", "VM #2", "looks like a comment"),
+        ("password", "'s3cret'", "the quotes are part"),
+        ("timeout-s", "900", "is spelt timeout_s"),
+    ],
+)
+def test_a_doubtful_value_reaches_the_agent_whole_and_no_warning_quotes_it(key, value, warning):
+    devices, warnings = parse_fences(f"[n7]\nagent = fence_x\n{key} = {value}".encode(), "fence.conf", NAMES)
+    assert devices[NodeId(7)] == Device(AGENTS / "fence_x", 60, ((key, value),))
+    assert len(warnings) == bool(warning)
+    assert all(one.startswith("fence.conf:3: ") and warning in one and value not in one for one in warnings)
+
+
 def test_parameters_get_into_no_traceback() -> None:
     assert "a = b" not in repr(parse_fences(GOOD, "fence.conf", NAMES))
 
@@ -59,6 +95,10 @@ def test_parameters_get_into_no_traceback() -> None:
         (b"[n7]\nagent = fence_x\ntimeout_s = 1e9", 3, "1 to 600 seconds"),
         (b"[n7]\nagent = fence_x\nip = \xff", 3, "no UTF-8"),
         (b"[n7]\nagent = fence_x\nip = a\x00b", 3, "control characters"),
+        (b"[n7]\nagent = fence_x\npassword = a\xc2\xa0b", 3, "a no-break space"),
+        (b"[n7]\nagent = fence_x\npassword = a\tb", 3, "a tab"),
+        pytest.param(b"[n7]\nagent = fence_x\ntimeout_s = " + b"9" * 5000, 3, "1 to 600 seconds", id="digits"),
+        pytest.param(b"[" + b" " * 250_000 + b"x", 1, "a section is expected first", id="blanks"),
         (b"[n7\nagent = fence_x", 1, "a section is expected first"),
     ],
 )
@@ -71,7 +111,7 @@ def test_a_mistake_is_named_with_its_line(data: bytes, line: int, reason: str) -
 def test_the_section_of_a_node_that_was_removed_does_no_harm() -> None:
     found = parse_fences(GOOD + b"[n8]\n", "fence.conf", NAMES)
     assert set(found.devices) == {NodeId(7), NodeId(13)}
-    assert found.strangers == ("fence.conf:14: [n8]: no node of the cluster has this name or nodeid",)
+    assert found.warnings == ("fence.conf:14: [n8]: no node of the cluster has this name or nodeid",)
 
 
 def test_names_that_two_nodes_have_are_no_names() -> None:
