@@ -14,14 +14,26 @@ from coroctl.conf.escape import plain
 from coroctl.conf.findings import Finding, LocalAddress, LocalFacts, Severity
 from coroctl.conf.lint_input import Rule, Subject
 from coroctl.conf.rules import RULES, TEXT_RULES
+from coroctl.conf.scanner import foreign_form
 
 if TYPE_CHECKING:
     from coroctl.conf.scanner import Problem
 
-__all__ = ["FINDINGS_MAX", "Finding", "LocalAddress", "LocalFacts", "Severity", "lint"]
+__all__ = ["FINDINGS_MAX", "Finding", "LocalAddress", "LocalFacts", "Severity", "blockers", "lint"]
 
 FINDINGS_MAX = 200
 """More findings would not help, and a megabyte of junk must not produce a million of them."""
+_NOT_BLOCKING = frozenset({"qdevice", "ip-dscp", "too-many-nodes"})
+"""Rules whose errors fail ``conf lint`` only. corolistener works with such files, and earlier releases took them."""
+
+
+def blockers(findings: Iterable[Finding]) -> list[Finding]:
+    """Return the errors that keep corolistener from starting on a file, and from accepting it."""
+    return [one for one in findings if _blocks(one)]
+
+
+def _blocks(finding: Finding) -> bool:
+    return finding.severity is Severity.ERROR and finding.code not in _NOT_BLOCKING
 
 
 def lint(data: bytes, file: str = "corosync.conf", facts: LocalFacts | None = None) -> tuple[Finding, ...]:
@@ -30,6 +42,8 @@ def lint(data: bytes, file: str = "corosync.conf", facts: LocalFacts | None = No
     If corosync cannot parse the file, only the text rules run, because the meaning of its values is unknown. Warnings
     about a line with an error are left out: they are mostly about the same fault.
     """
+    if form := foreign_form(data):
+        return (Finding(plain(file), 1, Severity.ERROR, "syntax", form),)
     document, problems = Document.survey(data, file)
     cluster = read_cluster(Document.parse(b"") if problems else document)
     subject = Subject(data, document, cluster, facts or LocalFacts())
@@ -38,7 +52,8 @@ def lint(data: bytes, file: str = "corosync.conf", facts: LocalFacts | None = No
     findings.sort(key=lambda finding: finding.line)
     wrong = {finding.line for finding in findings if finding.severity is Severity.ERROR and finding.line}
     shown = [one for one in findings if one.severity is Severity.ERROR or one.line not in wrong]
-    return tuple(shown[:FINDINGS_MAX])
+    shown.sort(key=lambda one: (not _blocks(one), one.severity is not Severity.ERROR))  # warnings must not hide errors
+    return tuple(sorted(shown[:FINDINGS_MAX], key=lambda one: one.line))
 
 
 def _syntax(file: str, problems: Iterable[Problem]) -> Iterator[Finding]:

@@ -9,6 +9,8 @@ import re
 from enum import Enum
 from typing import NamedTuple
 
+from coroctl.conf.typed_text import wide_encoding
+
 LINE_MAX = 510
 """The maximum bytes in a line without its newline: corosync reads into 512-byte buffers and refuses longer lines."""
 PATH_MAX = 253
@@ -16,6 +18,7 @@ PATH_MAX = 253
 PATH_MIN = 3
 """The minimum length of a cmap name: corosync refuses ``kk: 1`` outside a section."""
 BOM = "\ufeff"
+_NO_BREAK = "\u00a0"
 _BUFFER = 511
 _NAME = re.compile(r"[A-Za-z0-9._/:-]*")
 
@@ -62,6 +65,8 @@ def encode(text: str) -> bytes:
 
 
 def scan(data: bytes) -> tuple[Line, ...]:
+    if form := foreign_form(data):
+        return (Line(1, data, Kind.BAD, form),)
     lines: list[Line] = []
     start = 0
     number = 1
@@ -71,6 +76,15 @@ def scan(data: bytes) -> tuple[Line, ...]:
         number += raw.endswith(b"\n")
         start += len(raw)
     return tuple(lines)
+
+
+def foreign_form(data: bytes) -> str:
+    """Return why corosync can read no line of a file that looks right in an editor; empty if that is not so."""
+    if wide := wide_encoding(data):
+        return f"the file is encoded in {wide}; save it as UTF-8 without BOM"
+    if b"\n" not in data and b"\r" in data.rstrip():
+        return "lines end in CR alone; save the file with LF line ends"
+    return ""
 
 
 def too_long(section: str, name: str) -> bool:
@@ -85,6 +99,8 @@ def path_problem(section: str, key: str) -> str:
         return ""
     if BOM in path:
         return "the file starts with a byte order mark (BOM), which corosync takes for part of a name"
+    if _NO_BREAK in path:
+        return f"the name {path!a} has a no-break space; write a plain space"
     if too_long(section, key):
         return f"the name is longer than {PATH_MAX} characters with its sections"
     if len(path) < PATH_MIN:
@@ -163,4 +179,8 @@ def _strip_marks(name: bytes) -> bytes:
 def _bad(raw: bytes, number: int, reason: str) -> Line:
     if raw.startswith(encode(BOM)):
         reason = "the file starts with a byte order mark (BOM)"
+    elif encode(_NO_BREAK) in raw:
+        reason += " (the line has a no-break space; write a plain space)"
+    elif b"#" in raw:
+        reason += " (a comment must be on a line of its own)"
     return Line(number, raw, Kind.BAD, reason)

@@ -75,6 +75,10 @@ def _loose(*choices: str) -> Key:
     return Key(Type.WORD, choices=choices)
 
 
+def _qdevice_switch(*more: str) -> Key:
+    return Key(Type.WORD, choices=("on", "off", *more, "yes", "no", "1", "0"), any_case=True)
+
+
 def _number(low: int, high: int, default: int | None, unit: str = "") -> Key:
     return Key(Type.NUMBER, low, high, (), None if default is None else str(default), unit)
 
@@ -190,15 +194,15 @@ SECTIONS: dict[str, dict[str, Key]] = {
     "quorum.device.net": {
         "host": HOST,
         "port": Key(Type.NUMBER, 1, 65535),
-        "tls": _loose("on", "off", "required"),
-        "algorithm": _loose("test", "ffsplit", "2nodelms", "lms"),
+        "tls": _qdevice_switch("required"),
+        "algorithm": Key(Type.WORD, choices=("test", "ffsplit", "2nodelms", "lms")),
         "tie_breaker": TEXT,
         "connect_timeout": Key(Type.NUMBER, 1, 10**7, unit="ms"),
-        "force_ip_version": _loose("0", "4", "6"),
-        "keep_active_partition_tie_breaker": _loose("on", "off"),
+        "force_ip_version": Key(Type.WORD, choices=("0", "4", "6")),
+        "keep_active_partition_tie_breaker": _qdevice_switch(),
     },
     "quorum.device.heuristics": {
-        "mode": _loose("on", "sync", "off"),
+        "mode": _qdevice_switch("sync"),
         "interval": Key(Type.NUMBER, 1, 10**7, unit="ms"),
         "timeout": Key(Type.NUMBER, 1, 10**7, unit="ms"),
         "sync_timeout": Key(Type.NUMBER, 1, 10**7, unit="ms"),
@@ -281,6 +285,8 @@ OBSOLETE = frozenset(
 """Keys and sections of corosync 1 and 2 that have no effect in corosync 3 beside a nodelist."""
 OURS = frozenset({"corolistener", "ihttpd"})
 """The sections that only our programs use, not corosync."""
+QDEVICE_SECTIONS = ("quorum.device.net", "quorum.device.heuristics")
+"""The sections that only corosync-qdevice reads."""
 OUR_NODE_KEYS = frozenset({"prio", "replication", "suspended", "cloud_ip_dev"})
 
 

@@ -14,7 +14,7 @@ from coroctl.conf.cluster import Cluster, NodeConf, identity, read_cluster, unit
 from coroctl.conf.cmap_values import stored
 from coroctl.conf.document import Document
 from coroctl.conf.files import load
-from coroctl.conf.lint import Severity, lint
+from coroctl.conf.lint import blockers, lint
 from coroctl.conf.rules.corolistener import slack_needed_ms
 from coroctl.conf.schema import SLACK_MS
 from coroctl.daemon.peers.own_addresses import all_own, can_bind, is_own, with_zones
@@ -43,13 +43,13 @@ def identity_of(data: bytes) -> Identity:
 
 
 def insist_sound(data: bytes, name: str) -> None:
-    """Raise UnsoundFile if lint finds an error in exactly these bytes.
+    """Raise UnsoundFile if lint finds an error in exactly these bytes that bars the daemon.
 
     A running corosync aborts when it reloads certain files (a config_version that is no number, a section inside
     logger_subsys), on every node that has one: so every file must pass this check before it is put in place. And a
     daemon does not start on a file with errors, so none is handed out either.
     """
-    errors = [finding for finding in lint(data, name) if finding.severity is Severity.ERROR]
+    errors = blockers(lint(data, name))
     if errors:
         more = f" (and {len(errors) - 1} more)" if len(errors) > 1 else ""
         raise UnsoundFile(f"{errors[0]}{more}")

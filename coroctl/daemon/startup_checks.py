@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from coroctl.conf.lint import Severity, lint
+from coroctl.conf.lint import blockers, lint
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.config_files.history import History
 from coroctl.daemon.fencing.fence_conf import load_fences
@@ -91,7 +91,7 @@ def check_within_lease(paths: Paths, refused: StartRefused) -> Ready:
 
 def _examined(loaded: Loaded, conf: Path) -> Ready:
     findings = lint(loaded.data, str(conf))
-    reasons = [str(finding) for finding in findings if finding.severity is Severity.ERROR]
+    reasons = [str(finding) for finding in blockers(findings)]
     if not loaded.cluster.listener.present:
         reasons.append(f"{conf}: there is no corolistener section: this cluster is not meant to have one")
     node = _try(reasons, lambda: own_node(loaded, conf))
@@ -99,7 +99,7 @@ def _examined(loaded: Loaded, conf: Path) -> Ready:
     if reasons or node is None or keys is None:
         raise StartRefused(tuple(reasons))
     name = next((one.name for one in loaded.cluster.nodes if one.nodeid == node and one.name), str(node))
-    found = (str(finding) for finding in findings if finding.severity is Severity.WARNING)
+    found = map(str, findings)
     return Ready(loaded, node, name, keys, (*found, *_missing_here(loaded), *_not_fenced(loaded)))
 
 
@@ -134,9 +134,10 @@ def _not_fenced(loaded: Loaded) -> Iterator[str]:
         return
     names = {node.nodeid: node.name for node in loaded.cluster.nodes if node.nodeid is not None}
     try:
-        devices = load_fences(listener.fence_conf, names).devices
+        devices, warnings = load_fences(listener.fence_conf, names)
     except ConfigError as error:
         yield f"{error}: no node can be fenced"
         return
+    yield from warnings
     if missing := [name or str(node) for node, name in names.items() if node not in devices]:
         yield f"{listener.fence_conf} has no section for {', '.join(missing)}: no agent can switch that off"

@@ -18,7 +18,11 @@ SAID = {
     "m01-secauth-on-udpu": ("5: error: encryption does not exist on udpu",),
     "m02-nodeid-above-65535": tuple(f"{line}: error: nodeid 322122598" for line in (9, 14, 19)),
     "m03-interface-for-a-link-nobody-has": ("5: error: link 1 is set up here, and no node has a ring1_addr",),
-    "m04-device-and-uneven-votes": ("26: error: with nodes that do not have one vote each",),
+    "m04-device-and-uneven-votes": (
+        "26: error: with nodes that do not have one vote each",
+        "26: error: algorithm ffsplit needs votes: 1",
+        "30: error: algorithm ffsplit needs exactly one vote for each node",
+    ),
     "m06-two-node-and-tie-breaker": ("20: warning: corosync switches two_node off",),
     "m07-compression-none": ("5: error: knet_compression_model is 'none'",),
     "m08-ip-version-and-addresses": ("21: error: link 0 has IPv4 addresses, and ip_version is ipv6",),

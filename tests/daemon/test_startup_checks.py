@@ -18,7 +18,7 @@ from coroctl.daemon.peers.cluster_keys import content_of, fresh_key
 from coroctl.daemon.startup_checks import StartRefused, check, check_within_lease
 from coroctl.daemon.state.runtime_file import NO_FACTS, RunFile
 from coroctl.decision.lease_types import RuntimeState
-from tests.conf.samples import GOOD
+from tests.conf.samples import GOOD, with_keys
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -41,6 +41,11 @@ def paths(tmp_path: Path) -> Paths:
     own = GOOD.replace(b"10.0.0.7", b"localhost").replace(b"  cloud_ip:", f"  keyfile: {key}\n  cloud_ip:".encode())
     conf.write_bytes(own)
     return Paths(conf=conf, state=tmp_path, run=tmp_path)
+
+
+def test_a_quorum_device_that_cannot_start_is_only_a_warning(paths):
+    paths.conf.write_bytes(with_keys("quorum", "device {", "model: net", "votes: 1", "}", data=paths.conf.read_bytes()))
+    assert any("quorum.device.net.host is missing" in warning for warning in check(paths.conf).warnings)
 
 
 def leased(paths: Paths, until: int) -> None:

@@ -12,6 +12,8 @@ NAME_MAX = 64
 """The maximum length of a host name in Linux; corosync accepts longer ones."""
 KNET_NODEIDS = 65536
 """knet needs nodeids below this one."""
+NODES_MAX = 384
+"""corosync's PROCESSOR_COUNT_MAX."""
 _FAMILIES = {"ipv4": {4}, "ipv6": {6}}
 
 
@@ -21,6 +23,14 @@ def _no_nodelist(subject: Subject) -> Iterator[Remark]:
     if not subject.nodes:
         line = subject.line("nodelist.node")
         yield error(line, "the file lists no nodes; corosync does not start", "nodelist { node { ... } }")
+
+
+@rule("too-many-nodes")
+def _too_many(subject: Subject) -> Iterator[Remark]:
+    """Read in corosync: a link's list of members has a fixed size, and nothing checks it."""
+    if len(subject.nodes) > NODES_MAX:
+        message = f"the file lists {len(subject.nodes)} nodes; corosync has room for {NODES_MAX}"
+        yield error(subject.nodes[NODES_MAX].line, message)
 
 
 @rule("no-address")

@@ -12,7 +12,19 @@ from coroctl.conf.document import Entry, Section
 from coroctl.conf.escape import quoted
 from coroctl.conf.lint_input import Remark, Subject, address, error, rule, warning
 from coroctl.conf.rules.text import has_comment
-from coroctl.conf.schema import INTEGERS, LINKS, OBSOLETE, OURS, SECTIONS, Key, Type, integer, key_of, number
+from coroctl.conf.schema import (
+    INTEGERS,
+    LINKS,
+    OBSOLETE,
+    OURS,
+    QDEVICE_SECTIONS,
+    SECTIONS,
+    Key,
+    Type,
+    integer,
+    key_of,
+    number,
+)
 
 DEVICE_MAX = 15
 UNIT_MAX = 255
@@ -108,8 +120,18 @@ def _unknown_keys(section: Section) -> Iterator[Remark]:
             yield make(
                 entry.line,
                 f"unknown key {quoted(entry.key)}{place}",
-                _nearest(entry.key, SECTIONS.get(section.path, {})),
+                _meant(entry.key, section.path),
             )
+
+
+def _meant(key: str, section: str) -> str:
+    """Return a hint at the key that was meant: in another spelling, in another section, or a similar one."""
+    usual = key.lower().replace("-", "_")
+    if key_of(section, usual):
+        return f"it has no effect; nearest known: {usual}"
+    if homes := [path for path, keys in SECTIONS.items() if usual in keys]:
+        return f"it has no effect here; {usual} belongs in {' or '.join(homes)}"
+    return _nearest(key, SECTIONS.get(section, {}))
 
 
 @rule("obsolete")
@@ -195,14 +217,12 @@ def _value(subject: Subject) -> Iterator[Remark]:
     for _, entry, key in _known(subject):
         if entry.path == "totem.config_version" or not (entry.value or key.type in INTEGERS):
             continue
-        reason = _problem(key, entry.value)
+        reason = value_problem(key, entry.value)
         if reason:
             yield _wrong(entry, key, reason)
 
 
 def _wrong(entry: Entry, key: Key, reason: str) -> Remark:
-    if has_comment(entry.value):
-        reason = "the comment behind the value is part of it"
     message = f"{entry.key} is {quoted(entry.value)}: {reason}"
     if key.refused:
         return error(entry.line, message, "corosync does not start on it")
@@ -237,18 +257,21 @@ def _known(subject: Subject) -> Iterator[tuple[Section, Entry, Key]]:
     for section in subject.walk:
         if section.path == "logging.logging_daemon" and section.get("name") != "corosync":
             continue
+        if section.path in QDEVICE_SECTIONS:
+            continue
         for entry in section.entries:
             key = key_of(section.path, entry.key)
             if key is not None:
                 yield section, entry, key
 
 
-def _problem(key: Key, value: str) -> str:
+def value_problem(key: Key, value: str) -> str:
     """Return why the value is invalid; empty if it is valid."""
     if key.type in INTEGERS:
-        return "" if integer(key, value) is not None else f"a whole number from {key.low} to {key.high} is expected"
-    check = _CHECKS.get(key.type)
-    return check(key, value) if check else ""
+        reason = "" if integer(key, value) is not None else f"a whole number from {key.low} to {key.high} is expected"
+    else:
+        reason = _CHECKS[key.type](key, value) if key.type in _CHECKS else ""
+    return "the comment behind the value is part of it" if reason and has_comment(value) else reason
 
 
 def _number(key: Key, value: str) -> str:

@@ -53,9 +53,12 @@ def _control(subject: Subject) -> Iterator[Remark]:
 
 
 def _unprintable(number: int, kind: Kind, shown: str) -> Remark:
-    what = (
-        "bytes that are not UTF-8" if _has_surrogates(shown) else "control, invisible or direction-changing characters"
-    )
+    if _has_surrogates(shown):
+        what = "bytes that are not UTF-8"
+    elif "\u00a0" in shown:
+        what = "a no-break space"
+    else:
+        what = "control, invisible or direction-changing characters"
     message = f"the line has {what}: {quoted(shown.strip())}"
     return warning(number, message) if kind is Kind.IGNORED else error(number, message)
 

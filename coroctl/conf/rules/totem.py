@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from coroctl.conf.escape import quoted
@@ -233,3 +234,16 @@ def _mcastport(subject: Subject) -> Iterator[Remark]:
         entry = section.entry("mcastport")
         if entry and integer(U32, entry.value) == 0:
             yield error(entry.line, "mcastport 0 is no port that other nodes could know")
+
+
+_DSCP = re.compile(r"cs[0-7]|af[1-4][1-3]|ef|-0+|\+?([1-5]?[0-9]|6[0-3]|0+[0-7]{1,2}|0[xX]0*[0-3]?[0-9a-fA-F])|")
+"""A name of the IANA registry, or 0 to 63 as strtol reads it with base 0."""
+
+
+@rule("ip-dscp")
+def _ip_dscp(subject: Subject) -> Iterator[Remark]:
+    """Read in corosync 3.1.10, which refuses other values. Older releases ignore the key."""
+    entry = subject.entry("totem.ip_dscp")
+    if entry is not None and not _DSCP.fullmatch(entry.value):
+        message = f"ip_dscp is {quoted(entry.value)}: 0 to 63, cs0 to cs7, af11 to af43 or ef is expected"
+        yield error(entry.line, message, "corosync 3.1.10 and later do not start on it")
