@@ -118,6 +118,9 @@ class ConfirmDialog(LineWidget, can_focus=True):
     def on_mount(self) -> None:
         self.show(self.sheet)
 
+    def on_focus(self) -> None:
+        self.repaint()  # the bindings are active only now
+
     def on_resize(self) -> None:
         self._lay_out()
 
@@ -236,19 +239,33 @@ class ConfirmDialog(LineWidget, can_focus=True):
         sheet = self.sheet
         seen, count = self._top + self._body, len(self._lines)
         more = f"   ↑↓ {min(seen, count)} of {count} lines" if count > self._body else ""
-        left = (Piece("Esc", (Tone.PRESS.value,)), Piece(f" {neutral(sheet.dismiss)}{more}", (Tone.DIM.value,)))
+        cancel, go_on = self._key_of("cancel"), self._key_of("go-on")
+        left = (Piece(cancel, (Tone.PRESS.value,)), Piece(f" {neutral(sheet.dismiss)}{more}", (Tone.DIM.value,)))
         if not sheet.accept:
             return left
         does = neutral(sheet.accept)
-        gap = self._room - sum(cells(piece.text) for piece in left) - cells(does) - len("Enter ")
-        return (*left, Piece(" " * max(gap, 2)), Piece("Enter", (Tone.PRESS.value,)), Piece(f" {does}"))
+        gap = self._room - sum(cells(piece.text) for piece in left) - cells(does) - cells(f"{go_on} ")
+        return (*left, Piece(" " * max(gap, 2)), Piece(go_on, (Tone.PRESS.value,)), Piece(f" {does}"))
+
+    def _key_of(self, name: str) -> str:
+        """Return the key of the binding with this ID, which the user may have changed."""
+        for key, active in self.screen.active_bindings.items():
+            if active.binding.id == name:
+                return {"escape": "Esc", "enter": "Enter"}.get(key) or self.app.get_key_display(active.binding)
+        return ""
+
+    def _is_command(self, event: events.Key) -> bool:
+        """Whether the key is not for the entry."""
+        active = None if event.is_printable else self.screen.active_bindings.get(event.key)
+        is_bound = active is not None and active.binding.id is not None
+        return is_bound or event.key in ("enter", "escape", "up", "down", "pageup", "pagedown", "ctrl+l")
 
     def on_key(self, event: events.Key) -> None:
         """Type into the entry. The space bar, before anything is typed, shows or hides the checks that passed."""
         if event.key == "space" and self.sheet.more and not self._editor.text:
             self._all = not self._all
             self._lay_out()
-        elif self.sheet.entry is None or event.key in ("enter", "escape", "up", "down", "pageup", "pagedown", "ctrl+l"):
+        elif self.sheet.entry is None or self._is_command(event):
             return
         else:
             if self._replace and event.is_printable:

@@ -80,13 +80,13 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _lint(file: str | None, *, as_json: bool) -> int:
-    from coroctl.conf.lint import Severity, lint
+    from coroctl.conf.lint import Severity, blockers, lint
     from coroctl.sources.config.host_addresses import local_facts
 
     name = file or DEFAULT_FILE
     data = load(name)
     findings = lint(data, name, local_facts() if name == DEFAULT_FILE else None)
-    if name == DEFAULT_FILE and b"corolistener" in data and all(one.severity is not Severity.ERROR for one in findings):
+    if name == DEFAULT_FILE and b"corolistener" in data and not blockers(findings):
         from coroctl.cli import service_units
 
         findings = tuple(sorted((*findings, *service_units.findings(data, name)), key=lambda one: one.line))

@@ -17,7 +17,7 @@ from coroctl.conf.cluster import Cluster, NodeConf, read_cluster
 from coroctl.conf.diff import diff, in_lines
 from coroctl.conf.document import Document
 from coroctl.conf.files import DEFAULT_FILE, load
-from coroctl.conf.lint import Severity, lint
+from coroctl.conf.lint import blockers, lint
 from coroctl.conf.schema import PRIVILEGED_PORT, default_of
 from coroctl.daemon.node_config import Loaded, parsed
 from coroctl.daemon.service import listeners
@@ -230,7 +230,7 @@ def _is_sound(data: bytes, file: Path) -> bool:
     findings = lint(data, str(file))
     for finding in findings:
         print(finding, file=sys.stderr)
-    return all(one.severity is not Severity.ERROR for one in findings)
+    return not blockers(findings)
 
 
 def _write(file: Path, before: bytes, after: bytes) -> None:

@@ -180,7 +180,7 @@ class StorageThread:
             )
         except FileNotFoundError:
             pass
-        except (OSError, ValueError, KeyError, TypeError) as error:
+        except (OSError, ValueError, KeyError, TypeError, RecursionError) as error:
             why = f"{self._folder / NOTES}: {error}; VMs that were paused below quorum stay paused"
             kept = kept._replace(remembered_problem=why)
         return kept

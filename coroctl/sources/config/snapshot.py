@@ -83,10 +83,10 @@ def _signature(conf: str) -> tuple[int, ...]:
 @lru_cache(maxsize=2)
 def _problem(conf: str, _signature: tuple[int, ...], _when: int) -> str:
     """Return the file's first error, with its line; empty if there is none, or if this user may not read the file."""
-    from coroctl.conf.lint import Severity
+    from coroctl.conf.lint import blockers
     from coroctl.sources.config.shown_files import read
 
-    errors = (finding for finding in read(conf).findings if finding.severity is Severity.ERROR)
+    errors = blockers(read(conf).findings)
     return next((f"{conf}:{error.line}: {error.message}" for error in errors), "")
 
 

@@ -238,8 +238,9 @@ async def test_a_store_that_fails_says_so_and_the_next_one_may_succeed(tmp_path:
     keeper.close()
 
 
-def test_notes_that_cannot_be_read_are_told(tmp_path: Path) -> None:
-    (tmp_path / NOTES).write_text("[]")
+@pytest.mark.parametrize("text", ["[]", "[" * 100_000], ids=["no object", "deep"])
+def test_notes_that_cannot_be_read_are_told(tmp_path: Path, text: str) -> None:
+    (tmp_path / NOTES).write_text(text)
     kept = StorageThread(tmp_path, lambda _: None).load()
     assert kept.remembered == RememberedVms()
     assert NOTES in kept.remembered_problem
