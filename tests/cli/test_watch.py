@@ -6,14 +6,17 @@ import asyncio
 import json
 import os
 import threading
+from base64 import b64encode
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from coroctl.alarms import alarms
-from coroctl.alarms.samples import StandingAlarms
+from coroctl.alarms.alarm import Alarm, Kind, Severity
+from coroctl.alarms.samples import Standing, StandingAlarms
 from coroctl.cli.commands import watch
 from coroctl.cli.main import main
 from coroctl.daemon.programs import outside_program
@@ -140,6 +143,7 @@ class Receiver(HTTPServer):
 
     def __init__(self, *codes: int) -> None:
         self.codes = list(codes)
+        self.logins = []
         self.bodies: asyncio.Queue[dict[str, Any]] = asyncio.Queue()
         self.loop = asyncio.get_running_loop()
         super().__init__(("127.0.0.1", 0), Taker)
@@ -150,6 +154,7 @@ class Taker(BaseHTTPRequestHandler):
 
     def do_POST(self) -> None:
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        self.server.logins.append(self.headers["Authorization"])
         self.send_response(self.server.codes.pop(0) if self.server.codes else 200)
         self.send_header("Location", "/")
         self.end_headers()
@@ -193,6 +198,68 @@ async def test_a_webhook_gets_each_alarm_and_its_end(capsys: pytest.CaptureFixtu
     assert (end["startsAt"], end["labels"]) == (alert["startsAt"], alert["labels"])
     assert end["endsAt"] > end["startsAt"]
     assert "--webhook: HTTP Error 302" in capsys.readouterr().err
+
+
+async def posts(codes, *looks, login=""):
+    """Show a webhook the alarms of each look, the first of them old. Returns the posts, and their logins."""
+    receiver = Receiver(*codes)
+    threading.Thread(target=receiver.serve_forever, args=(0.01,), daemon=True).start()
+    hook = watch.Webhook(watch._url(f"http://{login}127.0.0.1:{receiver.server_port}/"), "n1")
+    for number, texts in enumerate(looks):
+        now = {text: Standing(Alarm(Severity.WARNING, Kind.NODE, text, ""), NOW, "n2", frozenset()) for text in texts}
+        hook.tell(SimpleNamespace(is_old=number == 0, cluster="c", alarms=SimpleNamespace(now=now)))
+        if hook._posting:
+            await hook._posting
+    await asyncio.to_thread(receiver.shutdown)
+    receiver.server_close()
+    bodies = [receiver.bodies.get_nowait() for _ in receiver.logins]
+    told = [
+        (body["status"], {one["annotations"]["summary"]: one["status"] for one in body["alerts"]}) for body in bodies
+    ]
+    return told, receiver.logins
+
+
+async def test_each_post_has_all_standing_alarms():
+    told, logins = await posts([], "a", "a", "ab", "ab", "a", "")
+    assert told == [
+        ("firing", {"a": "firing", "b": "firing"}),
+        ("firing", {"a": "firing", "b": "resolved"}),
+        ("resolved", {"a": "resolved"}),
+    ]
+    assert logins == [None] * 3
+
+
+@pytest.mark.usefixtures("fast")
+async def test_an_alarm_that_came_and_went_while_the_receiver_failed():
+    told, _ = await posts([503, 503], "", "a", "", "", "")
+    assert told[2:] == [("firing", {"a": "firing"}), ("resolved", {"a": "resolved"})]
+
+
+@pytest.mark.usefixtures("fast")
+async def test_an_alarm_that_is_back_is_not_resolved():
+    told, _ = await posts([200, 503], "", "a", "", "a", "a")
+    assert told[2:] == [("firing", {"a": "firing"})]
+
+
+@pytest.mark.usefixtures("fast")
+async def test_only_the_newest_ended_alarms_are_kept(monkeypatch):
+    monkeypatch.setattr(watch, "MOST_ENDED", 1)
+    told, _ = await posts([503, 503], "", "a", "b", "")
+    assert told[2:] == [("firing", {"b": "firing"}), ("resolved", {"b": "resolved"})]
+
+
+@pytest.mark.usefixtures("fast")
+async def test_a_password_is_sent_and_not_printed(capsys):
+    _, logins = await posts([401], "", "a", "a", login="ops:sesame%2F@1@")
+    assert logins == [f"Basic {b64encode(b'ops:sesame/@1').decode()}"] * 2
+    assert capsys.readouterr().err == "coroctl: --webhook: HTTP Error 401: Unauthorized; trying again\n"
+
+
+@pytest.mark.parametrize("url", ["ftp://o:sesame@h", "o:sesame@h", "http://o:sesame/@h", "http://o:[sesame]@h/a b"])
+def test_a_refused_url_is_not_printed(url, capsys):
+    with pytest.raises(SystemExit):
+        main(["watch", "--webhook", url])
+    assert "sesame" not in capsys.readouterr().err
 
 
 @as_root

@@ -12,17 +12,20 @@ import json
 import os
 import sys
 import time
+from base64 import b64encode
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import UTC, datetime
 from hashlib import blake2b
 from http.client import HTTPException
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
-from urllib.parse import urlsplit
+from urllib.error import HTTPError
+from urllib.parse import unquote_to_bytes, urlsplit
 from urllib.request import HTTPRedirectHandler, Request, build_opener
 
 from coroctl.alarms import alarms
-from coroctl.alarms.samples import Key, LinkSamples, Standing, StandingAlarms
+from coroctl.alarms.samples import LinkSamples, Standing, StandingAlarms
+from coroctl.cli.output import escape_unencodable
 from coroctl.cli.text import plain
 from coroctl.daemon.event_log.entries import Level, Value
 from coroctl.daemon.programs.hooks import Hook, Hooks, objection, programs
@@ -40,6 +43,8 @@ POST_S = 10.0
 """How long the webhook may take to answer."""
 AGAIN_S = 10.0
 """The wait after a post that did not arrive."""
+MOST_ENDED = 1000
+"""How many alarms that are over are kept for a receiver that fails. Older ones are only counted."""
 _NEVER = "0001-01-01T00:00:00Z"
 
 Json = dict[str, Any]
@@ -58,9 +63,18 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 
 def _url(text: str) -> str:
-    """Return the URL if it can be posted to. Raises ArgumentTypeError otherwise."""
-    if urlsplit(text).scheme not in ("http", "https") or not urlsplit(text).hostname:
-        raise argparse.ArgumentTypeError(f"{text!r} does not begin with http://HOST or https://HOST")
+    """Return the URL if it can be posted to. Raises ArgumentTypeError, without the URL: it may contain a password."""
+    try:
+        parts = urlsplit(text)
+        host, _ = (parts.hostname or "").encode("idna"), parts.port
+    except ValueError:
+        raise argparse.ArgumentTypeError(
+            "the URL has an invalid host or port; in a password, write / ? # [ ] as %2F %3F %23 %5B %5D"
+        ) from None
+    if parts.scheme not in ("http", "https") or not host:
+        raise argparse.ArgumentTypeError("the URL does not begin with http://HOST or https://HOST")
+    if not all("!" <= letter <= "~" for letter in (host.decode() + parts.path + parts.query).rstrip()):
+        raise argparse.ArgumentTypeError("the URL contains a space or a non-ASCII character; percent-encode it")
     return text
 
 
@@ -68,6 +82,7 @@ def run(args: argparse.Namespace) -> int:
     """Report until the process is stopped. Raises CoroctlError if a program may not be run."""
     from coroctl.sources.live import Watch
 
+    escape_unencodable()
     program = args.exec and args.exec.absolute()  # programs run in the folder /
     if program is not None:
         found = programs(program)
@@ -149,52 +164,82 @@ def _details(one: Standing) -> Mapping[str, str]:
     }  # fmt: skip
 
 
+Identity = tuple[str, ...]
+"""What a receiver tells alarms apart by."""
+
+
 class Webhook:
-    """Posts how the alarms differ from those that the receiver knows, until it has answered that it has them."""
+    """Posts all standing alarms whenever one begins or ends, until the receiver has answered that it has them.
+
+    An alarm that ends before the receiver has heard of it is posted as firing first, and as resolved in the next post:
+    many receivers ignore the end of an alert that they do not know.
+    """
 
     def __init__(self, url: str, host: str) -> None:
         self._url = url
         self._host = host
-        self._told: Mapping[Key, Standing] = {}
+        self._standing: dict[Identity, Standing] = {}
+        self._untold: dict[Identity, Standing] = {}
+        """The alarms whose beginning the receiver has not confirmed."""
+        self._ended: dict[Identity, tuple[Standing, float]] = {}
+        """The alarms whose end it has not confirmed, and when each ended."""
+        self._dropped = 0
         self._posting: asyncio.Task[None] | None = None
         self._trouble = ""
 
     def tell(self, news: News) -> None:
-        """Begin to post what the receiver does not know, unless a post is under way."""
-        now = news.alarms.now
+        """Note what has changed, and begin a post if the receiver lacks something and no post is under way."""
+        before = self._standing
+        self._standing = {
+            (one.alarm.code, one.alarm.severity.value, one.where, one.alarm.text): one
+            for one in news.alarms.now.values()
+        }
         if news.is_old:
-            self._told = now
-        elif now.keys() != self._told.keys() and (self._posting is None or self._posting.done()):
-            self._posting = asyncio.create_task(self._deliver(now, news.cluster))
+            return
+        self._untold |= {key: one for key, one in self._standing.items() if key not in before}
+        self._ended = {key: end for key, end in self._ended.items() if key not in self._standing}
+        self._ended |= {key: (one, time.time()) for key, one in before.items() if key not in self._standing}
+        for key in list(self._ended)[:-MOST_ENDED]:
+            del self._ended[key]
+            self._untold.pop(key, None)
+            self._dropped += 1
+        if (self._untold or self._ended) and (self._posting is None or self._posting.done()):
+            self._posting = asyncio.create_task(self._deliver(news.cluster))
 
-    async def _deliver(self, now: Mapping[Key, Standing], cluster: str) -> None:
-        begun = [one for key, one in now.items() if key not in self._told]
-        over = [one for key, one in self._told.items() if key not in now]
-        body = message({"cluster": cluster, "instance": self._host}, begun, over, time.time())
-        try:
-            await asyncio.to_thread(_post, self._url, body)
-        except (OSError, HTTPException) as error:
-            if str(error) != self._trouble:
-                self._trouble = str(error)
-                print(f"coroctl: --webhook: {plain(self._trouble)}; trying again", file=sys.stderr, flush=True)
-            await asyncio.sleep(AGAIN_S)
-        else:
-            self._told, self._trouble = now, ""
+    async def _deliver(self, cluster: str) -> None:
+        while self._untold or self._ended:
+            firing, dropped = self._standing | self._untold, self._dropped
+            ended = {key: end for key, end in self._ended.items() if key not in firing}
+            body = message({"cluster": cluster, "instance": self._host}, firing.values(), ended.values(), dropped)
+            try:
+                await asyncio.to_thread(_post, self._url, body)
+            except (OSError, HTTPException) as error:
+                if str(error) != self._trouble:
+                    self._trouble = str(error)
+                    print(f"coroctl: --webhook: {plain(self._trouble)}; trying again", file=sys.stderr, flush=True)
+                await asyncio.sleep(AGAIN_S)
+                return
+            self._untold = {key: one for key, one in self._untold.items() if firing.get(key) != one}
+            self._ended = {key: end for key, end in self._ended.items() if ended.get(key) != end}
+            self._dropped -= dropped
+            self._trouble = ""
 
 
-def message(labels: Mapping[str, str], begun: Iterable[Standing], over: Iterable[Standing], now: float) -> Json:
+def message(
+    labels: Mapping[str, str], firing: Iterable[Standing], ended: Iterable[tuple[Standing, float]], dropped: int
+) -> Json:
     """Return what Alertmanager would post (version 4 of its format). `labels`: those of all alarms."""
-    alerts = [_alert(labels, one, _NEVER) for one in begun] + [_alert(labels, one, _time(now)) for one in over]
+    alerts = [_alert(labels, one, _NEVER) for one in firing] + [_alert(labels, one, _time(at)) for one, at in ended]
     return {
         "version": "4",
         "receiver": "coroctl",
-        "status": alerts[0]["status"],
+        "status": alerts[0]["status"],  # that of the whole group: firing while any alarm is
         "groupKey": f"coroctl:{json.dumps(labels)}",
         "groupLabels": labels,
         "commonLabels": _common(alert["labels"] for alert in alerts),
         "commonAnnotations": _common(alert["annotations"] for alert in alerts),
         "externalURL": "",
-        "truncatedAlerts": 0,
+        "truncatedAlerts": dropped,
         "alerts": alerts,
     }
 
@@ -229,6 +274,16 @@ class _NoRedirect(HTTPRedirectHandler):
 
 
 def _post(url: str, body: Json) -> None:
-    """Post JSON. Raises OSError or HTTPException if the answer is no success."""
-    request = Request(url, json.dumps(body).encode(), {"Content-Type": "application/json"})  # noqa: S310 (see _url)
-    build_opener(_NoRedirect).open(request, timeout=POST_S).close()
+    """Post JSON, with the URL's user and password as Basic authentication. Raises OSError or HTTPException."""
+    parts = urlsplit(url)
+    login, _, address = parts.netloc.rpartition("@")
+    headers = {"Content-Type": "application/json"}
+    if login:
+        user, _, password = login.partition(":")
+        headers["Authorization"] = f"Basic {b64encode(unquote_to_bytes(os.fsencode(f'{user}:{password}'))).decode()}"
+    request = Request(parts._replace(netloc=address).geturl(), json.dumps(body).encode(), headers)  # noqa: S310 (see _url)
+    try:
+        build_opener(_NoRedirect).open(request, timeout=POST_S).close()
+    except HTTPError as answer:
+        answer.close()
+        raise
