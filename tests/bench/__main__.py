@@ -18,7 +18,7 @@ from typing import NamedTuple
 from coroctl.lab import node
 from coroctl.lab.host.processes import this_process
 from coroctl.lab.lifecycle import Wanted, down, up
-from tests.bench import failover, inventory, log, nodes, recovery, traffic
+from tests.bench import explain, failover, inventory, log, nodes, recovery, traffic
 from tests.lab.lab import Lab
 
 NODES = 16
@@ -69,7 +69,7 @@ def main() -> int:
         rows += _console(lab)
     finally:
         down(name)
-    benches = (nodes, log, failover, recovery, inventory, traffic)
+    benches = (nodes, log, explain, failover, recovery, inventory, traffic)
     tables = [row for bench in benches for row in bench.table()]
     rows += [Measured(*row) for row in tables]
     print("| measured | coroctl | beside it | aim |\n|---|---|---|---|")

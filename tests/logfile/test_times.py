@@ -42,11 +42,28 @@ def zone(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         ("<30>Mar  3 12:00:00 x", NEWEST),
         ("Dec 31 12:00:00 x", NEWEST - 62 * 86400),
         ("Mar 03 2026 12:00:00 x", NEWEST),
+        ("Tue 2026-03-03 12:00:00 UTC short-full", NEWEST),
+        ("Tue 2026-03-03 15:00:00 MSK x", NEWEST),
+        ("Tue 2026-03-03 09:00:00 -03 x", NEWEST),
+        ("Tue 2026-03-03 17:45:00 +0545 x", NEWEST),
+        ("Tue 2026-03-03 13:00:00.500000 CET [s=verbose]", NEWEST + 0.5),
+        ("1772539200.250000 short-unix", NEWEST + 0.25),
+        ('{"MESSAGE":"json","__REALTIME_TIMESTAMP":"1772539200500000"}', NEWEST + 0.5),
+        ("<165>1 2026-03-03T05:00:00.5-07:00 node1 corosync 8 - - RFC 5424", NEWEST + 0.5),
+        ("\ufeffMar\xa003\xa012:00:00\xa0pasted", NEWEST),
         ("node1  | 2026-03-03T12:00:00Z info of one log of many", NEWEST),
     ],
 )
 def test_of_a_line(line: str, wanted: float) -> None:
     assert times.of_line(line.encode(), NEWEST) == wanted
+
+
+def test_an_ambiguous_zone_is_understood_only_if_the_host_has_it(monkeypatch):
+    winter, summer = b"Tue 2026-03-03 06:00:00 CST x", b"Tue 2026-03-03 07:00:00 CDT x"
+    assert times.of_line(winter, NEWEST) is None
+    monkeypatch.setenv("TZ", "CST6CDT,M3.2.0,M11.1.0")
+    time.tzset()
+    assert times.of_line(winter, NEWEST) == times.of_line(summer, NEWEST) == NEWEST
 
 
 @pytest.mark.parametrize(

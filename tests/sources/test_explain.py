@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from coroctl.sources.logs import explain as module
 from coroctl.sources.logs.explain import MOST, explain
+from coroctl.sources.logs.pattern_index import PatternIndex
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -75,6 +76,20 @@ def test_each_entry_and_each_of_its_values_has_a_line() -> None:
         assert found
         seen.setdefault(name, set()).update(found.values)
     assert seen == {name: set(re.compile(entry["pattern"]).groupindex) for name, entry in ENTRIES.items()}
+
+
+def test_the_index_finds_what_trying_each_pattern_finds():
+    patterns = [re.compile(entry["pattern"]) for entry in ENTRIES.values()]
+    index = PatternIndex(pattern.pattern for pattern in patterns)
+    for _, line in samples():
+        for text in (line, line[:-4], line[45:], f"{line}x", line.replace(": ", ":")):
+            first = next((number for number, pattern in enumerate(patterns) if pattern.search(text)), None)
+            assert (index.search(text) or [None])[0] == first, text
+
+
+def test_the_index_does_not_rely_on_text_that_a_match_may_lack():
+    for pattern in ("(?i)A LINK IS UP", "(?i:A LINK IS) up", "(?:not at all )?up", "(?:x y z|)up", "(?!x y z)up"):
+        assert PatternIndex([pattern]).search("a link is up"), pattern
 
 
 def test_an_unknown_line_has_no_explanation() -> None:

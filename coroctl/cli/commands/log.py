@@ -12,15 +12,17 @@ import time
 from collections.abc import Collection
 from itertools import chain
 
+from coroctl.cli.output import escape_unencodable
 from coroctl.cli.text import plain
 from coroctl.control.client import Client, Json
 from coroctl.control.operations import find_node
 from coroctl.model import Node, NodeId, Snapshot
 from coroctl.sources.corolistener.snapshot import snapshot_of
-from coroctl.sources.logs.journal import MOST_LINES
+from coroctl.sources.logs.journal import JOURNAL, MOST_LINES
 from coroctl.sources.logs.known_logs import LogUnreadable, choose_log, known_logs, open_log
 from coroctl.sources.logs.merge import MOST, MergedLog
 from coroctl_widgets.logfile import times
+from coroctl_widgets.logfile.converted_file import ConvertedFile
 from coroctl_widgets.logfile.excerpt import Excerpt
 from coroctl_widgets.logfile.levels import Weight, weigh
 from coroctl_widgets.logfile.matching import Matcher, Pattern, PatternError
@@ -49,6 +51,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Print the log. Returns 1 if another node does not send its log. Raises LogUnreadable if it cannot be read."""
+    escape_unencodable()
     chosen = args.grep is not None or args.since is not None
     last = args.n if args.n is not None else None if chosen else LAST
     path = next((log.path for log in known_logs() if log.name == args.file), args.file) or choose_log()
@@ -58,6 +61,10 @@ def run(args: argparse.Namespace) -> int:
         with open_log(path, MOST_LINES if chosen or last is None else last) as file:
             matcher = None if args.grep is None else Matcher(Pattern(args.grep, args.invert))
             since = _moment(args.since, file.changed_s)
+            if since is not None and path != JOURNAL and times.are_missing(file):
+                raise LogUnreadable(path, f"--since: {times.MISSING}")
+            if args.follow and isinstance(file, ConvertedFile):
+                raise LogUnreadable(path, "--follow needs a file that is neither compressed nor in UTF-16 or UTF-32")
             excerpt = Excerpt(file, last=last, since=since, matcher=matcher, context=args.context, follow=args.follow)
             _print(excerpt, args.follow)
     except BrokenPipeError:

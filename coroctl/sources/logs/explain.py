@@ -2,14 +2,25 @@
 
 from __future__ import annotations
 
+import json
 import re
 import tomllib
+from contextlib import suppress
 from functools import cache
 from importlib.resources import files
 from typing import Any, Final, NamedTuple
 
+from coroctl.sources.logs.pattern_index import PatternIndex
+
 MOST: Final = 1000
 """Only so many characters of a line are searched. This bounds the time that a hostile line can take."""
+
+_SPACES: Final = str.maketrans(
+    dict.fromkeys("\xa0\u2002\u2003\u2007\u2009\u202f\u3000", " ") | dict.fromkeys("\ufeff\u200b\u2060\xad", "")
+)
+_QUOTES: Final = str.maketrans("\u2018\u2019\u201c\u201d", "''\"\"")
+_COLOUR: Final = re.compile(r"\x1b\[[0-9;:]{0,40}m")
+_JSON_MESSAGE: Final = re.compile(r'"MESSAGE" ?: ?("(?:[^"\\]|\\.){0,1000}")')
 
 
 class Explanation(NamedTuple):
@@ -28,14 +39,33 @@ class Explanation(NamedTuple):
 
 def explain(line: str) -> Explanation | None:
     """Return the explanation of a line, with or without its time and program. None: the message is not known."""
-    for pattern, entry in _messages():
-        if found := pattern.search(line, 0, MOST):
-            row = entry | {"values": {name: value.strip() for name, value in found.groupdict().items() if value}}
-            return Explanation._make(row[field] for field in Explanation._fields)
-    return None
+    index, entries = _messages()
+    if (hit := index.search(_message(line))) is None:
+        return None
+    number, found = hit
+    return Explanation(*entries[number], {name: value.strip() for name, value in found.groupdict().items() if value})
+
+
+def as_logged(line: str) -> str:
+    """Return a line without the special spaces that web pages and editors put in, and the zeros that a crash leaves."""
+    line = line.lstrip("\0")
+    return line if line.isascii() else line.translate(_SPACES)
+
+
+def _message(line: str) -> str:
+    """Return the text to search: without colours and typographic quotes; of `journalctl -o json`, the message alone."""
+    if '"MESSAGE"' in line and (field := _JSON_MESSAGE.search(line)):
+        with suppress(ValueError):
+            line = json.loads(field[1])
+    line = as_logged(line)[:MOST]
+    if "\x1b" in line:
+        line = _COLOUR.sub("", line)
+    return line if line.isascii() else line.translate(_QUOTES)
 
 
 @cache
-def _messages() -> list[tuple[re.Pattern[str], dict[str, Any]]]:
+def _messages() -> tuple[PatternIndex, list[list[Any]]]:
+    """Return the patterns, and for each of them the fields of its explanation, all but `values`."""
     entries = tomllib.loads(files(__package__).joinpath("messages.toml").read_text(encoding="utf-8"))["message"]
-    return [(re.compile(entry["pattern"]), entry) for entry in entries]
+    fields = [[entry[field] for field in Explanation._fields[:-1]] for entry in entries]
+    return PatternIndex(entry["pattern"] for entry in entries), fields

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import os
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.conf.document import Document
 from coroctl.conf.files import load
 from coroctl.errors import ConfigError, CoroctlError
 from coroctl.sources.logs.journal import JOURNAL, MOST_LINES, Journal, journal_folders
 from coroctl.sources.query import CONF
-from coroctl_widgets.logfile.file import LogFile
+from coroctl_widgets.logfile.converted_file import open_file
+
+if TYPE_CHECKING:
+    from coroctl_widgets.logfile.file import LogFile
 
 COROLISTENER_LOGS = ("/var/log/corolistener.log", "/usr/local/mgr5/var/corolistener.log")
 DEFAULT_COROSYNC_LOG = "/var/log/corosync/corosync.log"
@@ -49,4 +52,4 @@ def choose_log(conf: str = CONF) -> str:
 
 def open_log(path: str, lines: int = MOST_LINES) -> LogFile:
     """Open a log; of the journal, only the newest `lines`. Raises OSError."""
-    return Journal(lines) if path == JOURNAL else LogFile(path)
+    return Journal(lines) if path == JOURNAL else open_file(path)

@@ -17,6 +17,9 @@ _OWN: Final = re.compile(r" ([a-z]+) (\S+) \d+ ([a-z-]+)((?: [\w-]+=(?:\"(?:[^\"
 """corolistener's line after its time: level, node, term, event, and details."""
 _DETAIL: Final = re.compile(r"([\w-]+)=(\"(?:[^\"\\]|\\.)*\"|\S*)")
 _COROSYNC: Final = re.compile(r"(?: \[\d+\])? (\S+) corosync +[a-z]+ +\[\w+ *\] (.*)")
+_RFC_5424: Final = re.compile(
+    r' (\S+) (\S+) (?:\d+|-) \S+ (?:-|(?:\[[^\s\]]+(?: [^\s=]+="(?:[^"\\]|\\.)*")+\])+) +\ufeff?(.*)'
+)
 _SYSLOG: Final = re.compile(r" (?:(\S+) )?([\w./@-]+)(?:\[\d+\])?: +(?:\[\w+ *\] )?(.*)")
 _NUMBERS: Final = frozenset({"request", "ring", "actor", "origin"})
 """Details that nobody reads."""
@@ -76,7 +79,7 @@ def readable(line: str, names: Mapping[NodeId, str], newest: float) -> Readable:
         return Readable(at, own[2], _sentence(at, own, names, line))
     if corosync := _COROSYNC.match(rest):
         return Readable(at, corosync[1], corosync[2])
-    if syslog := _SYSLOG.match(rest):
+    if syslog := _RFC_5424.match(rest) or _SYSLOG.match(rest):
         return Readable(at, whose or syslog[1] or "", f"{syslog[2]}: {syslog[3]}")
     first, _, text = rest.strip().partition(" ")
     return Readable(at, first, text) if first in names.values() else Readable(at, whose, rest.strip())

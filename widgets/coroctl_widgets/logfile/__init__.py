@@ -2,6 +2,7 @@
 
 - `file` opens a log by its name, reads bytes at an offset, notices rotation and truncation, and waits for changes
   (`inotify`). A `memory_file` can be read in the same way, but its lines come from elsewhere.
+- `decoding` decompresses and decodes a stream. `converted_file` uses it to open logs that are not plain UTF-8.
 - `lines` finds lines by offset, forwards and backwards. `Line` is the type of all lines here.
 - `levels`, `times` and `matching` say how much a line matters, when it was written, and whether it matches.
 - `search` searches a log in a process of its own; `search_process` is that process.

@@ -39,8 +39,8 @@ class Line(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The line as text. Bytes that are not UTF-8 are replaced."""
-        return self.data.decode("utf-8", "replace")
+        """The line as text. Bytes that are not UTF-8 are replaced, and a byte order mark is left out."""
+        return self.data.decode("utf-8", "replace").removeprefix("\ufeff")
 
 
 def start_of(file: Bytes, offset: int) -> int:

@@ -10,6 +10,8 @@ import time
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl_widgets.logfile import lines, times
+from coroctl_widgets.logfile.converted_file import open_file
+from coroctl_widgets.logfile.decoding import BadContent
 from coroctl_widgets.logfile.file import FileChange, LogFile
 from coroctl_widgets.logfile.filtered_file import Selection
 
@@ -53,7 +55,7 @@ class _NoFile:
 class Session:
     """The state of one view of a log. `frame` returns the result of every change. Use it on one thread at a time."""
 
-    def __init__(self, path: str, opened: Callable[[str], LogFile] = LogFile) -> None:
+    def __init__(self, path: str, opened: Callable[[str], LogFile] = open_file) -> None:
         self.path = path
         self._opened = opened
         self.height = 24
@@ -66,6 +68,8 @@ class Session:
         self._follows = True
         self._context = 0
         self._generation = 0
+        self._refused = False
+        """The content cannot be read. It is not opened again, because each attempt may decompress all of it."""
 
     def close(self) -> None:
         if isinstance(self._file, LogFile):
@@ -159,6 +163,9 @@ class Session:
         if moment is None:
             self._notice = f"not a time: {text} (for example {times.FORMS})"
             return
+        if times.are_missing(file):
+            self._notice = times.MISSING
+            return
         start = times.place_of(file, moment, file.changed_s)
         if start >= file.size:
             self._notice = "no line is that late"
@@ -211,11 +218,12 @@ class Session:
 
     def _open(self) -> bool:
         """Open the file if that was not possible before. Returns True if this has changed something."""
-        if isinstance(self._file, LogFile):
+        if isinstance(self._file, LogFile) or self._refused:
             return False
         try:
             self._file = self._opened(self.path)
         except OSError as error:
+            self._refused = isinstance(error, BadContent)
             return self._say(error.strerror or str(error))
         self._reset("")
         return True

@@ -24,30 +24,44 @@ DAY: Final = 86400.0
 
 _DATE = r"(?P<year>\d{4})-(?P<month>\d\d?)-(?P<day>\d\d?)"
 _CLOCK = r"(?P<hour>\d\d?):(?P<minute>\d\d)(?::(?P<second>\d\d)(?P<part>[.,]\d{1,9})?)?"
-_ZONE = r"(?P<zone>Z|[+-]\d\d:?\d\d)?"
+_ZONE = r"(?P<zone>Z(?![a-z])|[+-]\d\d:?\d\d)?"
+_FULL = rf"(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun) {_DATE} {_CLOCK} (?P<zone>[A-Z][A-Za-z]{{2,4}}|[+-]\d\d(?:\d\d)?)\b"
+"""The time of journalctl's formats short-full, with-unit and verbose."""
+_UNIX = r"(?P<unix>\d{10}\.\d{6})\b"
+_HOURS_AHEAD: Final = {
+    "Z": 0, "UTC": 0, "GMT": 0, "WET": 0, "WEST": 1, "CET": 1, "CEST": 2, "EET": 2, "EEST": 3, "MSK": 3,
+    "SAST": 2, "HKT": 8, "AWST": 8, "JST": 9, "KST": 9, "AEST": 10, "AEDT": 11, "NZST": 12, "NZDT": 13,
+    "EDT": -4, "EST": -5, "MDT": -6, "MST": -7, "PDT": -7,
+}  # fmt: skip
+"""Zones whose abbreviation has one meaning. Others, such as CST and IST, are understood only if the host has them."""
 _NAMES = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"]
 _SYSLOG = rf"(?P<name>{'|'.join(_NAMES)}) +(?P<day>\d\d?)(?: (?P<year>\d{{4}}))?,? +{_CLOCK}"
 _IN_LINE: Final = tuple(
-    re.compile(rf"^(?:\S{{1,64}} *\| )?\W{{0,2}}(?:<\d{{1,3}}>)?{form}")
-    for form in (f"{_DATE}[T ]{_CLOCK} ?{_ZONE}", _SYSLOG)
+    re.compile(rf"^(?:\S{{1,64}} *\| )?\W{{0,2}}(?:<\d{{1,3}}>(?:1 )?)?{form}")
+    for form in (f"{_DATE}[T ]{_CLOCK} ?{_ZONE}", _SYSLOG, _FULL, _UNIX)
 )
+_IN_JSON: Final = re.compile(rb'(?:\x1e|data: )?\{.*?"__REALTIME_TIMESTAMP" ?: ?"(\d{16})"')
 _TYPED: Final = tuple(
-    re.compile(form, re.IGNORECASE) for form in (f"{_DATE}(?:[T ]+{_CLOCK} ?{_ZONE})?", _SYSLOG, _CLOCK)
+    re.compile(form, re.IGNORECASE) for form in (f"{_DATE}(?:[T ]+{_CLOCK} ?{_ZONE})?", _SYSLOG, _CLOCK, _FULL, _UNIX)
 )
 _AGO: Final = re.compile(r"-?(?P<count>\d{1,6}) ?(?P<unit>s|min|m|h|d|w)(?: ago)?", re.IGNORECASE)
 _UNITS: Final = {"s": 1, "m": 60, "min": 60, "h": 3600, "d": 86400, "w": 604800}
 
 FORMS: Final = "12:30, 2026-11-22, 2026-11-22 12:30:00, Nov 22 12:30, 15m, 2h, 3d"
+MISSING: Final = "no line begins with a date and time in a known format and zone; journalctl -o short-iso writes one"
 
 
 def of_line(data: bytes, newest: float) -> float | None:
     """Return the time that a line begins with, or None. `newest`: about the file's last time, if a line has no year."""
-    found = at_start(data[:HEAD].decode("ascii", "replace"), newest)
+    if entry := _IN_JSON.match(data):
+        return int(entry[1]) / 1e6
+    found = at_start(data[:HEAD].decode("utf-8", "replace"), newest)
     return None if found is None else found[0]
 
 
 def at_start(text: str, newest: float) -> tuple[float, int] | None:
     """Return the time that a text begins with, and where that ends; None if it begins with none. `newest`: as above."""
+    text = text.replace("\xa0", " ")
     for form in _IN_LINE:
         if found := form.match(text):
             moment = _moment(found, newest)
@@ -57,7 +71,7 @@ def at_start(text: str, newest: float) -> tuple[float, int] | None:
 
 def typed(text: str, now: float, newest: float) -> float | None:
     """Return the time that a person has typed in one of FORMS, or None. Parts left out are taken from `newest`."""
-    text = text.strip()
+    text = text.replace("\xa0", " ").strip()
     if found := _AGO.fullmatch(text):
         return now - int(found["count"]) * _UNITS[found["unit"].lower()]
     for form in _TYPED:
@@ -69,6 +83,8 @@ def typed(text: str, now: float, newest: float) -> float | None:
 def _moment(found: re.Match[str], newest: float) -> float | None:
     """Return the time of a match. Parts left out are chosen so that the time is at most a little after `newest`."""
     parts = found.groupdict()
+    if "unix" in parts:
+        return float(parts["unix"])
     today = time.localtime(newest)
     clock = tuple(int(parts.get(name) or 0) for name in ("hour", "minute", "second"))
     if clock[0] > 23 or clock[1] > 59 or clock[2] > 60:
@@ -90,18 +106,27 @@ def _moment(found: re.Match[str], newest: float) -> float | None:
 
 
 def _local(date: tuple[int, int, int], clock: tuple[int, ...], zone: str = "") -> float | None:
+    zone = zone.upper()
+    names = [name.upper() for name in time.tzname]
     try:
-        if not zone:
-            return time.mktime((*date, *clock, 0, 0, -1))  # type: ignore[arg-type]
+        if not zone or (zone in names and zone.isalpha() and zone not in _HOURS_AHEAD):
+            summer = names.index(zone) if zone and names[0] != names[1] else -1
+            return time.mktime((*date, *clock, 0, 0, summer))  # type: ignore[arg-type]
         from calendar import timegm
 
         utc = float(timegm((*date, *clock)))
     except (OverflowError, ValueError):
         return None
-    if zone in "Zz":
-        return utc
-    ahead = int(zone[1:3]) * 3600 + int(zone[-2:]) * 60
+    if zone.isalpha():
+        return utc - _HOURS_AHEAD[zone] * 3600 if zone in _HOURS_AHEAD else None
+    ahead = int(zone[1:3]) * 3600 + int(zone[3:].lstrip(":") or 0) * 60
     return utc + ahead if zone[0] == "-" else utc - ahead
+
+
+def are_missing(file: Bytes) -> bool:
+    """Return True if the file has lines, but none near its start or its end has a time."""
+    starts = {0, start_of(file, max(0, file.size - SILENT))}
+    return file.size > 0 and not any(_first_timed(file, start, file.size, time.time()) for start in starts)
 
 
 def place_of(file: Bytes, moment: float, newest: float) -> int:

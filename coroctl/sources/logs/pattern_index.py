@@ -1,0 +1,60 @@
+"""Find the first of many regular expressions that matches a line, without trying them all.
+
+Every match of an expression contains one of a few literal texts, which are read from its syntax tree. An expression is
+tried only on lines that contain such a text, and most texts are found by looking up the line's words in a dictionary.
+"""
+
+from __future__ import annotations
+
+import re
+from itertools import groupby
+from re import _parser  # type: ignore[attr-defined]  # Python has no public parser of expressions
+from typing import TYPE_CHECKING, Any
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+
+class PatternIndex:
+    """Gives the same results as `re.search` with each expression in turn."""
+
+    def __init__(self, patterns: Iterable[str]) -> None:
+        self._patterns = [re.compile(pattern) for pattern in patterns]
+        self._by_word: dict[str, list[tuple[int, str]]] = {}
+        self._wordless: list[tuple[int, str]] = []
+        for number, pattern in enumerate(self._patterns):
+            for text in [""] if pattern.flags & re.IGNORECASE else _required(_parser.parse(pattern.pattern)):
+                word = _word(text)
+                (self._by_word.setdefault(word, []) if word else self._wordless).append((number, text))
+        self._words = frozenset(self._by_word)
+
+    def search(self, line: str) -> tuple[int, re.Match[str]] | None:
+        """Return the position of the first expression that matches, and its match."""
+        numbers = [number for number, text in self._wordless if text in line]
+        for word in self._words.intersection(line.split(" ")):
+            for number, text in self._by_word[word]:
+                if text in line:
+                    numbers.append(number)
+        for number in sorted(numbers):
+            if found := self._patterns[number].search(line):
+                return number, found
+        return None
+
+
+def _required(tree: Any) -> list[str]:
+    """Return texts of which every match contains at least one. If nothing is certain, that is the empty text."""
+    choices = [[""]]
+    for kind, run in groupby(tree, lambda node: node[0]):
+        values = [value for _, value in run]
+        if kind is _parser.LITERAL:
+            choices.append(["".join(map(chr, values))])
+        elif kind is _parser.SUBPATTERN:
+            choices += [_required(inner) for _, flags, _, inner in values if not flags & re.IGNORECASE]
+        elif kind is _parser.BRANCH:
+            choices += [[text for branch in branches for text in _required(branch)] for _, branches in values]
+    return max(choices, key=lambda texts: min((len(text) > 5 and bool(_word(text)), len(text)) for text in texts))
+
+
+def _word(text: str) -> str:
+    """Return the longest word that has a space on both sides, or the empty text."""
+    return max(text.split(" ")[1:-1], key=len, default="")

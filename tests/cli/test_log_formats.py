@@ -1,0 +1,91 @@
+"""``coroctl log`` and the log view on files that are compressed, in other encodings, or have other times."""
+
+import bz2
+import gzip
+import lzma
+import os
+
+import pytest
+
+from coroctl.cli.main import main
+from coroctl.sources.logs.known_logs import open_log
+from coroctl.sources.logs.readable import readable
+from coroctl_widgets.logfile import converted_file
+from coroctl_widgets.logfile.session import Session
+
+LINES = ["Mar 03 08:00:00 a corosync[5]: link 1 is down", "Mar 05 08:00:00 a corosync[5]: link 1 is up"]
+TEXT = "".join(f"{line}\n" for line in LINES)
+FORMS = {
+    **{module.__name__: module.compress(TEXT.encode()) for module in (gzip, lzma, bz2)},
+    **{name: TEXT.replace("\n", "\r\n").encode(name) for name in ("utf-8-sig", "utf-16")},
+}
+
+
+@pytest.fixture
+def path(tmp_path):
+    return tmp_path / "corosync.log.3"
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_each_form_is_searched_and_shown(form, path, capsys):
+    path.write_bytes(FORMS[form])
+    os.utime(path, (1_590_000_000, 1_590_000_000))  # May 2020: the lines take their year from it
+    for words, wanted in (
+        (["--grep", "down"], LINES[:1]),
+        (["--since", "2020-03-01"], LINES),
+        (["--since", "2020-03-04"], LINES[1:]),
+    ):
+        assert main(["log", str(path), *words]) == 0
+        assert capsys.readouterr().out.splitlines() == wanted
+    view = Session(str(path), open_log)
+    assert [row.text for row in view.frame().rows] == LINES
+    assert not view.poll()
+    view.close()
+
+
+@pytest.mark.parametrize(
+    ("data", "words", "reason"),
+    [
+        (b"\x28\xb5\x2f\xfd\x04\x58", [], "zstdcat"),
+        (FORMS["gzip"][:-9], [], "damaged or incomplete"),
+        (FORMS["gzip"], ["-f"], "--follow needs"),
+        (gzip.compress(b"\n" * 2_000_000), [], "larger than 1 MiB, the limit"),
+        (b"[   12.000345] a corosync[5]: short-monotonic\n", ["--since", "1h"], "no line begins with a date"),
+    ],
+    ids=range(5),
+)
+def test_refusals(data, words, reason, path, capsys, monkeypatch):
+    monkeypatch.setattr(converted_file, "LARGEST", 1 << 20)
+    path.write_bytes(data)
+    assert main(["log", str(path), *words]) == 1
+    out, err = capsys.readouterr()
+    assert not out
+    assert reason in err
+
+
+def test_the_view_does_not_decompress_a_damaged_file_again_and_again(path):
+    path.write_bytes(FORMS["gzip"][:-9])
+    opened = []
+    view = Session(str(path), lambda name: opened.append(name) or open_log(name))
+    view.poll()
+    assert "damaged" in view.frame().reason
+    assert opened == [str(path)]
+
+
+def test_since_in_the_full_format_of_journalctl(path, capsys):
+    path.write_text("Tue 2026-03-03 12:59:00 CET a sbd[5]: before\nTue 2026-03-03 13:01:00 CET a sbd[5]: after\n")
+    assert main(["log", str(path), "--since", "2026-03-03T12:00:00Z"]) == 0
+    assert capsys.readouterr().out == "Tue 2026-03-03 13:01:00 CET a sbd[5]: after\n"
+
+
+@pytest.mark.parametrize(
+    "head",
+    [
+        "<29>1 2026-03-03T12:00:00Z a sbd 5 - - ",
+        '<29>1 2026-03-03T12:00:00Z a sbd 5 - [meta sequenceId="7"] \ufeff',
+        "Tue 2026-03-03 12:00:00 UTC a sbd[5]: ",
+        "1772539200.000000 a sbd[5]: ",
+    ],
+)
+def test_the_brief_form_of_a_line(head):
+    assert readable(f"{head}it runs", {}, 0) == (1_772_539_200, "a", "sbd: it runs")

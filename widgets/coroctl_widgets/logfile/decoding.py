@@ -1,0 +1,140 @@
+"""Turn a stream of bytes into the text of a log: decompress it, and decode it. Its first bytes say how."""
+
+from __future__ import annotations
+
+import codecs
+import errno
+import io
+import re
+from importlib import import_module
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+HEAD: Final = 16
+"""The number of bytes that tell a format."""
+BLOCK: Final = 64 * 1024
+LONGEST_LINE: Final = 16 * 1024 * 1024
+"""In characters. It is generous because a power failure can leave megabytes of zeros in a log."""
+
+_COMPRESSED: Final = {"gzip": rb"\x1f\x8b\x08", "lzma": rb"\xfd7zXZ\0", "bz2": rb"BZh[1-9](?:1AY&SY|\x17rE8P)"}
+"""By the module that reads it."""
+_REFUSED: Final = {
+    rb"\x28\xb5\x2f\xfd|[\x50-\x5f]\x2a\x4d\x18": "zstd compression is not supported; unpack it with zstdcat",
+    rb"\x04\x22\x4d\x18": "lz4 compression is not supported; unpack it with lz4cat",
+    rb"PK\x03\x04": "a zip archive; unpack it with unzip",
+    rb"LPKSHHRH": "a binary journal file; convert it to text with journalctl --file",
+}
+_WIDE: Final = {
+    "utf-32-le": rb"\xff\xfe\0\0|(?:[^\0]\0\0\0){3}",
+    "utf-32-be": rb"\0\0\xfe\xff|(?:\0\0\0[^\0]){3}",
+    "utf-16-le": rb"\xff\xfe|(?:[^\0]\0){4}",
+    "utf-16-be": rb"\xfe\xff|(?:\0[^\0]){4}",
+}
+_BAD_BYTES: Final = "coroctl-log"
+
+
+class BadContent(OSError):
+    """The content is no text that can be read, so trying again is of no use."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(errno.EILSEQ, reason)
+
+
+def is_plain(head: bytes) -> bool:
+    """Return whether a file that begins with these bytes can be read as it is."""
+    return not any(re.match(magic, head) for magic in (*_COMPRESSED.values(), *_REFUSED, *_WIDE.values()))
+
+
+def text_of(stream: io.BufferedIOBase) -> Iterator[str]:
+    """Yield the text in pieces, each as soon as it has arrived. Raises OSError, which may be BadContent."""
+    head, blocks = _unpacked(stream)
+    for magic, reason in _REFUSED.items():
+        if re.match(magic, head):
+            raise BadContent(reason)
+    if _named(_COMPRESSED, head):
+        raise BadContent("compressed twice; unpack it first")
+    decoder = codecs.getincrementaldecoder(_named(_WIDE, head) or "utf-8")(_BAD_BYTES)
+    yield decoder.decode(head).removeprefix("\ufeff")
+    yield from map(decoder.decode, blocks)
+    yield decoder.decode(b"", final=True)
+
+
+def lines_of(stream: io.BufferedIOBase) -> Iterator[list[str]]:
+    """Yield the lines that have arrived, without their ends (LF, CRLF or CR). Raises as `text_of` does."""
+    newlines = io.IncrementalNewlineDecoder(None, translate=True)
+    begun: list[str] = []
+    length = count = 0
+    for piece in text_of(stream):
+        first, *others = newlines.decode(piece).split("\n")
+        begun.append(first)
+        length += len(first)
+        if length > LONGEST_LINE:
+            raise BadContent(f"line {count + 1} is longer than {LONGEST_LINE >> 20} MiB; this is not a log")
+        if others:
+            yield ["".join(begun), *others[:-1]]
+            begun, length, count = others[-1:], len(others[-1]), count + len(others)
+    if length:
+        yield ["".join(begun)]
+
+
+def _named(formats: dict[str, bytes], head: bytes) -> str | None:
+    return next((name for name, magic in formats.items() if re.match(magic, head)), None)
+
+
+def _unpacked(stream: io.BufferedIOBase) -> tuple[bytes, Iterator[bytes]]:
+    """Return the first bytes of the decompressed stream, and the rest."""
+    blocks = iter(lambda: stream.read1(BLOCK), b"")
+    head = _head(blocks)
+    if module := _named(_COMPRESSED, head):
+        blocks = _decompressed(module, io.BufferedReader(_Rewound(head, stream)))
+        head = _head(blocks)
+    return head, blocks
+
+
+def _head(blocks: Iterator[bytes]) -> bytes:
+    """Take enough blocks to tell the format. A whole line is enough: on a terminal, no more may come for now."""
+    head = b""
+    for block in blocks:
+        head += block
+        if len(head) >= HEAD or head.endswith(b"\n"):
+            break
+    return head
+
+
+def _decompressed(module: str, packed: io.BufferedIOBase) -> Iterator[bytes]:
+    try:
+        with import_module(module).open(packed) as file:
+            yield from iter(lambda: file.read1(BLOCK), b"")
+    except ImportError:
+        raise BadContent(f"compressed, and this Python lacks the module {module}; unpack it first") from None
+    except MemoryError:
+        raise BadContent("there is not enough memory to decompress it") from None
+    except Exception as error:  # each module has errors of its own, and two of them also raise OSError
+        if isinstance(error, OSError) and error.errno:
+            raise
+        raise BadContent(f"the compressed data is damaged or incomplete: {error}") from None
+
+
+class _Rewound(io.RawIOBase):
+    """A stream whose first bytes have been read already. A pipe cannot seek back."""
+
+    def __init__(self, head: bytes, rest: io.BufferedIOBase) -> None:
+        self._head = io.BytesIO(head)
+        self._rest = rest
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: memoryview) -> int:  # type: ignore[override]
+        return self._head.readinto(buffer) or self._rest.readinto1(buffer)
+
+
+def _replace(error: UnicodeError) -> tuple[str, int]:
+    """Replace bad bytes as usual, but keep the no-break space of Latin-1 and its relatives: it separates words."""
+    assert isinstance(error, UnicodeDecodeError)
+    return "\xa0" if error.object[error.start : error.end] == b"\xa0" else "\ufffd", error.end
+
+
+codecs.register_error(_BAD_BYTES, _replace)
