@@ -43,7 +43,8 @@ def explain(line: str) -> Explanation | None:
     if (hit := index.search(_message(line))) is None:
         return None
     number, found = hit
-    return Explanation(*entries[number], {name: value.strip() for name, value in found.groupdict().items() if value})
+    values = {name: value.strip() for name, value in found.groupdict().items() if value}
+    return Explanation._make((*entries[number], values))
 
 
 def as_logged(line: str) -> str:
