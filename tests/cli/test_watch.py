@@ -262,6 +262,12 @@ def test_a_refused_url_is_not_printed(url, capsys):
     assert "sesame" not in capsys.readouterr().err
 
 
+def test_a_misspelled_option_does_not_print_the_password(capsys):
+    with pytest.raises(SystemExit):
+        main(["watch", "--webook", "http://o:sesame@h/"])
+    assert "--webook http://o:***@h/" in capsys.readouterr().err
+
+
 @as_root
 @pytest.mark.usefixtures("fast")
 async def test_a_program_is_told_as_a_hook_of_corolistener_is(tmp_path: Path) -> None:
