@@ -1,18 +1,21 @@
-"""Makes the README and the project links fit for a package index: they lead to the repository.
+"""Puts the simulator's schedules into the wheel, and makes the README and the project links fit for a package index.
 
-Its public address stands only in pyproject.toml, as `Repository` in [project.urls]. Until it is there, pictures are
-left out, and links are plain text.
+Links lead to the repository. Its public address stands only in pyproject.toml, as `Repository` in [project.urls].
+Until it is there, pictures are left out, and links are plain text.
 """
 
 from __future__ import annotations
 
 import re
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
+from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 from hatchling.metadata.plugin.interface import MetadataHookInterface
 
 _LINK = re.compile(r"(?P<picture>!?)\[(?P<text>[^]]*)\]\((?!https?:|#)(?P<path>[^)]+)\)")
+_SIMULATOR = re.compile(r"\bfrom tests\.(?=schedules|simulator)")
 
 
 def description(readme: str, repository: str) -> str:
@@ -45,3 +48,23 @@ class Description(MetadataHookInterface):
         metadata["readme"] = {"content-type": "text/markdown", "text": description(readme, repository)}
         if repository:
             metadata["urls"] = links(repository) | metadata["urls"]
+
+
+class Simulator(BuildHookInterface):
+    """Copies what ``python -m coroctl.sim`` needs from tests/ to `coroctl.sim.bundled`."""
+
+    def initialize(self, version: str, build_data: dict[str, Any]) -> None:
+        self._folder = TemporaryDirectory()
+        tests, copies = Path(self.root, "tests"), Path(self._folder.name)
+        files = [*tests.glob("schedules/*.py"), *tests.glob("simulator/*.py")]
+        if version == "editable" or not files:
+            return
+        (copies / "__init__.py").touch()
+        for file in files:
+            copy = copies / file.relative_to(tests)
+            copy.parent.mkdir(exist_ok=True)
+            copy.write_text(_SIMULATOR.sub("from coroctl.sim.bundled.", file.read_text("utf-8")), "utf-8")
+        build_data["force_include"][str(copies)] = "coroctl/sim/bundled"
+
+    def finalize(self, *_: object) -> None:
+        self._folder.cleanup()

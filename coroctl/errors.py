@@ -1,12 +1,12 @@
 """Define the exceptions that functions raise on purpose. Any other exception is a bug.
 
-``str(error)`` is one line that an operator can act on. This module imports no other part of coroctl.
+``str(error)`` is one line that an operator can act on. Importing this module loads no other part of coroctl.
 """
 
 from __future__ import annotations
 
 import sys
-from typing import ClassVar
+from typing import TYPE_CHECKING, ClassVar
 
 
 class CoroctlError(Exception):
@@ -45,3 +45,14 @@ class ModuleMissing(CoroctlError):
         if module in self._DEBIAN:
             install = f"Debian package python3-{module}, or pip install '{self._DEBIAN[module]}'"
         super().__init__(f"the Python module {module} is not installed ({install})")
+
+
+if not TYPE_CHECKING:  # a type checker would take every misspelt name for one of these
+
+    def __getattr__(name: str) -> type[CoroctlError]:
+        """Load an exception of `coroctl.corosync`, which release 0.1 defined here."""
+        if name.startswith(("Corosync", "Library")) or name in {"BadArgument", "NoSuchKey"}:
+            from coroctl.corosync import errors
+
+            return getattr(errors, name)
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -1,8 +1,26 @@
-"""``python -m coroctl.sim soak|replay|mutate|search|takeover|stability|play``, in a checkout: runs tests/schedules."""
+"""``python -m coroctl.sim soak|replay|mutate|search|takeover|stability|play``.
+
+The faults and their schedules are in tests/. The wheel has a copy of them in `coroctl.sim.bundled` (hatch_build.py).
+"""
 
 from __future__ import annotations
 
-from tests.schedules.command import main
+from importlib import import_module
+from importlib.util import find_spec
+
+
+def main() -> int:
+    """Run the command line's subcommand, and return its exit code."""
+    home = "coroctl.sim.bundled" if find_spec("coroctl.sim.bundled") else "tests"
+    try:
+        command = import_module(f"{home}.schedules.command")
+    except ModuleNotFoundError as error:
+        if error.name not in {"tests", "tests.schedules"}:
+            raise
+        raise SystemExit("coroctl.sim: built without tests/schedules; run it in a checkout of coroctl") from None
+    code: int = command.main()
+    return code
+
 
 if __name__ == "__main__":
     raise SystemExit(main())

@@ -7,7 +7,6 @@ import pty
 import shutil
 import subprocess
 import sys
-import tomllib
 import zipfile
 from pathlib import Path
 
@@ -52,15 +51,19 @@ def test_wheel_roots(wheel: zipfile.ZipFile) -> None:
 
 def test_wheel_has_every_module_that_a_user_needs_and_no_other(wheel: zipfile.ZipFile) -> None:
     names = set(wheel.namelist())
-    build = tomllib.loads((TOP / "pyproject.toml").read_text())["tool"]["hatch"]["build"]
-    only_tests = tuple(build["targets"]["wheel"]["exclude"])
     sources = {str(path.relative_to(TOP)) for path in (TOP / "coroctl").rglob("*.py")}
     sources |= {str(path.relative_to(TOP / "widgets")) for path in (TOP / "widgets").rglob("*.py")}
     sources |= {str(path.relative_to(TOP / "bindings")) for path in (TOP / "bindings").rglob("*.py")}
-    assert {name for name in names if name.endswith(".py")} == {
-        one for one in sources if not one.startswith(only_tests)
-    }
+    assert {name for name in names if name.endswith(".py") and "/sim/bundled/" not in name} == sources
     assert {"coroctl/py.typed", "coroctl_widgets/py.typed", "coroctl/sources/logs/messages.toml"} <= names
+
+
+def test_the_simulator_runs_from_the_wheel_alone(wheel: zipfile.ZipFile, tmp_path: Path) -> None:
+    command = [sys.executable, "-S", "-m", "coroctl.sim", "soak", "--count", "1"]
+    environment = {"PYTHONPATH": str(wheel.filename)}
+    ran = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
+    assert (ran.returncode, ran.stderr) == (0, "")
+    assert ran.stdout.startswith("1 schedules, ")
 
 
 def test_the_long_description_has_no_link_that_an_index_cannot_follow(wheel: zipfile.ZipFile) -> None:

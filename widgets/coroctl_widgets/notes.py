@@ -38,8 +38,14 @@ class Notes(LineWidget):
 
     value: reactive[tuple[Note, ...]] = reactive((), repaint=False, layout=False)
 
-    def __init__(self, *, id: str | None = None) -> None:  # noqa: A002 - Textual's name for it
-        super().__init__(id=id)
+    def __init__(
+        self,
+        *,
+        name: str | None = None,
+        id: str | None = None,  # noqa: A002 - Textual's name for it
+        classes: str | None = None,
+    ) -> None:
+        super().__init__(name=name, id=id, classes=classes)
         self._lines: list[Line] = []
 
     def show_lines(self, notes: tuple[Note, ...]) -> None:

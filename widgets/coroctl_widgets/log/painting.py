@@ -8,7 +8,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl_widgets.line_widget import HIT, STRONG, LineWidget, Piece, Tone, rule
-from coroctl_widgets.logfile.levels import Weight, weigh
+from coroctl_widgets.logfile import times
+from coroctl_widgets.logfile.levels import Weight
 from coroctl_widgets.text import Align, cells, crop, fit, neutral, skip
 
 if TYPE_CHECKING:
@@ -26,6 +27,13 @@ GUTTER: Final = 3
 SIDEWAYS: Final = 16
 MOST_TEXT: Final = 4096
 """Characters of a line that can be scrolled to."""
+PROMPTS: Final = {
+    "search": ("/", "a text or a regular expression; small letters match large ones, too"),
+    "filter": ("&", "lines with this, or !this for those without; nothing for all lines"),
+    "time": ("time", times.FORMS),
+    "file": ("file", "/path/of/any.log"),
+}
+"""What the last line can ask for: the sign of each prompt, and an example."""
 
 
 class Status(NamedTuple):
@@ -51,11 +59,12 @@ def bytes_text(count: int) -> str:
 class LogLines(LineWidget, can_focus=True):
     """Shows a part of a log. The owner passes frames, and functions that find what to highlight in them."""
 
-    def __init__(self, source: str, brief: Callable[[str], str]) -> None:
+    def __init__(self, source: str, brief: Callable[[str], str], weigh: Callable[[str], Weight]) -> None:
         """`brief` returns a line in the form that is shown, unless `raw` is set."""
         super().__init__()
         self._source = source
         self._brief = brief
+        self._weigh = weigh
         self.raw = False
         self._frame: Frame | None = None
         self._shift = 0
@@ -116,7 +125,7 @@ class LogLines(LineWidget, can_focus=True):
     def _row(self, frame: Frame, row: lines.Line) -> Line:
         found, context = row.start == frame.found, row.start in frame.context
         text = neutral(row.text[:MOST_TEXT])
-        weight = weigh(text)
+        weight = self._weigh(text)
         text = text if self.raw else neutral(self._brief(text))
         tone = Tone.DIM if context else TONES[weight]
         sign = "▶" if found else "·" if context else " "

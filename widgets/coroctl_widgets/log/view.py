@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, ClassVar, Final, TypeVar
+from typing import TYPE_CHECKING, ClassVar, Final, TypeVar, overload
 
 from textual.actions import SkipAction
 from textual.binding import Binding
@@ -16,17 +16,18 @@ from textual.containers import Vertical
 from textual.message import Message
 
 from coroctl_widgets.line_widget import Tone
-from coroctl_widgets.log.painting import LogLines, Status, StatusLine, place
+from coroctl_widgets.log.painting import PROMPTS, LogLines, Status, StatusLine, place
 from coroctl_widgets.log.prompt import Editor
 from coroctl_widgets.log.reader_thread import Reader
 from coroctl_widgets.log.searches import Searches
-from coroctl_widgets.logfile import times
+from coroctl_widgets.log.weights import weigher
 from coroctl_widgets.logfile.file import LogFile
 from coroctl_widgets.logfile.matching import PatternError
 from coroctl_widgets.logfile.session import Session
 from coroctl_widgets.text import neutral
 
 if TYPE_CHECKING:
+    import re
     from collections.abc import Callable, Coroutine
 
     from textual import events
@@ -40,13 +41,6 @@ WHEEL: Final = 3
 CONTEXTS: Final = (0, 1, 3, 10)
 """Numbers of lines to show around a match; a key switches from one to the next."""
 JOIN_S: Final = 0.5
-PROMPTS: Final = {
-    "search": ("/", "a text or a regular expression; small letters match large ones, too"),
-    "filter": ("&", "lines with this, or !this for those without; nothing for all lines"),
-    "time": ("time", times.FORMS),
-    "file": ("file", "/path/of/any.log"),
-}
-"""What the last line can ask for: the sign of each prompt, and an example."""
 OPENS: Final = {f"prompt('{kind}')": kind for kind in PROMPTS}
 """The prompt that each action opens."""
 Answer = TypeVar("Answer")
@@ -98,17 +92,22 @@ class LogView(Vertical):
         opened: Callable[[str], LogFile] = LogFile,
         explain: Callable[[str], tuple[str, str]] = lambda _: ("", ""),
         brief: Callable[[str], str] = lambda line: line,
+        bad: re.Pattern[str] | None = None,
+        warn: re.Pattern[str] | None = None,
+        name: str | None = None,
         id: str | None = None,  # noqa: A002 - Textual's name for it
+        classes: str | None = None,
     ) -> None:
         """`explain` returns what a line means and what to do next, for the status line; empty texts if unknown.
 
         `brief` returns a line in the form that is shown until the user wants to see lines as they are written.
+        `bad` and `warn` find errors and warnings, in place of the usual words.
         """
-        super().__init__(id=id)
+        super().__init__(name=name, id=id, classes=classes)
         self._explain = explain
         self._opened = opened
         self._session = Session(path, opened)
-        self._lines = LogLines(path, brief)
+        self._lines = LogLines(path, brief, weigher(bad, warn))
         self._status = StatusLine()
         self._lines.keys = self._take_key
         self._editor: Editor | None = None
@@ -155,17 +154,21 @@ class LogView(Vertical):
         self._lines.focus(scroll_visible)
         return self
 
-    def open(self, path: str, opened: Callable[[str], LogFile] | None = None) -> None:
-        """Show another log, at its end. `opened` opens it, if not by its path."""
-        self._spawn(self._open(path, opened))
+    @overload
+    def open(self, path: str, title: str = "") -> None: ...
+    @overload
+    def open(self, path: str, opened: Callable[[str], LogFile] | None = None, *, title: str = "") -> None: ...
+    def open(self, path: str, opened: Callable[[str], LogFile] | str | None = None, *, title: str = "") -> None:  # type: ignore[misc]
+        """Show another log, at its end. `opened` opens it, if not by its path. `title` is shown instead of the path."""
+        self._spawn(self._open(path, None, opened) if isinstance(opened, str) else self._open(path, opened, title))
 
-    async def _open(self, path: str, opened: Callable[[str], LogFile] | None = None) -> None:
+    async def _open(self, path: str, opened: Callable[[str], LogFile] | None = None, title: str = "") -> None:
         await self._searches.forget()
         self.mark()
         old, self._session = self._session, Session(path, opened or self._opened)
         self.note(lambda _: old.close())
         self._frame = None
-        self._lines.name_source(path)
+        self._lines.name_source(title or path)
         self.refresh_bindings()  # the key that opens this file may be disabled now
         self.do(_nothing)
 

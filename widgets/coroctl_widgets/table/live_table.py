@@ -58,8 +58,26 @@ class LiveTable(RowList):
         def control(self) -> LiveTable:
             return self.table
 
+    @dataclass
+    class RowHighlighted(Message):
+        """The cursor is on another row now; `key` is None if no row is left."""
+
+        table: LiveTable
+        key: str | None
+
+        @property
+        def control(self) -> LiveTable:
+            return self.table
+
+    @dataclass
     class Filtered(Message):
         """The filter has changed: other rows are visible, and the table may need another height."""
+
+        table: LiveTable | None = None
+
+        @property
+        def control(self) -> LiveTable | None:
+            return self.table
 
     def __init__(
         self,
@@ -70,13 +88,15 @@ class LiveTable(RowList):
         arranged: bool = False,
         finder: bool = False,
         newest_last: bool = False,
+        name: str | None = None,
         id: str | None = None,  # noqa: A002 - Textual's name for it
+        classes: str | None = None,
     ) -> None:
         """`arranged`: users may sort and filter the table. `finder`: what they type filters it, and Enter selects.
 
         `newest_last`: if there is too little room, the last rows are shown, and nothing tells of the others.
         """
-        super().__init__(id=id)
+        super().__init__(name=name, id=id, classes=classes)
         self._columns = self._telling = tuple(columns)
         """`_telling`: the same, but those that tell nothing are hidden."""
         self._head = int(any(column.label for column in self._columns))
@@ -107,6 +127,12 @@ class LiveTable(RowList):
         """The height that shows all rows, the header and the filter, in lines."""
         return max(len(self._rows), 1) + self._head + bool(self._filter or self._editor)
 
+    @property
+    def hidden_columns(self) -> tuple[str, ...]:
+        """The keys of the columns that are left out."""
+        shown = {place.column for place in self._places()}
+        return tuple(column.key for i, column in enumerate(self._columns) if i not in shown)
+
     def set_rows(self, rows: Iterable[Row]) -> None:
         """Replace the rows. Raises ValueError if keys are not unique, or if a row has not one cell per column."""
         self._given = tuple(rows)
@@ -123,6 +149,23 @@ class LiveTable(RowList):
         self._cursor = last if self._newest_last else min(self._cursor, last) if found is None else found
         self._show_from(self._top, keep_cursor=seen)
         self.repaint()
+        self._report_cursor(before)
+
+    def _move(self, index: int) -> None:
+        before = self.cursor_key
+        super()._move(index)
+        self._report_cursor(before)
+
+    def _report_cursor(self, before: str | None) -> None:
+        if self.cursor_key != before:
+            self.post_message(self.RowHighlighted(self, self.cursor_key))
+
+    def set_columns(self, columns: Iterable[Column]) -> None:
+        """Replace the columns, and keep the rows. Raises ValueError if the number of columns differs."""
+        columns = tuple(columns)
+        if len(columns) != len(self._columns):
+            raise ValueError(f"{len(columns)} columns where there were {len(self._columns)}")
+        self.set_table(columns, self._given)
 
     def set_table(self, columns: Iterable[Column], rows: Iterable[Row]) -> None:
         """Replace the columns and the rows."""
@@ -268,7 +311,7 @@ class LiveTable(RowList):
         if self._filter and self._filter != before:  # "node1" is that node, and not node10
             wanted = self._filter.casefold()
             self.move_to(next((row.key for row in self._rows if row.cells[0].text.casefold() == wanted), ""))
-        self.post_message(self.Filtered())
+        self.post_message(self.Filtered(self))
 
     def action_filter(self) -> None:
         self._editor = Editor(self._filter)

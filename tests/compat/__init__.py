@@ -1,0 +1,1 @@
+"""What former releases offered and stored, and the tools that record it (docs/stability.md)."""

@@ -1,0 +1,116 @@
+"""The widgets of release 0.1, and the parameters and messages that the others had then."""
+
+import re
+
+import pytest
+from textual.widget import Widget
+
+import coroctl_widgets
+from coroctl_widgets import Cell, Choice, Column, LiveTable, LogTail, LogView, Notes, Row, SheetDialog
+from coroctl_widgets.log.weights import weigher
+from coroctl_widgets.logfile.file import LogFile
+from coroctl_widgets.logfile.levels import Weight
+from tests.widgets.legacy_demos import DEMOS
+from tests.widgets.stage import Stage
+
+SHOWN = {
+    "choice": "Promote",
+    "event_list": "node3 joined again",
+    "link_matrix": "DEAF",
+    "listing": "! error: the port is taken twice",
+    "log_tail": "FAILED TO RECEIVE bold",
+    "paper": "nobody would serve",
+    "quorum_gauge": "corosync is not running",
+    "sheet_dialog": "Type node2 to go on:",
+    "sparkline": "▁▂▃▄▅▆▇█",
+    "title_bar": "PRODUCTION",
+}
+
+
+def screen(app):
+    return "\n".join(strip.text for strip in app.screen._compositor.render_strips())
+
+
+def test_every_widget_has_a_demo():
+    public = [getattr(coroctl_widgets, name) for name in coroctl_widgets.__all__]
+    former = {one for one in public if ".legacy." in one.__module__ and issubclass(one, Widget)}
+    assert {type(widget) for build in DEMOS.values() for widget in build()} == former
+
+
+@pytest.mark.parametrize("name", sorted(DEMOS))
+async def test_it_paints_its_values(name):
+    async with Stage(*DEMOS[name]()).run_test(size=(100, 30)) as pilot:
+        await pilot.pause()
+        assert SHOWN[name] in screen(pilot.app)
+        assert "\x1b" not in screen(pilot.app)
+
+
+async def test_a_style_sheet_colours_the_tones():
+    class Styled(Stage):
+        CSS = "LogTail > .line--bad { color: #123456; }"
+
+    tail = LogTail("log", bad=re.compile("oops"))
+    tail.append(["oops", "error"])
+    async with Styled(tail).run_test() as pilot:
+        await pilot.pause()
+        colours = [next(iter(tail.render_line(y))).style.color.name for y in (1, 2)]
+    assert colours[0] == "#123456" != colours[1]
+
+
+async def test_keys_become_messages():
+    stage = Stage(*DEMOS["sheet_dialog"](), *DEMOS["choice"]())
+    async with stage.run_test(size=(100, 40)) as pilot:
+        await pilot.press("escape")
+        stage.screen.query_children(Choice).first().focus()
+        await pilot.press("enter")
+    assert len(stage.said(SheetDialog.Dismissed)) == 1
+    assert [message.choice.value for message in stage.said(Choice.Chosen)] == ["Cancel"]
+
+
+async def test_a_table_reports_its_cursor_and_takes_other_columns():
+    rows = [Row(key, (Cell(key), Cell("up"))) for key in "ab"]
+    table = LiveTable([Column("n", "Node", 6), Column("s", "State", 6)], rows, arranged=True, name="t", classes="c")
+    stage = Stage(table)
+    async with stage.run_test() as pilot:
+        await pilot.press("down", "down", "slash", "z")
+        assert [one.key for one in stage.said(LiveTable.RowHighlighted)] == ["a", "b", None]
+        assert stage.said(LiveTable.Filtered)[0].control is stage.query_one(".c")
+        assert table.hidden_columns == ()
+        table.set_columns([Column("n", "Host", 6), Column("s", "State", 200, drop=1)])
+        await pilot.pause()
+        assert (table.hidden_columns, screen(stage).split()[0], table.name) == (("s",), "Host", "t")
+        with pytest.raises(ValueError, match="1 columns where there were 2"):
+            table.set_columns([Column("n", "Host", 6)])
+
+
+def test_notes_take_a_name_and_classes():
+    notes = Notes(name="n", classes="c")
+    assert (notes.name, notes.classes) == ("n", {"c"})
+
+
+async def test_a_log_view_takes_patterns_and_a_title(tmp_path):
+    log = tmp_path / "log"
+    log.write_text("oops\nhm\nerror\n")
+    view = LogView("nowhere", bad=re.compile("oops"), warn=re.compile("hm"), name="v", classes="c")
+    calls = {"first": (["first"], {}), "second": ([], {"title": "second"}), "third": ([LogFile], {"title": "third"})}
+    async with Stage(view).run_test() as pilot:
+        for title, (more, named) in calls.items():
+            view.open(str(log), *more, **named)
+            while not (screen(pilot.app).startswith(title) and "oops" in screen(pilot.app)):
+                await pilot.pause()
+            assert [line.strip() for line in screen(pilot.app).splitlines()[1:4]] == ["E oops", "W hm", "error"]
+    assert (view.name, view.classes) == ("v", {"c"})
+
+
+@pytest.mark.parametrize(
+    ("line", "weight"),
+    [
+        ("timed out", Weight.WARN),
+        ("failed: timed out", Weight.WARN),
+        ("2026-01-31T03:12:44Z notice oops", Weight.NORMAL),
+        ("2026-01-31T03:12:44Z error fine", Weight.BAD),
+        ("2026-01-31T03:12:44Z host oops", Weight.BAD),
+    ],
+)
+def test_a_pattern_replaces_only_its_own_words(line, weight):
+    assert weigher(re.compile("oops"), None)(line) is weight
