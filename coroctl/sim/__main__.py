@@ -18,7 +18,11 @@ def main() -> int:
         if error.name not in {"tests", "tests.schedules"}:
             raise
         raise SystemExit("coroctl.sim: built without tests/schedules; run it in a checkout of coroctl") from None
-    code: int = command.main()
+    try:
+        code: int = command.main()
+    except FileNotFoundError as error:
+        where = "the scenarios are in tests/scenarios of a checkout (mutate --scenarios DIR)"
+        raise SystemExit(f"coroctl.sim: {error.filename} does not exist; {where}") from None
     return code
 
 

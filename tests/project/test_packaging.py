@@ -64,6 +64,10 @@ def test_the_simulator_runs_from_the_wheel_alone(wheel: zipfile.ZipFile, tmp_pat
     ran = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
     assert (ran.returncode, ran.stderr) == (0, "")
     assert ran.stdout.startswith("1 schedules, ")
+    command[-3:] = ["mutate"]
+    ran = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
+    [line] = ran.stderr.splitlines()
+    assert (ran.returncode, "--scenarios DIR" in line) == (1, True)
 
 
 def test_the_long_description_has_no_link_that_an_index_cannot_follow(wheel: zipfile.ZipFile) -> None:
