@@ -4,4 +4,15 @@ from __future__ import annotations
 
 import os
 
-collect_ignore_glob = [] if os.environ.get("COROCTL_ON_NODE") == "1" else ["*"]
+import pytest
+
+ON_NODE = os.environ.get("COROCTL_ON_NODE") == "1"
+
+collect_ignore_glob = [] if ON_NODE else ["*"]
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup():
+    """A file that is named on the command line is collected anyway, and these tests change /etc and /run."""
+    if not ON_NODE:
+        pytest.exit("tests/on_node changes the machine, and runs only on a node of a lab", returncode=4)
