@@ -77,15 +77,18 @@ class DefinitionStore:
         """Pending records that are not in their file, by UUID."""
         self._copies: dict[Path, tuple[state_files.Stamp, StateCopy | None]] = {}
 
-    async def read(self, name: str, *, state: bool = True) -> Reading | None:
-        """Return the VM's definition; None if it is not defined. Without `state`, no file is read or written."""
+    async def read(self, name: str, known: ManagedVm | None = None, *, state: bool = True) -> Reading | None:
+        """Return the VM's definition; None if it is not defined. Without `state`, no file is read or written.
+
+        `known`: the VM as the inventory has it.
+        """
         async with self._locks[name]:
             found = await self._metadata(name)
             if found is None:
                 return None
             if not state:
                 return Reading(Definition(found.xml), tuple(_warnings(found)))
-            definition, warnings = await self._complete(name, found)
+            definition, warnings = await self._complete(name, found, known)
             return Reading(definition, (*warnings, *await self._add_pending(name, found.uuid)))
 
     async def install(self, vm: ManagedVm) -> None:
@@ -94,9 +97,10 @@ class DefinitionStore:
             found = await self._metadata(vm.name)
             if found is not None and found.uuid != vm.uuid:
                 raise HypervisorError(f"define {vm.name}: another VM of that name is defined here")
-            if found is not None:
-                return
             wanted = from_text(vm.xml)
+            if found is not None:
+                await self._keep_missing_state(vm.name, wanted)
+                return
             await self._restore_state(vm.name, wanted)
             await self._set_pending(vm.name, vm.uuid, wanted.records)
             await self._driver.define(vm.name, wanted.xml)
@@ -117,7 +121,7 @@ class DefinitionStore:
                 self._leaving.add(vm.name)
                 await self.make_persistent(vm.name)
                 if (found := await self._metadata(vm.name)) is not None:
-                    await self._prepare_migration(vm, (await self._complete(vm.name, found)).definition)
+                    await self._prepare_migration(vm, (await self._complete(vm.name, found, vm)).definition)
             yield
         finally:
             self._leaving.discard(vm.name)
@@ -140,7 +144,7 @@ class DefinitionStore:
         async with self._locks[vm.name]:
             found = await self._metadata(vm.name)
             if found is not None:
-                here, known = (await self._complete(vm.name, found)).definition, from_text(vm.xml)
+                here, known = (await self._complete(vm.name, found, vm)).definition, from_text(vm.xml)
                 if not here.configured_like(known):
                     await self._keep(vm.name, here, Level.WARNING, DEFINITION_KEPT)
                 elif here.records or not _same_content(here.state, known.state):
@@ -154,8 +158,8 @@ class DefinitionStore:
     async def _metadata(self, name: str) -> Metadata | None:
         return await self._driver.look(f"read {name}", lambda session: libvirt_metadata.read(session, name))
 
-    async def _complete(self, name: str, found: Metadata) -> Reading:
-        """Add to libvirt's answer what is in files."""
+    async def _complete(self, name: str, found: Metadata, known: ManagedVm | None) -> Reading:
+        """Add to libvirt's answer what is in files. Where they are missing or unreadable, the last copy stands."""
         pending = await self._pending(name, found.uuid)
         records = libvirt_metadata.in_order((*found.records, *pending))
         copies, warnings = [], _warnings(found)
@@ -164,8 +168,7 @@ class DefinitionStore:
                 self._copies[where.path] = await self._on_disk(str(where.path), partial(self._copy, where))
             except HypervisorError as error:
                 warnings.append(f"its {where.what} cannot be copied to other nodes: {error}")
-            # If the files cannot be read now, the inventory keeps the last copy.
-            copies.append(self._copies.get(where.path, ((), None))[1])
+            copies.append(self._copies.get(where.path, ((), None))[1] or _stored_copy(known, where))
         return Reading(Definition(found.xml, records, tuple(filter(None, copies))), tuple(warnings))
 
     def _copy(self, where: state_files.StatePath) -> tuple[state_files.Stamp, StateCopy | None]:
@@ -205,6 +208,14 @@ class DefinitionStore:
                 await self._keep(name, Definition(wanted.xml, state=(former,)), Level.INFO, STATE_KEPT)
             await on_disk(partial(state_files.write, where, copy))
 
+    async def _keep_missing_state(self, name: str, stored: Definition) -> None:
+        """Archive copies whose files are gone. libvirt makes new files at the start, and they replace the copies."""
+        copies = {one.path: one for one in stored.state}
+        for where in state_files.paths_of(stored.xml):
+            copy = copies.get(str(where.path))
+            if copy is not None and not await self._on_disk(str(where.path), where.files):
+                await self._keep(name, Definition(stored.xml, state=(copy,)), Level.WARNING, STATE_KEPT)
+
     async def _keep(self, name: str, definition: Definition, level: Level, event: str) -> None:
         path = await self._on_disk(name, partial(self._files.keep, name, definition))
         self._note(level, event, machine=name, file=str(path))
@@ -218,6 +229,11 @@ def _warnings(found: Metadata) -> list[str]:
     if found.saved:
         warnings.append("its managed save is on this node only, and would be discarded by a move or a recovery")
     return warnings
+
+
+def _stored_copy(known: ManagedVm | None, where: state_files.StatePath) -> StateCopy | None:
+    stored = from_text(known.xml).state if known is not None else ()
+    return next((one for one in stored if one.path == str(where.path)), None)
 
 
 def _same_content(one: tuple[StateCopy, ...], other: tuple[StateCopy, ...]) -> bool:

@@ -95,7 +95,7 @@ class VmWatch:
 
     async def refresh(self, name: str) -> str | None:
         """Read a VM now, and return its text; None if it is not defined. Raises as the store does."""
-        reading = await self._store.read(name)
+        reading = await self._store.read(name, self._vms.get(name))
         before = self.definitions.pop(name, None), self._of_own.pop(name, None)
         if reading is not None:
             self.definitions[name], self._of_own[name] = reading.definition.text(), reading.warnings

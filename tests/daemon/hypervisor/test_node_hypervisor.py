@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING, TypeVar
 import pytest
 
 from coroctl.daemon.event_log.entries import Level
-from coroctl.daemon.hypervisor import libvirt_driver, libvirt_session
+from coroctl.daemon.hypervisor import libvirt_driver, libvirt_session, state_files
+from coroctl.daemon.hypervisor.definition import Definition, StateCopy, from_text, packed
 from coroctl.daemon.hypervisor.interface import HypervisorError, Route
 from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
 from coroctl.daemon.hypervisor.node_hypervisor import NodeHypervisor
@@ -225,6 +226,48 @@ async def test_snapshot_records_come_with_the_definition(vm1: ManagedVm) -> None
         current = other.lookupByName("vm1").snapshotCurrent()
         assert (current.getName(), current.getParent().getName()) == ("child", "parent")
         other.close()
+
+
+@pytest.fixture
+def nvram(tmp_path: Path) -> Path:
+    return tmp_path / "vm1_VARS.fd"
+
+
+@pytest.fixture
+def with_nvram(vm1: ManagedVm, nvram: Path) -> ManagedVm:
+    """The VM as the inventory has it, with a copy from another node."""
+    xml = vm1.xml.replace("</os>", f"<loader type='pflash'>/code.fd</loader><nvram>{nvram}</nvram></os>")
+    copy = StateCopy(str(nvram), "elsewhere", "root", "root", {nvram.name: packed(b"boot entries")})
+    return vm1._replace(xml=Definition(xml, state=(copy,)).text())
+
+
+@pytest.mark.parametrize("trouble", ["missing", "unreadable"])
+async def test_the_inventory_keeps_its_copy_of_state_that_the_owner_cannot_read(
+    with_nvram: ManagedVm, nvram: Path, trouble: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with connected() as (side, received):
+        side.begin()
+        side.knows({"vm1": with_nvram})
+        assert await ordered(side, received, VmCommand.DEFINE, with_nvram) == Done(7)
+        assert nvram.read_bytes() == b"boot entries"
+        if trouble == "missing":
+            nvram.unlink()
+        else:
+            monkeypatch.setattr(state_files, "PACKED_MAX", 1)
+        assert from_text((await side.read("vm1")).xml).state == from_text(with_nvram.xml).state
+
+
+async def test_the_last_copy_of_deleted_state_is_archived_before_a_start(with_nvram: ManagedVm, nvram: Path) -> None:
+    async with connected() as (side, received):
+        side.begin()
+        for command in (VmCommand.DEFINE, VmCommand.DEFINE):
+            assert await ordered(side, received, command, with_nvram) == Done(7)
+        assert not received.noted("machine-state-kept")
+        nvram.unlink()
+        assert await ordered(side, received, VmCommand.START, with_nvram) == Done(7)
+        (archive,) = (received.folder / "kept").iterdir()
+        assert b"boot entries" in gzip.decompress(archive.read_bytes())
+        assert not nvram.exists()  # deleting the file is how an operator resets the firmware's settings
 
 
 async def test_another_vm_of_the_same_name_is_not_started(vm1: ManagedVm) -> None:
