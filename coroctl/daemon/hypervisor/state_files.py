@@ -1,8 +1,8 @@
 """A VM's NVRAM and TPM state as files on this node: where they are, and how they are read and written. Blocks.
 
 They may be on shared storage, where a copy from the inventory must never replace them: it can only be older. So a
-marker with a random text lies beside each, and a copy names the marker of its origin. A node that finds the same marker
-sees the very files from which the copy was read.
+marker with a random text lies with each, and a copy names the text and the inode of its origin's marker. A node that
+finds the same marker sees the very files from which the copy was read; what rsync has brought has another inode.
 """
 
 from __future__ import annotations
@@ -35,7 +35,8 @@ class StatePath(NamedTuple):
 
     @property
     def marker(self) -> Path:
-        return self.path.with_name(f"{self.path.name}.corolistener")
+        """It is on the same storage as the state, even if `path` is a symbolic link or a mount point."""
+        return self.path / ".corolistener" if self.is_directory else Path(f"{os.path.realpath(self.path)}.corolistener")
 
     def files(self) -> list[Path]:
         """Return the files that exist, without swtpm's lock and the files that it is still writing."""
@@ -106,7 +107,8 @@ def write(where: StatePath, copy: StateCopy) -> None:
         _give(where.path, copy)
     wanted = {where.path / Path(name).name if where.is_directory else where.path: name for name in copy.files}
     for path, name in wanted.items():
-        replace(path, unpacked(copy.files[name]), durable=True)
+        target = path if where.is_directory else Path(os.path.realpath(path))
+        replace(target, unpacked(copy.files[name]), durable=True)
         _give(path, copy)
     for path in set(where.files()) - wanted.keys():
         path.unlink()
@@ -114,15 +116,14 @@ def write(where: StatePath, copy: StateCopy) -> None:
 
 def _origin(where: StatePath) -> str:
     try:
-        return where.marker.read_text(errors="replace")
+        return f"{where.marker.read_text(errors='replace')} {where.marker.stat().st_ino}"
     except FileNotFoundError:
         return ""
 
 
 def _mark(where: StatePath) -> str:
-    origin = secrets.token_hex(16)
-    replace(where.marker, origin.encode(), durable=True)
-    return origin
+    replace(where.marker, secrets.token_hex(16).encode(), durable=True)
+    return _origin(where)
 
 
 def _owner(path: Path) -> tuple[str, str]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import tarfile
 from typing import TYPE_CHECKING
 
@@ -77,13 +78,35 @@ def test_a_copy_replaces_what_an_earlier_stay_has_left(tmp_path: Path) -> None:
     for where in (former, tpm(tmp_path / "three")):
         assert state_files.is_outdated(where, copy)
         state_files.write(where, copy)
-        assert {one.name: one.read_bytes() for one in where.path.iterdir()} == {"permall": b"new"}
+        assert {one.name: one.read_bytes() for one in where.files()} == {"permall": b"new"}
 
 
 def test_state_on_shared_storage_is_newer_than_its_copy(tmp_path: Path) -> None:
     copy = state_files.read(tpm(tmp_path, permall=b"when it was copied"))
     assert copy is not None
     assert not state_files.is_outdated(tpm(tmp_path, permall=b"when the node failed"), copy)
+
+
+def test_state_that_an_operator_has_copied_is_not_taken_for_shared(tmp_path: Path) -> None:
+    assert state_files.read(tpm(tmp_path / "one", permall=b"last year's")) is not None
+    shutil.copytree(tmp_path / "one", tmp_path / "two")
+    copy = state_files.read(tpm(tmp_path / "one", permall=b"today's"))
+    assert copy is not None
+    assert state_files.is_outdated(tpm(tmp_path / "two"), copy)
+
+
+@pytest.mark.parametrize("is_directory", [False, True])
+def test_state_that_is_linked_to_shared_storage_is_shared(tmp_path: Path, is_directory: bool) -> None:
+    shared = tpm(tmp_path / "nfs", permall=b"state").path
+    one, two = (StatePath("state", tmp_path / node, is_directory) for node in ("one", "two"))
+    for where in (one, two):
+        where.path.symlink_to(shared if is_directory else shared / "permall")
+    copy = state_files.read(one)
+    assert copy is not None
+    assert not state_files.is_outdated(two, copy)
+    (shared / "permall").unlink()
+    state_files.write(two, copy)
+    assert (shared / "permall").read_bytes() == b"state"
 
 
 def test_state_that_is_too_large_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
