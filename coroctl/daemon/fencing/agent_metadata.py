@@ -12,8 +12,10 @@ from coroctl.daemon.programs.outside_program import run
 if TYPE_CHECKING:
     from pathlib import Path
 
-_KNOWS_METADATA = re.compile(rb"metadata|from fencing import|import fencing")
-"""A program without these words is never asked: a home-made agent may take every action but `status` for `off`."""
+_KNOWS_METADATA = re.compile(rb"<actions>|from fencing import|import fencing")
+"""A program without these words is never asked: a home-made agent may take every action but `status` for `off`.
+
+The word "metadata" would not do: any script for a cloud or for Kubernetes has it."""
 _ACTIONS = re.compile(r"<actions>.*</actions>", re.DOTALL)
 """Only the end of an agent's output is kept, and the actions come last."""
 
@@ -34,6 +36,8 @@ async def objection(agent: Path, timeout_s: int) -> str:
         said = await run(agent, timeout_s, "Metadata of a fence agent", given=b"action=metadata\n")
         if said.code is None:
             return f"{agent.name} did not print its metadata: {' '.join(said.text.split())}"
+        if said.code != 0:  # the cause may pass, such as a Python module that is being upgraded
+            return objection_in(said.text, agent.name)
         _answers[key] = objection_in(said.text, agent.name)
     return _answers[key]
 

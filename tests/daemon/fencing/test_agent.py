@@ -12,6 +12,7 @@ import psutil
 import pytest
 
 from coroctl.daemon.clock import now_us
+from coroctl.daemon.fencing.agent_metadata import objection
 from coroctl.daemon.fencing.fence_conf import Device, Outcome, Power, fence, status
 from coroctl.lab.host.run import until
 from coroctl.model import NodeId
@@ -144,14 +145,28 @@ def test_much_that_is_printed_is_cut(make_device: Callable[[str], Device]) -> No
     [
         ("""echo '<actions><action name="off"/></actions>'""", "has no status action"),
         ("""echo '<actions><action name=off></actions>'""", "is not valid XML"),
-        ("kill -9 $$", "did not print its metadata"),
-        ("exit 1", ""),
+        ("kill -9 $$; echo '<actions>'", "did not print its metadata"),
+        ("exit 1; echo '<actions>'", ""),
     ],
 )
 def test_an_agent_with_metadata_is_judged_by_it(make_device: Callable[[str], Device], metadata: str, why: str) -> None:
     outcome = run_fence(make_device(HONEST.replace("*) exit 1", f"metadata) {metadata}")))
     assert outcome.off == (not why)
     assert why in outcome.why
+
+
+def test_a_script_that_only_mentions_metadata_is_not_asked_for_it(make_device: Callable[[str], Device]) -> None:
+    device = make_device('#!/bin/sh\ngrep -q action=status || touch "$0.off"  # jq .metadata.name\n')
+    assert asyncio.run(objection(device.agent, 60)) == ""
+    assert not device.agent.with_name(f"{device.agent.name}.off").exists()
+
+
+def test_an_agent_that_failed_to_print_its_metadata_is_asked_again(make_device: Callable[[str], Device]) -> None:
+    actions = '<actions><action name="on" automatic="1"/></actions>'
+    device = make_device(f"""#!/bin/sh\ntest -e "$0.mended" && echo '{actions}'\n""")
+    assert asyncio.run(objection(device.agent, 60)) == ""
+    device.agent.with_name(f"{device.agent.name}.mended").touch()
+    assert "needs unfencing" in asyncio.run(objection(device.agent, 60))
 
 
 def test_an_agent_that_others_could_change_is_not_run(make_device: Callable[[str], Device]) -> None:
