@@ -40,6 +40,8 @@ class Reading(NamedTuple):
     definition: Definition
     warnings: tuple[str, ...]
     """What of the VM would be lost in a move or a recovery."""
+    text: str = ""
+    """The definition's text for the inventory; only `read` with `state` makes it."""
 
 
 class FileCalls:
@@ -88,8 +90,9 @@ class DefinitionStore:
                 return None
             if not state:
                 return Reading(Definition(found.xml), tuple(_warnings(found)))
-            definition, warnings = await self._complete(name, found, known)
-            return Reading(definition, (*warnings, *await self._add_pending(name, found.uuid)))
+            definition, warnings, _ = await self._complete(name, found, known)
+            text = await _beside_the_loop(definition.text) if definition.records else definition.text()
+            return Reading(definition, (*warnings, *await self._add_pending(name, found.uuid)), text)
 
     async def install(self, vm: ManagedVm) -> None:
         """Define the VM as the inventory has it, unless it is defined: then the definition here is the newest."""
@@ -160,8 +163,9 @@ class DefinitionStore:
 
     async def _complete(self, name: str, found: Metadata, known: ManagedVm | None) -> Reading:
         """Add to libvirt's answer what is in files. Where they are missing or unreadable, the last copy stands."""
-        pending = await self._pending(name, found.uuid)
-        records = libvirt_metadata.in_order((*found.records, *pending))
+        records = found.records
+        if pending := await self._pending(name, found.uuid):
+            records = await _beside_the_loop(partial(libvirt_metadata.in_order, (*records, *pending)))
         copies, warnings = [], _warnings(found)
         for where in state_files.paths_of(found.xml):
             try:
@@ -219,6 +223,11 @@ class DefinitionStore:
     async def _keep(self, name: str, definition: Definition, level: Level, event: str) -> None:
         path = await self._on_disk(name, partial(self._files.keep, name, definition))
         self._note(level, event, machine=name, file=str(path))
+
+
+async def _beside_the_loop(work: Callable[[], T]) -> T:
+    """Work on a VM's records on a thread. Two years of daily checkpoints would hold the lease up for 0.2 s."""
+    return await on_thread("snapshot records", work)
 
 
 def _warnings(found: Metadata) -> list[str]:

@@ -34,6 +34,7 @@ _CAUSES = (
     (r'Failed to (?:get (?:shared )?"[^"]*" lock|lock byte)', "a disk is locked by another process or host"),
     (r"Lockspace resource '(.*?)' is locked", "virtlockd holds the lock {} for another process or host"),
     (r"Cannot allocate memory|unable to map backing store for guest RAM", "there is not enough memory"),
+    (r"(?:Could not open|Cannot access \w+ file) '([^']*)'[^;]*: (No such file[\w ]*|Permission denied)", "{}: {}"),
 )
 """Causes of a failed start that may pass. They stand at the end of qemu's long message, and an alarm has one line."""
 

@@ -5,6 +5,7 @@ Like the methods of `Session`, these functions block, and raise libvirt's own er
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.daemon.hypervisor.definition import CHECKPOINT, SNAPSHOT, Record, parsed
@@ -16,6 +17,8 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.hypervisor.libvirt_session import Session
     from coroctl.daemon.hypervisor.requirements import Requirement
+
+_NO_DAEMON = re.compile(r"virt(network|storage|secret)d-sock")
 
 
 class Metadata(NamedTuple):
@@ -108,6 +111,7 @@ def _exists(session: Session, one: Requirement) -> bool:
             virt.VIR_ERR_NO_SECRET,
             virt.VIR_ERR_NO_SUPPORT,
         )
-        if error.get_error_code() in absent:
+        # With modular daemons each kind has a socket of its own, which may not be enabled.
+        if error.get_error_code() in absent or _NO_DAEMON.search(error.get_error_message() or ""):
             return False
         raise

@@ -98,7 +98,7 @@ class VmWatch:
         reading = await self._store.read(name, self._vms.get(name))
         before = self.definitions.pop(name, None), self._of_own.pop(name, None)
         if reading is not None:
-            self.definitions[name], self._of_own[name] = reading.definition.text(), reading.warnings
+            self.definitions[name], self._of_own[name] = reading.text, reading.warnings
         if (self.definitions.get(name), self._of_own.get(name)) != before:
             self._changed()
         return self.definitions.get(name)

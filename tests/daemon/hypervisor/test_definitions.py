@@ -164,6 +164,11 @@ class LibvirtError(Exception):
         ),
         ("qemu: Failed to lock byte 100", "a disk is locked by another process or host"),
         ("qemu: cannot set up guest memory 'pc.ram': Cannot allocate memory", "there is not enough memory"),
+        (
+            """qemu: -blockdev {"filename":"/a.img"}: Could not open '/a.img': No such file or directory""",
+            "/a.img: No such file or directory",
+        ),
+        ("Cannot access storage file '/a.img' (as uid:1, gid:1): Permission denied", "/a.img: Permission denied"),
         ("qemu: other", "internal error: process exited while connecting to monitor: qemu: other"),
     ],
 )

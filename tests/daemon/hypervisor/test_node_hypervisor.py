@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import gzip
 import sys
+import threading
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -14,13 +15,13 @@ from typing import TYPE_CHECKING, TypeVar
 import pytest
 
 from coroctl.daemon.event_log.entries import Level
-from coroctl.daemon.hypervisor import libvirt_driver, libvirt_session, state_files
+from coroctl.daemon.hypervisor import libvirt_driver, libvirt_metadata, libvirt_session, state_files
 from coroctl.daemon.hypervisor.definition import Definition, StateCopy, from_text, packed
 from coroctl.daemon.hypervisor.interface import HypervisorError, Route
 from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
 from coroctl.daemon.hypervisor.node_hypervisor import NodeHypervisor
 from coroctl.decision.vms.actions import Command, VmCommand
-from coroctl.decision.vms.events import Done, Event, Failed, Hypervisor, HypervisorGone
+from coroctl.decision.vms.events import Done, Event, Failed, Hypervisor, HypervisorGone, Inspected
 from coroctl.decision.vms.types import Domain, ManagedVm, Seen
 from coroctl.model import NodeId
 
@@ -226,6 +227,73 @@ async def test_snapshot_records_come_with_the_definition(vm1: ManagedVm) -> None
         current = other.lookupByName("vm1").snapshotCurrent()
         assert (current.getName(), current.getParent().getName()) == ("child", "parent")
         other.close()
+
+
+async def test_snapshot_records_are_neither_parsed_nor_packed_on_the_event_loop(
+    vm1: ManagedVm, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    threads: set[threading.Thread] = set()
+
+    def watched(work: Callable[[object], T]) -> Callable[[object], T]:
+        return lambda given: (threads.add(threading.current_thread()), work(given))[1]
+
+    async with connected() as (side, received):
+        side.begin()
+        side.knows({"vm1": vm1})
+        await ordered(side, received, VmCommand.DEFINE, vm1)
+        with contextlib.closing(libvirt.open(URI)) as other:
+            other.lookupByName("vm1").snapshotCreateXML("<domainsnapshot/>")
+        monkeypatch.setattr(libvirt_metadata, "in_order", watched(libvirt_metadata.in_order))
+        monkeypatch.setattr(Definition, "text", watched(Definition.text))
+        assert from_text((await side.read("vm1")).xml).records
+        assert threads
+        assert threading.current_thread() not in threads
+
+
+NEEDS = """<domain><devices>
+  <disk><source pool='default-pool' volume='a'/></disk>
+  <disk><source pool='other' volume='b'/><encryption><secret uuid='{}'/></encryption></disk>
+  <interface type='network'><source network='default'/></interface>
+  <interface type='network'><source network='other'/></interface>
+</devices></domain>"""
+
+
+async def test_networks_pools_and_secrets_are_looked_up(monkeypatch: pytest.MonkeyPatch) -> None:
+    def no_daemon(*_: object) -> None:
+        error = libvirt.libvirtError("")
+        error.err = (38, 7, "Failed to connect socket to '/run/libvirt/virtnetworkd-sock': No such file", 2)
+        raise error
+
+    async with connected() as (side, received):
+        side.begin()
+        await received.until(lambda: received.seen("test"))
+        (warning,) = await side.lacks("web", NEEDS.format(UUID))
+        assert warning.endswith(f"for lack of network other, storage pool other, secret {UUID}")
+        monkeypatch.setattr(libvirt.virConnect, "networkLookupByName", no_daemon)
+        (warning,) = await side.lacks("web", NEEDS.format(UUID))
+        assert "network default, network other, storage pool other" in warning
+
+
+@pytest.mark.parametrize(
+    ("state", "warning"),
+    [
+        ([libvirt.VIR_DOMAIN_PAUSED, libvirt.VIR_DOMAIN_PAUSED_IOERROR], "after an I/O error"),
+        ([libvirt.VIR_DOMAIN_PAUSED, libvirt.VIR_DOMAIN_PAUSED_WATCHDOG], "by its watchdog"),
+        ([libvirt.VIR_DOMAIN_PAUSED, libvirt.VIR_DOMAIN_PAUSED_CRASHED], "has crashed"),
+        ([libvirt.VIR_DOMAIN_CRASHED, libvirt.VIR_DOMAIN_CRASHED_PANICKED], "has crashed"),
+    ],
+)
+async def test_a_guest_that_needs_an_operator_is_a_warning(
+    state: list[int], warning: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(libvirt.virDomain, "state", lambda _: state)
+    async with connected() as (side, received):
+        side.manages(frozenset({"test"}))
+        side.begin()
+        found = await received.until(lambda: [one for one in received.events if isinstance(one, Inspected)])
+        ((notice,),) = found[0]
+        assert (notice.name, received.seen("test")) == ("test", Seen.PAUSED)
+        assert warning in notice.text
 
 
 @pytest.fixture
