@@ -82,11 +82,14 @@ def add_records(records: tuple[Record, ...], session: Session, name: str) -> Non
 
 
 def remove_snapshot_records(session: Session, name: str) -> None:
-    """Make libvirt forget the VM's snapshots. No disk image is changed."""
-    virt = library()
-    whole_tree = virt.VIR_DOMAIN_SNAPSHOT_DELETE_METADATA_ONLY | virt.VIR_DOMAIN_SNAPSHOT_DELETE_CHILDREN
-    for root in session.need(name).listAllSnapshots(virt.VIR_DOMAIN_SNAPSHOT_LIST_ROOTS):
-        root.delete(whole_tree)
+    """Make libvirt forget the VM's snapshots. No disk image is changed.
+
+    They go one by one, children first: libvirt 9.0 may refuse a whole tree if the VM's disks have changed since.
+    """
+    domain = session.need(name)
+    for record in reversed(_records(domain)):
+        if record.kind == SNAPSHOT:
+            domain.snapshotLookupByName(record.name).delete(library().VIR_DOMAIN_SNAPSHOT_DELETE_METADATA_ONLY)
 
 
 def missing(wanted: set[Requirement], session: Session) -> set[Requirement]:

@@ -112,7 +112,7 @@ class VmWatch:
             missing |= await self._driver.look("look up networks and pools", partial(libvirt_metadata.missing, objects))
         lacking = {name: [one.what for one in found if one in missing] for name, found in required.items()}
         return {
-            name: (f"it could not start there, for lack of {', '.join(what)}",)
+            name: (f"it would not start there, for lack of {', '.join(what)}",)
             for name, what in lacking.items()
             if what
         }

@@ -163,6 +163,28 @@ def test_a_transient_vm_survives_a_live_move(vm_cluster: VmCluster) -> None:
 
 
 @pytest.mark.slow
+def test_checkpoints_and_snapshots_of_other_disks_survive_moves(vm_cluster: VmCluster) -> None:
+    vm = Vm(vm_cluster, "vm3")
+    vm.shell(
+        f"qemu-img create -q -f qcow2 {SHARED}/gone.qcow2 1M"
+        f" && virsh attach-disk vm3 {SHARED}/gone.qcow2 vdd --subdriver qcow2 --persistent"
+        " && virsh snapshot-create-as vm3 a --disk-only && virsh snapshot-create-as vm3 b --disk-only"
+        " && virsh detach-disk vm3 vdd --config && virsh destroy vm3"
+    )
+    vm_cluster.lab.until(lambda: "running" in vm.shell("virsh domstate vm3"), 60, "vm3 to be started again")
+    vm.shell("virsh snapshot-create-as vm3 c --disk-only")
+    vm.move(vm.other_node())
+    vm_cluster.lab.until(lambda: vm.snapshots() == ["a", "b", "c"], 60, "libvirt to list the snapshots")
+    vm.shell("for one in c b a; do virsh snapshot-delete vm3 $one --metadata; done")
+    vm.shell("virsh checkpoint-create-as vm3 full && virsh checkpoint-create-as vm3 daily")
+    listing = "virsh -q checkpoint-list vm3 --name --topological"
+    for move in (vm.move, vm.move_cold):
+        move(vm.other_node())
+        vm_cluster.lab.until(lambda: vm.shell(listing).split() == ["full", "daily"], 60, "the checkpoints")
+    vm.shell("virsh checkpoint-delete vm3 full --children")
+
+
+@pytest.mark.slow
 def test_a_block_commit_and_an_edit_are_kept(vm_cluster: VmCluster) -> None:
     vm = Vm(vm_cluster, "vm2")
     vm.shell("virsh snapshot-create-as vm2 backup --disk-only --no-metadata")
@@ -184,7 +206,7 @@ def test_a_disk_that_other_nodes_lack_is_a_warning_and_a_failed_move_keeps_the_s
     )
     lab.until(lambda: "disk vdb is not in its persistent definition" in alarms(vm_cluster, there), 60, "a warning")
     vm.shell(f"virsh attach-disk vm3 {local} vdb --config")
-    warning = f"vm3 on {there}: it could not start there, for lack of disk {local}"
+    warning = f"vm3 on {there}: it would not start there, for lack of disk {local}"
     lab.until(lambda: warning in alarms(vm_cluster, here), 60, "a warning")
     assert warning in " ".join(lab.run(here, "coroctl", "vm", "adopt", "vm3", here, "--dry-run").split())
     assert not vm_cluster.order("vm", "move", "vm3", there)
