@@ -5,7 +5,7 @@ from __future__ import annotations
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms.actions import Alarm, Command, EndAlarm, RaiseAlarm, ReadDomain, VmCommand
 from coroctl.decision.vms.events import DomainRead, Done, Failed, Hypervisor, HypervisorGone, Tick
-from coroctl.decision.vms.types import Domain, ManagedVm, Notice, Position, Report, Seen, Wanted
+from coroctl.decision.vms.types import NOTHING, Domain, ManagedVm, Notice, Position, Report, Seen, Wanted
 from coroctl.model import NodeId
 from tests.decision.build_estate import ME, TERM, THREE, TWO, Holder, managed_vm
 
@@ -118,3 +118,15 @@ def test_pauses_between_starts_grow_and_never_end() -> None:
     assert (len(one.of(RaiseAlarm)), one.of(EndAlarm)) == (1, [])
     says(one, TWO, Report("a", known(one).grant, Seen.RUNNING))
     assert (one.of(EndAlarm), one.vm_state.vm_status.notices) == ([EndAlarm(Alarm.NOT_PLACED, "a")], ())
+
+
+def test_the_alarm_says_why_a_start_failed_while_the_node_still_removes_the_definition() -> None:
+    one = Holder(managed_vm("a", TWO, memory_mib=100_000), nodes=(TWO,))
+    one.stocks[TWO] = one.ready(obeys=NOTHING, free_mib=200_000)
+    says(one, TWO, Report("a", known(one).grant, Seen.FAILED, given_up=True, why="no disk"))
+    assert one.of(RaiseAlarm) == [RaiseAlarm(Alarm.NOT_PLACED, "a", "its start failed on node 2: no disk")]
+    one.passes(10)
+    assert [each.text for each in one.vm_state.vm_status.notices] == ["no node has 100000 MiB free"]
+    one.stocks[TWO] = one.ready(free_mib=200_000)
+    one.feed(Tick())
+    assert known(one).node == TWO

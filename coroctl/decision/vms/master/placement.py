@@ -120,7 +120,9 @@ def place(ctx: VmStepContext, vm: ManagedVm, hosts: list[Host]) -> None:
     """
     fitting = [one for one in hosts if one.free_mib >= vm.memory_mib]
     if not fitting:
-        retries.wait_for(ctx, vm, f"no node has {vm.memory_mib} MiB free" if hosts else "no node can be given VMs")
+        # A node that has just failed to start the VM takes none until it has removed the definition.
+        if not vm.tried or retries.is_due(ctx, vm):
+            retries.wait_for(ctx, vm, f"no node has {vm.memory_mib} MiB free" if hosts else "no node can be given VMs")
         return
     able = [one for one in fitting if one.node not in vm.tried]
     if not able and not retries.is_due(ctx, vm):

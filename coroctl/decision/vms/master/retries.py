@@ -45,7 +45,7 @@ def is_due(ctx: VmStepContext, vm: ManagedVm) -> bool:
 def wait_for(ctx: VmStepContext, vm: ManagedVm, why: str) -> None:
     """Note that no node can take the VM at present. It is placed as soon as one can."""
     known = ctx.master.unplaced.get(vm.name, Unplaced())
-    note(ctx, vm.name, known._replace(why=why, retry_at=0, retry_s=0))
+    note(ctx, vm.name, known._replace(why=why, retry_s=0))
     ctx.alarm(Alarm.NOT_PLACED, vm.name, why)
 
 
