@@ -199,6 +199,7 @@ def wait(ctx: VmStepContext, node: NodeId, waits_for: WaitsFor, until: int = 0, 
         ctx.fences = ctx.fences._replace(waits={**ctx.fences.waits, node: fresh})
         if known is not None and {known.waits_for, waits_for} - {WaitsFor.AGENT, WaitsFor.RETRY, known.waits_for}:
             ctx.over(Alarm.NOT_RECOVERED, str(node))
+    if ctx.inventory.owned(node):  # the lease core has its own alarm for a former master
         ctx.alarm(Alarm.NOT_RECOVERED, str(node), waits_for.value)
 
 
