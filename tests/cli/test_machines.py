@@ -9,6 +9,7 @@ import pytest
 
 from coroctl.cli.commands import inventory
 from coroctl.cli.main import main
+from coroctl.control.client import Client
 from coroctl.daemon.inventory.storage_thread import REPLICA, Database
 from coroctl.decision.core import Start, boot
 from coroctl.decision.lease_types import PersistentState
@@ -52,6 +53,14 @@ def test_a_table(capsys: pytest.CaptureFixture[str]) -> None:
     assert lines[1].split() == ["a", "2", "running", "running", "5", "512", "MiB", "-"]
     assert "failed on 2 3" in lines[2]
     assert lines[2].endswith("from 3: its start failed")
+
+
+def test_why_a_vm_was_not_moved_is_below_the_table(capsys: pytest.CaptureFixture[str]) -> None:
+    Client().vms()["machines"][0]["stayed"] = "migrate a: /a.img: No such file or directory"
+    assert main(["vms"]) == 0
+    lines = capsys.readouterr().out.splitlines()
+    assert "running, not moved  " in lines[1]
+    assert lines[3] == "a stays: migrate a: /a.img: No such file or directory"
 
 
 def test_nobody_knows_whether_a_vm_runs_on_a_node_that_is_lost() -> None:

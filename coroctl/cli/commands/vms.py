@@ -34,6 +34,9 @@ def run(args: argparse.Namespace) -> int:
         print("no VMs are managed")
     else:
         print("\n".join(table(_HEADER, [_row(one) for one in vms], right=(1, 4, 5))))
+    for one in vms:
+        if one["stayed"]:
+            print(f"{plain(str(one['name']))} stays: {plain(str(one['stayed']))}")
     for one in notices:
         print(_notice(one, time.time()))
     return 0
@@ -64,7 +67,7 @@ def _row(one: Json) -> tuple[str, ...]:
     if one["live"]:
         state += ", moves live" if one["node"] else ""
     if one["stayed"]:
-        state += f", stays: {plain(str(one['stayed']))}"
+        state += ", not moved"
     moved = f"{_route(last['from'], last['to'])}: {plain(str(last['why']))}" if last else "-"
     return (
         plain(str(one["name"])),

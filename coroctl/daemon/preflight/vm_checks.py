@@ -20,7 +20,7 @@ from coroctl.decision.operator_requests import COLD
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms.master.requests import misfit
 from coroctl.decision.vms.node.live_migration import may_be_live
-from coroctl.decision.vms.summary import waits
+from coroctl.decision.vms.summary import notices, waits
 from coroctl.decision.vms.types import BY_ITSELF, ManagedVm, Seen, Wanted
 
 if TYPE_CHECKING:
@@ -142,6 +142,9 @@ def _target(subject: Subject) -> Iterator[Check]:
     name = subject.label(subject.node)
     free = f", {vm_status.free_mib} MiB are free" if vm_status is not None else ""
     yield safe("target", "" if why else f"{name} can take it{free}", f"{name}: {why}{free if 'memory' in why else ''}")
+    for one in notices(*known):
+        if (one["machine"], one["node"], one["unplaced"]) == (vm.name, subject.node, False):
+            yield Check("portable", Verdict.WARN, f"{vm.name} on {name}: {one['text']}")
 
 
 def _owner(subject: Subject) -> Iterator[Check]:
@@ -258,8 +261,19 @@ def _confirm(subject: Subject) -> Iterator[Effect]:
         yield Effect("machine", _count(off, f"{of} it then", f"{of} them then"))
     if not _is_sure(subject):
         yield Effect("recovery", f"whatever of {subject.name} the master knows is started on other nodes")
-    text = f"if {subject.name} is not dead, each VM may run twice and ruin its disks: be sure that it has no power"
-    yield Effect("danger", text)
+    dangers = ", and ".join(_dangers(subject))
+    yield Effect("danger", f"if {subject.name} is not dead, {dangers}: be sure that it has no power")
+
+
+def _dangers(subject: Subject) -> Iterator[str]:
+    ctx, awaited = subject.ctx, _is_awaited(subject)
+    # A witness does not know the service's disks. But without `takeover_waits`, only a disk makes a master wait.
+    if awaited and (ctx.environment.shared_disk or not ctx.disk.wanted.decided.takeover_waits):
+        yield "two nodes may mount the service's shared disk and corrupt it"
+    elif awaited:
+        yield "the service may run twice"
+    if not awaited or subject.inventory.owned(subject.node) or not _is_sure(subject):
+        yield "each VM may run twice and ruin its disks"
 
 
 # Helpers

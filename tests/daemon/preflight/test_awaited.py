@@ -37,6 +37,11 @@ def test_it_is_neither_refused_nor_called_needless(vms: str, asked: int) -> None
     looked_up = LookedUp(Draft(), Fit("", "not asked"), Lookup())
     found = run_checks(sim_node.state, now, Facts("c"), plan, None, looked_up, known)
     assert (refusal(found, ()), found.nothing) == ("", "")
+    (danger,) = (one.text for one in found.effects if "is not dead" in one.text)
+    assert "the service may run twice" in danger
+    with_disk = sim_node.state._replace(environment=sim_node.state.environment._replace(shared_disk=True))
+    found = run_checks(with_disk, now, Facts("c"), plan, None, looked_up, known)
+    assert any("may mount the service's shared disk" in one.text for one in found.effects)
     cluster.ask(NodeId(asked), ChangeKind.CONFIRM_DEAD, NodeId(1))
     cluster.run(10 * SECOND)
     cluster.checker.serves()

@@ -1,0 +1,33 @@
+"""The preflight of a move repeats what the target has found that it lacks."""
+
+from __future__ import annotations
+
+from coroctl.changes import Verdict
+from coroctl.daemon.peers.tcp_protocol import Fit
+from coroctl.daemon.preflight.inputs import Draft, Known, LookedUp, Lookup, Plan
+from coroctl.daemon.preflight.preflight import run_checks
+from coroctl.daemon.status.daemon_facts import Facts
+from coroctl.decision.operator_requests import ChangeKind, Edit
+from coroctl.decision.vms.events import Inspected
+from coroctl.decision.vms.facts import facts_of
+from coroctl.decision.vms.types import Notice
+from coroctl.model import NodeId
+from coroctl.sim.clock import SECOND
+from tests.schedules.scenario import build, parse
+
+
+def test_only_the_targets_warning_about_that_vm_is_shown() -> None:
+    cluster = build(parse("cluster nodes=3 replicas=3\n5 guest 1 a\n6 ask 1 MACHINE_ADOPT 1 a\n"))
+    cluster.run(10 * SECOND)
+    lacking = cluster.sim_nodes[NodeId(2)]
+    lacking.vm_core.deliver_to(lacking.incarnation, Inspected((Notice("a", "no disk"), Notice("b", "no bridge"))))
+    cluster.run(2 * SECOND)
+    asked = cluster.sim_nodes[NodeId(1)]
+    assert asked.state is not None
+    assert asked.vm_core.state is not None
+    now, settings = asked.clock.read(cluster.timeline.now), asked.state.files.settings
+    known = Known(asked.vm_core.state, facts_of(asked.state, now))
+    for target, warnings in ((NodeId(2), ["a on node 2: no disk"]), (NodeId(3), [])):
+        plan = Plan(Edit(ChangeKind.VM_MOVE, target, text="a"), target, settings, settings.identity)
+        found = run_checks(asked.state, now, Facts("c"), plan, None, LookedUp(Draft(), Fit("", ""), Lookup()), known)
+        assert [one.reason for one in found.checks if one.verdict is Verdict.WARN] == warnings
