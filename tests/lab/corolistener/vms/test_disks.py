@@ -159,6 +159,7 @@ def test_a_transient_vm_survives_a_live_move(vm_cluster: VmCluster) -> None:
     before = counts.stat().st_size if counts.exists() else 0
     vm.shell("virsh undefine vm2")
     vm.move(to)
+    until(lambda: counts.read_bytes()[before:].count(b"\n") > 1 or None, 60, "the guest to write")
     assert int(counts.read_bytes()[before:].split()[1], 16) > 2
 
 
