@@ -212,8 +212,9 @@ def _masked(text: str, device: Device) -> str:
     """Return an agent's output without secrets: every user sees alarms. Agents quote lines that they ignore."""
     for key, value in device.parameters:
         text = text.replace(f"{key}={value}", f"{key}=***")
-        if value and _SECRET.search(key):
-            text = re.sub(rf"(?<!\w){re.escape(value)}(?!\w)", "***", text)
+        secret = value[1:-1] if value[:1] == value[-1:] == '"' else value  # agents remove the quotes
+        if secret and _SECRET.search(key):
+            text = re.sub(rf"(?<!\w){re.escape(secret)}(?!\w)", "***", text)
     return text
 
 

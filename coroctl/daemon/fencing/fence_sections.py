@@ -81,7 +81,8 @@ def _add(section: Section, line: str, file: str, number: int) -> None:
     if key in _NOT_THEIRS:
         raise ConfigError(file, number, f"{key} cannot be set: corolistener says what is done")
     before, tab, after = value.partition("\t")
-    if tab and after.lstrip().startswith(("#", ";")):  # no value has a tab
+    is_quoted = before.startswith('"') and before.count('"') == 1
+    if tab and not is_quoted and after.lstrip().startswith(("#", ";")):  # no value has a tab
         value = before.rstrip()
     section[key] = Entry(_visible(value, file, number), number)
 

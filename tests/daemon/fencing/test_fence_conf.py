@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from coroctl.daemon.fencing.fence_conf import AGENTS, Device, check_agent, load_fences, parse_fences
+from coroctl.daemon.fencing.fence_conf import AGENTS, Device, _masked, check_agent, load_fences, parse_fences
 from coroctl.errors import ConfigError
 from coroctl.model import NodeId
 from tests.somebody import as_root
@@ -74,6 +74,12 @@ def test_a_doubtful_value_reaches_the_agent_whole_and_no_warning_quotes_it(key, 
     assert all(one.startswith("fence.conf:3: ") and warning in one and value not in one for one in warnings)
 
 
+@pytest.mark.parametrize("typed", ["s3 #cret", '"s3 #cret"'])
+def test_a_password_is_masked_as_the_agent_has_read_it(typed):
+    device = Device(AGENTS / "fence_x", 60, (("password", typed),))
+    assert _masked("Executing: ipmitool -P s3 #cret power off", device) == "Executing: ipmitool -P *** power off"
+
+
 def test_parameters_get_into_no_traceback() -> None:
     assert "a = b" not in repr(parse_fences(GOOD, "fence.conf", NAMES))
 
@@ -97,6 +103,7 @@ def test_parameters_get_into_no_traceback() -> None:
         (b"[n7]\nagent = fence_x\nip = a\x00b", 3, "control characters"),
         (b"[n7]\nagent = fence_x\npassword = a\xc2\xa0b", 3, "a no-break space"),
         (b"[n7]\nagent = fence_x\npassword = a\tb", 3, "a tab"),
+        (b'[n7]\nagent = fence_x\npassword = "a\t#b"', 3, "a tab"),
         pytest.param(b"[n7]\nagent = fence_x\ntimeout_s = " + b"9" * 5000, 3, "1 to 600 seconds", id="digits"),
         pytest.param(b"[" + b" " * 250_000 + b"x", 1, "a section is expected first", id="blanks"),
         (b"[n7\nagent = fence_x", 1, "a section is expected first"),
