@@ -76,7 +76,7 @@ def test_configuration(node):
     assert [{"name": one.name, "prio": one.prio, "suspended": one.suspended} for one in nodes] == node.facts("mark")
     fence_conf = (node.root / "etc/corolistener/fence.conf").read_bytes()
     fences = parse_fences(fence_conf, "fence.conf", {one.nodeid: one.name for one in nodes})
-    assert (set(fences.devices), fences.strangers) == ({1, 2, 3}, ())
+    assert (set(fences.devices), fences.warnings) == ({1, 2, 3}, ())
 
 
 def test_key_and_vote(node):
