@@ -18,5 +18,5 @@ class Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         self.print_usage(sys.stderr)
-        message = re.sub(r"(://[^\s:/]*:)\S*@", r"\1***@", message)  # argparse repeats arguments, even passwords
+        message = re.sub(r"(://[^\s:/]*:).*@", r"\1***@", message)  # argparse repeats arguments, even passwords
         self.exit(self.wrong_call, f"{self.prog}: {message}\n")

@@ -141,6 +141,8 @@ def test_one_look_alone_raises_nothing() -> None:
 class Receiver(HTTPServer):
     """Takes what is posted. It answers with each of `codes` first, and then with 200."""
 
+    location = "/"
+
     def __init__(self, *codes: int) -> None:
         self.codes = list(codes)
         self.logins = []
@@ -156,7 +158,7 @@ class Taker(BaseHTTPRequestHandler):
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         self.server.logins.append(self.headers["Authorization"])
         self.send_response(self.server.codes.pop(0) if self.server.codes else 200)
-        self.send_header("Location", "/")
+        self.send_header("Location", self.server.location)
         self.end_headers()
         self.server.loop.call_soon_threadsafe(self.server.bodies.put_nowait, body)
 
@@ -200,11 +202,11 @@ async def test_a_webhook_gets_each_alarm_and_its_end(capsys: pytest.CaptureFixtu
     assert "--webhook: HTTP Error 302" in capsys.readouterr().err
 
 
-async def posts(codes, *looks, login=""):
+async def posts(codes, *looks, login="", host="127.0.0.1"):
     """Show a webhook the alarms of each look, the first of them old. Returns the posts, and their logins."""
     receiver = Receiver(*codes)
     threading.Thread(target=receiver.serve_forever, args=(0.01,), daemon=True).start()
-    hook = watch.Webhook(watch._url(f"http://{login}127.0.0.1:{receiver.server_port}/"), "n1")
+    hook = watch.Webhook(watch._url(f"http://{login}{host}:{receiver.server_port}/"), "n1")
     for number, texts in enumerate(looks):
         now = {text: Standing(Alarm(Severity.WARNING, Kind.NODE, text, ""), NOW, "n2", frozenset()) for text in texts}
         hook.tell(SimpleNamespace(is_old=number == 0, cluster="c", alarms=SimpleNamespace(now=now)))
@@ -255,6 +257,22 @@ async def test_a_password_is_sent_and_not_printed(capsys):
     assert capsys.readouterr().err == "coroctl: --webhook: HTTP Error 401: Unauthorized; trying again\n"
 
 
+@pytest.mark.usefixtures("fast")
+@pytest.mark.parametrize("code", [301, 302, 303, 307, 308])
+@pytest.mark.parametrize("location", ["other://o:sesame@127.0.0.1/", "http://o:[sesame]@127.0.0.1/"])
+async def test_a_redirect_is_a_failure_whose_target_is_not_printed(code, location, capsys, monkeypatch):
+    monkeypatch.setattr(Receiver, "location", location)
+    told, _ = await posts([code], "", "a", "a")
+    assert told == [("firing", {"a": "firing"})] * 2
+    said = capsys.readouterr().err
+    assert (f"HTTP Error {code}" in said, "sesame" in said) == (True, False)
+
+
+async def test_an_international_host_name_is_encoded():
+    told, _ = await posts([], "", "a", host="\uff11\uff12\uff17.0.0.1")  # IDNA makes 127 of the wide digits
+    assert told == [("firing", {"a": "firing"})]
+
+
 @pytest.mark.parametrize("url", ["ftp://o:sesame@h", "o:sesame@h", "http://o:sesame/@h", "http://o:[sesame]@h/a b"])
 def test_a_refused_url_is_not_printed(url, capsys):
     with pytest.raises(SystemExit):
@@ -262,9 +280,10 @@ def test_a_refused_url_is_not_printed(url, capsys):
     assert "sesame" not in capsys.readouterr().err
 
 
-def test_a_misspelled_option_does_not_print_the_password(capsys):
+@pytest.mark.parametrize("password", ["sesame", "open sesame"])
+def test_a_misspelled_option_does_not_print_the_password(password, capsys):
     with pytest.raises(SystemExit):
-        main(["watch", "--webook", "http://o:sesame@h/"])
+        main(["watch", "--webook", f"http://o:{password}@h/"])
     assert "--webook http://o:***@h/" in capsys.readouterr().err
 
 

@@ -269,14 +269,19 @@ def _time(seconds: float) -> str:
 class _NoRedirect(HTTPRedirectHandler):
     """urllib would follow a redirect without the message, and take that for delivered."""
 
-    def redirect_request(self, *_: object) -> None:
-        return None
+    def http_error_302(self, *_: Any, **__: Any) -> None:
+        """Leave the answer an error. Its Location is not read: it may be invalid, or repeat a secret of the URL."""
+
+    http_error_301 = http_error_303 = http_error_307 = http_error_308 = http_error_302
 
 
 def _post(url: str, body: Json) -> None:
     """Post JSON, with the URL's user and password as Basic authentication. Raises OSError or HTTPException."""
     parts = urlsplit(url)
     login, _, address = parts.netloc.rpartition("@")
+    if not address.isascii():  # urllib would put the name into the Host header as it is
+        host, colon, port = address.partition(":")
+        address = f"{host.encode('idna').decode()}{colon}{port}"
     headers = {"Content-Type": "application/json"}
     if login:
         user, _, password = login.partition(":")
