@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import re
+import sys
 import time
 import tomllib
 from fnmatch import fnmatchcase
 from pathlib import Path
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
+
+import pytest
 
 from coroctl.sources.logs import explain as module
 from coroctl.sources.logs.explain import MOST, explain
@@ -90,6 +94,28 @@ def test_the_index_finds_what_trying_each_pattern_finds():
 def test_the_index_does_not_rely_on_text_that_a_match_may_lack():
     for pattern in ("(?i)A LINK IS UP", "(?i:A LINK IS) up", "(?:not at all )?up", "(?:x y z|)up", "(?!x y z)up"):
         assert PatternIndex([pattern]).search("a link is up"), pattern
+
+
+def test_the_parser_of_this_python_is_used():
+    assert PatternIndex([r"the link \d is down"])._words == {"link"}
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        None,
+        {"parse": None},
+        {"parse": lambda _: [(re._parser.SUBPATTERN, (1, []))]},
+        {"parse": lambda pattern: re._parser.parse(pattern.upper())},
+        {"parse": lambda pattern: re._parser.parse(pattern.replace("(?i:", "(?:"))},
+    ],
+    ids=["missing", "no function", "other nodes", "other literals", "other flags"],
+)
+def test_no_line_is_missed_if_the_private_parser_changes(changes, monkeypatch):
+    monkeypatch.setitem(sys.modules, "re._parser", changes and SimpleNamespace(**vars(re._parser) | changes))
+    index = PatternIndex(["the node has left", "(?i:A LINK IS) up"])
+    assert [index.search(line)[0] for line in ("the node has left", "a link is up")] == [0, 1]
+    assert index.search("something else") is None
 
 
 def test_an_unknown_line_has_no_explanation() -> None:

@@ -2,17 +2,29 @@
 
 Every match of an expression contains one of a few literal texts, which are read from its syntax tree. An expression is
 tried only on lines that contain such a text, and most texts are found by looking up the line's words in a dictionary.
+
+Python's parser of expressions is private. Where it is missing or works differently, every expression is tried.
 """
 
 from __future__ import annotations
 
 import re
+from importlib import import_module
 from itertools import groupby
-from re import _parser  # type: ignore[attr-defined]  # Python has no public parser of expressions
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
+
+_PROBES = {
+    r"^a\.b(?P<name>c)\d+": ["a.b"],
+    r"a(?P<name>bc|def)": ["bc", "def"],
+    r"a(?:bcd|)": ["a"],
+    r"a(?:bcd)?(?:efg)*(?:hij){0,2}": ["a"],
+    r"a(?!bcd)(?<!efg)[^h][ij]": ["a"],
+    r"a(?i:bcd)": ["a"],
+}
+"""Expressions with their required texts. A parser that gives other results is not used."""
 
 
 class PatternIndex:
@@ -22,8 +34,9 @@ class PatternIndex:
         self._patterns = [re.compile(pattern) for pattern in patterns]
         self._by_word: dict[str, list[tuple[int, str]]] = {}
         self._wordless: list[tuple[int, str]] = []
+        is_known = all(_texts(re.compile(probe)) == texts for probe, texts in _PROBES.items())
         for number, pattern in enumerate(self._patterns):
-            for text in [""] if pattern.flags & re.IGNORECASE else _required(_parser.parse(pattern.pattern)):
+            for text in _texts(pattern) if is_known else [""]:
                 word = _word(text)
                 (self._by_word.setdefault(word, []) if word else self._wordless).append((number, text))
         self._words = frozenset(self._by_word)
@@ -41,17 +54,28 @@ class PatternIndex:
         return None
 
 
-def _required(tree: Any) -> list[str]:
+def _texts(pattern: re.Pattern[str]) -> list[str]:
     """Return texts of which every match contains at least one. If nothing is certain, that is the empty text."""
+    if pattern.flags & re.IGNORECASE:
+        return [""]
+    try:
+        parser = import_module("re._parser")
+        return _required(parser, parser.parse(pattern.pattern))
+    except Exception:  # noqa: BLE001 (a private module may fail in any way)
+        return [""]
+
+
+def _required(parser: Any, tree: Any) -> list[str]:
+    """Return `_texts` for a part of the syntax tree."""
     choices = [[""]]
     for kind, run in groupby(tree, lambda node: node[0]):
         values = [value for _, value in run]
-        if kind is _parser.LITERAL:
+        if kind is parser.LITERAL:
             choices.append(["".join(map(chr, values))])
-        elif kind is _parser.SUBPATTERN:
-            choices += [_required(inner) for _, flags, _, inner in values if not flags & re.IGNORECASE]
-        elif kind is _parser.BRANCH:
-            choices += [[text for branch in branches for text in _required(branch)] for _, branches in values]
+        elif kind is parser.SUBPATTERN:
+            choices += [_required(parser, inner) for _, flags, _, inner in values if not flags & re.IGNORECASE]
+        elif kind is parser.BRANCH:
+            choices += [[text for branch in branches for text in _required(parser, branch)] for _, branches in values]
     return max(choices, key=lambda texts: min((len(text) > 5 and bool(_word(text)), len(text)) for text in texts))
 
 
