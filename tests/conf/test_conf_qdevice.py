@@ -29,6 +29,7 @@ GOOD = [
     *(net(f"tls: {word}") for word in ("yes", "ON", "0", "Required")),
     net("tie_breaker: 2", "port: +5403", "force_ip_version: 04", "keep_active_partition_tie_breaker: No"),
     net("algorithm: lms", data=changed("votes: 1\n", "", DEVICE)),
+    net("algorithm: lms"),
     net("algorithm: 2nodelms"),
     heuristics("mode: SYNC", "exec_ping: /bin/true", "interval: 1000"),
     *map(dscp, ("af41", "ef", "63", "0x3f", "077", "0")),
@@ -57,6 +58,7 @@ ERRORS = {
 }
 WARNINGS = {
     "takes 1000 to 120000 ms": net("connect_timeout: 500"),
+    "lms needs 2 votes": net("algorithm: lms", data=with_keys("nodelist", *THIRD, data=DEVICE)),
     "for developers": net("algorithm: test"),
     "no node has this nodeid": net("tie_breaker: 7"),
     "switches heuristics off": heuristics("mode: on"),

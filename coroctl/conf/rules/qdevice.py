@@ -76,6 +76,11 @@ def _algorithm(subject: Subject) -> Iterator[Remark]:
             yield error(line, f"{name} needs exactly one vote for each node; {_EXITS}")
     elif given == "2nodelms" and len(nodes) != 2:
         yield error(line, f"algorithm 2nodelms is for two nodes, not {len(nodes)}; corosync-qnetd refuses the cluster")
+    elif given == "lms":
+        votes, needed = subject.cluster.quorum.device_votes, sum(node.votes for node in nodes) - 1
+        if votes is not None and votes < needed:
+            message = f"algorithm lms needs {needed} votes to keep the last node quorate, and the device has {votes}"
+            yield warning(subject.line("quorum.device.votes"), message, "remove votes from quorum.device")
     elif given == "test":
         yield warning(line, f"algorithm test is for developers; {_EXITS} without -S net_test_algorithm_enabled=on")
 
