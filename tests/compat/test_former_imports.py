@@ -41,8 +41,8 @@ def test_no_source_takes_a_former_name_from_a_module_that_loads_it_on_demand():
     assert [file for file in files if taken.search(file.read_text())] == []
 
 
-@pytest.mark.parametrize("name", ERRORS.split())
-def test_errors_of_corosync_are_errors_of_coroctl(name):
+@pytest.mark.parametrize("name", [*ERRORS.split(), "ConfigError", "LabError"])
+def test_the_former_errors_are_errors_of_coroctl(name):
     assert issubclass(getattr(errors, name), errors.CoroctlError)
 
 
@@ -95,6 +95,10 @@ def test_the_client_reports_a_refusal(public):
 def test_a_lab_is_wanted_with_the_former_names(monkeypatch):
     monkeypatch.setattr(lifecycle, "up", lambda wanted, **_: wanted)
     assert lab.up(lab.Wanted(nodes=5, machines=2)) == lifecycle.Wanted(nodes=5, vms=2)
+
+
+def test_the_fence_mode_of_a_lab_is_in_its_former_place():
+    assert import_module("coroctl.lab.fencing").Mode is import_module("coroctl.lab.fencing.fencing").Mode
 
 
 def test_the_plugin_has_its_fixtures():
