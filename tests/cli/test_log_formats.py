@@ -18,6 +18,9 @@ TEXT = "".join(f"{line}\n" for line in LINES)
 FORMS = {
     **{module.__name__: module.compress(TEXT.encode()) for module in (gzip, lzma, bz2)},
     **{name: TEXT.replace("\n", "\r\n").encode(name) for name in ("utf-8-sig", "utf-16")},
+    "cr": TEXT.replace("\n", "\r").encode(),
+    "cr in utf-16": TEXT.replace("\n", "\r").encode("utf-16"),
+    "cr in gzip": gzip.compress(TEXT.replace("\n", "\r").encode()),
 }
 
 
@@ -89,3 +92,13 @@ def test_since_in_the_full_format_of_journalctl(path, capsys):
 )
 def test_the_brief_form_of_a_line(head):
     assert readable(f"{head}it runs", {}, 0) == (1_772_539_200, "a", "sbd: it runs")
+
+
+@pytest.mark.parametrize("pack", [bytes, gzip.compress])
+@pytest.mark.parametrize(
+    ("data", "count"), [(b"10%\r20%\r30%\ndone\n", 2), (b"one of many lines\r" * 9000, 9000)], ids=["lf", "cr"]
+)
+def test_cr_ends_a_line_only_in_a_file_without_lf(data, count, pack, path, capsys):
+    path.write_bytes(pack(data))
+    assert main(["log", str(path), "-n", "10000"]) == 0
+    assert len(capsys.readouterr().out.splitlines()) == count

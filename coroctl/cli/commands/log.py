@@ -64,7 +64,7 @@ def run(args: argparse.Namespace) -> int:
             if since is not None and path != JOURNAL and times.are_missing(file):
                 raise LogUnreadable(path, f"--since: {times.MISSING}")
             if args.follow and isinstance(file, ConvertedFile):
-                raise LogUnreadable(path, "--follow needs a file that is neither compressed nor in UTF-16 or UTF-32")
+                raise LogUnreadable(path, "--follow needs an uncompressed file in UTF-8, with LF or CRLF line ends")
             excerpt = Excerpt(file, last=last, since=since, matcher=matcher, context=args.context, follow=args.follow)
             _print(excerpt, args.follow)
     except BrokenPipeError:

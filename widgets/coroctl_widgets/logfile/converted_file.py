@@ -1,11 +1,11 @@
-"""A log that is compressed, or in UTF-16 or UTF-32, as a temporary copy in UTF-8 that can be read by offset."""
+"""A log that is compressed, in UTF-16 or UTF-32, or has CR line ends, as a plain copy that can be read by offset."""
 
 from __future__ import annotations
 
 import os
 from typing import Final
 
-from coroctl_widgets.logfile.decoding import HEAD, BadContent, is_plain, text_of
+from coroctl_widgets.logfile.decoding import BLOCK, BadContent, is_plain, text_of, with_newlines
 from coroctl_widgets.logfile.file import FileChange, LogFile
 
 LARGEST: Final = 1024 * 1024 * 1024
@@ -18,7 +18,7 @@ def open_file(path: str) -> LogFile:
     """Open a log file in any format that `decoding` knows. Raises OSError."""
     file = LogFile(path)
     try:
-        if is_plain(file.read(0, HEAD)):
+        if is_plain(file.read(0, BLOCK)):
             return file
         converted = ConvertedFile(file)
     except BaseException:
@@ -38,7 +38,7 @@ class ConvertedFile(LogFile):
         with TemporaryFile(dir=folder) as copy, open(original.fileno(), "rb", closefd=False) as source:
             disk = os.fstatvfs(copy.fileno())
             most = min(LARGEST, disk.f_bavail * disk.f_frsize // 2)
-            for text in text_of(source):
+            for text in with_newlines(text_of(source)):
                 copy.write(text.encode())
                 if copy.tell() > most:
                     limit = "the limit" if most == LARGEST else "half of the free space for temporary files"

@@ -7,6 +7,7 @@ import errno
 import io
 import re
 from importlib import import_module
+from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
@@ -43,8 +44,27 @@ class BadContent(OSError):
 
 
 def is_plain(head: bytes) -> bool:
-    """Return whether a file that begins with these bytes can be read as it is."""
-    return not any(re.match(magic, head) for magic in (*_COMPRESSED.values(), *_REFUSED, *_WIDE.values()))
+    """Return whether a file whose first BLOCK is this can be read as it is."""
+    magics = (*_COMPRESSED.values(), *_REFUSED, *_WIDE.values())
+    return not (any(re.match(magic, head) for magic in magics) or _ends_lines_with_cr(head.decode("latin-1")))
+
+
+def with_newlines(pieces: Iterator[str]) -> Iterator[str]:
+    """Yield a text with LF for CR if that alone ends its lines. In any other text, a CR is part of a line."""
+    head = ""
+    while len(head) < BLOCK and (piece := next(pieces, None)) is not None:
+        head += piece
+    text = chain([head], pieces)
+    if _ends_lines_with_cr(head[:BLOCK]):
+        newlines = io.IncrementalNewlineDecoder(None, translate=True)
+        yield from map(newlines.decode, text)
+        yield newlines.decode("", final=True)
+    else:
+        yield from text
+
+
+def _ends_lines_with_cr(head: str) -> bool:
+    return "\n" not in head and "\r" in head.rstrip("\r")  # a last CR may be the first half of CRLF
 
 
 def text_of(stream: io.BufferedIOBase) -> Iterator[str]:
