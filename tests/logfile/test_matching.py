@@ -74,3 +74,14 @@ def test_only_plain_texts_are_marked() -> None:
     assert Matcher(Pattern("ab")).spans("xabAB") == [(1, 3), (3, 5)]
     assert Matcher(Pattern("a+")).spans("xaa") == []
     assert Matcher(Pattern("ab", inverse=True)).spans("ab") == []
+
+
+@pytest.mark.parametrize("text", ["is down", "is\xa0down", "is +down$", r"is\sdown", "é is down"])
+def test_a_no_break_space_is_a_space(text: str) -> None:
+    block = "é is\xa0down\nà is up\né is down\n".encode()
+    assert list(Matcher(Pattern(text)).starts(block, 0)) == [0, 21]
+    assert list(Matcher(Pattern(text, inverse=True)).starts(block, 0)) == [12]
+
+
+def test_a_match_with_a_no_break_space_is_marked() -> None:
+    assert Matcher(Pattern("is down")).spans("1 is\xa0down") == [(2, 9)]

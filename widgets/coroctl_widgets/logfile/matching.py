@@ -1,7 +1,7 @@
 """Which lines of a block match: a text or a regular expression, and lines that do not, if that is asked for.
 
-A pattern without capital letters ignores case. A block is searched as a whole wherever that gives the same answer as
-looking at each line.
+A pattern without capital letters ignores case, and a no-break space counts as a space. A block is searched as a whole
+wherever that gives the same answer as looking at each line.
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ ACROSS: Final = re.compile(r"\\[nsWDAZB0-9xuN]|\[\^|\(\?|\$|[*+?}]\+|[\r\n]")
 """Expressions that may match across a line's end, so that searching a whole block could give other results."""
 ODD: Final = re.compile(r"\[[^\]]*-|\\[x0-9]")
 """Expressions that may stand for capital letters without containing any."""
+NO_BREAK: Final = "\xa0".encode()
 
 
 class Pattern(NamedTuple):
@@ -41,7 +42,7 @@ class Matcher:
         """Raises PatternError if the pattern is not a regular expression."""
         self.pattern = pattern
         self.inverse = pattern.inverse
-        text = pattern.text
+        text = pattern.text.replace("\xa0", " ")
         small = not any(letter.isupper() for letter in re.sub(r"\\.", "", text))
         flags = re.IGNORECASE if small else re.NOFLAG
         try:
@@ -61,24 +62,27 @@ class Matcher:
     def matches(self, line: bytes) -> bool:
         """Return True if the pattern selects this line. The line may have its newline or not."""
         line = line.rstrip(b"\r\n")
-        if self._needle:
-            found = self._needle in (line.lower() if self._fold else line)
-        elif self._bytes is not None:
-            found = self._bytes.search(line) is not None
-        else:
-            found = self._text.search(line.decode("utf-8", "replace")) is not None
+        found = self._is_in(line) or (_has_no_break(line) and self._is_in(line.replace(NO_BREAK, b" ")))
         return found is not self.inverse
+
+    def _is_in(self, line: bytes) -> bool:
+        if self._needle:
+            return self._needle in (line.lower() if self._fold else line)
+        if self._bytes is not None:
+            return self._bytes.search(line) is not None
+        return self._text.search(line.decode("utf-8", "replace")) is not None
 
     def starts(self, block: bytes, base: int) -> Iterator[int]:
         """Yield the offsets of the selected lines in a block of whole lines, which starts at the offset `base`."""
-        lines = _lines(block, 0, len(block), base) if self.inverse or self._each else self._candidates(block, base)
+        each = self.inverse or self._each or _has_no_break(block)
+        lines = _lines(block, 0, len(block), base) if each else self._candidates(block, base)
         yield from (base + start for start, end in lines if self.matches(block[start:end]))
 
     def spans(self, text: str) -> list[tuple[int, int]]:
         """Return where a plain text occurs in `text`. Other patterns give nothing, because they may take forever."""
         if not self.literal or self.inverse:
             return []
-        return [found.span() for found in self._text.finditer(text)]
+        return [found.span() for found in self._text.finditer(text.replace("\xa0", " "))]
 
     def _candidates(self, block: bytes, base: int) -> Iterator[tuple[int, int]]:
         """Yield the lines near each match in the block. They are few, because matches are rare."""
@@ -97,6 +101,10 @@ class Matcher:
         assert expression is not None
         found = expression.search(hay, at)
         return found.start() if found else -1
+
+
+def _has_no_break(data: bytes) -> bool:
+    return NO_BREAK[-1] in data and NO_BREAK in data  # the search for one byte is much faster, and mostly enough
 
 
 def _lines(block: bytes, start: int, end: int, base: int) -> Iterator[tuple[int, int]]:
