@@ -10,7 +10,7 @@ import pytest
 from coroctl.cli.main import main
 from coroctl.sources.logs.known_logs import open_log
 from coroctl.sources.logs.readable import readable
-from coroctl_widgets.logfile import converted_file
+from coroctl_widgets.logfile import converted_file, times
 from coroctl_widgets.logfile.session import Session
 
 LINES = ["Mar 03 08:00:00 a corosync[5]: link 1 is down", "Mar 05 08:00:00 a corosync[5]: link 1 is up"]
@@ -102,3 +102,19 @@ def test_cr_ends_a_line_only_in_a_file_without_lf(data, count, pack, path, capsy
     path.write_bytes(pack(data))
     assert main(["log", str(path), "-n", "10000"]) == 0
     assert len(capsys.readouterr().out.splitlines()) == count
+
+
+@pytest.mark.parametrize("before", ["    ", "\t\t\t", "> > ", "\x1b[0;1;31m"])
+def test_since_in_indented_quoted_and_coloured_lines(before, path, capsys):
+    path.write_text(f"{before}2026-03-03 11:00:00 early\n2026-03-03 11:30:00 early\n{before}2026-03-03 13:00:00 late\n")
+    assert main(["log", str(path), "--since", "2026-03-03 12:00"]) == 0
+    (line,) = capsys.readouterr().out.splitlines()
+    assert line.endswith("late")
+
+
+@pytest.mark.parametrize(
+    ("text", "seconds"),
+    [("2 hours ago", 7200), ("1 day ago", 86400), ("5 mins", 300), ("30sec", 30), ("2 months", None)],
+)
+def test_since_with_the_units_of_journalctl(text, seconds):
+    assert times.typed(text, 0, 0) == (seconds and -seconds)

@@ -36,16 +36,20 @@ _HOURS_AHEAD: Final = {
 """Zones whose abbreviation has one meaning. Others, such as CST and IST, are understood only if the host has them."""
 _NAMES = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec"]
 _SYSLOG = rf"(?P<name>{'|'.join(_NAMES)}) +(?P<day>\d\d?)(?: (?P<year>\d{{4}}))?,? +{_CLOCK}"
+_COLOUR = r"\x1b\[[0-9;:]{0,40}m"
 _IN_LINE: Final = tuple(
-    re.compile(rf"^(?:\S{{1,64}} *\| )?\W{{0,2}}(?:<\d{{1,3}}>(?:1 )?)?{form}")
+    re.compile(rf"^(?:\S{{1,64}} *\| )?(?:[\s>]|{_COLOUR})*+\W{{0,2}}(?:<\d{{1,3}}>(?:1 )?)?{form}")
     for form in (f"{_DATE}[T ]{_CLOCK} ?{_ZONE}", _SYSLOG, _FULL, _UNIX)
 )
 _IN_JSON: Final = re.compile(rb'(?:\x1e|data: )?\{.*?"__REALTIME_TIMESTAMP" ?: ?"(\d{16})"')
 _TYPED: Final = tuple(
     re.compile(form, re.IGNORECASE) for form in (f"{_DATE}(?:[T ]+{_CLOCK} ?{_ZONE})?", _SYSLOG, _CLOCK, _FULL, _UNIX)
 )
-_AGO: Final = re.compile(r"-?(?P<count>\d{1,6}) ?(?P<unit>s|min|m|h|d|w)(?: ago)?", re.IGNORECASE)
-_UNITS: Final = {"s": 1, "m": 60, "min": 60, "h": 3600, "d": 86400, "w": 604800}
+_AGO: Final = re.compile(
+    r"-?(?P<count>\d{1,6}) ?(?P<unit>[smhdw]|(?:sec|second|min|minute|hour|day|week)s?)(?: ago)?",
+    re.IGNORECASE | re.ASCII,
+)
+_UNITS: Final = {"s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800}
 
 FORMS: Final = "12:30, 2026-11-22, 2026-11-22 12:30:00, Nov 22 12:30, 15m, 2h, 3d"
 MISSING: Final = "no line begins with a date and time in a known format and zone; journalctl -o short-iso writes one"
@@ -73,7 +77,7 @@ def typed(text: str, now: float, newest: float) -> float | None:
     """Return the time that a person has typed in one of FORMS, or None. Parts left out are taken from `newest`."""
     text = text.replace("\xa0", " ").strip()
     if found := _AGO.fullmatch(text):
-        return now - int(found["count"]) * _UNITS[found["unit"].lower()]
+        return now - int(found["count"]) * _UNITS[found["unit"][0].lower()]
     for form in _TYPED:
         if found := form.fullmatch(text):
             return _moment(found, newest)
