@@ -5,6 +5,7 @@ This module imports every screen, so the console loads it only if the user's fil
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, NamedTuple
 
 from textual.binding import Binding
@@ -50,6 +51,8 @@ PLACES: Mapping[str, tuple[type[DOMNode], ...]] = {
 """For each place, its screen, and the widgets on it that can have the focus."""
 _MODIFIERS = {"ctrl", "alt", "shift"}
 _NAMED = {key.value for key in Keys}
+_SPELLINGS = {"esc": "escape", "pgdn": "pagedown", "pgup": "pageup", "del": "delete", "return": "enter"}
+_CHORD = re.compile(r"((?:(?:ctrl|alt|shift)[+-])*)(.+)", re.IGNORECASE | re.DOTALL)
 
 
 class Key(NamedTuple):
@@ -106,7 +109,19 @@ def granted(bindings: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]
 
 
 def _split(keys: str) -> list[str]:
-    return [keys] if keys == "," else [key.strip() for key in keys.split(",")]
+    return [keys] if keys == "," else [_spelt(key.strip()) for key in keys.split(",")]
+
+
+def _spelt(key: str) -> str:
+    """Return Textual's spelling of a key that is typed as on the keyboard or in the footer: F1, Ctrl-K, ^k, Esc."""
+    if len(key) == 2 and key[0] == "^":
+        key = f"ctrl+{key[1]}"
+    if (found := _CHORD.fullmatch(key)) is None:
+        return key
+    modifiers, last = found[1].lower().replace("-", "+"), found[2]
+    if len(last) > 1 or "ctrl" in modifiers:  # a terminal sends the same for ctrl+K and ctrl+k
+        last = _SPELLINGS.get(last.lower(), last.lower())
+    return modifiers + last if _is_key(modifiers + last) else key
 
 
 def _is_key(key: str) -> bool:

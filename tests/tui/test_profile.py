@@ -167,3 +167,36 @@ async def test_the_terminal_rings_only_if_asked_to(wanted: bool, monkeypatch: py
         stage.feed.say(changed(THREE, status=NodeStatus.LEFT)._replace(quorate=False))
         await pilot.pause()
         assert len(rung) == wanted
+
+
+@pytest.mark.parametrize(
+    ("typed", "key"),
+    [
+        ("F1", "f1"),
+        ("Ctrl-K", "ctrl+k"),
+        ("ctrl+K", "ctrl+k"),
+        ("^k", "ctrl+k"),
+        ("PgDn", "pagedown"),
+        ("L", "L"),
+        ("?", "?"),
+    ],
+)
+async def test_a_key_is_typed_as_on_the_keyboard_or_in_the_footer(typed: str, key: str) -> None:
+    wishes, wrong = keys.granted({"links": typed})
+    assert not wrong
+    stage = staged(Profile(keys=wishes))
+    async with stage.console.run_test(size=(80, 24)) as pilot:
+        await stage.show(pilot, WELL, key)
+        assert isinstance(pilot.app.screen, Links)
+
+
+@pytest.mark.parametrize("typed", ["Ctrl+C", "^c"])
+def test_ctrl_c_quits_in_every_spelling(typed: str) -> None:
+    assert keys.granted({"links": typed}) == ({}, {"links": "'ctrl+c' always quits"})
+
+
+async def test_the_help_explains_the_users_key_for_the_next_step() -> None:
+    stage = staged(Profile(keys={"next-step": "N"}))
+    async with stage.console.run_test(size=(80, 24)) as pilot:
+        await stage.show(pilot, changed(THREE, status=NodeStatus.LEFT), "?")
+        assert any(note.text.startswith("N next    the") for note in pilot.app.screen.query_one("#page Notes").value)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from textual.containers import VerticalScroll
 
-from coroctl.tui.screens.page import Page
+from coroctl.tui.screens.page import Page, key_of
 from coroctl_widgets import Heading, KeyTable, Note, Notes, Tone
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ SEEN = (
     "SERVING   users are served, and one node can fail safely",
     "AT RISK   something is broken, or the next failure ends the service",
     "DOWN      nobody serves the address",
-    "x next    the first thing to do; the key before it opens what helps",
+    "{next:9} the first thing to do; the key before it opens what helps",
     "━━━━━━ ━━━━━━┃╌╌╌╌╌╌   votes: two are here, one is missing; ┃ majority",
     "★ MASTER  serves     ● joined   ○ lost   ‖ suspended or paused",
     "▸ starts  · waits    × no sample         * the node that you are on",
@@ -41,15 +41,16 @@ class HelpScreen(Page):
     def __init__(self, view: View | None, keys: Sequence[tuple[str, str]]) -> None:
         super().__init__(view)
         self._keys = KeyTable(keys)
+        self._seen = Notes()
 
     def parts(self) -> ComposeResult:
         with VerticalScroll(id="page"):
             yield Heading("What you see")
-            notes = Notes()
-            notes.show_lines(tuple(Note(line) for line in SEEN))
-            yield notes
+            yield self._seen
             yield Heading("Keys", Note("docs/keys.md says how to change them", Tone.DIM))
             yield self._keys
 
     def on_mount(self) -> None:
+        step = f"{key_of(self, 'next-step')} next".strip()
+        self._seen.show_lines(tuple(Note(line.format(next=step)) for line in SEEN))
         self.query_one("#page").focus()
