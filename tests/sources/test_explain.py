@@ -141,3 +141,11 @@ def test_no_line_takes_for_ever() -> None:
             begin = time.process_time()
             patterns[name].search(hostile)
             assert time.process_time() - begin < 0.05, (name, word[0])
+
+
+def test_tabs_between_words_and_fields_are_spaces() -> None:
+    for name, line in samples():
+        if explain(line) is not None:
+            found = explain(re.sub(" +", "\t", line))
+            assert found is not None, line
+            assert found.id == name

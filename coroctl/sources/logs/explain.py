@@ -20,6 +20,7 @@ _SPACES: Final = str.maketrans(
 )
 _QUOTES: Final = str.maketrans("\u2018\u2019\u201c\u201d", "''\"\"")
 _COLOUR: Final = re.compile(r"\x1b\[[0-9;:]{0,40}m")
+_TABS: Final = re.compile(r"\t[ \t]*")
 _JSON_MESSAGE: Final = re.compile(r'"MESSAGE" ?: ?("(?:[^"\\]|\\.){0,1000}")')
 
 
@@ -54,11 +55,13 @@ def as_logged(line: str) -> str:
 
 
 def _message(line: str) -> str:
-    """Return the text to search: without colours and typographic quotes; of `journalctl -o json`, the message alone."""
+    """Return the text to search: without tabs, colours and typographic quotes; of `journalctl -o json`, its message."""
     if '"MESSAGE"' in line and (field := _JSON_MESSAGE.search(line)):
         with suppress(ValueError):
             line = json.loads(field[1])
     line = as_logged(line)[:MOST]
+    if "\t" in line:
+        line = _TABS.sub(" ", line)
     if "\x1b" in line:
         line = _COLOUR.sub("", line)
     return line if line.isascii() else line.translate(_QUOTES)
