@@ -157,7 +157,7 @@ def _settle(progress: ConfigProgress | VmProgress, tell: Callable[[Iterable[str]
     begun = time.monotonic()
     end = begun + progress.settle_s
     while missing := progress.missing():
-        if progress.failure():
+        if progress.failure() or (isinstance(progress, VmProgress) and progress.start_failed()):
             return missing
         if isinstance(progress, VmProgress) and progress.under_way():
             end = min(time.monotonic() + progress.settle_s, begun + COPIED_S)

@@ -65,6 +65,13 @@ class VmProgress:
         stays = known["stayed"] and not known["moving_to"]
         return f"{known['name']} was not moved, and is {self._state(known)}" if stays else ""
 
+    def start_failed(self) -> bool:
+        """Return True if the target of a move has failed to start the VM, so that waiting is in vain."""
+        known, target = self._vms().get(self._operation.vm), self._operation.node
+        if self._operation.action is not ChangeKind.VM_MOVE or known is None or self._where() == self._position:
+            return False
+        return target in known["failed_on"] and target not in (known["node"], known["moving_to"])
+
     def missing(self) -> str:
         """Return what has not happened yet; empty if everything has, or if this node cannot see it."""
         if self._latest is None:
@@ -136,6 +143,9 @@ class VmProgress:
     def _not_moved(self, one: Json) -> str:
         if one["node"] == self._operation.node and (one["wanted"] == "off" or _is_up(one)):
             return ""
+        if self.start_failed():
+            target = self._node(self._operation.node)
+            return f"the start of {one['name']} has failed on {target}: see coroctl events and coroctl vms"
         return f"{one['name']} does not run on {self._node(self._operation.node)} yet: {self._state(one)}"
 
     def _not_recovered(self) -> str:

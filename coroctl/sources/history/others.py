@@ -22,6 +22,7 @@ TEMPLATES = {
     "fencing-failed": (Level.BAD, "{of} could not be fenced: {text}"),
     "node-failed": (Level.WARNING, "{of} surely runs nothing any more: {text}"),
     "machine-stayed": (Level.WARNING, "{machine} was not moved: {text}"),
+    "machine-command-failed": (Level.WARNING, "libvirt on {who} failed for {machine}: {text}"),
     "machine-adopted": (Level.INFO, "{machine} on {of} is managed now"),
     "machine-definition-kept": (Level.WARNING, "{who} had another definition of {machine}; it is kept in {file}"),
     "machine-forgotten": (Level.INFO, "{machine} is managed no more"),
@@ -137,7 +138,7 @@ def _granted(past: Past) -> Iterator[Happening]:
             and (one.text("of"), one.text("text")) == (first.text("of"), first.text("text"))
         ]
         waiting = [one for one in waiting if one not in together]
-        names = listed([one.text("machine") for one in together])
-        belong = "belongs" if len(together) == 1 else "belong"
-        text = f"{names} {belong} to {past.name(first.text('of'))} now: {first.text('text')}"
+        names = list(dict.fromkeys(one.text("machine") for one in together))  # a failed start is tried again
+        belong = "belongs" if len(names) == 1 else "belong"
+        text = f"{listed(names)} {belong} to {past.name(first.text('of'))} now: {first.text('text')}"
         yield Happening(first.at, Level.INFO, text.rstrip(": "), tuple(together))

@@ -16,6 +16,7 @@ from coroctl.control.client import Client
 from coroctl.control.operations import OperationRequest
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import Settings
+from coroctl.decision.vms.actions import VmCommand
 from coroctl.decision.vms.types import Seen
 from coroctl.model import NodeId, VmSummary
 from coroctl.sim.world.hypervisor import sim_vm
@@ -135,6 +136,18 @@ async def test_a_live_move_that_fails_ends_at_once_with_the_reason(
         cluster.sim_nodes[TWO].vm_core.hypervisor.migration_faults.clear()
         assert await typed(cluster, ONE, monkeypatch, "vm", "move", "a", "node3", "--yes") == 0
         assert runs_on(cluster, "a") == [THREE]
+
+
+@pytest.mark.thorough
+async def test_a_move_whose_start_fails_ends_at_once(
+    tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None
+) -> None:
+    async with machines(tmp_path, LIVE) as cluster:
+        assert await typed(cluster, ONE, monkeypatch, "vm", "adopt", "a", "node2", "--yes") == 0
+        for sim_node in cluster.sim_nodes.values():
+            sim_node.vm_core.hypervisor.broken.add(VmCommand.START)
+        assert await typed(cluster, ONE, monkeypatch, "vm", "move", "a", "node3", "--cold", "--yes") != 0
+        assert "the start of a has failed on node3" in capsys.readouterr().err
 
 
 async def test_before_the_first_adoption_the_master_does_not_point_to_itself(

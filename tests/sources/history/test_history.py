@@ -225,6 +225,15 @@ def test_vms_that_move_together() -> None:
     assert told(*granted) == ["db, mail and web1 belong to node3 now: recovered"]
 
 
+def test_a_start_that_fails_is_told_with_its_reason() -> None:
+    granted = [record(TWO, at, "machine-granted", machine="db", of=2, text="recovered") for at in (10, 12)]
+    failed = record(TWO, 11, "machine-command-failed", machine="db", text="start: no disk")
+    assert told(granted[0], failed, granted[1]) == [
+        "db belongs to node2 now: recovered",
+        "libvirt on node2 failed for db: start: no disk",
+    ]
+
+
 def test_what_the_console_has_seen_counts_until_the_records_are_read() -> None:
     seen = tuple(
         Happening(at, Level.INFO, text, recorded=recorded)
