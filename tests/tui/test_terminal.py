@@ -220,3 +220,13 @@ def test_without_a_terminal_the_list_is_printed() -> None:
     assert run.returncode == 0
     assert run.stdout.startswith(" VMmanager-cloud node list\n")
     assert "\x1b" not in run.stdout
+
+
+@pytest.mark.parametrize(("text", "acts"), [("read_only = true", False), ("read_only = false", True)])
+def test_the_demo_obeys_read_only(text, acts, tmp_path, monkeypatch, request) -> None:
+    (tmp_path / "coroctl").mkdir()
+    (tmp_path / "coroctl/config.toml").write_text(text)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    console = request.getfixturevalue("console")
+    console.until(b"Help")
+    assert (b"Actions" in console.written) is acts

@@ -54,14 +54,17 @@ def _simulated() -> int:
     if not is_terminal():
         print("\n".join(lines(still())))
         return 0
+    liked = user_config.load(user_config.path())
+    told = profile(liked)
+    story = f"it tells a story until you act: {told.keys.get('promote', 'P')} promotes a node"
     notices = (
         "a simulated cluster: nothing here can break anything",
-        "it tells a story until you act: P promotes a node",
+        "it tells a story; config.toml makes the console read-only" if liked.read_only else story,
     )
-    told = profile(user_config.load(user_config.path()))
     with NamedTemporaryFile("w", buffering=1, prefix="simulated-cluster-", suffix=".log") as log:
         simulated = Simulated(log=log.write)
-        console = Console(simulated, log.name, notices, operator=simulated, profile=told, read_vms=simulated.vm_list)
+        operator = None if liked.read_only else simulated
+        console = Console(simulated, log.name, notices, operator=operator, profile=told, read_vms=simulated.vm_list)
         console.run()
     return console.return_code or 0
 
