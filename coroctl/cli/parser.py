@@ -18,5 +18,7 @@ class Parser(argparse.ArgumentParser):
 
     def error(self, message: str) -> NoReturn:
         self.print_usage(sys.stderr)
-        message = re.sub(r"(://[^\s:/]*:).*@", r"\1***@", message)  # argparse repeats arguments, even passwords
+        # argparse repeats arguments, even a URL's password, and the URL may lack its scheme.
+        message = re.sub(r"(://[^\s:/]*:).*@", r"\1***@", message)
+        message = re.sub(r":(?!//)\S+@", ":***@", message)
         self.exit(self.wrong_call, f"{self.prog}: {message}\n")

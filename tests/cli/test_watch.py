@@ -287,6 +287,12 @@ def test_a_misspelled_option_does_not_print_the_password(password, capsys):
     assert "--webook http://o:***@h/" in capsys.readouterr().err
 
 
+def test_a_url_without_option_and_scheme_does_not_print_the_password(capsys):
+    with pytest.raises(SystemExit):
+        main(["watch", "o:sesame@h:9093/"])
+    assert "unrecognized arguments: o:***@h:9093/" in capsys.readouterr().err
+
+
 @as_root
 @pytest.mark.usefixtures("fast")
 async def test_a_program_is_told_as_a_hook_of_corolistener_is(tmp_path: Path) -> None:
