@@ -18,7 +18,6 @@ _BEGAN = pytest.StashKey[float]()
 _FIRST = (
     "test_installation.py",
     "test_on_node.py",
-    "test_life.py",
     "test_actions.py",
     "test_cuts.py",
     "test_distribution.py",

@@ -23,7 +23,7 @@ from tests.lab.lab import Lab
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 VISIT = Path(__file__).parents[1] / "visit.py"
 CONF = "/etc/corosync/corosync.conf"
@@ -123,7 +123,6 @@ def test_what_is_said_of_a_node_without_power_and_of_one_without_corolistener(la
         lab.run("node2", "systemctl", "start", "corolistener")
 
 
-@pytest.mark.slow
 def test_the_screens_of_a_real_cluster(lab: Lab) -> None:
     lab.run("node1", "sh", "-c", f"cp -p {CONF} {CONF}.kept; echo '# by hand' >> {CONF}")
     try:

@@ -28,7 +28,7 @@ CONF = "/etc/corosync/corosync.conf"
 NEW = "node4"
 PATH = "PATH=/root/stand-in:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(300)]
 
 MANAGER = """
 [Service]

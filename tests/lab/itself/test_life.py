@@ -87,6 +87,7 @@ def test_status_names_what_can_be_touched_from_outside(three_nodes: Lab) -> None
     assert one["addresses"][0] in three_nodes.run("node1", "ip", "-4", "address", "show", "eth0")
 
 
+@pytest.mark.slow
 def test_two_labs_do_not_see_each_other(make_lab: MakeLab, three_nodes: Lab) -> None:
     other = make_lab(Wanted(nodes=2))
     assert {network.subnet for network in other.plan.networks}.isdisjoint(
@@ -100,11 +101,13 @@ def test_two_labs_do_not_see_each_other(make_lab: MakeLab, three_nodes: Lab) -> 
 
 
 @pytest.mark.parametrize("transport", ["udp", "udpu"])
+@pytest.mark.slow
 def test_other_transports_form(make_lab: MakeLab, transport: str) -> None:
     lab = make_lab(Wanted(nodes=2, transport=transport))
     assert f"transport {transport}\n" in lab.run("node1", "corosync-cfgtool", "-s")
 
 
+@pytest.mark.slow
 def test_two_networks_are_two_links(make_lab: MakeLab) -> None:
     lab = make_lab(Wanted(nodes=2, networks=2))
     links = lab.run("node1", "corosync-cfgtool", "-s")
@@ -138,6 +141,7 @@ nodelist {
 """
 
 
+@pytest.mark.slow
 def test_a_file_is_taken_with_this_labs_addresses(make_lab: MakeLab, tmp_path: Path) -> None:
     file = tmp_path / "corosync.conf"
     file.write_text(CONF)
@@ -174,6 +178,7 @@ def test_a_bad_name_is_refused_and_leaves_nothing(clean: dict[str, set[str]], na
     assert_nothing_new(clean)
 
 
+@pytest.mark.slow
 def test_a_lab_that_does_not_form_says_so_and_is_gone(clean: dict[str, set[str]], tmp_path: Path) -> None:
     file = tmp_path / "corosync.conf"
     file.write_text(CONF.replace("token: 1100", "token: nonsense"))
@@ -183,6 +188,7 @@ def test_a_lab_that_does_not_form_says_so_and_is_gone(clean: dict[str, set[str]]
 
 
 @pytest.mark.parametrize("signal_", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
+@pytest.mark.slow
 def test_interrupted_while_coming_up(clean: dict[str, set[str]], signal_: signal.Signals) -> None:
     process = subprocess.Popen([*COROCTL, "lab", "up", "--name", "test-cut-short"], stderr=subprocess.PIPE)
     try:
@@ -222,16 +228,19 @@ def run_inner(tmp_path: Path, end: str) -> int:
     return subprocess.run(command, cwd=tmp_path, env=quick, capture_output=True, check=False, timeout=200).returncode
 
 
+@pytest.mark.slow
 def test_a_failed_test_leaves_nothing(clean: dict[str, set[str]], tmp_path: Path) -> None:
     assert run_inner(tmp_path, "assert not lab") == pytest.ExitCode.TESTS_FAILED
     assert_nothing_new(clean)
 
 
+@pytest.mark.slow
 def test_ctrl_c_in_a_test_leaves_nothing(clean: dict[str, set[str]], tmp_path: Path) -> None:
     assert run_inner(tmp_path, "os.kill(os.getpid(), signal.SIGINT)") == pytest.ExitCode.INTERRUPTED
     assert_nothing_new(clean)
 
 
+@pytest.mark.slow
 def test_gc_removes_what_a_killed_run_left(clean: dict[str, set[str]], tmp_path: Path, three_nodes: Lab) -> None:
     before = residue()
     assert run_inner(tmp_path, "os.kill(os.getpid(), signal.SIGKILL)") == -signal.SIGKILL

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from tests.lab.fixtures import MakeLab
     from tests.lab.lab import Lab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 def call(of: Lab, action: str, plug: str, timeout_s: float = 10) -> int:
@@ -26,7 +26,6 @@ def call(of: Lab, action: str, plug: str, timeout_s: float = 10) -> int:
     return of.ask("node1", "timeout", str(timeout_s), "sh", "-c", script).returncode
 
 
-@pytest.mark.slow
 def test_the_agent_says_and_does_what_its_mode_says(make_lab: MakeLab) -> None:
     two = make_lab(Wanted(nodes=2, listener=True, fencing="agent"))
     assert two.run("node1", "coroctl", "fence", "test").splitlines()[1].startswith("node2: on (fence_coroctl")
@@ -43,7 +42,6 @@ def test_the_agent_says_and_does_what_its_mode_says(make_lab: MakeLab) -> None:
     assert not two.is_on("node2")
 
 
-@pytest.mark.slow
 def test_the_watchdog_takes_the_power_from_a_node_that_stands_still(make_lab: MakeLab) -> None:
     one = make_lab(Wanted(nodes=1, listener=True, fencing="watchdog"))
     [node1] = one.plan.nodes

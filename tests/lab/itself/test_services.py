@@ -24,14 +24,10 @@ if TYPE_CHECKING:
     from coroctl.lab.services.catalog import Service
     from tests.lab.fixtures import MakeLab
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
-
-SLOW = pytest.mark.slow
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
 
 
-@pytest.fixture(
-    scope="module", params=["postgresql", pytest.param("mysql", marks=SLOW), pytest.param("container", marks=SLOW)]
-)
+@pytest.fixture(scope="module", params=["postgresql", "mysql", "container"])
 def service_name(request: pytest.FixtureRequest) -> str:
     return str(request.param)
 

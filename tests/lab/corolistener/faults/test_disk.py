@@ -55,6 +55,7 @@ def change_attribute(cluster: Cluster, name: str, attribute: str, file: str = ST
     subprocess.run(["chattr", attribute, f"/proc/{cluster.lab.init_pid(name)}/root{file}"], check=True)
 
 
+@pytest.mark.slow
 def test_a_disk_that_takes_nothing_is_an_alarm_before_anybody_needs_it(cluster: Cluster, standby: str) -> None:
     master, marks = cluster.settle(), cluster.marks()
     change_attribute(cluster, standby, "+i")

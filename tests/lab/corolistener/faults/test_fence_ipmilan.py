@@ -14,7 +14,7 @@ from tests import bmc_simulator
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 FENCE_CONF = "/etc/corolistener/fence.conf"
 PORT = 6230

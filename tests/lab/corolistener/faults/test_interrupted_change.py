@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from tests.checker.register import Change
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 @pytest.fixture(scope="module")
@@ -51,12 +51,7 @@ RISE = 1000
 """A new master raises its own priority by 1: a value of this test is no other one's."""
 
 
-QUICK = {("announced", DAEMON), ("stored by a majority", POWER), ("committed", POWER)}
-CASES = [
-    pytest.param(step, dies, marks=() if (step, dies) in QUICK else pytest.mark.slow, id=f"{step}, {dies}")
-    for step in STEPS
-    for dies in (DAEMON, POWER)
-]
+CASES = [pytest.param(step, dies, id=f"{step}, {dies}") for step in STEPS for dies in (DAEMON, POWER)]
 
 
 @pytest.mark.parametrize(("step", "dies"), CASES)

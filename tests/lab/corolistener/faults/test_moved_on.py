@@ -16,7 +16,7 @@ from tests.lab.corolistener.changes import Asking, Files
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 SERVES_S = 15
 WATCHED_S = 5
@@ -25,12 +25,8 @@ WATCHED_S = 5
 
 def lab_of(*sizes: int) -> pytest.MarkDecorator:
     """Each test gets a lab of its own, because it leaves the cluster changed."""
-    labs = [pytest.param(Wanted(token_ms=1000, nodes=size), id=f"{size} nodes", marks=slow(size)) for size in sizes]
+    labs = [pytest.param(Wanted(token_ms=1000, nodes=size), id=f"{size} nodes") for size in sizes]
     return pytest.mark.parametrize("wanted", labs, scope="module")
-
-
-def slow(size: int) -> tuple[pytest.MarkDecorator, ...]:
-    return (pytest.mark.slow,) if size > 4 else ()
 
 
 def settle_in_time(cluster: Cluster, since: int) -> str:

@@ -13,7 +13,7 @@ from tests.lab.corolistener.faults.test_power import ROUNDS, power_off
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 TAKEOVER_MS = 1200
 
@@ -28,7 +28,6 @@ def test_row_1_the_master_loses_its_power(cluster: Cluster) -> None:
     assert power_off(cluster) <= TAKEOVER_MS
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(1800)
 def test_row_1_takes_1200_ms_in_the_median_of_20(cluster: Cluster) -> None:
     silences = [power_off(cluster) for _ in range(ROUNDS)]

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
     from tests.lab.lab import Lab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 HOUR = 3600
 YEAR = 365 * 24 * HOUR

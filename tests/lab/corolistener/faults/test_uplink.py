@@ -14,7 +14,7 @@ from tests.lab.corolistener.changes import change_took_s, settled_master
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 HAND_OVER_MS = 5000
 LATER_S = 1.5

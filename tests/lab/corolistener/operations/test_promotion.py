@@ -138,7 +138,7 @@ def flooded_systemd(lab: Lab, name: str) -> Iterator[None]:
         lab.run(name, "bash", "-c", f"kill -KILL -- -{session}")
 
 
-HOLD_UP = pytest.mark.parametrize("hold_up", [stopped_systemd, pytest.param(flooded_systemd, marks=pytest.mark.slow)])
+HOLD_UP = pytest.mark.parametrize("hold_up", [stopped_systemd, flooded_systemd])
 
 
 def wait_until_all_warn(cluster: Cluster, name: str, *, warn: bool = True) -> None:
@@ -163,6 +163,7 @@ def test_a_node_whose_systemd_hangs_as_it_is_elected_hands_the_role_on(cluster: 
 
 
 @HOLD_UP
+@pytest.mark.slow
 def test_a_node_whose_systemd_hangs_delays_no_change_and_no_failover(cluster: Cluster, hold_up: HoldUp) -> None:
     master, lab = settled_master(cluster), cluster.lab
     second = cluster.best(without=master)
@@ -183,6 +184,7 @@ def test_a_node_whose_systemd_hangs_delays_no_change_and_no_failover(cluster: Cl
 
 
 @HOLD_UP
+@pytest.mark.slow
 def test_a_master_whose_systemd_hangs_goes_on_serving_and_makes_changes(cluster: Cluster, hold_up: HoldUp) -> None:
     master, lab = settled_master(cluster), cluster.lab
     second, undisturbed = cluster.best(without=master), change_took_s(cluster, master)

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
 
 PROGRAM = Path(coroctl.__file__).parent
 RELEASE_0_1 = "8f3fd1b"
@@ -85,7 +85,7 @@ def changes(cluster: Cluster, at: str, name: str, prio: int) -> bool:
 
 @pytest.mark.parametrize(
     "order",
-    [(0, 1, 2), pytest.param((1, 2, 0), marks=pytest.mark.slow), pytest.param((2, 0, 1), marks=pytest.mark.slow)],
+    [(0, 1, 2), (1, 2, 0), (2, 0, 1)],
     ids=lambda order: "-".join(map(str, order)),
 )
 def test_two_upgrades_to_a_newer_protocol(cluster: Cluster, order: tuple[int, ...]) -> None:
@@ -122,7 +122,6 @@ def begin_with(cluster: Cluster, program: Path) -> None:
     cluster.checker.mark()
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("release_0_1")
 @ORDERS
 def test_an_upgrade_from_release_0_1(cluster: Cluster, order: tuple[int, ...]) -> None:

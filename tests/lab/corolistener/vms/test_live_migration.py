@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(400)]
 
 MOVED_S = 60
 PAUSED_S = 10
@@ -202,7 +202,6 @@ def test_the_master_dies_while_a_machine_is_copied(vm_cluster: VmCluster) -> Non
     start(vm_cluster, dead)
 
 
-@pytest.mark.slow
 def test_the_target_is_switched_off_while_a_machine_is_copied(vm_cluster: VmCluster) -> None:
     """It stays, is never silent, and the operator is told why."""
     cluster, one = vm_cluster.cluster, case(vm_cluster)
@@ -223,7 +222,6 @@ def test_the_target_is_switched_off_while_a_machine_is_copied(vm_cluster: VmClus
     cluster.finish()
 
 
-@pytest.mark.slow
 def test_the_owner_is_switched_off_while_its_machine_is_copied(vm_cluster: VmCluster) -> None:
     """Fenced, and started from its beginning; what had arrived is nobody's."""
     cluster, one = vm_cluster.cluster, case(vm_cluster)
@@ -242,7 +240,6 @@ def test_the_owner_is_switched_off_while_its_machine_is_copied(vm_cluster: VmClu
     vm_cluster.finish((one.name,), one.source)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("end", ["source", "target"])
 def test_a_daemon_is_killed_while_a_machine_is_copied(vm_cluster: VmCluster, end: str) -> None:
     """libvirtd copies on: what the hypervisors show counts."""
@@ -258,7 +255,6 @@ def test_a_daemon_is_killed_while_a_machine_is_copied(vm_cluster: VmCluster, end
     finish_moved(vm_cluster, one)
 
 
-@pytest.mark.slow
 def test_the_owner_loses_quorum_while_its_machine_is_copied(vm_cluster: VmCluster) -> None:
     """It is paused within the bound, and goes on there when quorum is back; then it moves."""
     cluster, one = vm_cluster.cluster, case(vm_cluster)
@@ -278,7 +274,6 @@ def test_the_owner_loses_quorum_while_its_machine_is_copied(vm_cluster: VmCluste
     finish_moved(vm_cluster, one)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("end", ["source", "target"])
 def test_libvirtd_is_killed_while_a_machine_is_copied(vm_cluster: VmCluster, end: str) -> None:
     """The copying ends, and the machine stays, where it runs."""
