@@ -9,6 +9,14 @@ from tests.schedules.mutations import DIRECTED, by_chance, by_scenario, by_searc
 from tests.schedules.scenario import parse, play
 from tests.sim.scenarios import FOLDER
 
+RARELY_NEEDED = {"release_matches_whole_lease_id"}
+"""Rules whose absence takes a minute to notice."""
+UNDIRECTED = [
+    pytest.param(rule, marks=pytest.mark.slow if rule in RARELY_NEEDED else ())
+    for rule in MutationFlags._fields
+    if rule not in DIRECTED
+]
+
 
 @pytest.mark.parametrize("rule", DIRECTED)
 def test_a_missing_rule_is_noticed_by_its_scenario(rule: str) -> None:
@@ -16,7 +24,7 @@ def test_a_missing_rule_is_noticed_by_its_scenario(rule: str) -> None:
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("rule", [rule for rule in MutationFlags._fields if rule not in DIRECTED])
+@pytest.mark.parametrize("rule", UNDIRECTED)
 def test_a_missing_rule_is_noticed_by_a_search_or_by_chance(rule: str) -> None:
     assert by_search(rule) or by_chance(rule)
 

@@ -14,7 +14,7 @@ from coroctl.lab.host.run import until
 if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 def hears(lab: Lab, listener: str, speaker: str) -> bool:

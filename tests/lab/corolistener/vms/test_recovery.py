@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(400)]
 
 QEMU = "/usr/bin/qemu-system-x86_64"
 
@@ -55,7 +55,6 @@ def test_a_node_dies_and_its_machines_run_elsewhere(vm_cluster: VmCluster) -> No
     vm_cluster.finish(names, victim)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("how", ["cut off", "frozen"])
 def test_a_node_that_only_seems_dead_is_switched_off_first(vm_cluster: VmCluster, how: str) -> None:
     cluster, (victim, names) = vm_cluster.cluster, vm_cluster.victim()
@@ -72,7 +71,6 @@ def test_a_node_that_only_seems_dead_is_switched_off_first(vm_cluster: VmCluster
     vm_cluster.finish(names, victim)
 
 
-@pytest.mark.slow
 def test_row_6_a_node_thaws_before_its_agent_has_an_answer(vm_cluster: VmCluster) -> None:
     """The agent hangs; what was frozen goes on, and its machines stay where they are."""
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
@@ -86,7 +84,6 @@ def test_row_6_a_node_thaws_before_its_agent_has_an_answer(vm_cluster: VmCluster
     cluster.finish()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("mode", [Mode.FAIL, Mode.HANG, Mode.DEAF])
 def test_row_20_an_agent_that_has_not_switched_it_off_recovers_nothing(vm_cluster: VmCluster, mode: Mode) -> None:
     """Until it does."""
@@ -105,7 +102,6 @@ def test_row_20_an_agent_that_has_not_switched_it_off_recovers_nothing(vm_cluste
     vm_cluster.finish(names, victim)
 
 
-@pytest.mark.slow
 def test_row_20_an_agent_that_lies(vm_cluster: VmCluster) -> None:
     """The node lives, and was paused by its own loss of quorum: nothing runs twice, also when it comes back."""
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
@@ -119,7 +115,6 @@ def test_row_20_an_agent_that_lies(vm_cluster: VmCluster) -> None:
     vm_cluster.finish(names, victim)
 
 
-@pytest.mark.slow
 def test_without_fencing_nothing_is_recovered_until_confirm_dead(vm_cluster: VmCluster) -> None:
     cluster, (victim, names) = vm_cluster.cluster, vm_cluster.victim()
     former = cluster.edit(lambda text: text.replace("fencing: agent", "fencing: none"))
@@ -140,7 +135,6 @@ def test_without_fencing_nothing_is_recovered_until_confirm_dead(vm_cluster: VmC
         cluster.edit(lambda _: former)
 
 
-@pytest.mark.slow
 def test_row_26_a_stopped_daemon_recovers_nothing(vm_cluster: VmCluster) -> None:
     """Nor does a node whose daemon was stopped first, whatever becomes of its corosync."""
     cluster, (victim, names) = vm_cluster.cluster, vm_cluster.victim()
@@ -158,7 +152,6 @@ def test_row_26_a_stopped_daemon_recovers_nothing(vm_cluster: VmCluster) -> None
     cluster.finish()
 
 
-@pytest.mark.slow
 def test_row_23_a_machine_that_starts_nowhere_is_an_alarm_until_it_does(vm_cluster: VmCluster) -> None:
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
     others = [name for name in cluster.lab.names if name != victim]
@@ -179,7 +172,6 @@ def test_row_23_a_machine_that_starts_nowhere_is_an_alarm_until_it_does(vm_clust
     vm_cluster.finish(names, victim)
 
 
-@pytest.mark.slow
 def test_a_node_that_is_shut_down_as_a_whole_is_recovered_without_its_agent(vm_cluster: VmCluster) -> None:
     """C3, with `on_clean_stop: recover`."""
     cluster, (victim, names) = vm_cluster.cluster, vm_cluster.victim()
