@@ -1,0 +1,110 @@
+"""Define a row of the catalogue, and fill its templates with fields.
+
+A template declares its fields and their types: ``{node:node} is {lag:int} bytes behind``. A field without a type is
+text. A part in square brackets is left out if one of its fields is missing or empty: ``stopped[: {why}]``.
+"""
+
+from __future__ import annotations
+
+import re
+import time
+from enum import Enum
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Mapping
+
+    from coroctl.model import NodeId
+
+    Names = Mapping[NodeId, str]
+
+_FIELD: Final = r"\{(\w+)(?::(\w+) ?([^{}]*))?\}"
+_PART: Final = rf"\[([^\[\]]*)\]|{_FIELD}"
+
+
+class Severity(Enum):
+    """How urgent a row is. Alarms are critical or warnings."""
+
+    CRITICAL = "critical"
+    """Something does not work, or is not safe to leave as it is."""
+    WARNING = "warning"
+    """Everything works, but with less redundancy than it should have."""
+    OK = "ok"
+    """Something works again."""
+    INFO = "info"
+
+
+class Row(NamedTuple):
+    code: str
+    """Never changes, unlike the texts."""
+    severity: Severity
+    sentence: str
+    advice: str = ""
+
+
+def fill(template: str, fields: Mapping[str, Any], names: Names) -> str:
+    """Return the template with its fields' values. A value of the wrong type is shown as it is, a missing one as ``?``.
+
+    Fields come from other nodes and from stored events, so none of them may cause an exception.
+    """
+
+    def part(found: re.Match[str]) -> str:
+        optional, name, kind, argument = found.groups()
+        if optional is not None:
+            known = all(fields.get(field) not in (None, "", (), []) for field in fields_of(optional))
+            return fill(optional, fields, names) if known else ""
+        if (value := fields.get(name)) is None:
+            return "?"
+        try:
+            return TYPES[kind or "text"](value, argument, names)
+        except (TypeError, ValueError, OverflowError, OSError):
+            return str(value)
+
+    return re.sub(_PART, part, template)
+
+
+def fields_of(template: str) -> dict[str, str]:
+    """Return the names and types of a template's fields."""
+    return {name: kind or "text" for name, kind, _ in re.findall(_FIELD, template)}
+
+
+def outline(template: str) -> str:
+    """Return a template as the manual shows it: with all optional parts, and the fields' names in capitals."""
+
+    def placeholder(found: re.Match[str]) -> str:
+        return f"N {found[3]}s" if found[2] == "count" else found[1].upper()
+
+    return re.sub(_FIELD, placeholder, template.replace("[", "").replace("]", ""))
+
+
+def listed(words: Iterable[str]) -> str:
+    """Join words to "a, b and c"."""
+    *first, last = (*words,) or ("",)
+    return f"{', '.join(first)} and {last}" if first else last
+
+
+def lasting(seconds: float) -> str:
+    """Return a duration with the precision that people need."""
+    if seconds < 9.95:
+        return f"{seconds:.2g} s" if seconds < 0.995 else f"{seconds:.1f} s"
+    if seconds < 99.5:
+        return f"{seconds:.0f} s"
+    if seconds < 5970:
+        return f"{seconds / 60:.0f} min"
+    return f"{seconds / 3600:.0f} h" if seconds < 171_000 else f"{seconds / 86_400:.0f} days"
+
+
+def _node(node: Any, _argument: str, names: Names) -> str:
+    return names.get(int(node)) or f"node {node}"  # type: ignore[call-overload]
+
+
+TYPES: Final[Mapping[str, Callable[[Any, str, Names], str]]] = {
+    "text": lambda value, *_: str(value),
+    "int": lambda value, *_: str(int(value)),
+    "node": _node,
+    "nodes": lambda value, _, names: listed(_node(node, "", names) for node in value),
+    "count": lambda value, noun, _: f"{value} {noun}{'' if int(value) == 1 else 's'}",
+    "seconds": lambda value, *_: lasting(float(value)),
+    "clock": lambda value, *_: time.strftime("%H:%M:%S", time.localtime(float(value))),
+}
+"""How each type is shown. ``{n:count VM}`` is "1 VM" or "2 VMs"; a clock is in seconds since 1970."""
