@@ -14,6 +14,7 @@ import time
 from typing import TYPE_CHECKING, Any
 
 from coroctl.daemon import clock, master_resources
+from coroctl.daemon.config_files.draft import drafted
 from coroctl.daemon.config_files.history import History
 from coroctl.daemon.config_files.worker import Files
 from coroctl.daemon.control.change_requests import ChangeRequests, DaemonParts
@@ -22,7 +23,7 @@ from coroctl.daemon.core_loop import Adapters, CoreLoop
 from coroctl.daemon.corosync_events import Corosync, CorosyncEvent, Gone, Links, Reloaded, View
 from coroctl.daemon.event_log.cluster_events import ClusterEvents
 from coroctl.daemon.event_log.entries import Level
-from coroctl.daemon.fencing import fenced_nodes
+from coroctl.daemon.facts import facts_of, fenced_by, warnings_of
 from coroctl.daemon.file_in_force import FileInForce
 from coroctl.daemon.inventory.vm_service import VmService
 from coroctl.daemon.master_steps import Master
@@ -30,21 +31,20 @@ from coroctl.daemon.node_config import master_config_of
 from coroctl.daemon.node_info.node_info import NodeInfo
 from coroctl.daemon.peers.peer_network import PeerNetwork
 from coroctl.daemon.peers.tcp_protocol import About, Question, Reply
-from coroctl.daemon.preflight.draft_config import drafted
 from coroctl.daemon.reporter import Reporter
 from coroctl.daemon.service.client_probe import ClientProbe
 from coroctl.daemon.service.supervisors import GuardLink, Systemd, SystemdProbe
 from coroctl.daemon.state import state_file
 from coroctl.daemon.state.runtime_file import read_run
-from coroctl.daemon.status.daemon_facts import facts_of, fenced_by, warnings_of
-from coroctl.daemon.status.recent_history import RecentHistory
-from coroctl.daemon.status.snapshot import status, visible
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision import events
 from coroctl.decision.core import Start
 from coroctl.decision.lease.former_holders import may_mount
 from coroctl.decision.lease.peers import contacts
 from coroctl.decision.lease_types import LeaseState
+from coroctl.status import fenced_nodes
+from coroctl.status.recent_history import RecentHistory
+from coroctl.status.report import status, visible
 
 if TYPE_CHECKING:
     from coroctl.daemon.event_log.event_log import EventLog

@@ -19,11 +19,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from coroctl.daemon.event_log.event_log import EventLog
-    from coroctl.daemon.status.recent_history import RecentHistory
     from coroctl.decision.operator_requests import Answer
     from coroctl.decision.settings import Settings
     from coroctl.decision.state import State
     from coroctl.model import Role
+    from coroctl.status.recent_history import RecentHistory
 
 
 class Reporter:

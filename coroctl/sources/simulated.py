@@ -16,12 +16,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.control.change import Report, Step
 from coroctl.control.config_progress import NodeReport
-from coroctl.daemon.peers.tcp_protocol import Fit
-from coroctl.daemon.preflight.inputs import Draft, Known, LookedUp, Lookup, Plan
-from coroctl.daemon.preflight.preflight import run_checks
-from coroctl.daemon.status.daemon_facts import Facts, Names, Votes
-from coroctl.daemon.status.recent_history import RecentHistory
-from coroctl.daemon.status.snapshot import status
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.decision.settings import Fencing, Member, Settings
@@ -29,6 +23,8 @@ from coroctl.decision.vms.facts import facts_of
 from coroctl.decision.vms.summary import inventory_json, summary_json
 from coroctl.decision.vms.types import Seen
 from coroctl.model import Link, NodeId, Snapshot, Source
+from coroctl.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
+from coroctl.preflight.preflight import run_checks
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import Cluster, Line, edited
 from coroctl.sim.world.hypervisor import sim_vm
@@ -36,6 +32,9 @@ from coroctl.sources.corolistener.snapshot import snapshot_of
 from coroctl.sources.corolistener.vms import VmList, from_json
 from coroctl.sources.feed import Update
 from coroctl.sources.snapshot_diff import Change, Level
+from coroctl.status.facts import Facts, Names, Votes
+from coroctl.status.recent_history import RecentHistory
+from coroctl.status.report import status
 
 if TYPE_CHECKING:
     from coroctl.control.operations import OperationRequest

@@ -20,12 +20,12 @@ from coroctl.alarms.samples import Standing, StandingAlarms
 from coroctl.cli.commands import watch
 from coroctl.cli.main import main
 from coroctl.daemon.programs import outside_program
-from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.model import NodeStatus, Snapshot, Trouble
 from coroctl.sim.clock import SECOND
 from coroctl.sources import simulated
 from coroctl.sources.feed import Update
 from coroctl.sources.live import silenced
+from coroctl.status.recent_history import RecentHistory
 from tests.alarms.build import NOW, SERVED, TWO, WELL, changed, link
 from tests.somebody import as_root
 

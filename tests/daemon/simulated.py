@@ -13,17 +13,16 @@ from typing import TYPE_CHECKING, Any
 from coroctl.daemon.control.change_requests import ChangeRequests, DaemonParts
 from coroctl.daemon.control.server import Sockets
 from coroctl.daemon.event_log.event_log import EventLog
-from coroctl.daemon.peers.tcp_protocol import Fit
-from coroctl.daemon.preflight.inputs import Draft, Known, Lookup
-from coroctl.daemon.status.daemon_facts import Facts, Names, Votes
-from coroctl.daemon.status.recent_history import RecentHistory
-from coroctl.daemon.status.snapshot import status
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.vms.events import DomainRead
 from coroctl.decision.vms.facts import facts_of
 from coroctl.decision.vms.summary import inventory_json, summary_json
+from coroctl.preflight.inputs import Draft, Fit, Known, Lookup
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import edited
+from coroctl.status.facts import Facts, Names, Votes
+from coroctl.status.recent_history import RecentHistory
+from coroctl.status.report import status
 from tests.daemon.control.control_sockets import FakeNodeInfo
 from tests.simulator import Cluster
 from tests.simulator.cluster import restored

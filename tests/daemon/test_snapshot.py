@@ -7,9 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from coroctl.daemon.status.daemon_facts import DeadMan, Facts, Names, Votes, Warned, safety_warnings
-from coroctl.daemon.status.recent_history import RecentHistory
-from coroctl.daemon.status.snapshot import status, visible
+from coroctl.daemon.facts import safety_warnings
 from coroctl.decision.actions import Alarm, Log, LogEvent, RaiseAlarm, RenewDeadMan, Step
 from coroctl.decision.events import CorosyncGone, DeadManCommitted, Heard, Membership, Tick
 from coroctl.decision.fast_path import was_taken
@@ -17,6 +15,9 @@ from coroctl.decision.lease_types import AdvertisedState, Heartbeat, Identity, L
 from coroctl.decision.settings import SECOND, Member
 from coroctl.model import NodeId, NodeStatus
 from coroctl.sim import clock as sim_clock
+from coroctl.status.facts import DeadMan, Facts, Names, Votes, Warned
+from coroctl.status.recent_history import RecentHistory
+from coroctl.status.report import status, visible
 from tests.decision.build import ALL, INCARNATION, ME, SETTINGS, THREE, TWO, Node, advertised
 from tests.simulator import Cluster
 

@@ -14,11 +14,10 @@ from coroctl.daemon.clock import now_us
 from coroctl.daemon.control.protocol import Refused
 from coroctl.daemon.event_log.entries import Level, Value
 from coroctl.daemon.peers.change_author import ChangeAuthor
-from coroctl.daemon.peers.tcp_protocol import Fit
-from coroctl.daemon.preflight.inputs import Draft, LookedUp, Lookup, Plan
-from coroctl.daemon.preflight.preflight import makes_master, refusal, run_checks
 from coroctl.decision.events import Asked
 from coroctl.decision.operator_requests import ABOUT_VMS, Answer, ChangeKind, Edit, Request, Verdict
+from coroctl.preflight.inputs import Draft, Fit, LookedUp, Lookup, Plan
+from coroctl.preflight.preflight import makes_master, refusal, run_checks
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection
@@ -27,10 +26,10 @@ if TYPE_CHECKING:
     from coroctl.daemon.core_loop import CoreLoop
     from coroctl.daemon.event_log.event_log import EventLog
     from coroctl.daemon.inventory.vm_core_loop import VmCoreLoop
-    from coroctl.daemon.status.daemon_facts import Facts
     from coroctl.decision.lease_types import Identity
     from coroctl.decision.state import State
     from coroctl.model import NodeId
+    from coroctl.status.facts import Facts
 
 FAILBACK = "failback"
 """The check whose override is also passed on to the lease holder."""

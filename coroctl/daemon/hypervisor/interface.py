@@ -14,9 +14,6 @@ from coroctl.errors import CoroctlError
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-STOP_GRACE_S = 60.0
-"""Time that a guest has to end, until it is switched off."""
-
 
 class HypervisorError(CoroctlError):
     """The request was certainly not carried out: it was refused, failed, or was never sent."""

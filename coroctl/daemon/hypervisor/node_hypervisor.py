@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, assert_never
 from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.hypervisor.definition_store import DefinitionStore
 from coroctl.daemon.hypervisor.interface import (
-    STOP_GRACE_S,
     DomainList,
     Gone,
     HypervisorAway,
@@ -29,7 +28,7 @@ from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.vms import events
 from coroctl.decision.vms.actions import Command, VmCommand
 from coroctl.decision.vms.events import DomainRead, Event
-from coroctl.decision.vms.types import Domain, ManagedVm, Notice, Seen
+from coroctl.decision.vms.types import STOP_GRACE_S, Domain, ManagedVm, Notice, Seen
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping

@@ -17,10 +17,11 @@ from coroctl.daemon.event_log.log_query import LogName, LogWanted, as_row
 from coroctl.daemon.node_config import Loaded, identity_of
 from coroctl.daemon.node_info.helper_process import SILENCE_S, Places, ReaderError, read_by
 from coroctl.daemon.node_info.host_meter import HostMeter, Loads, own_load
-from coroctl.daemon.peers.tcp_protocol import About, Fit, PullError, Question, Reply
+from coroctl.daemon.peers.tcp_protocol import About, PullError, Question, Reply
 from coroctl.daemon.service.systemctl import ServiceError
 from coroctl.daemon.service.unit_checks import Fault
 from coroctl.errors import CoroctlError
+from coroctl.preflight.inputs import Fit
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Collection

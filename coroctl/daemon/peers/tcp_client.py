@@ -23,7 +23,6 @@ from coroctl.daemon.peers.tcp_protocol import (
     SILENCE_S,
     About,
     Closed,
-    Fit,
     LoadedFile,
     NewKeys,
     NobodyThere,
@@ -41,6 +40,7 @@ if TYPE_CHECKING:
     from coroctl.decision.lease_types import Identity
     from coroctl.decision.vms.types import Position
     from coroctl.model import NodeId
+    from coroctl.preflight.inputs import Fit
 
 T = TypeVar("T")
 

@@ -20,6 +20,7 @@ from coroctl.daemon.peers.wire_format import NAME_MAX
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.vms.types import Position
 from coroctl.errors import CoroctlError
+from coroctl.preflight.inputs import Fit
 
 PULL_S = 5.0
 """Maximum seconds for a whole question and answer, and for a whole connection at the server."""
@@ -59,15 +60,6 @@ class LoadedFile(NamedTuple):
     """The node received the file as the cluster's: a majority had stored it before."""
     known: bool
     """As in Pulled."""
-
-
-class Fit(NamedTuple):
-    """Whether a node could be master, as far as only that node can know."""
-
-    service: str
-    """What is wrong with the service's unit; empty if nothing is."""
-    why: str = ""
-    """Why the state of the unit is not known; empty if it is."""
 
 
 class About(Enum):

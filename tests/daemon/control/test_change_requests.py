@@ -14,8 +14,6 @@ from coroctl.control.client import Client, Rejected
 from coroctl.control.config_progress import PATIENT_S
 from coroctl.control.operations import ActionError, OperationRequest
 from coroctl.daemon.control.unix_sockets import Actor
-from coroctl.daemon.peers.tcp_protocol import Fit
-from coroctl.daemon.status.daemon_facts import NO_SYSTEMD, Warned
 from coroctl.decision.config import requests
 from coroctl.decision.lease import peers
 from coroctl.decision.lease_types import Identity, Reason
@@ -23,7 +21,9 @@ from coroctl.decision.operator_requests import Edit, Request
 from coroctl.decision.settings import Member, Settings
 from coroctl.decision.state import StepContext
 from coroctl.model import NodeId
+from coroctl.preflight.inputs import Fit
 from coroctl.sim.world.cluster import File
+from coroctl.status.facts import NO_SYSTEMD, Warned
 from tests.daemon.simulated import Nodes, Served, master, simulated, told_events
 
 if TYPE_CHECKING:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from coroctl.alarms import Kind, alarms, judge
-from coroctl.daemon.fencing.fenced_nodes import FencedAt, as_alarms, from_alarms, still_off
 from coroctl.daemon.peers.wire_format import NAME_MAX
 from coroctl.model import NodeId, NodeStatus
+from coroctl.status.fenced_nodes import FencedAt, as_alarms, from_alarms, still_off
 from tests.alarms.build import THREE, changed
 
 

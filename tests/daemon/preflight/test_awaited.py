@@ -4,14 +4,13 @@ from __future__ import annotations
 
 import pytest
 
-from coroctl.daemon.peers.tcp_protocol import Fit
-from coroctl.daemon.preflight.inputs import Draft, Known, LookedUp, Lookup, Plan
-from coroctl.daemon.preflight.preflight import refusal, run_checks
-from coroctl.daemon.status.daemon_facts import Facts
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.decision.vms.facts import facts_of
 from coroctl.model import NodeId
+from coroctl.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
+from coroctl.preflight.preflight import refusal, run_checks
 from coroctl.sim.clock import SECOND
+from coroctl.status.facts import Facts
 from tests.schedules.scenario import build, parse
 
 COMMANDS = """

@@ -6,16 +6,16 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from coroctl.daemon.config_files.draft import LINES, drafted
 from coroctl.daemon.config_files.local_files import FilesError
 from coroctl.daemon.node_config import identity_of, parsed, settings_of
-from coroctl.daemon.preflight.draft_config import LINES, drafted
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.model import NodeId
 from tests.conf.samples import GOOD, changed
 
 if TYPE_CHECKING:
-    from coroctl.daemon.preflight.inputs import Draft
     from coroctl.decision.lease_types import Identity
+    from coroctl.preflight.inputs import Draft
 
 N9, NOBODY = NodeId(9), NodeId(0)
 OWN = identity_of(GOOD)

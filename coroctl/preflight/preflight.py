@@ -10,16 +10,16 @@ from typing import TYPE_CHECKING
 
 from coroctl.changes import ABOUT_VMS, ChangeKind, Effect
 from coroctl.control.preflight import SILENCE_MS, PreflightResult, Seen
-from coroctl.daemon.preflight import checks, proxmox_check, vm_checks, votes
-from coroctl.daemon.preflight.failover_forecast import STAYS, forecast_failover, master_of, prio_after, surveyed_holder
-from coroctl.daemon.preflight.inputs import Known, LookedUp, Plan, Subject
 from coroctl.decision.lease import peers
 from coroctl.decision.state import State, StepContext
+from coroctl.preflight import checks, proxmox_check, vm_checks, votes
+from coroctl.preflight.failover_forecast import STAYS, forecast_failover, master_of, prio_after, surveyed_holder
+from coroctl.preflight.inputs import Known, LookedUp, Plan, Subject
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
 
-    from coroctl.daemon.status.daemon_facts import Facts
+    from coroctl.status.facts import Facts
 
 WHOLE = frozenset({ChangeKind.RESTORE, ChangeKind.ADOPT})
 """Changes that replace the file as a whole."""

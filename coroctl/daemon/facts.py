@@ -1,105 +1,52 @@
-"""The facts that a status report needs beside the core's state: names, numbers, and problems that the daemon has found.
-
-`facts_of` collects them from all parts of the daemon, as plain values for `snapshot.status`.
-"""
+"""Collect what the parts of the daemon know beside the core's state, as plain values for `status/` and `preflight/`."""
 
 from __future__ import annotations
 
-from enum import Enum
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Protocol
 
 from coroctl import __version__
-from coroctl.daemon.fencing import fenced_nodes
 from coroctl.daemon.service.unit_checks import Fault
-from coroctl.daemon.status.recent_history import RecentHistory
-from coroctl.model import Load, NodeId, NodeStatus
+from coroctl.model import NodeId, NodeStatus
+from coroctl.status import fenced_nodes
+from coroctl.status.facts import NO_SYSTEMD, DeadMan, Facts, Names, Votes, Warned
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterator
 
-    from coroctl.daemon.daemon import Daemon
+    from coroctl.daemon.core_loop import CoreLoop
+    from coroctl.daemon.corosync_events import View
+    from coroctl.daemon.file_in_force import FileInForce
+    from coroctl.daemon.inventory.vm_service import VmService
     from coroctl.daemon.master_resources import MasterResources
-
-NO_SYSTEMD = "NO_SYSTEMD"
-"""The code of a warning that the preflight reads, too."""
-
-
-class DeadMan(Enum):
-    """What silences the cluster address if this process stops running."""
-
-    NFTABLES = "nftables"
-    LIFETIME = "lifetime"
-    """Only the address's own lifetime: it counts whole seconds, and `ip address change` extends it."""
-    NONE = "none"
-    """No address is configured."""
+    from coroctl.daemon.master_steps import Master
+    from coroctl.daemon.node_info.node_info import NodeInfo
+    from coroctl.daemon.paths import Paths
+    from coroctl.daemon.peers.peer_network import PeerNetwork
+    from coroctl.daemon.service.client_probe import ClientProbe
+    from coroctl.daemon.service.supervisors import GuardLink
+    from coroctl.daemon.startup_checks import Ready
+    from coroctl.status.recent_history import RecentHistory
 
 
-class Warned(NamedTuple):
-    """A present danger. Programs recognize the warning by its code."""
+class Observed(Protocol):
+    """The parts of `Daemon` that facts are read from."""
 
-    code: str
-    text: str
-
-
-class Names(NamedTuple):
-    name: str = ""
-    addresses: tuple[str, ...] = ()
-
-
-class Votes(NamedTuple):
-    present: int
-    needed: int
-    expected: int
-    ring_id: str = ""
-
-
-class Facts(NamedTuple):
-    """What the core does not know. The daemon fills it in."""
-
-    cluster_name: str
-    names: Mapping[NodeId, Names] = {}
-    file: str = ""
-    transport: str = ""
-    address: str = ""
-    """``10.0.0.100/32``; empty if none is configured."""
-    device: str = ""
-    service: str = ""
-    dead_man: DeadMan = DeadMan.NONE
-    guard: bool = True
-    """Whether another process would kill the service if this process stopped running."""
-    votes: Votes | None = None
-    statuses: Mapping[NodeId, NodeStatus] = {}
-    """Each node's status as corosync reports it. For other nodes, `past.seen` tells whether they were ever members."""
-    stalls: int = 0
-    """How often the event loop was more than 100 ms late."""
-    longest_stall_us: int = 0
-    dropped: Mapping[str, int] = {}
-    """The number of dropped datagrams, by sender and reason."""
-    skew_ms: Mapping[NodeId, int] = {}
-    """By how many milliseconds each peer's wall clock is ahead of this node's, for peers that have reported it."""
-    key_fingerprints: Mapping[NodeId, str] = {}
-    """The fingerprint of the key that each node encrypts with."""
-    with_another_key: frozenset[NodeId] = frozenset()
-    """The nodes that encrypt with a key that this node does not have."""
-    reachability: Mapping[NodeId, Mapping[NodeId, int]] = {}
-    """For each node, this one included, how many microseconds ago it heard each other node."""
-    alarms: Mapping[NodeId, tuple[tuple[str, str], ...]] = {}
-    """Codes and details of the alarms and warnings that other nodes report."""
-    loads: Mapping[NodeId, Load] = {}
-    """The load of each node that has reported it lately, this one included."""
-    vms: Mapping[str, Any] | None = None
-    """A summary of the VMs; None if this node has nothing to do with VMs."""
-    warnings: tuple[Warned, ...] = ()
-    """Problems that the daemon itself has found and that are not over."""
-    started: float = 0.0
-    """Wall clock, seconds since 1970."""
-    program: str = ""
-    past: RecentHistory = RecentHistory()
-    fenced: Mapping[NodeId, int] = {}
-    """The nodes that this daemon has fenced and not heard since, and when, in seconds since 1970."""
+    ready: Ready
+    paths: Paths
+    started: float
+    view: View | None
+    core_loop: CoreLoop
+    recent_history: RecentHistory
+    file: FileInForce
+    peer_network: PeerNetwork
+    vm_service: VmService
+    guard: GuardLink
+    master: Master
+    client_probe: ClientProbe
+    node_info: NodeInfo
 
 
-def facts_of(daemon: Daemon) -> Facts:
+def facts_of(daemon: Observed) -> Facts:
     cluster, config, view = daemon.file.now.cluster, daemon.master.resources.config, daemon.view
     return Facts(
         cluster_name=cluster.cluster_name,
@@ -131,14 +78,14 @@ def facts_of(daemon: Daemon) -> Facts:
     )
 
 
-def fenced_by(daemon: Daemon) -> dict[NodeId, int]:
+def fenced_by(daemon: Observed) -> dict[NodeId, int]:
     contacts = daemon.recent_history.contacts
     nodes = (node.nodeid for node in daemon.file.now.cluster.nodes if node.nodeid is not None)
     heard_at = {node: contacts[node].at if node in contacts else 0 for node in nodes}
     return fenced_nodes.still_off(daemon.vm_service.fencing.fenced, heard_at)
 
 
-def warnings_of(daemon: Daemon) -> tuple[Warned, ...]:
+def warnings_of(daemon: Observed) -> tuple[Warned, ...]:
     """Return this node's warnings, for its own status and for its heartbeats."""
     resources = daemon.master.resources
     found = [Warned("NETWORK", text) for text in daemon.peer_network.troubles()]
@@ -153,7 +100,7 @@ def warnings_of(daemon: Daemon) -> tuple[Warned, ...]:
     return (*found, *safety_warnings(dead_man_of(resources), guard=daemon.guard.is_there()))
 
 
-def _about_service(daemon: Daemon) -> Iterator[Warned]:
+def _about_service(daemon: Observed) -> Iterator[Warned]:
     resources, state = daemon.master.resources, daemon.core_loop.state
     member = state.files.settings.member(daemon.ready.node) if state is not None else None
     is_witness = member is not None and member.prio == 0

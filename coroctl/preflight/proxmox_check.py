@@ -6,13 +6,13 @@ from typing import TYPE_CHECKING
 
 from coroctl.changes import ABOUT_VMS, ChangeKind
 from coroctl.conf.proxmox import SHARED_FILE
-from coroctl.daemon.preflight.checks import safe
+from coroctl.preflight.checks import safe
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from coroctl.changes import Check
-    from coroctl.daemon.preflight.inputs import Subject
+    from coroctl.preflight.inputs import Subject
 
 
 def file_is_writable(subject: Subject) -> Iterator[Check]:

@@ -10,18 +10,18 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from coroctl.changes import ChangeKind, Check, Verdict
-from coroctl.daemon.preflight.failover_forecast import PASSING, master_of, reason_of, surveyed_holder
-from coroctl.daemon.preflight.votes import afterwards, changes_list, margin, quorum_at_risk, votes_in_words
-from coroctl.daemon.status.node_roles import why_not_master
 from coroctl.decision.config import adopt
 from coroctl.decision.lease import peers
 from coroctl.decision.lease.eligibility import quorate
 from coroctl.decision.lease_types import NOBODY, Identity, Reason
 from coroctl.decision.operator_requests import Request
 from coroctl.decision.settings import SECOND
+from coroctl.preflight.failover_forecast import PASSING, master_of, reason_of, surveyed_holder
+from coroctl.preflight.votes import afterwards, changes_list, margin, quorum_at_risk, votes_in_words
+from coroctl.status.node_roles import why_not_master
 
 if TYPE_CHECKING:
-    from coroctl.daemon.preflight.inputs import Subject
+    from coroctl.preflight.inputs import Subject
 
 VIEW, IDLE = "view", "idle"
 VMS_SHOWN = 8

@@ -5,13 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.changes import ChangeKind
-from coroctl.daemon.status.daemon_facts import NO_SYSTEMD, Facts, Names
 from coroctl.decision.vms.inventory import EMPTY, Inventory
+from coroctl.status.facts import NO_SYSTEMD, Facts, Names
 
 if TYPE_CHECKING:
     from coroctl.control.preflight import Seen
-    from coroctl.daemon.peers.tcp_protocol import Fit
-    from coroctl.daemon.preflight.failover_forecast import FailoverForecast
     from coroctl.decision.lease_types import Identity
     from coroctl.decision.operator_requests import Edit
     from coroctl.decision.settings import Settings
@@ -21,6 +19,7 @@ if TYPE_CHECKING:
     from coroctl.decision.vms.state import VmState
     from coroctl.decision.vms.types import ManagedVm
     from coroctl.model import NodeId
+    from coroctl.preflight.failover_forecast import FailoverForecast
 
 
 class Known(NamedTuple):
@@ -60,6 +59,15 @@ class Draft(NamedTuple):
     """The settings that differ."""
     lines: tuple[str, ...] = ()
     """The differences for people to read: first settings, then lines."""
+
+
+class Fit(NamedTuple):
+    """Whether a node could be master, as far as only that node can know."""
+
+    service: str
+    """What is wrong with the service's unit; empty if nothing is."""
+    why: str = ""
+    """Why the state of the unit is not known; empty if it is."""
 
 
 class LookedUp(NamedTuple):

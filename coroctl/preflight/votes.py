@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from coroctl.decision.operator_requests import ABOUT_VMS, ChangeKind
 
 if TYPE_CHECKING:
-    from coroctl.daemon.preflight.inputs import Subject
     from coroctl.model import NodeId
+    from coroctl.preflight.inputs import Subject
 
 
 class Tally(NamedTuple):

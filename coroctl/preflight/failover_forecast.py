@@ -8,18 +8,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.daemon.status.node_roles import Holder, holder_of
 from coroctl.decision.election import BETTER_US
 from coroctl.decision.lease import peers
 from coroctl.decision.lease_types import Eligibility, LeaseState, Reason, eligibility_of
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.settings import SECOND
+from coroctl.status.node_roles import Holder, holder_of
 
 if TYPE_CHECKING:
-    from coroctl.daemon.preflight.inputs import Plan
     from coroctl.decision.lease.peers import Rank
     from coroctl.decision.state import StepContext
     from coroctl.model import NodeId
+    from coroctl.preflight.inputs import Plan
 
 
 PASSING = frozenset({Reason.STARTING, Reason.LEFTOVERS, Reason.HOLDOFF, Reason.BACKOFF, Reason.HANDED_OVER})

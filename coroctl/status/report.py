@@ -7,15 +7,15 @@ from __future__ import annotations
 
 from typing import Any
 
-from coroctl.daemon.fencing import fenced_nodes
-from coroctl.daemon.status.daemon_facts import Facts, Names
-from coroctl.daemon.status.node_roles import Holder, holder_of, role, why_not_master
 from coroctl.decision.actions import Alarm
 from coroctl.decision.lease import peers
 from coroctl.decision.lease.eligibility import quorate
 from coroctl.decision.lease_types import CANNOT_VOTE, NOBODY, Identity, eligibility_of
 from coroctl.decision.state import State, StepContext
 from coroctl.model import NodeId, NodeStatus
+from coroctl.status import fenced_nodes
+from coroctl.status.facts import Facts, Names
+from coroctl.status.node_roles import Holder, holder_of, role, why_not_master
 
 SCHEMA = 1
 """Increased when a key changes its meaning or is removed."""

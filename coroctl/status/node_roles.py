@@ -15,10 +15,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.daemon.status.recent_history import RecentHistory, serves
 from coroctl.decision.lease.eligibility import SILENCE_US
 from coroctl.decision.lease_types import AdvertisedState, LeaseId, LeaseState, Reason
 from coroctl.model import NodeId, Role
+from coroctl.status.recent_history import RecentHistory, serves
 
 if TYPE_CHECKING:
     from coroctl.decision.state import LeaseHolderState, StepContext

@@ -11,9 +11,6 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
-from coroctl.daemon.hypervisor.interface import STOP_GRACE_S
-from coroctl.daemon.preflight.checks import Finder, quorate_here, safe, view
-from coroctl.daemon.preflight.failover_forecast import master_of, surveyed_holder
 from coroctl.decision.lease.former_holders import waited_for
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.operator_requests import COLD
@@ -21,10 +18,12 @@ from coroctl.decision.settings import SECOND
 from coroctl.decision.vms.master.requests import misfit
 from coroctl.decision.vms.node.live_migration import may_be_live
 from coroctl.decision.vms.summary import notices, waits
-from coroctl.decision.vms.types import BY_ITSELF, ManagedVm, Seen, Wanted
+from coroctl.decision.vms.types import BY_ITSELF, STOP_GRACE_S, ManagedVm, Seen, Wanted
+from coroctl.preflight.checks import Finder, quorate_here, safe, view
+from coroctl.preflight.failover_forecast import master_of, surveyed_holder
 
 if TYPE_CHECKING:
-    from coroctl.daemon.preflight.inputs import Subject
+    from coroctl.preflight.inputs import Subject
 
 SHOWN = 8
 """VMs that are listed by name; of further ones only the number is given."""
