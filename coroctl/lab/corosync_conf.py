@@ -70,8 +70,11 @@ logging {{
 
 
 def _sections(wanted: Wanted, plan: Plan) -> str:
-    port = plan.service.port if plan.service else manager_stub.PORT
-    ihttpd = f"ihttpd {{\n  count: 1\n  port0: {port}\n}}\n\n" if wanted.listener else ""
+    if plan.recipe and not wanted.listener:
+        return ""  # as on a cluster on which coroctl init is still to be run
+    ports = plan.recipe.ports if plan.recipe else (plan.service.port if plan.service else manager_stub.PORT,)
+    rows = "".join(f"  port{number}: {port}\n" for number, port in enumerate(ports))
+    ihttpd = f"ihttpd {{\n  count: {len(ports)}\n{rows}}}\n\n" if wanted.listener and ports else ""
     keys = _listener_keys(wanted, plan) if wanted.listener else ""
     return f"{ihttpd}corolistener {{\n  cloud_ip: {plan.cloud_ip}\n  cloud_ip_dev: eth0\n{keys}}}\n"
 
@@ -79,8 +82,10 @@ def _sections(wanted: Wanted, plan: Plan) -> str:
 def _listener_keys(wanted: Wanted, plan: Plan) -> str:
     given = {"lease_ms": wanted.lease_ms, "heartbeat_ms": wanted.heartbeat_ms}
     timing = {name: value for name, value in given.items() if value is not None}
-    service = plan.service.units if plan.service else manager_stub.UNIT
-    pairs = {"service": service, "port": PRIVILEGED_PORT, **timing, **fencing.keys(plan), **vms.keys(plan)}
+    service = (
+        plan.recipe.keys if plan.recipe else {"service": plan.service.units if plan.service else manager_stub.UNIT}
+    )
+    pairs = {**service, "port": PRIVILEGED_PORT, **timing, **fencing.keys(plan), **vms.keys(plan)}
     return "".join(f"  {key}: {value}\n" for key, value in pairs.items())
 
 

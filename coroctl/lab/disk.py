@@ -113,6 +113,8 @@ def _package_group(plan: Plan) -> str:
     """Return the group of scripts/debian-packages that the nodes get and the host does not; "" if there is none."""
     if plan.service:
         return plan.service.name
+    if plan.recipe:
+        return plan.recipe.lab.packages
     return "pacemaker" if plan.pacemaker else ""
 
 
@@ -165,7 +167,7 @@ def write(plan: Plan, node: NodePlan, conf: bytes, *, key: bytes | None = None) 
     _write_extras(plan, upper)
     if key is not None:
         _write_key(upper, key)
-        if not plan.service:
+        if not plan.service and not plan.recipe:
             _write_page(upper)
             _want(upper, _COROLISTENER)
     elif layers(plan):

@@ -19,6 +19,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from types import FrameType
 
+from coroctl.conf.cluster import read_cluster
 from coroctl.conf.document import Document
 from coroctl.conf.files import load as load_conf
 from coroctl.errors import LabError
@@ -28,7 +29,7 @@ from coroctl.lab.fencing import fencing
 from coroctl.lab.host import network, processes
 from coroctl.lab.host.run import attempt, run, until
 from coroctl.lab.plan import MAX_LABS, ROOT, NodePlan, Owner, Plan, load, make_plan, save
-from coroctl.lab.services import catalog, shared_disk
+from coroctl.lab.services import catalog, recipe_set_up, shared_disk
 from coroctl.lab.services.set_up import set_up
 from coroctl.lab.vms import vms as lab_vms
 
@@ -66,7 +67,8 @@ class Wanted:
     pacemaker: bool = False
     """Whether Pacemaker runs on every node, with pcs and crmsh beside it."""
     service: str = catalog.PAGE
-    """One of `catalog.NAMES`. A real service is set up without corolistener, too, and brings the fence agent."""
+    """One of `catalog.NAMES`. A service on the shared disk is set up without corolistener, too, and brings the fence
+    agent. Of a recipe, a lab without corolistener has only the packages."""
     disks: bool = False
     """Whether the VMs have qcow2 disks on the shared folder, and some of them NVRAM and a TPM."""
     adopt: bool = False
@@ -92,7 +94,7 @@ def up(wanted: Wanted, *, owner: Owner | None = None, timeout_s: float | None = 
     """
     check_host()
     _check(wanted)
-    if wanted.service != catalog.PAGE and not wanted.fencing:
+    if wanted.service in catalog.SERVICES and not wanted.fencing:
         # Without fencing, nobody may mount the shared disk after its master has lost power.
         wanted = replace(wanted, fencing="agent")
     source = Document.parse(load_conf(wanted.conf), str(wanted.conf)) if wanted.conf else None
@@ -115,10 +117,7 @@ def up(wanted: Wanted, *, owner: Owner | None = None, timeout_s: float | None = 
         # Generous: corosync's own time to form grows with the number of nodes.
         forming_s = 60 + 6 * len(plan.nodes) + (wanted.token_ms or 3000) / 100
         conditions.wait(plan, ["formed"], timeout_s or forming_s)
-        if plan.service:
-            set_up(plan, plan.service)
-            if wanted.listener:
-                _enable_corolistener(plan)
+        _set_service_up(plan, conf, listener=wanted.listener)
         if plan.machines:
             lab_vms.begin(plan)
         if wanted.adopt:
@@ -135,7 +134,7 @@ def _check(wanted: Wanted) -> None:
     """Raise LabError if the wishes contradict each other, or the host lacks something for them."""
     if (wanted.lease_ms or wanted.heartbeat_ms) and (wanted.conf or not wanted.listener):
         raise LabError("lease and heartbeat are for the default file with corolistener; a file of yours says its own")
-    if wanted.fencing and wanted.service == catalog.PAGE and (wanted.conf or not wanted.listener):
+    if wanted.fencing and wanted.service not in catalog.SERVICES and (wanted.conf or not wanted.listener):
         raise LabError("fencing is for the default file with corolistener; a file of yours says its own")
     if wanted.pacemaker and wanted.listener:
         raise LabError("Pacemaker and corolistener would both keep the service: choose one")
@@ -149,6 +148,18 @@ def _check(wanted: Wanted) -> None:
         raise LabError("only corolistener can adopt VMs: add --corolistener")
     if wanted.vms:
         lab_vms.check_host(wanted.vms, disks=wanted.disks)
+
+
+def _set_service_up(plan: Plan, conf: bytes, *, listener: bool) -> None:
+    if plan.service:
+        set_up(plan, plan.service)
+        if listener:
+            _enable_corolistener(plan)
+    elif plan.recipe and listener:
+        cluster = read_cluster(Document.parse(conf))
+        recipe_set_up.set_up(plan, plan.recipe, cluster)
+        _enable_corolistener(plan)
+        recipe_set_up.finish(plan, plan.recipe, cluster)
 
 
 def _enable_corolistener(plan: Plan) -> None:

@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING
 
 from coroctl.errors import LabError
 from coroctl.lab.services.catalog import SERVICES, Service
+from coroctl.recipes import RECIPES
+from coroctl.recipes.recipe import Recipe
 
 if TYPE_CHECKING:
     from coroctl.lab.lifecycle import Wanted
@@ -70,8 +72,12 @@ class Plan:
 
     @property
     def service(self) -> Service | None:
-        """The real service that the nodes have; None in a lab with the page, or with no service at all."""
+        """The real service that the nodes have on a shared disk; None in any other lab."""
         return SERVICES.get(self.service_name)
+
+    @property
+    def recipe(self) -> Recipe | None:
+        return RECIPES.get(self.service_name)
 
     @property
     def folder(self) -> Path:

@@ -12,6 +12,7 @@ from coroctl.cli import service_units
 from coroctl.cli.change import EXIT_OK, refuse
 from coroctl.cli.commands.conf import STATE
 from coroctl.cli.file_manager import FileManager, manager_of
+from coroctl.cli.recipe_steps import SetUp
 from coroctl.cli.text import plain
 from coroctl.conf.cluster import Cluster, NodeConf, read_cluster
 from coroctl.conf.diff import diff, in_lines
@@ -24,6 +25,8 @@ from coroctl.daemon.service import listeners
 from coroctl.daemon.service.unit_checks import Fault, Problem, examine
 from coroctl.errors import ConfigError, CoroctlError
 from coroctl.model import NodeId
+from coroctl.recipes import RECIPES
+from coroctl.recipes.recipe import Recipe, RecipeError
 
 if TYPE_CHECKING:
     from coroctl.daemon.service.members import Members
@@ -59,6 +62,11 @@ def configure(parser: argparse.ArgumentParser) -> None:
         "exit codes: 0 written, 4 refused (nothing is changed), 1 error"
     )
     parser.add_argument("--file", type=Path, metavar="FILE", default=Path(DEFAULT_FILE), help=f"default {DEFAULT_FILE}")
+    recipes = "; ".join(f"{name}: {recipe.summary}" for name, recipe in RECIPES.items())
+    parser.add_argument("--recipe", choices=RECIPES, metavar="NAME", help=f"a tested set-up. {recipes}")
+    parser.add_argument(
+        "--files-only", action="store_true", help="only install the recipe's files, on a node that has the new file"
+    )
     for key, (metavar, text) in OPTIONS.items():
         parser.add_argument(f"--{key.replace('_', '-')}", dest=key, metavar=metavar, help=text)
     parser.set_defaults(port=str(PRIVILEGED_PORT))
@@ -85,6 +93,16 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Show the changes, ask for confirmation, and write the file; return the exit code."""
+    recipe = RECIPES.get(args.recipe)
+    try:
+        return _install_files(args, recipe) if args.files_only else _initialize(args, recipe)
+    except (Refused, RecipeError) as refused:
+        return refuse(str(refused))
+    except EOFError:  # an answer was Ctrl-D
+        return refuse("nothing is changed")
+
+
+def _initialize(args: argparse.Namespace, recipe: Recipe | None) -> int:
     before = load(args.file)
     document = Document.parse(before, str(args.file))
     manager = manager_of(document)
@@ -92,38 +110,71 @@ def run(args: argparse.Namespace) -> int:
         code = refuse(f"{manager.name} manages {DEFAULT_FILE}: {manager.what}")
         print("\n".join(manager.how_to(DEFAULT_FILE)), file=sys.stderr)
         return code
-    try:
-        _insist_new(document)
-        cluster = read_cluster(document)
-        keys = {key: getattr(args, key) for key in OPTIONS if getattr(args, key) is not None}
-        prios = _priorities(cluster, dict(args.prio))
-        if not (args.yes or args.dry_run) and sys.stdin.isatty():
-            keys, prios = _asked(keys, cluster, prios)
-        found, problems = _examined(keys, args.ihttpd_port)
-        if found.listed:
-            keys["service"] = service_units.lasting_names(keys["service"], found)
-        after = with_section(document, keys, prios, args.ihttpd_port).render()
-        print("\n".join(in_lines(diff(document, Document.parse(after, "as it would be")))), flush=True)
-        if not _is_sound(after, args.file):
-            return refuse("a file with errors is not written")
-        for line in service_units.described(found, fenced=keys.get("fencing") == "agent"):
-            print(line, flush=True)
-        _insist_guarded(found, problems, forced=args.force)
-        if args.dry_run:
-            return EXIT_OK
-        if not _agreed(f"Write {plain(str(args.file))}? [y/N] ", yes=args.yes):
-            return refuse("nothing is changed")
-    except Refused as refused:
-        return refuse(str(refused))
-    except EOFError:  # an answer was Ctrl-D
+    _insist_new(document, recipe)
+    cluster = read_cluster(document)
+    keys = {key: getattr(args, key) for key in OPTIONS if getattr(args, key) is not None}
+    prios = _priorities(cluster, dict(args.prio))
+    if not (args.yes or args.dry_run) and sys.stdin.isatty():
+        keys, prios = _asked(keys, cluster, prios, _ASKED[:2] if recipe else _ASKED)
+    ports = args.ihttpd_port or list(recipe.ports if recipe else ())
+    found, problems = _examined(keys, ports)  # not the recipe's own units: they are not installed yet
+    if found.listed:
+        keys["service"] = service_units.lasting_names(keys["service"], found)
+    changed = with_section(document, {**(recipe.keys if recipe else {}), **keys}, prios, ports)
+    after = (_with_node_keys(changed, recipe.node_keys) if recipe else changed).render()
+    print("\n".join(in_lines(diff(document, Document.parse(after, "as it would be")))), flush=True)
+    if not _is_sound(after, args.file):
+        return refuse("a file with errors is not written")
+    loaded = parsed(after, str(args.file))
+    set_up = SetUp.of(recipe, loaded, args.file) if recipe else None
+    units = service_units.described(found, fenced=keys.get("fencing") == "agent")
+    for line in (*units, *(set_up.preview() if set_up else ())):
+        print(line, flush=True)
+    _insist_guarded(found, problems, forced=args.force)
+    if args.dry_run:
+        return EXIT_OK
+    if not _agreed(f"Write {plain(str(args.file))}{' and these files' if set_up else ''}? [y/N] ", yes=args.yes):
         return refuse("nothing is changed")
+    if set_up:
+        _install(set_up)
     _write(args.file, before, after)
-    print("\n".join(next_steps(args.file, parsed(after, str(args.file)), manager, found)))
+    stop = service_units.stop_commands(keys.get("service", ""), found)
+    print("\n".join(next_steps(args.file, loaded, manager, stop, set_up)))
     return EXIT_OK
 
 
-def _insist_new(document: Document) -> None:
+def _install_files(args: argparse.Namespace, recipe: Recipe | None) -> int:
+    if recipe is None:
+        raise Refused("--files-only needs --recipe")
+    loaded = parsed(load(args.file), str(args.file))
+    if not loaded.cluster.listener.present:
+        raise Refused(f"{args.file} has no {SECTION} section: copy the file from the node on which init was run")
+    set_up = SetUp.of(recipe, loaded, args.file)
+    if args.dry_run or not args.yes:
+        print("\n".join(set_up.preview()), flush=True)
+    if not args.dry_run:
+        if not _agreed("Install these files? [y/N] ", yes=args.yes):
+            return refuse("nothing is changed")
+        _install(set_up)
+    return EXIT_OK
+
+
+def _install(set_up: SetUp) -> None:
+    """Install the files. A failure is an error, not a refusal: some of them may have been written."""
+    try:
+        set_up.install()
+    except RecipeError as error:
+        raise CoroctlError(str(error)) from None
+
+
+def _insist_new(document: Document, recipe: Recipe | None) -> None:
     found = document.sections(SECTION)
+    if found and recipe:
+        keys = ", ".join(f"{key}: {value}" for key, value in recipe.keys.items())
+        raise Refused(
+            f"{document.file}:{found[0].line}: there is a {SECTION} section already. Install the recipe's files on"
+            f" every node with --files-only, follow the recipe's page, and add these keys: {keys}"
+        )
     if found:
         raise Refused(
             f"{document.file}:{found[0].line}: there is a {SECTION} section already: edit it on every node, raise"
@@ -191,10 +242,12 @@ def _names(node: NodeConf) -> tuple[str, ...]:
     return tuple(filter(None, (node.name, str(node.nodeid or ""))))
 
 
-def _asked(keys: dict[str, str], cluster: Cluster, prios: dict[int, int]) -> tuple[dict[str, str], dict[int, int]]:
+def _asked(
+    keys: dict[str, str], cluster: Cluster, prios: dict[int, int], asked: tuple[str, ...]
+) -> tuple[dict[str, str], dict[int, int]]:
     """Ask the user for the missing values, and return all of them. An empty answer accepts the proposed value."""
     answers = dict(keys)
-    for key in _ASKED:
+    for key in asked:
         if key not in keys:
             proposed = default_of(SECTION, key) or ""
             said = input(f"{OPTIONS[key][1].partition(';')[0]} [{proposed or 'none'}]: ").strip()
@@ -222,8 +275,18 @@ def with_section(document: Document, keys: Mapping[str, str], prios: Mapping[int
     if ports:
         rows = [("count", str(len(ports))), *((f"port{place}", str(port)) for place, port in enumerate(ports))]
         document = document.add_section("ihttpd", rows)
-    document = document.add_section(SECTION, [(key, keys[key]) for key in OPTIONS if key in keys])
+    document = document.add_section(SECTION, [(key, keys[key]) for key in OPTIONS | dict(keys) if key in keys])
     return document.set("totem.config_version", str(read_cluster(document).config_version + 1))
+
+
+def _with_node_keys(document: Document, keys: Mapping[str, str]) -> Document:
+    """Give the keys to each node that may become master and does not have them."""
+    for node in read_cluster(document).nodes:
+        for key, value in keys.items():
+            section = document.sections("nodelist.node")[node.position]
+            if node.prio != 0 and section.get(key) is None:
+                document = document.set_in(section, key, value)
+    return document
 
 
 def _is_sound(data: bytes, file: Path) -> bool:
@@ -246,15 +309,18 @@ def _write(file: Path, before: bytes, after: bytes) -> None:
     rename(beside, target)
 
 
-def next_steps(file: Path, loaded: Loaded, manager: FileManager | None, found: Members) -> list[str]:
-    """Return the commands with which a person makes the cluster load the file and starts the daemons."""
+def next_steps(
+    file: Path, loaded: Loaded, manager: FileManager | None, stop: list[str], set_up: SetUp | None
+) -> list[str]:
+    """Return the commands with which a person makes the cluster load the file and starts the daemons.
+
+    `stop` stops the service: from now on the daemon starts it, and only on the master.
+    """
     cluster, conf = loaded.cluster, plain(str(file))
     key = plain(cluster.listener.keyfile)
     fences, fence_conf = cluster.listener.fencing == "agent", plain(cluster.listener.fence_conf)
     others = " ".join(plain(node.address) for node in cluster.nodes if node.nodeid != _own(loaded, file))
-    # From now on the daemon starts the service, and only on the master.
-    start = service_units.stop_commands(cluster.listener.service or "", found)
-    start.append("systemctl enable --now corolistener")
+    start = [*stop, "systemctl enable --now corolistener"]
     return [
         f"{conf} is written, version {cluster.config_version}, and not loaded yet.",
         *(
@@ -262,6 +328,7 @@ def next_steps(file: Path, loaded: Loaded, manager: FileManager | None, found: M
             if fences
             else []
         ),
+        *(set_up.notes() if set_up else ()),
         f"Open UDP and TCP port {cluster.listener.port} between the nodes. Then run here, as root:",
         *([] if Path(key).exists() else ["  coroctl keygen"]),
         *([] if manager or file.resolve() == Path(DEFAULT_FILE).resolve() else [f"  cp {conf} {DEFAULT_FILE}"]),
@@ -270,7 +337,7 @@ def next_steps(file: Path, loaded: Loaded, manager: FileManager | None, found: M
         f"    ssh root@$node install -D -m 0600 /dev/stdin {key} < {key}",
         "  done",
         *(f"  {command}" for command in (manager.commands(str(file)) if manager else ["corosync-cfgtool -R"])),
-        *(f"  {command}" for command in start),
+        *(f"  {command}" for command in (*(set_up.commands(others) if set_up else ()), *start)),
         f"  for node in {others}; do",
         *(f"    ssh root@$node {_for_ssh(command)}" for command in start),
         "  done",

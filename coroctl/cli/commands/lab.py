@@ -68,7 +68,7 @@ def _configure_life(verbs: _Verbs) -> None:
     up.add_argument("--networks", type=int, choices=(1, 2), default=1)
     up.add_argument("--conf", type=Path, metavar="FILE", help="a corosync.conf; this lab's addresses are put in")
     up.add_argument("--corolistener", action="store_true", help="run corolistener on every node")
-    text = "what the master runs (default: page); the others get a shared disk and --fencing agent"
+    text = "the service (default: page): a database on a shared disk, with --fencing agent, or a recipe"
     up.add_argument("--service", choices=catalog.NAMES, default=catalog.PAGE, help=text)
     up.add_argument("--pacemaker", action="store_true", help="run Pacemaker on every node; it has a DC after 20 s")
     up.add_argument("--lease", type=int, metavar="MS", help="lease_ms of corolistener (default: its own)")

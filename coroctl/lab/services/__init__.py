@@ -1,1 +1,1 @@
-"""Real services for a lab's nodes: Debian's databases and a container, with their data on a disk that all share."""
+"""Real services for a lab's nodes: databases and a container on a disk that all share, and the recipes."""

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from coroctl.recipes import RECIPES
+
 PAGE = "page"
 """The default: `manager_stub`, which needs neither packages nor a disk."""
 ACCOUNT = "lab"
@@ -150,4 +152,4 @@ CONTAINER = Service(
 )
 
 SERVICES = {"mariadb": MARIADB, "mysql": MARIADB, "postgresql": POSTGRESQL, "container": CONTAINER}
-NAMES = (PAGE, *SERVICES)
+NAMES = (PAGE, *SERVICES, *RECIPES)

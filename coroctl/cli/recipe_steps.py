@@ -1,0 +1,75 @@
+"""The part of ``coroctl init`` that sets a recipe up: it installs the files here, and prints the remaining steps."""
+
+from __future__ import annotations
+
+import shlex
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.daemon.node_config import own_node
+from coroctl.recipes import installer
+from coroctl.recipes.installer import BESIDE, Outcome, Planned
+from coroctl.recipes.recipe import Copy, On, Recipe, Run, filled
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+    from pathlib import Path
+
+    from coroctl.daemon.node_config import Loaded
+
+_BEFORE = {
+    Outcome.NEW: "  {path}: new",
+    Outcome.SAME: "  {path}: installed already",
+    Outcome.DIFFERS: "  {path}: exists and is kept; the recipe's version goes to {path}" + BESIDE,
+}
+_AFTER = {
+    Outcome.NEW: "Installed {path}.",
+    Outcome.SAME: "{path} is up to date.",
+    Outcome.DIFFERS: "Kept {path}, which differs from the recipe. Merge {path}" + BESIDE + " into it before you go on.",
+}
+
+
+class SetUp(NamedTuple):
+    """A recipe, filled in for this node."""
+
+    recipe: Recipe
+    values: dict[str, str]
+    files: list[Planned]
+
+    @staticmethod
+    def of(recipe: Recipe, loaded: Loaded, file: Path) -> SetUp:
+        """Raises RecipeError, or ConfigError if this host is not a node of the file."""
+        own = own_node(loaded, file)
+        values = recipe.values(loaded.cluster, next(node for node in loaded.cluster.nodes if node.nodeid == own))
+        return SetUp(recipe, values, installer.plan(recipe, values))
+
+    def preview(self) -> Iterator[str]:
+        yield f"Files of the recipe {self.recipe.name} on this node:"
+        for one in self.files:
+            yield _BEFORE[one.outcome].format(path=one.path)
+
+    def install(self) -> None:
+        for one in self.files:
+            installer.install(one)
+            print(_AFTER[one.outcome].format(path=one.path), flush=True)
+
+    def notes(self) -> list[str]:
+        return [filled(note, self.values) for note in self.recipe.notes]
+
+    def commands(self, others: str) -> Iterator[str]:
+        """Yield the commands that set the recipe up, once the `others` have the new corosync.conf."""
+        files = Run(f"coroctl init --recipe {self.recipe.name} --files-only --yes", On.OTHERS)
+        for step in (files, *self.recipe.steps):
+            if isinstance(step, Copy):
+                remote = f"{step.receiver} < {step.path}"
+            else:
+                command = filled(step.command, self.values)
+                remote = "" if step.on is On.FIRST else for_ssh(command)
+                if step.on is not On.OTHERS:
+                    yield command
+            if remote and others:
+                yield f"for node in {others}; do ssh root@$node {remote}; done"
+
+
+def for_ssh(command: str) -> str:
+    """Quote a command if the local shell would interpret a part of it."""
+    return command if shlex.join(command.split()) == command else shlex.quote(command)
