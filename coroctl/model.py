@@ -6,6 +6,7 @@ every import, and dataclasses cost it 16 ms.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from enum import Enum
 from typing import NamedTuple, NewType
 
@@ -99,6 +100,13 @@ class Trouble(NamedTuple):
         return f"{self.what}: {self.about}" if self.about else self.what
 
 
+class Cause(NamedTuple):
+    """A reason as a code of catalogue/reasons.py, with the fields that its sentence needs."""
+
+    code: str
+    fields: Mapping[str, str | float] = {}
+
+
 class Node(NamedTuple):
     """One configured node, or a member that the configuration does not name."""
 
@@ -144,6 +152,8 @@ class Node(NamedTuple):
     """The fingerprint of the key that the node's corolistener encrypts with; empty if not known."""
     fenced_at: int | None = None
     """When the node was fenced, in seconds since 1970, if it has been off since; else None."""
+    cause: Cause | None = None
+    """`reason` as a code; None also if the corolistener is of a release that sends only the sentence."""
 
 
 class Quorum(NamedTuple):
@@ -277,6 +287,8 @@ class Wait(NamedTuple):
     """Why the last attempt failed; empty if none has failed."""
     by_hand: bool = False
     """Whether only an operator can end the wait, with ``coroctl confirm-dead``."""
+    code: str = ""
+    """`waits_for` as a code of catalogue/reasons.py; empty if the corolistener sends only the sentence."""
 
 
 class Failure(NamedTuple):

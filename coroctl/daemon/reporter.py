@@ -9,6 +9,7 @@ import asyncio
 import time
 from typing import TYPE_CHECKING
 
+from coroctl.catalogue import reasons
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.event_log.entries import Entry, Level, Value, alarm_name, describe
 from coroctl.daemon.programs.hooks import Hook, Hooks
@@ -72,8 +73,9 @@ class Reporter:
 
     def vm_alarm_raised(self, action: vms.RaiseAlarm) -> None:
         text, about = action.alarm.value, action.about
-        self.note(Level.ALERT, "alarm", text=text, about=about, why=action.detail)
-        detail = f"{about} {action.detail}".strip()
+        why = reasons.sentence(action.detail) if action.alarm is vms.Alarm.NOT_RECOVERED else action.detail
+        self.note(Level.ALERT, "alarm", text=text, about=about, why=why)
+        detail = f"{about} {why}".strip()
         self.hooks.fire(Hook.ALARM, alarm=alarm_name(action.alarm), text=text, detail=detail)
 
     def vm_alarm_ended(self, action: vms.EndAlarm) -> None:

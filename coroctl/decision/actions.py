@@ -25,12 +25,23 @@ Ordering rules (as etcd raft's Ready has them):
 from __future__ import annotations
 
 from enum import Enum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 if TYPE_CHECKING:
-    from coroctl.decision.lease_types import Entry, Heartbeat, Identity, LeaseId, PersistentState, Reason, RuntimeState
+    from coroctl.decision.lease_types import (
+        Entry,
+        Heartbeat,
+        Identity,
+        LeaseId,
+        LeaseLoss,
+        PersistentState,
+        Reason,
+        RuntimeState,
+    )
     from coroctl.decision.operator_requests import Answer, Edit, Request
     from coroctl.model import NodeId
+
+    Detail: TypeAlias = "LeaseId | Identity | Step | Reason | LeaseLoss | NodeId | str | int | None"
 
 
 class Step(Enum):
@@ -190,7 +201,7 @@ class Relay(NamedTuple):
 
 
 class ForwardToVms(NamedTuple):
-    """Pass a request about VMs to this holder's VM core. Ends in Judged; a request passed twice takes effect once."""
+    """Pass a request to this holder's VM core. Ends in VmCoreAnswered; a request passed twice takes effect once."""
 
     request: Request
 
@@ -207,7 +218,7 @@ class Log(NamedTuple):
 
     event: LogEvent
     term: int
-    detail: LeaseId | Identity | Step | Reason | NodeId | str | int | None = None
+    detail: Detail = None
     took_us: int = 0
 
 

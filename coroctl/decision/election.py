@@ -13,7 +13,7 @@ from coroctl.decision.config import rollout
 from coroctl.decision.lease import former_holders, holder, promotion, voter
 from coroctl.decision.lease.cleanup import begin, holds_back_release
 from coroctl.decision.lease.survey import Survey, survey_peers
-from coroctl.decision.lease_types import CLAIMS, NOBODY, Eligibility, LeaseId, LeaseState
+from coroctl.decision.lease_types import CLAIMS, NOBODY, Eligibility, LeaseId, LeaseLoss, LeaseState
 from coroctl.decision.log import log
 from coroctl.decision.settings import SECOND
 from coroctl.decision.state import HandOver, LeaseHolderState, Operations
@@ -161,12 +161,12 @@ def as_holder(ctx: StepContext, survey: Survey) -> None:
     end = until or ctx.claim.until
     others = (advertised.lease_id for advertised in ctx.heard.values() if advertised.lease_state is LeaseState.HOLDER)
     if survey.quorum_lost:
-        holder.lose_lease(ctx, "quorum lost")
+        holder.lose_lease(ctx, LeaseLoss.QUORUM_LOST)
     elif own is not None and any(lease_id is not None and lease_id > own for lease_id in others):
         # L17. The later lease is the valid one: a voter has voted for both (a clone, an old state file).
-        holder.lose_lease(ctx, "a later holder is heard")
+        holder.lose_lease(ctx, LeaseLoss.NEWER_HOLDER)
     elif ctx.now >= end:
-        holder.lose_lease(ctx, "not renewed" if until else "not renewed after a restart")
+        holder.lose_lease(ctx, LeaseLoss.NOT_RENEWED if until else LeaseLoss.NOT_RESUMED)
     else:
         ctx.wake_at(end)
     if not until or ctx.claim.lease_state is not LeaseState.HOLDER:

@@ -124,28 +124,31 @@ class Eligibility(IntEnum):
 
 
 class Reason(Enum):
-    """Why a node is not eligible. The texts are for people; the tables below say what each reason bars."""
+    """Why a node is not eligible. The tables below say what each reason bars; catalogue/reasons.py has the sentences.
 
-    STARTING = "its daemon is starting"
-    LEFTOVERS = "what is left of its time as master is being removed"
-    UNTRUSTED = "its state was lost, or is older than what is known of it"
-    HOLDOFF = "it has just started"
-    STOPPING = "its daemon is stopping"
-    NOT_QUORATE = "corosync is not quorate there"
-    STALE = "its configuration is not the current one"
-    CONFLICT = "its configuration has the number of another one"
+    A heartbeat carries a reason as its position in this list, so add new ones at the end.
+    """
+
+    STARTING = "starting"
+    LEFTOVERS = "leftovers"
+    UNTRUSTED = "untrusted"
+    HOLDOFF = "holdoff"
+    STOPPING = "stopping"
+    NOT_QUORATE = "not-quorate"
+    STALE = "stale"
+    CONFLICT = "conflict"
     """Only nodes of release 0.1 send CONFLICT and STALE."""
-    HEARS_TOO_FEW = "it does not hear a majority"
-    BACKOFF = "its last claim failed"
-    HANDED_OVER = "it has just handed over"
-    DISK = "it cannot store its state"
-    SUSPENDED = "suspended by an operator"
-    PRIO_ZERO = "priority 0"
-    UPLINK = "the device of the cluster address is down"
-    PING = "ping_target does not answer"
-    PROMOTION_FAILED = "it has recently failed as master"
-    NO_GUARD = "no guard runs there"
-    NO_SYSTEMD = "its systemd does not answer"
+    HEARS_TOO_FEW = "hears-too-few"
+    BACKOFF = "backoff"
+    HANDED_OVER = "handed-over"
+    DISK = "disk"
+    SUSPENDED = "suspended"
+    PRIO_ZERO = "prio-zero"
+    UPLINK = "uplink"
+    PING = "ping"
+    PROMOTION_FAILED = "promotion-failed"
+    NO_GUARD = "no-guard"
+    NO_SYSTEMD = "no-systemd"
 
 
 ONLY_COORDINATOR = frozenset(
@@ -158,6 +161,10 @@ CANNOT_VOTE = frozenset({Reason.STARTING, Reason.DISK, Reason.UNTRUSTED})
 """A node with one of these reasons votes for no node."""
 
 
+PASSING = frozenset({Reason.STARTING, Reason.LEFTOVERS, Reason.HOLDOFF, Reason.BACKOFF, Reason.HANDED_OVER})
+"""These reasons end by themselves within seconds."""
+
+
 def eligibility_of(reason: Reason | None) -> Eligibility:
     """Return what a node with this reason may be elected for."""
     if reason is None:
@@ -165,6 +172,15 @@ def eligibility_of(reason: Reason | None) -> Eligibility:
     if reason is Reason.NO_SYSTEMD:
         return Eligibility.LAST_RESORT
     return Eligibility.COORDINATOR if reason in ONLY_COORDINATOR else Eligibility.NONE
+
+
+class LeaseLoss(Enum):
+    """Why a holder has lost its lease."""
+
+    NOT_RENEWED = "not-renewed"
+    NOT_RESUMED = "not-resumed"
+    QUORUM_LOST = "quorum-lost"
+    NEWER_HOLDER = "newer-holder"
 
 
 class PersistentState(NamedTuple):

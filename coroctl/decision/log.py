@@ -4,20 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.actions import Alarm, Log, LogEvent, RaiseAlarm, Step
+from coroctl.decision.actions import Alarm, Log, LogEvent, RaiseAlarm
 
 if TYPE_CHECKING:
-    from coroctl.decision.lease_types import Identity, LeaseId, Reason
+    from coroctl.decision.actions import Detail
     from coroctl.decision.state import StepContext
-    from coroctl.model import NodeId
 
 
-def log(
-    ctx: StepContext,
-    event: LogEvent,
-    detail: LeaseId | Identity | Step | Reason | NodeId | str | int | None = None,
-    took_us: int = 0,
-) -> None:
+def log(ctx: StepContext, event: LogEvent, detail: Detail = None, took_us: int = 0) -> None:
     """Log one line, with the highest term that this node has seen."""
     ctx.do(Log(event, ctx.voter_state.term, detail, took_us))
 

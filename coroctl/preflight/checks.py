@@ -9,24 +9,26 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
+from coroctl.catalogue import reasons
 from coroctl.changes import ChangeKind, Check, Verdict
 from coroctl.decision.config import adopt
 from coroctl.decision.lease import peers
-from coroctl.decision.lease.eligibility import quorate
-from coroctl.decision.lease_types import NOBODY, Identity, Reason
+from coroctl.decision.lease.eligibility import ADDRESS_CHECKS, quorate
+from coroctl.decision.lease_types import NOBODY, PASSING, Identity, Reason
 from coroctl.decision.operator_requests import Request
 from coroctl.decision.settings import SECOND
-from coroctl.preflight.failover_forecast import PASSING, master_of, reason_of, surveyed_holder
+from coroctl.preflight.failover_forecast import master_of, reason_of, surveyed_holder
 from coroctl.preflight.votes import afterwards, changes_list, margin, quorum_at_risk, votes_in_words
-from coroctl.status.node_roles import why_not_master
+from coroctl.status.node_roles import why_unreachable
 
 if TYPE_CHECKING:
     from coroctl.preflight.inputs import Subject
 
 VIEW, IDLE = "view", "idle"
 VMS_SHOWN = 8
-WITH_CARRIER = (None, Reason.PING, Reason.NO_GUARD, Reason.PROMOTION_FAILED, Reason.NO_SYSTEMD)
-"""A node names one of these reasons only if the device of the cluster address has carrier."""
+_CHECKED = [reason for reason, _ in ADDRESS_CHECKS]
+WITH_CARRIER = (None, *_CHECKED[_CHECKED.index(Reason.UPLINK) + 1 :])
+"""A node reports only the first reason that applies, so with one of these the virtual IP's interface has carrier."""
 CURABLE = {
     ChangeKind.PROMOTE: frozenset({Reason.PRIO_ZERO}),
     ChangeKind.PRIORITY: frozenset({Reason.PRIO_ZERO}),
@@ -160,7 +162,7 @@ def _eligible(subject: Subject) -> Iterator[Check]:
         return
     ctx, plan, name = subject.ctx, subject.plan, subject.label(subject.node)
     if plan.node != ctx.instance.node and plan.node not in ctx.heard:
-        silent = why_not_master(ctx, subject.facts.past, plan.node, None)
+        silent = reasons.sentence(*why_unreachable(ctx, subject.facts.past, plan.node))
         yield Check("eligible", _grave(subject), f"{name}: {silent}")
         return
     reason = reason_of(ctx, plan.node)
@@ -170,10 +172,10 @@ def _eligible(subject: Subject) -> Iterator[Check]:
     if reason is None or reason in CURABLE.get(plan.verb, ()):
         yield Check("eligible", Verdict.PASS, f"{name} may be master")
     elif reason in PASSING:
-        yield Check("eligible", Verdict.WARN, f"{name}: {reason.value}; that passes by itself")
+        yield Check("eligible", Verdict.WARN, f"{name}: {reasons.sentence(reason.value)}; this is temporary")
     else:
         first = f" (first: coroctl resume {name})" if reason is Reason.SUSPENDED else ""
-        yield Check("eligible", _grave(subject), f"{name}: {reason.value}{first}")
+        yield Check("eligible", _grave(subject), f"{name}: {reasons.sentence(reason.value)}{first}")
 
 
 def _newcomer(subject: Subject) -> Iterator[Check]:
@@ -237,7 +239,9 @@ def _device(subject: Subject) -> Iterator[Check]:
     elif own or (advertised is not None and reason in WITH_CARRIER):
         yield Check("device", Verdict.PASS, f"{where} has carrier")
     else:
-        first = "it is not heard" if reason is None else f"it names only what bars it first: {reason.value}"
+        first = (
+            "the node is unreachable" if reason is None else f"the node only reports: {reasons.sentence(reason.value)}"
+        )
         yield Check("device", Verdict.WARN, f"{where}: not known ({first})")
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.election import BETTER_US
 from coroctl.decision.lease import peers
-from coroctl.decision.lease_types import Eligibility, LeaseState, Reason, eligibility_of
+from coroctl.decision.lease_types import PASSING, Eligibility, LeaseState, Reason, eligibility_of
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.settings import SECOND
 from coroctl.status.node_roles import Holder, holder_of
@@ -20,10 +20,6 @@ if TYPE_CHECKING:
     from coroctl.decision.state import StepContext
     from coroctl.model import NodeId
     from coroctl.preflight.inputs import Plan
-
-
-PASSING = frozenset({Reason.STARTING, Reason.LEFTOVERS, Reason.HOLDOFF, Reason.BACKOFF, Reason.HANDED_OVER})
-"""Reasons against a node that end by themselves within seconds: the forecast waits for such a node."""
 
 
 class FailoverForecast(NamedTuple):

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.catalogue import reasons
 from coroctl.changes import ABOUT_VMS, ChangeKind, Effect
 from coroctl.control.preflight import SILENCE_MS, PreflightResult, Seen
 from coroctl.decision.lease import peers
@@ -169,7 +170,7 @@ def _address(subject: Subject) -> str:
 def _when(subject: Subject) -> str:
     delay, waits_for = subject.forecast.delay_s, subject.forecast.waits_for
     if waits_for is not None:
-        return f"when this is over there: {waits_for.value}"
+        return f"once this has ended there: {reasons.sentence(waits_for.value)}"
     if subject.forecast.by_failback:
         return f"when failback's {delay:g} s are over"
     return f"after {delay:.0f} s" if delay else "at once"

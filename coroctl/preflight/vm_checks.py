@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
+from coroctl.catalogue import reasons
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
 from coroctl.decision.lease.former_holders import waited_for
 from coroctl.decision.lease_types import NOBODY
@@ -17,10 +18,10 @@ from coroctl.decision.operator_requests import COLD
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms.master.requests import misfit
 from coroctl.decision.vms.node.live_migration import may_be_live
-from coroctl.decision.vms.summary import notices, waits
 from coroctl.decision.vms.types import BY_ITSELF, STOP_GRACE_S, ManagedVm, Seen, Wanted
 from coroctl.preflight.checks import Finder, quorate_here, safe, view
 from coroctl.preflight.failover_forecast import master_of, surveyed_holder
+from coroctl.status.vms import notices, waits
 
 if TYPE_CHECKING:
     from coroctl.preflight.inputs import Subject
@@ -191,10 +192,10 @@ def _recovery(subject: Subject) -> Iterator[Check]:
     why = f" ({found.why})" if found.why else ""
     left = f", about {max(found.until_s - int(time.time()), 0)} s more" if found.until_s else ""
     if found.waits_for in BY_ITSELF:
-        text = f"it goes on by itself, after {found.waits_for.value}{left}{why}: wait, if you can"
+        text = f"recovery is automatic, and waits for {reasons.sentence(found.code)}{left}{why}: wait, if you can"
         yield Check("recovery", Verdict.WARN, text)
     else:
-        yield Check("recovery", Verdict.PASS, f"it waits for {found.waits_for.value}{why}")
+        yield Check("recovery", Verdict.PASS, f"it waits for {reasons.sentence(found.code)}{why}")
 
 
 # What will happen

@@ -20,7 +20,6 @@ from coroctl.decision.lease_types import Identity
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.decision.settings import Fencing, Member, Settings
 from coroctl.decision.vms.facts import facts_of
-from coroctl.decision.vms.summary import inventory_json, summary_json
 from coroctl.decision.vms.types import Seen
 from coroctl.model import Link, NodeId, Snapshot, Source
 from coroctl.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
@@ -35,6 +34,7 @@ from coroctl.sources.snapshot_diff import Change, Level
 from coroctl.status.facts import Facts, Names, Votes
 from coroctl.status.recent_history import RecentHistory
 from coroctl.status.report import status
+from coroctl.status.vms import inventory_json, summary_json
 
 if TYPE_CHECKING:
     from coroctl.control.operations import OperationRequest

@@ -73,6 +73,7 @@ def _vm_summary(summary: VmSummary) -> Json:
         "recovery": [
             {
                 "node": wait.node,
+                "code": wait.code,
                 "waits_for": wait.waits_for,
                 "by_hand": wait.by_hand,
                 "until_s": wait.until,

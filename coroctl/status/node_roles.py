@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.lease.eligibility import SILENCE_US
 from coroctl.decision.lease_types import AdvertisedState, LeaseId, LeaseState, Reason
-from coroctl.model import NodeId, Role
+from coroctl.model import Cause, NodeId, Role
 from coroctl.status.recent_history import RecentHistory, serves
 
 if TYPE_CHECKING:
@@ -80,30 +80,31 @@ def _is_suspended(ctx: StepContext, past: RecentHistory, node: NodeId, advertise
     return advertised.reason is Reason.HEARS_TOO_FEW and said_us >= settings.promise_us + SILENCE_US
 
 
-def why_not_master(ctx: StepContext, past: RecentHistory, node: NodeId, holder: Holder | None) -> str:
+def why_not_master(ctx: StepContext, past: RecentHistory, node: NodeId, holder: Holder | None) -> Cause | None:
+    """Return a code of catalogue/reasons.py with its fields; None for the master."""
     own = node == ctx.instance.node
     if role(ctx, past, node) is Role.MASTER:
-        return ""
+        return None
     advertised = ctx.heard.get(node)
     if not own and advertised is None:
-        return _silence(ctx, past, node)
+        return why_unreachable(ctx, past, node)
     reason = ctx.environment.reason if own else advertised.reason if advertised else None
     if reason is not None:
-        return reason.value
+        return Cause(reason.value)
     if holder is None:
-        return "nobody holds the lease yet"
+        return Cause("no-holder")
     if holder.node != node:
-        return f"node {holder.node} holds the lease"
+        return Cause("standby", {"holder": holder.node})
     if own and ctx.role_change.steps:
-        return f"being {'demoted' if ctx.role_change.demoting else 'promoted'}: {ctx.role_change.steps[0].value}"
-    return "it holds the lease and does not serve"
+        step = {"step": ctx.role_change.steps[0].value}
+        return Cause("demoting", step) if ctx.role_change.demoting else Cause("promoting", step)
+    return Cause("not-serving")
 
 
-def _silence(ctx: StepContext, past: RecentHistory, node: NodeId) -> str:
+def why_unreachable(ctx: StepContext, past: RecentHistory, node: NodeId) -> Cause:
     contact = past.contacts.get(node)
     if contact is None:
-        return "no corolistener of that node was heard yet"
-    silent = (ctx.now - contact.at) / 1_000_000
+        return Cause("never-heard")
     if ctx.now - contact.at <= ctx.files.settings.lease_us:
-        return "its corolistener does not hear this node"
-    return f"its corolistener was not heard for {silent:.0f} s"
+        return Cause("one-way")
+    return Cause("not-heard", {"seconds": round((ctx.now - contact.at) / 1_000_000, 1)})

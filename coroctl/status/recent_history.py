@@ -10,8 +10,9 @@ from collections import deque
 from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.catalogue import reasons
 from coroctl.decision.actions import Alarm, Log, LogEvent, RaiseAlarm
-from coroctl.decision.lease_types import AdvertisedState, LeaseId, LeaseState, Reason
+from coroctl.decision.lease_types import AdvertisedState, LeaseId, LeaseLoss, LeaseState, Reason
 from coroctl.model import NodeId, Transition
 
 if TYPE_CHECKING:
@@ -97,6 +98,7 @@ class RecentHistory:
         if action.event in TRANSITIONS:
             detail = action.detail
             text = "" if detail is None else str(detail.value if isinstance(detail, Enum) else detail)
+            text = reasons.sentence(text) if isinstance(detail, Reason | LeaseLoss) else text
             self.transitions.append(Transition(wall, action.term, action.event.value, text, action.took_us))
 
     def alarm_raised(self, action: RaiseAlarm, wall: float) -> None:

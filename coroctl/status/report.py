@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from typing import Any
 
+from coroctl.catalogue import reasons
 from coroctl.decision.actions import Alarm
 from coroctl.decision.lease import peers
 from coroctl.decision.lease.eligibility import quorate
 from coroctl.decision.lease_types import CANNOT_VOTE, NOBODY, Identity, eligibility_of
 from coroctl.decision.state import State, StepContext
-from coroctl.model import NodeId, NodeStatus
+from coroctl.model import Cause, NodeId, NodeStatus
 from coroctl.status import fenced_nodes
 from coroctl.status.facts import Facts, Names
 from coroctl.status.node_roles import Holder, holder_of, role, why_not_master
@@ -101,6 +102,7 @@ def _node(ctx: StepContext, facts: Facts, node: NodeId, holder: Holder | None) -
     lease_state = ctx.claim.lease_state if own else advertised.lease_state if advertised else None
     told = () if own or advertised is None else facts.alarms.get(node, ())
     other_key = node in facts.with_another_key and not own and advertised is None
+    cause = Cause("other-key") if other_key else why_not_master(ctx, facts.past, node, holder)
     return {
         "nodeid": node,
         "name": names.name,
@@ -108,8 +110,9 @@ def _node(ctx: StepContext, facts: Facts, node: NodeId, holder: Holder | None) -
         "status": _status(ctx, facts, node).value,
         "role": acts_as.value if acts_as else None,
         "office": lease_state.value if lease_state else None,
-        "reason": "its corolistener uses another key" if other_key else why_not_master(ctx, facts.past, node, holder),
-        "barred": reason.name.lower().replace("_", "-") if reason else None,
+        "reason": reasons.sentence(*cause, {one: known.name for one, known in facts.names.items()}) if cause else "",
+        "cause": {"code": cause.code, "fields": dict(cause.fields)} if cause else None,
+        "barred": reason.value if reason else None,
         "may_be": eligibility_of(reason).name.lower() if own or advertised else None,
         "can_vote": (own or advertised is not None) and reason not in CANNOT_VOTE,
         "prio": member.prio if member else None,

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.alarms import alarms, judge
 from coroctl.alarms.samples import LinkSamples
+from coroctl.catalogue import reasons
 from coroctl.model import Source, label
 from coroctl.sources.history.values import Happening, History
 from coroctl.sources.snapshot_diff import changes
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
     from coroctl.sources.snapshot_diff import Change
     from coroctl.tui.screens.page import Page
 
-_NODE: Final = re.compile(r"\bnode (\d+)\b")
 KEPT = 1000
 """The number of events that this console remembers having seen."""
 
@@ -78,9 +77,9 @@ class Current:
 
 
 def shortened(snapshot: Snapshot) -> Snapshot:
-    """Return the snapshot with names that lack their common end, such as ``.fra1.example.com``: it tells nothing.
+    """Return the snapshot with names that lack their common end, such as ``.fra1.example.com``.
 
-    Reasons get these names in place of node IDs.
+    Reasons are worded with these names.
     """
     names = [node.name.split(".") for node in snapshot.nodes]
     least, same = min(map(len, names)) if len(names) > 1 else 1, 0
@@ -89,12 +88,11 @@ def shortened(snapshot: Snapshot) -> Snapshot:
     nodes = [
         node._replace(name=".".join(name[: len(name) - same])) for node, name in zip(snapshot.nodes, names, strict=True)
     ]
-    labels = {str(node.nodeid): label(node) for node in nodes}
-    return snapshot._replace(
-        nodes=tuple(
-            node._replace(reason=_NODE.sub(lambda found: labels.get(found[1], found[0]), node.reason)) for node in nodes
-        )
-    )
+    labels = {node.nodeid: label(node) for node in nodes}
+    for place, node in enumerate(nodes):
+        if node.cause is not None and node.cause.code in reasons.ROWS:
+            nodes[place] = node._replace(reason=reasons.sentence(*node.cause, labels))
+    return snapshot._replace(nodes=tuple(nodes))
 
 
 def nodes_with_logs(view: View | None) -> tuple[dict[NodeId, str], NodeId | None]:

@@ -10,6 +10,7 @@ from coroctl.alarms.alarm import to_json
 from coroctl.alarms.corolistener import ADVICE
 from coroctl.alarms.links import FLAPS, LOSSES, MANY_RETRANSMITS, RETRANSMITS
 from coroctl.alarms.samples import FLAP_S, LinkSamples
+from coroctl.catalogue import reasons
 from coroctl.decision.actions import Alarm as DaemonAlarm
 from coroctl.decision.vms.actions import Alarm as EstateAlarm
 from coroctl.decision.vms.types import BY_ITSELF, WaitsFor
@@ -324,7 +325,9 @@ def test_a_warning_is_the_same_warning_on_every_node(code: str) -> None:
 
 def waiting(waits_for: WaitsFor, until: float | None = None, why: str = "") -> Snapshot:
     by_hand = waits_for not in BY_ITSELF
-    return WELL._replace(vm_summary=VmSummary(3, (Wait(TWO, waits_for.value, until, why, by_hand),), (), ()))
+    return WELL._replace(
+        vm_summary=VmSummary(3, (Wait(TWO, reasons.sentence(waits_for.value), until, why, by_hand),), (), ())
+    )
 
 
 @pytest.mark.parametrize("waits_for", list(WaitsFor))
@@ -333,17 +336,17 @@ def test_what_recovery_waits_for(waits_for: WaitsFor) -> None:
     alarm = only(waiting(waits_for), Kind.RECOVERY)
     by_hand = waits_for not in (WaitsFor.AGENT, WaitsFor.RETRY, WaitsFor.WATCHDOG)
     assert (alarm.severity is Severity.CRITICAL, "coroctl confirm-dead n2" in alarm.todo) == (by_hand, by_hand)
-    text = f"n2 is lost, and its VMs wait for {waits_for.value}"
+    text = f"n2 is lost, and its VMs wait for {reasons.sentence(waits_for.value)}"
     if by_hand:
-        why = waits_for.value.removeprefix("confirm-dead: ")
+        why = reasons.sentence(waits_for.value).removeprefix("confirm-dead: ")
         text = f"n2 is lost; until you confirm that it is off, its VMs wait ({why})"
     assert (alarm.text, alarm.node) == (text, TWO)
 
 
 def test_the_wait_counts_down_and_says_what_went_wrong() -> None:
-    assert only(waiting(WaitsFor.WATCHDOG, NOW + 12), Kind.RECOVERY).text.endswith("must have fired, 12 s more")
+    assert only(waiting(WaitsFor.WATCHDOG, NOW + 12), Kind.RECOVERY).text.endswith("to expire, 12 s more")
     failed = only(waiting(WaitsFor.RETRY, NOW - 1, "no route"), Kind.RECOVERY)
-    assert failed.text.endswith("the next call of its fence agent, 0 s more (no route)")
+    assert failed.text.endswith("the next fencing attempt, 0 s more (no route)")
     assert (failed.severity, "coroctl fence test n2" in failed.todo) == (Severity.CRITICAL, True)
 
 

@@ -18,9 +18,9 @@ from coroctl.decision.vms.actions import Command
 from coroctl.decision.vms.events import Done, Hypervisor, Tick
 from coroctl.decision.vms.facts import Facts, Leader, facts_of
 from coroctl.decision.vms.inventory import Inventory, Move
-from coroctl.decision.vms.summary import inventory_json, summary_json
 from coroctl.decision.vms.types import REPORTS_MAX, Domain, ManagedVm, Position, Seen, VmStatus, Wait, WaitsFor
 from coroctl.model import NodeId
+from coroctl.status.vms import inventory_json, summary_json
 from tests.decision.build import ME, SETTINGS, THREE, TWO
 from tests.decision.build_estate import Holder, managed_vm
 
@@ -107,8 +107,8 @@ def test_what_recovery_waits_for_comes_first(
     monkeypatch.setattr("coroctl.cli.commands.vms.time.time", lambda: 1_000_005.0)
     assert main(["vms"]) == 0
     first, second = capsys.readouterr().out.splitlines()[:2]
-    assert first == "node 2 is lost, and its VMs wait for its watchdog, until that must have fired, 15 s from now"
-    assert second == "node 3 is lost, and its VMs wait for the next call of its fence agent (no route)"
+    assert first == "node 2 is lost, and its VMs wait for its watchdog to expire, 15 s from now"
+    assert second == "node 3 is lost, and its VMs wait for the next fencing attempt (no route)"
 
 
 def test_json_has_no_definitions(capsys: pytest.CaptureFixture[str]) -> None:

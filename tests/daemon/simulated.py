@@ -16,13 +16,13 @@ from coroctl.daemon.event_log.event_log import EventLog
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.vms.events import DomainRead
 from coroctl.decision.vms.facts import facts_of
-from coroctl.decision.vms.summary import inventory_json, summary_json
 from coroctl.preflight.inputs import Draft, Fit, Known, Lookup
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import edited
 from coroctl.status.facts import Facts, Names, Votes
 from coroctl.status.recent_history import RecentHistory
 from coroctl.status.report import status
+from coroctl.status.vms import inventory_json, summary_json
 from tests.daemon.control.control_sockets import FakeNodeInfo
 from tests.simulator import Cluster
 from tests.simulator.cluster import restored

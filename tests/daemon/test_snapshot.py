@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from coroctl.catalogue import reasons
 from coroctl.daemon.facts import safety_warnings
 from coroctl.decision.actions import Alarm, Log, LogEvent, RaiseAlarm, RenewDeadMan, Step
 from coroctl.decision.events import CorosyncGone, DeadManCommitted, Heard, Membership, Tick
@@ -99,9 +100,9 @@ def test_a_node_that_has_just_started() -> None:
     assert answer["mastership"]["master"] is None
     rows = {row["nodeid"]: row for row in answer["nodes"]}
     assert rows[1]["role"] == "slave"
-    assert rows[1]["reason"] == Reason.HOLDOFF.value
+    assert rows[1]["reason"] == "corolistener has just started"
     assert rows[1]["barred"] == "holdoff"
-    assert (rows[2]["role"], rows[2]["reason"]) == (None, "no corolistener of that node was heard yet")
+    assert (rows[2]["role"], rows[2]["reason"]) == (None, "no heartbeat from its corolistener yet")
     assert [row["status"] for row in answer["nodes"]] == ["joined"] * 3
     assert answer["corosync"]["votes"] == {"present": 3, "needed": 2, "expected": 3, "ring_id": "1.a"}
 
@@ -119,7 +120,8 @@ def test_a_master_of_its_own() -> None:
     assert WALL < answer["mastership"]["since"] <= WALL + node.now / SECOND
     assert answer["safety"]["dead_man"] == "nftables"
     assert 0 < answer["safety"]["dead_man_ms"] <= 2000
-    assert node.row(TWO)["reason"] == "node 1 holds the lease"
+    assert node.row(TWO)["reason"] == "n1 holds the lease"
+    assert node.row(TWO)["cause"] == {"code": "standby", "fields": {"holder": 1}}
     steps = [one for one in answer["transitions"] if one["event"] == "step"]
     assert {"add address", "start the manager"} <= {one["detail"] for one in steps}
     assert all(one["took_us"] > 0 for one in steps)
@@ -150,7 +152,7 @@ def test_another_master_is_seen_while_it_is_heard() -> None:
     assert mastership["lease"]["remaining_ms"] <= 1500
     lost = node.row(TWO, 2 * SECOND + 10_000)
     assert (lost["role"], lost["heard"], lost["heard_ms"] >= 2000) == (None, False, True)
-    assert lost["reason"] == "its corolistener was not heard for 2 s"
+    assert lost["reason"] == "no heartbeat from its corolistener for 2.0 s"
     assert node.status(3 * SECOND)["mastership"]["since"] is None
 
 
@@ -191,16 +193,16 @@ def test_a_holder_that_does_not_serve_is_no_master() -> None:
     node = Watched()
     node.hear(TWO, HOLDER)
     assert node.row(TWO)["role"] == "slave"
-    assert node.row(TWO)["reason"] == "it holds the lease and does not serve"
+    assert node.row(TWO)["reason"] == "holds the lease, but is not serving"
     node.hear(TWO, HOLDER._replace(reason=Reason.SUSPENDED))
-    assert node.row(TWO)["reason"] == Reason.SUSPENDED.value
+    assert node.row(TWO)["reason"] == "suspended by an operator"
 
 
 @pytest.mark.parametrize("reason", list(Reason))
 def test_every_reason_of_a_peer_can_be_read(reason: Reason) -> None:
     node = Watched()
     node.hear(TWO, advertised(reason=reason))
-    assert node.row(TWO)["reason"] == reason.value
+    assert node.row(TWO)["reason"] == reasons.ROWS[reason.value].sentence
     suspended = reason in (Reason.SUSPENDED, Reason.NOT_QUORATE)
     assert node.row(TWO)["role"] == ("suspended" if suspended else "slave")
 
@@ -244,7 +246,7 @@ def test_one_way_is_told_from_silence() -> None:
     for _ in range(4):
         node.feed(Tick(), SECOND)
         node.hear_deaf(TWO, advertised(), message_id)
-    assert node.row(TWO)["reason"] == "its corolistener does not hear this node"
+    assert node.row(TWO)["reason"] == "its corolistener receives no heartbeats from this node"
 
 
 def test_without_corosync_nobody_is_said_to_be_joined() -> None:

@@ -82,7 +82,7 @@ def settled(lab: Lab) -> None:
     for name in lab.names:
         lab.run(name, "systemctl", "start", "corosync", "corolistener")
     lab.wait("formed", *(f"master=node1@{name}" for name in lab.names))
-    lab.until(lambda: "it has just started" not in reasons(lab), 30, "the start hold-off to end")
+    lab.until(lambda: "corolistener has just started" not in reasons(lab), 30, "the start hold-off to end")
 
 
 def as_user(lab: Lab, user: str, *command: str) -> subprocess.CompletedProcess[str]:
@@ -103,7 +103,7 @@ def test_root_sees_corosyncs_word_and_the_roles(lab: Lab) -> None:
     answer = status(lab.ask("node2", "coroctl", "status", "--json"))
     assert answer["source"] == "corosync"
     assert [node["role"] for node in answer["nodes"]] == ["master", "slave", "slave"]
-    assert [node["reason"] for node in answer["nodes"]] == ["", *["node 1 holds the lease"] * 2]
+    assert [node["reason"] for node in answer["nodes"]] == ["", *["node1 holds the lease"] * 2]
     mastership = answer["mastership"]
     assert (mastership["master"], mastership["lease"]["holder"], mastership["dead_man"]) == (1, 1, "nftables")
     assert 0 < mastership["lease"]["remaining_ms"] <= 2000

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Protocol
 
 import pytest
 
-from coroctl.model import Availability, Lease, Mastership, NodeId, NodeStatus, Role
+from coroctl.model import Availability, Cause, Lease, Mastership, NodeId, NodeStatus, Role
 from coroctl.sources.feed import Update
 from coroctl.sources.live import silenced
 from coroctl.tui.app import WAITING, Console
@@ -244,6 +244,7 @@ async def test_every_node_says_why_it_has_its_role(console: Console, feed: ByHan
     told = Mastership(WELL.nodes[1].nodeid, None, lease, "", "", "", "none", (), (), "", (), 0, 0, ())
     reasons = ("node 2 holds the lease", "", "priority 0")
     nodes = tuple(node._replace(reason=reason) for node, reason in zip(WELL.nodes, reasons, strict=True))
+    nodes = (nodes[0]._replace(cause=Cause("standby", {"holder": 2})), *nodes[1:])
     async with console.run_test(size=(120, 40)) as pilot:
         while feed.publish is None:
             await pilot.pause()

@@ -8,9 +8,9 @@ from coroctl.alarms import Alarm, Kind, Severity, judge
 from coroctl.alarms import alarms as all_alarms
 from coroctl.alarms.cluster import current_version
 from coroctl.alarms.samples import LinkSamples
-from coroctl.decision.lease_types import Reason
 from coroctl.model import (
     Availability,
+    Cause,
     Configuration,
     Link,
     Node,
@@ -145,10 +145,10 @@ def test_the_band_has_the_verdict(shown: Snapshot, state: str, tone: Tone) -> No
 
 
 def test_why_a_node_does_not_serve_is_said_with_names_and_in_few_words() -> None:
-    shown = shortened(WELL)
+    shown = shortened(changed(TWO, cause=Cause("standby", {"holder": 1})))
     assert facts(shown, shown.nodes[1])[0].text.endswith("joined, standby: n1 holds the lease")
-    started = changed(TWO, eligible=False, reason=Reason.HOLDOFF.value)
-    assert cell(started, 1, "why")[0] == "has just started"
+    started = changed(TWO, eligible=False, cause=Cause("holdoff"))
+    assert cell(shortened(started), 1, "why")[0] == "corolistener has just started"
 
 
 def test_the_band_does_not_flicker_while_data_are_fresh() -> None:

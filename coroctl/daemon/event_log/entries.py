@@ -10,8 +10,9 @@ import time
 from enum import Enum
 from typing import Any, NamedTuple, assert_never
 
+from coroctl.catalogue import reasons
 from coroctl.decision.actions import Log, LogEvent, RaiseAlarm, Step
-from coroctl.decision.lease_types import Identity, LeaseId, Reason
+from coroctl.decision.lease_types import Identity, LeaseId, LeaseLoss, Reason
 
 Value = str | int | float
 Details = dict[str, Value]
@@ -153,8 +154,10 @@ def _details(action: Log) -> Details:
             return {"configuration": str(identity)}
         case Step() as step:
             return {"step": step.value}
+        case LeaseLoss() as loss:
+            return {"why": reasons.sentence(loss.value), "cause": loss.value}
         case Reason() as reason:
-            return {"reason": reason.value}
+            return {"reason": reasons.sentence(reason.value), "cause": reason.value}
         case value:
             return {_KEYS.get(action.event, "detail"): value}
 
@@ -162,7 +165,6 @@ def _details(action: Log) -> Details:
 _KEYS = {
     LogEvent.INCARNATION: "life",
     LogEvent.LEASE: "state",
-    LogEvent.LEASE_LOST: "why",
     LogEvent.HAND_OVER: "to",
 }
 """The keys for details that are a bare number or text."""

@@ -21,10 +21,10 @@ from coroctl.decision.vms import actions, core, events
 from coroctl.decision.vms.facts import concerned, differs, facts_of
 from coroctl.decision.vms.node.watchdog import may_feed
 from coroctl.decision.vms.replication import serve
-from coroctl.decision.vms.summary import inventory_json, summary_json
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
 from coroctl.preflight.inputs import Known, Lookup
+from coroctl.status.vms import inventory_json, summary_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -72,27 +72,7 @@ PRIO = Number("I", 0, 1_000_000)
 LEASE_STATE = Choice(
     LeaseState.VOTER, LeaseState.STORING, LeaseState.CANDIDATE, LeaseState.HOLDER, LeaseState.RELEASING
 )
-REASON = Choice(
-    Reason.STARTING,
-    Reason.LEFTOVERS,
-    Reason.UNTRUSTED,
-    Reason.HOLDOFF,
-    Reason.STOPPING,
-    Reason.NOT_QUORATE,
-    Reason.STALE,
-    Reason.CONFLICT,
-    Reason.HEARS_TOO_FEW,
-    Reason.BACKOFF,
-    Reason.HANDED_OVER,
-    Reason.DISK,
-    Reason.SUSPENDED,
-    Reason.PRIO_ZERO,
-    Reason.UPLINK,
-    Reason.PING,
-    Reason.PROMOTION_FAILED,
-    Reason.NO_GUARD,
-    Reason.NO_SYSTEMD,
-)
+REASON = Choice(*Reason)
 VERB = Choice(*ChangeKind)
 VERDICT = Choice(Verdict.OK, Verdict.REFUSED, Verdict.UNKNOWN)
 

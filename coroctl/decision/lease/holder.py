@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import Alarm, LogEvent, RenewDeadMan, Step, WriteRun
 from coroctl.decision.lease import cleanup, former_holders
-from coroctl.decision.lease_types import NOBODY, LeaseState, RuntimeState
+from coroctl.decision.lease_types import NOBODY, LeaseLoss, LeaseState, RuntimeState
 from coroctl.decision.log import log, over
 from coroctl.decision.state import DeadMan, RoleChange
 
@@ -123,10 +123,10 @@ def check_clock(ctx: StepContext) -> None:
     address, and the guard has killed the service, by the lease that was known.
     """
     if ctx.claim.lease_state is LeaseState.HOLDER and ctx.claim.sent_at and ctx.now >= ctx.claim.lease_until():
-        lose_lease(ctx, "not renewed")
+        lose_lease(ctx, LeaseLoss.NOT_RENEWED)
 
 
-def lose_lease(ctx: StepContext, why: str) -> None:
+def lose_lease(ctx: StepContext, why: LeaseLoss) -> None:
     """End a lost lease: silence the address first, at once. The lease can never be renewed again (L5, L12)."""
     log(ctx, LogEvent.LEASE_LOST, why)
     role_change = ctx.role_change

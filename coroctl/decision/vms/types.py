@@ -208,18 +208,20 @@ class LastHeard(NamedTuple):
 
 
 class WaitsFor(Enum):
-    """What the recovery of a node waits for."""
+    """What the recovery of a node waits for; catalogue/reasons.py has the sentences."""
 
-    AGENT = "its fence agent, which is being called"
-    RETRY = "the next call of its fence agent"
-    WATCHDOG = "its watchdog, until that must have fired"
-    UNWATCHED = "confirm-dead: no majority says that it has lost it with an armed watchdog"
-    CONFIRM = "confirm-dead: no fencing is configured"
-    STOPPED = "confirm-dead: its daemon was stopped cleanly, and nobody knows what runs there"
+    AGENT = "fence-agent"
+    RETRY = "fence-retry"
+    WATCHDOG = "watchdog-timeout"
+    UNWATCHED = "no-watchdog"
+    CONFIRM = "no-fencing"
+    STOPPED = "stopped-cleanly"
 
 
 BY_ITSELF = frozenset({WaitsFor.AGENT, WaitsFor.RETRY, WaitsFor.WATCHDOG})
 """Waits that end without an operator."""
+BOOTING = "it may still be booting; confirm-dead ends the wait"
+"""In heartbeats, the `why` of a RETRY that is no retry: the node gets time to boot before it is fenced."""
 
 
 class Wait(NamedTuple):
@@ -231,6 +233,10 @@ class Wait(NamedTuple):
     """When the wait ends, in seconds since 1970, for people; 0: not known."""
     why: str = ""
     """Why the last attempt failed."""
+
+    @property
+    def code(self) -> str:
+        return "boot-grace" if self.why == BOOTING else self.waits_for.value
 
 
 class VmStatus(NamedTuple):

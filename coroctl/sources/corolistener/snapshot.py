@@ -15,6 +15,7 @@ from coroctl.control.client import Client, Denied, Json, NoDaemon, ProtocolError
 from coroctl.errors import CoroctlError
 from coroctl.model import (
     Availability,
+    Cause,
     Failure,
     Lease,
     Load,
@@ -151,6 +152,7 @@ def _with_role(node: Node, row: Json) -> Node:
     return node._replace(
         role=Role(row["role"]) if row["role"] else None,
         reason=row["reason"],
+        cause=Cause(row["cause"]["code"], row["cause"]["fields"]) if row.get("cause") else None,
         heard_ms=row["heard_ms"],
         current=row["current"],
         skew_ms=row["skew_ms"],
@@ -275,6 +277,7 @@ def vm_summary_of(summary: Json | None) -> VmSummary | None:
                 one["until_s"],
                 one["why"] or "",
                 by_hand=one.get("by_hand", False),
+                code=one.get("code", ""),
             )
             for one in summary["recovery"]
         ),

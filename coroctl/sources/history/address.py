@@ -16,7 +16,7 @@ SAMPLE_COUNTS_S = 60.0
 STEPS = frozenset(
     {"claimed", "lease", "hand-over", "lease-lost", "given-up", "step", "step-failed", "slave", "suspended"}
 )
-ON_PURPOSE = frozenset({"", "suspended by an operator", "its daemon is stopping"})
+ON_PURPOSE = frozenset({"", "suspended by an operator", "its daemon is stopping", "corolistener is stopping"})
 """Reasons for a hand-over that are no faults; without one, an operator prefers the other node."""
 
 

@@ -170,7 +170,7 @@ def _why(node: Node, view: View) -> str:
         return f"since {moment(told.since, view.now)}"
     if node.eligible and view.snapshot.master not in (None, node.nodeid):
         return "can be promoted" if view.snapshot.can_lose == 0 else "ready to take over"
-    return node.reason.removeprefix("suspended ").removeprefix("it ")
+    return "by an operator" if node.cause and node.cause.code == "suspended" else node.reason
 
 
 def _config(node: Node, snapshot: Snapshot, current: int | None) -> Cell:

@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 from coroctl.daemon.event_log.entries import MOST_TEXT, Entry, Level, Row, bounded, brief, describe, line, token
 from coroctl.decision.actions import Alarm, Log, LogEvent, RaiseAlarm, Step
-from coroctl.decision.lease_types import Identity, LeaseId, Reason
+from coroctl.decision.lease_types import Identity, LeaseId, LeaseLoss, Reason
 from coroctl.model import NodeId
 
 if TYPE_CHECKING:
@@ -58,15 +58,24 @@ def berlin() -> Iterator[None]:
         (Log(LogEvent.CLAIM_FAILED, 12, LEASE_ID), "warning n7 12 claim-failed tenure=12/7"),
         (Log(LogEvent.LEASE, 12, LEASE_ID, 3_140), "notice n7 12 lease tenure=12/7 took_ms=3.1"),
         (Log(LogEvent.LEASE, 12, "serving", 673_000), "notice n7 12 lease state=serving took_ms=673.0"),
-        (Log(LogEvent.LEASE_LOST, 12, "not renewed"), 'alert n7 12 lease-lost why="not renewed"'),
+        (
+            Log(LogEvent.LEASE_LOST, 12, LeaseLoss.QUORUM_LOST),
+            'alert n7 12 lease-lost why="quorum was lost" cause=quorum-lost',
+        ),
         (Log(LogEvent.STEP, 12, Step.ADD_ADDRESS, 1000), 'info n7 12 step step="add address" took_ms=1.0'),
         (Log(LogEvent.STEP_FAILED, 12, Step.CHECK_PORTS), 'warning n7 12 step-failed step="check the ports"'),
         (Log(LogEvent.MASTER, 12), "notice n7 12 master"),
-        (Log(LogEvent.SLAVE, 12, Reason.HOLDOFF), 'notice n7 12 slave reason="it has just started"'),
-        (Log(LogEvent.SUSPENDED, 12, Reason.SUSPENDED), 'notice n7 12 suspended reason="suspended by an operator"'),
+        (
+            Log(LogEvent.SLAVE, 12, Reason.HOLDOFF),
+            'notice n7 12 slave reason="corolistener has just started" cause=holdoff',
+        ),
+        (
+            Log(LogEvent.SUSPENDED, 12, Reason.SUSPENDED),
+            'notice n7 12 suspended reason="suspended by an operator" cause=suspended',
+        ),
         (
             Log(LogEvent.SUSPENDED, 12, Reason.NOT_QUORATE),
-            'warning n7 12 suspended reason="corosync is not quorate there"',
+            'warning n7 12 suspended reason="no quorum" cause=not-quorate',
         ),
         (Log(LogEvent.HAND_OVER, 12, NodeId(9)), "notice n7 12 hand-over to=9"),
         (Log(LogEvent.HAND_OVER, 12, "to nobody in particular"), 'notice n7 12 hand-over to="to nobody in particular"'),

@@ -46,7 +46,7 @@ from coroctl.decision.vms.actions import Alarm, Fence, LogEvent, Silenced
 from coroctl.decision.vms.master import requests, signs_of_life
 from coroctl.decision.vms.master.signs_of_life import incarnation_of, last_heard_of, message_ids_of, signed_at
 from coroctl.decision.vms.state import Call, Fences
-from coroctl.decision.vms.types import NodeFailed, Seen, Wait, WaitsFor, Wanted
+from coroctl.decision.vms.types import BOOTING, NodeFailed, Seen, Wait, WaitsFor, Wanted
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.events import Fenced, VmRequest
@@ -58,7 +58,6 @@ JOIN_US = 10 * SECOND
 """Time for a booting node, from its first heartbeat, to join corosync: else it would be switched off again."""
 BOOT_US = 60 * SECOND
 """Time for a missing node, from the return of quorum, to boot."""
-BOOTING = "it may still be booting; confirm-dead ends the wait"
 CLEAN_US = 20 * SECOND
 """The least time that a former holder gets for its clean-up; it gets twice `service_stop_s` if that is more."""
 RETRY_US = 2 * SECOND

@@ -295,8 +295,8 @@ def test_a_node_with_another_key_says_so_and_the_others_do_too(cluster: Cluster)
         until(lambda: all(text in lab.ask(name, "coroctl", "check", "-v").stdout for text in texts), 60, str(texts))
 
     use([content_of([fresh_key()]).decode().splitlines()[-1]])
-    wait_for(master, f"{slave}: its corolistener uses another key")
-    wait_for(slave, "nobody heard here serves", f"{master}: its corolistener uses another key")
+    wait_for(master, f"{slave}: its corolistener uses a different key")
+    wait_for(slave, "nobody heard here serves", f"{master}: its corolistener uses a different key")
     cluster.checker.prove(lab.ask(slave, "coroctl", "check", "-v").stdout)
     use(right)
     assert cluster.settle() == master

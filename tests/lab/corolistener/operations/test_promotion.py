@@ -173,7 +173,7 @@ def test_a_node_whose_systemd_hangs_delays_no_change_and_no_failover(cluster: Cl
         wait_until_all_warn(cluster, second)
         assert change_took_s(cluster, second) <= undisturbed + LATER_S
         refused = lab.ask(master, "coroctl", "promote", second, "--yes")
-        assert (refused.returncode, "its systemd does not answer" in refused.stdout) == (4, True), refused
+        assert (refused.returncode, "systemd is not responding" in refused.stdout) == (4, True), refused
         cluster.checker.prove(refused.stdout)
         cluster.wait_eligible(third)
         lab.kill(master)
@@ -207,7 +207,7 @@ def test_a_node_without_its_guard_is_passed_over_and_every_node_says_so(cluster:
     lab.run(second, "systemctl", "stop", "corolistener-guard")
 
     def says_why(name: str) -> bool:
-        return "no guard runs there" in lab.run(name, "coroctl", "status")
+        return "the guard process is not running" in lab.run(name, "coroctl", "status")
 
     until(lambda: all(map(says_why, lab.names)), 60, "all nodes to know that it cannot take over")
     refused = lab.ask(master, "coroctl", "promote", second, "--yes")

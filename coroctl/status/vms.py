@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Any
 
+from coroctl.catalogue import reasons
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms.actions import Alarm
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE, START_FAILED
@@ -110,9 +111,14 @@ def _status(vm_state: VmState, facts: Facts, node: NodeId) -> VmStatus | None:
 
 
 def wait(one: Wait) -> dict[str, Any]:
-    waits_for, until_s = one.waits_for.value, one.until_s or None
-    by_hand = one.waits_for not in BY_ITSELF
-    return {"node": one.node, "waits_for": waits_for, "by_hand": by_hand, "until_s": until_s, "why": one.why or None}
+    return {
+        "node": one.node,
+        "code": one.code,
+        "waits_for": reasons.sentence(one.code),
+        "by_hand": one.waits_for not in BY_ITSELF,
+        "until_s": one.until_s or None,
+        "why": one.why or None,
+    }
 
 
 def replica(vm_state: VmState, facts: Facts, node: NodeId) -> dict[str, Any]:
