@@ -10,8 +10,13 @@ from pathlib import Path
 import pytest
 
 from coroctl.cli.main import commands
+from coroctl.cli.user_config import Preferences, load
 from coroctl.conf.schema import OUR_NODE_KEYS, SECTIONS
+from coroctl.daemon.fencing import fence_sections
+from coroctl.daemon.fencing.fence_conf import parse_fences
+from coroctl.model import NodeId
 from tests import completion
+from tests import manual as reference
 
 TOP = Path(__file__).parents[2]
 PACKAGING = TOP / "packaging"
@@ -22,9 +27,41 @@ def text_of(manual: str) -> str:
     return (PACKAGING / "man" / manual).read_text().replace("\\-", "-")
 
 
-@pytest.mark.parametrize("key", sorted({*SECTIONS["corolistener"], *OUR_NODE_KEYS}))
-def test_every_key_of_ours_is_described(key: str) -> None:
-    assert re.search(rf"^\.BR?\b.*\b{key}\b", text_of("corolistener.conf.5"), re.MULTILINE)
+def described(key: str) -> str:
+    """Return what docs/configuration.md says under the headings that name the key."""
+    sections = re.findall(r"(?ms)^### ([^\n]*)\n(.*?)(?=^##|\Z)", reference.SOURCE.read_text())
+    return " ".join(" ".join(text.split()) for heading, text in sections if f"`{key}`" in heading)
+
+
+OUR_KEYS = {**{key: SECTIONS["nodelist.node"][key] for key in OUR_NODE_KEYS}, **SECTIONS["corolistener"]}
+
+
+@pytest.mark.parametrize("key", sorted(OUR_KEYS))
+def test_every_key_of_ours_is_described_with_its_default_and_choices(key: str) -> None:
+    text, known = described(key), OUR_KEYS[key]
+    assert text, f"docs/configuration.md needs a section ### `{key}`"
+    if known.default:
+        assert re.search(rf"default `?{re.escape(known.default)}\b", text)
+    assert [choice for choice in known.choices if f"`{choice}`" not in text] == []
+
+
+def test_every_setting_of_the_other_files_is_described() -> None:
+    settings = {*fence_sections.OURS, *Preferences._fields} - {"problems", "key_lines"}
+    assert [key for key in settings if not described(key)] == []
+
+
+def test_the_examples_of_the_reference_are_valid(tmp_path: Path) -> None:
+    text = reference.SOURCE.read_text()
+    names = {NodeId(node): f"node{node}" for node in (1, 2, 3)}
+    fences = [parse_fences(one.encode(), "fence.conf", names) for one in re.findall(r"(?s)```ini\n(.*?)```", text)]
+    assert {(len(one.devices), one.warnings) for one in fences} == {(3, ())}
+    [toml] = re.findall(r"(?s)```toml\n(.*?)```", text)
+    (tmp_path / "config.toml").write_text(toml)
+    assert load(tmp_path / "config.toml").problems == ()
+
+
+def test_the_configuration_page_is_current() -> None:
+    assert reference.PAGE.read_text() == reference.page(reference.SOURCE.read_text()), "run python -m tests.manual"
 
 
 @pytest.mark.parametrize("command", commands())

@@ -1,0 +1,67 @@
+"""``python -m tests.manual`` generates corolistener.conf(5) from docs/configuration.md. A test compares them.
+
+It converts only the Markdown that the page uses: two levels of headings, paragraphs, bullets, fenced code, links.
+"""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+TOP = Path(__file__).parents[1]
+SOURCE = TOP / "docs/configuration.md"
+PAGE = TOP / "packaging/man/corolistener.conf.5"
+HEAD = r""".\" Generated from docs/configuration.md by "python -m tests.manual". Do not edit.
+.TH COROLISTENER.CONF 5 "" coroctl "File formats"
+.SH NAME
+corolistener.conf \- configuration of corolistener and coroctl
+.SH DESCRIPTION
+"""
+FOOT = """.SH SEE ALSO
+.BR corolistener (8),
+.BR coroctl (8),
+.BR corosync.conf (5)
+"""
+
+
+def escaped(code: str) -> str:
+    return code.replace("\\", r"\e").replace("-", r"\-").replace("~", r"\(ti").replace("'", r"\(aq")
+
+
+def inline(text: str) -> str:
+    """Return a line of running text as roff."""
+    text = re.sub(r"\[([^\]]+)\]\(([^)#]+)[^)]*\)", r"\1 in docs/\2", text.strip())
+    text = re.sub(r"`([^`]+)`", lambda found: rf"\fB\%{escaped(found[1])}\fR", text)
+    return re.sub(r"\*\*(.+?)\*\*", r"\\fB\1\\fR", text)
+
+
+def guarded(line: str) -> str:
+    """Keep roff from reading a line of text as a request."""
+    return rf"\&{line}" if line.startswith((".", "'")) else line
+
+
+def page(markdown: str) -> str:
+    """Return the manual page."""
+    lines: list[str] = []
+    for block in re.findall(r"(?s)```.*?```|\S.*?(?=\n\n|\n?\Z)", markdown)[1:]:
+        if block.startswith("|"):
+            raise ValueError("tables are not supported: use a list")
+        if block.startswith("## "):
+            lines.append(f".SH {block[3:].upper()}")
+        elif block.startswith("### "):
+            lines.append(f".SS {block[4:].replace('`', '')}")
+        elif block.startswith("- "):
+            for item in re.split(r"(?m)^- ", block)[1:]:
+                lines += [r".IP \(bu 2", *(guarded(inline(line)) for line in item.splitlines())]
+        else:
+            if lines and not lines[-1].startswith((".SH", ".SS")):
+                lines.append(".PP")
+            if block.startswith("```"):
+                lines += [".EX", *(guarded(escaped(line)) for line in block.splitlines()[1:-1]), ".EE"]
+            else:
+                lines += [guarded(inline(line)) for line in block.splitlines()]
+    return HEAD + "\n".join(lines) + "\n" + FOOT
+
+
+if __name__ == "__main__":
+    PAGE.write_text(page(SOURCE.read_text()))
