@@ -1,0 +1,123 @@
+"""Alarms about corosync: its process, quorum, members, configuration, links and token."""
+
+from coroctl.catalogue.alarms.row import CRITICAL, DEGRADED, LAST_SPARE, MINOR, OUTAGE
+from coroctl.catalogue.alarms.row import AlarmRow as Row
+
+_START = "systemctl reset-failed corosync; systemctl start corosync"
+_NO_QUORUM = "[{here:node} has ]no quorum[: {present:int} of {expected:int} votes present, {needed:int} needed]"
+_OFFLINE = "node node/never-seen"
+_LINK = "link {link:int} to {node:node}"
+_ENDS = "[ ({local} to {remote})]"
+_STALE = "{node:node} has loaded configuration {version:int}, which is not the cluster's[ {current:int}]"
+_NOT_LOADED = "{file} is version {version:int}, but corosync has loaded {loaded:int}"
+_PARTITION = "check for a firewall, a filter or a faulty switch between the two nodes"
+_RETRANSMITS = "this node retransmitted {count:int} messages in 10 minutes"
+
+# fmt: off
+ROWS = (
+    Row("corosync", CRITICAL, "{reason}", "check journalctl -u corosync, fix the cause, then systemctl start corosync"),
+    Row("corosync/bad-file", CRITICAL, "{reason}", "fix corosync.conf ({problem}), then systemctl start corosync"),
+    Row("corosync/outdated", CRITICAL, "{reason}", f"copy corosync.conf from a running node, then {_START}"),
+    Row("corosync/fetching", CRITICAL, "{reason}",
+        "corolistener fetches the newer corosync.conf; if it cannot, coroctl events shows why (a full disk?)"),
+    Row("corosync/updated", CRITICAL, "{reason}", f"corosync.conf has been updated since: {_START}"),
+    Row("corosync/frozen", CRITICAL, "{reason}",
+        "check the host's load and journalctl -u corosync; a restart takes this node out of the cluster"),
+    Row("blind", DEGRADED, "{reason}", "run coroctl as root, or as a member of group coroctl where corolistener runs"),
+    Row("blind/unusable", DEGRADED, "{reason}", "install what is missing, or run coroctl on another node"),
+
+    Row("quorum", OUTAGE, _NO_QUORUM, "check expected_votes and the nodes' quorum_votes"),
+    Row("quorum/offline", OUTAGE, f"{_NO_QUORUM}; offline: {{nodes:nodes}}",
+        "check power and network of {nodes:nodes}; if the cluster runs there, check that it still lists this node",
+        explains=f"{_OFFLINE} token.lost"),
+    Row("quorum/bad-file", OUTAGE, _NO_QUORUM, "fix this node's corosync.conf first: {problem}",
+        explains=f"{_OFFLINE} token.lost configuration.error"),
+    Row("quorum/wait-for-all", OUTAGE,
+        "[{here:node} has ]no quorum: corosync waits until all nodes have been online at once",
+        "start the other nodes[ ({nodes:nodes})]; if they are certainly powered off:"
+        " corosync-cmapctl -s quorum.cancel_wait_for_all u8 1", explains=_OFFLINE),
+    Row("quorum.split", CRITICAL,
+        "corosync needs only {needed:int} of {expected:int} votes: two partitions can be quorate (split brain)",
+        "make sure that nothing runs twice; when all nodes are back: corosync-quorumtool -e {expected:int}"
+        " (pvecm expected)"),
+    Row("quorum.expected", DEGRADED, "corosync expects {expected:int} votes, but the cluster has only {votes:int}",
+        "remove expected_votes from corosync.conf on every node, then corosync-quorumtool -e {votes:int}"),
+    Row("quorum.device", DEGRADED, "the quorum device casts no vote", "corosync-qdevice-tool -s -v shows why"),
+    Row("quorum.device/server", DEGRADED, "the quorum device casts no vote[: it has no connection to {lost}]",
+        "check corosync-qdevice-tool -s -v, and that corosync-qnetd is running and reachable[ at {server}]"),
+    Row("quorum.device/hung", DEGRADED, "the quorum device has stopped responding on this node",
+        "check journalctl -u corosync-qdevice, then systemctl restart corosync-qdevice"),
+    Row("quorum.device/stopped", DEGRADED, "the quorum device is not running on this node",
+        "check systemctl status corosync-qdevice, then systemctl enable --now corosync-qdevice"),
+
+    Row("margin", LAST_SPARE, "{cause}; one more failure loses quorum", "{advice}"),
+    Row("margin/service", LAST_SPARE, "{cause}; one more failure stops the service", "{advice}"),
+    Row("margin/several", LAST_SPARE, "{count:int} nodes are offline; one more failure loses quorum",
+        "check power and network of {nodes:nodes}", explains=_OFFLINE),
+    Row("margin/too-few", LAST_SPARE, "the failure of one node can cost the cluster its quorum",
+        "use three nodes with equal votes, or two nodes and a quorum device"),
+    Row("margin/too-few-voters", LAST_SPARE, "the failure of one node can stop the service",
+        "use three nodes with equal votes (coroctl node add)"),
+
+    Row("node", DEGRADED, "{node:node} is offline",
+        "check its power and network, then systemctl status corosync on it"),
+    Row("node/never-seen", DEGRADED, "{node:node} has been offline since corosync started on this node",
+        "check its power and network, then systemctl status corosync and /etc/corosync/authkey on it"),
+    Row("node/fenced", DEGRADED, "{node:node} was fenced at {at:clock}", "power it on"),
+    Row("node/link-up", DEGRADED, "{node:node} is not a member, although its link is up",
+        "check that it reaches every other node, and has the same corosync.conf and /etc/corosync/authkey"),
+    Row("node/host-up", DEGRADED, "{node:node} is not a member, although its corolistener is running",
+        "check systemctl status corosync on it, and that it reaches every other node"),
+    Row("node.flapping", DEGRADED, "{node:node} left the cluster {count:int} times in 10 minutes",
+        "unless it was restarted on purpose, check its links (coroctl links) and journalctl -u corosync on it"),
+
+    Row("configuration.error", DEGRADED, "{problem}",
+        "fix it before corosync restarts or reloads; coroctl conf lint lists all errors"),
+    Row("configuration", DEGRADED, _STALE,
+        "compare the files (coroctl conf diff), copy the right one, and reload with corosync-cfgtool -R"),
+    Row("configuration/proxmox", DEGRADED, _STALE,
+        "if this persists, give /etc/pve/corosync.conf a config_version above all that coroctl status shows"),
+    Row("configuration/corolistener", DEGRADED, _STALE,
+        "if this persists, coroctl events on {node:node} shows why; coroctl conf adopt there takes the cluster's file"),
+    Row("configuration/not-loaded", DEGRADED, _NOT_LOADED,
+        "reload all nodes with corosync-cfgtool -R, or restore the previous file"),
+    Row("configuration/bad-file", DEGRADED, _NOT_LOADED,
+        "restore the previous file, or fix the error and reload with corosync-cfgtool -R"),
+    Row("configuration/refused", DEGRADED,
+        "corosync refused to reload {file} (version {version:int}), and still uses version {loaded:int}: {error}",
+        "restore the previous file. To change an address or the transport, stop corosync on all nodes before you"
+        " start it on any: a node that is restarted alone does not rejoin"),
+
+    Row("link/last", CRITICAL, f"{_LINK} is down, and no other link to it is up",
+        f"check cable and switch ports{_ENDS}; ip -s link shows errors", explains="flapping"),
+    Row("link", DEGRADED, f"{_LINK} is down; {{others:count other link}} still up",
+        f"check cable and switch ports{_ENDS}; ip -s link shows errors", explains="flapping"),
+    Row("link.mtu", DEGRADED, f"{_LINK} carries packets of {{mtu:int}} bytes only, {{most:int}} to other nodes",
+        "compare the MTU of both ends and of the switches between them (ip link; ping -M do -s {most:int})"),
+    Row("flapping", DEGRADED, f"{_LINK} is flapping: it failed {{count:int}} times in 10 minutes",
+        f"check cable, switch ports and the network's load{_ENDS}; ip -s link shows errors"),
+    Row("latency", MINOR, f"{_LINK} has a latency of {{ms}} ms; the median of all links is {{median}} ms",
+        f"check that network{_ENDS} for congestion or packet loss, and the load of {{node:node}}"),
+    Row("cut/one-way", DEGRADED,
+        "one-way network fault: {node:node} receives no heartbeats from {other:node}, the reverse works", _PARTITION,
+        explains="daemon/unreachable"),
+    Row("cut/both", DEGRADED,
+        "partial network partition: {node:node} and {other:node} cannot reach each other, but other nodes reach both",
+        _PARTITION, explains="daemon/unreachable"),
+    Row("cut", DEGRADED, "{node:node} receives no heartbeats from {other:node}, although other nodes do", _PARTITION,
+        explains="daemon/unreachable"),
+
+    Row("starved", MINOR, "corosync was not scheduled for up to {ms:int} ms, {count:count time} in 10 minutes",
+        "check the host for CPU load and swapping; if it is a VM, check whether its hypervisor is overcommitted",
+        explains="token.lost"),
+    Row("token.lost", MINOR, "the token was lost {count:count time} in 10 minutes",
+        "check for packet loss (ip -s link), and for a node whose corosync was not scheduled (coroctl log)"),
+    Row("token.slow", DEGRADED, "a token rotation takes {ms:int} ms, and the token timeout is {timeout:int} ms",
+        "check for slow links (coroctl links) and overloaded nodes before you raise totem.token"),
+    Row("token.retransmits", DEGRADED, f"{_RETRANSMITS}: other nodes keep missing them",
+        "find the node that loses packets: run coroctl check on each, and ping -M do -s 1400 to each"),
+    Row("token.retransmits/mtu", DEGRADED, f"{_RETRANSMITS}: large packets do not reach {{nodes:nodes}}",
+        "compare the MTU of both ends and of the switches between them (ip link; ping -M do -s 1400)",
+        explains="link.mtu"),
+)
+# fmt: on

@@ -1,0 +1,100 @@
+"""Alarms and warnings that corolistener raises itself, on the node that has the problem.
+
+The part of a key after its dot is the code on the wire, in the sockets and in hooks: ``STATE_LOST``, ``state-lost``.
+A row has one field at most, {detail} or {nodes}, since nodes of earlier releases expect one string.
+"""
+
+from coroctl.catalogue.alarms.row import CRITICAL, DEGRADED, IMPAIRED, LAST_SPARE, MINOR
+from coroctl.catalogue.alarms.row import AlarmRow as Row
+
+NOT_ENDED = "check whether systemd or a process hangs; if it persists, reset the node, and another one takes over"
+STILL_MOUNTED = "end the processes that still use the file system (fuser -vm MOUNTPOINT)"
+UNREACHABLE = "check the master's firewall and routes; if the nodes are not meant to reach it, set service_probe: off"
+_STAYS = "the alarm ends when the node serves again, or when you restart its corolistener"
+_DISK = "check whether the file system of /var/lib/corolistener is full, read-only or damaged"
+_CONFIRM = "if that node is certainly powered off: coroctl confirm-dead NODE"
+
+# fmt: off
+ROWS = (
+    Row("corolistener.older-state", CRITICAL,
+        "other nodes know a newer incarnation of this node: its state file is outdated, or its nodeid is in use twice",
+        "check whether two hosts have this nodeid, or whether an old disk image was restored"),
+    Row("corolistener.twins", CRITICAL, "two hosts use the same nodeid[: {nodes:nodes}]",
+        "stop one of them, and give it another nodeid"),
+    Row("corolistener.state-lost", CRITICAL, "the state file is missing or damaged",
+        "the node votes again once it has reached enough other nodes; unless it is new, check its disk"),
+    Row("corolistener.conflict", CRITICAL,
+        "corosync.conf differs from the cluster's, but has the same version[: {detail}]",
+        "coroctl conf adopt takes the cluster's file; to keep this one, raise its version and load it on most nodes",
+        explains="configuration/corolistener"),
+    Row("corolistener.minority", CRITICAL, "corosync.conf was edited by hand, and is not the cluster's[: {detail}]",
+        "load it on most nodes, or take the cluster's file with coroctl conf adopt",
+        explains="configuration/corolistener"),
+    Row("corolistener.mad-term", CRITICAL, "a node with an impossibly high term is ignored[: {nodes:nodes}]",
+        "on the ignored node, stop corolistener, remove its state from /var/lib/corolistener, and start it again"),
+    Row("corolistener.store", CRITICAL, "the state file cannot be written[: {detail}]", _DISK),
+    Row("corolistener.address-gone", CRITICAL, "another program removed the virtual IP",
+        "it was added again; find what removed it, such as another cluster manager or a network service"),
+    Row("corolistener.gate-gone", CRITICAL, "another program removed the nftables table of the dead-man switch",
+        "it was restored; find what flushes the ruleset (systemctl reload nftables does)"),
+    Row("corolistener.promotion", CRITICAL, "a promotion failed[: {detail}]",
+        f"check journalctl -u corolistener and the journal of the service's unit; {_STAYS}"),
+    Row("corolistener.takeover", CRITICAL, "the failover waits until a former master has stopped[: {nodes:nodes}]",
+        _CONFIRM),
+    Row("corolistener.service", CRITICAL, "the service has stopped or does not respond[: {detail}]",
+        f"check the failed unit's journal, and run the service_check by hand if there is one; {_STAYS}"),
+    Row("corolistener.not-ended", CRITICAL, "the service was killed, but its stop is not confirmed[: {detail}]",
+        NOT_ENDED),
+    Row("corolistener.not-staged", CRITICAL, "a node did not store the new configuration[: {nodes:nodes}]",
+        "check the disk and the corolistener of the named node; it fetches the file later by itself"),
+
+    Row("manager.address-conflict", IMPAIRED, "address conflict[: {detail}]",
+        "find the host with that MAC address, and remove the virtual IP from it"),
+    Row("corolistener.unreachable", IMPAIRED, "the master cannot be reached from this node[: {detail}]", UNREACHABLE),
+    Row("failover.bad-unit", LAST_SPARE, "the service cannot run here[: {detail}]",
+        "install or fix the unit, then systemctl daemon-reload; coroctl conf lint checks it"),
+    Row("failover.still-mounted", LAST_SPARE, "the service's disk is not released[: {detail}]", STILL_MOUNTED),
+    Row("guard.unguarded", LAST_SPARE, "the service can outlive its lease[: {detail}]",
+        "change that on every node; until then the service can run on two nodes at once"),
+    Row("guard.starts-at-boot", LAST_SPARE, "the service can start without a lease[: {detail}]",
+        "change that before the node's next boot, then systemctl daemon-reload"),
+    Row("guard.no-guard", DEGRADED,
+        "the guard is not running: the service cannot be started, and a running one could outlive its lease",
+        "systemctl start corolistener-guard, and check in its journal why it stopped"),
+    Row("dead-man.no-dead-man", DEGRADED,
+        "nftables is not usable: if corolistener freezes, only the address's lifetime removes the virtual IP",
+        "install the kernel module nf_tables and the package libnftables1, then restart corolistener"),
+    Row("corolistener.no-systemd", DEGRADED, "systemd does not respond: the service can be neither started nor stopped",
+        "check PID 1 with top; if it is busy, find what floods /run/systemd/notify; if it hangs, reset the node"),
+    Row("corolistener.service-check", DEGRADED, "service_check cannot be run[: {detail}]",
+        "fix that (the program must be writable by root only); until then only the units and ports are monitored"),
+    Row("corolistener.fence-agent", DEGRADED, "fencing is not usable[: {detail}]",
+        "fix the file that fence_conf names, then coroctl fence test"),
+    Row("corolistener.watchdog", DEGRADED, "self-fencing does not work[: {detail}]",
+        "free the device or set another watchdog_device, then restart corolistener"),
+    Row("corolistener.network", DEGRADED, "network problem[: {detail}]",
+        "check the link's address, the names in corosync.conf, and which process has the port (ss -tuap)"),
+    Row("configuration.former-service", MINOR, "the new service is not in use yet[: {detail}]",
+        "switch over to put the new service into use: coroctl promote NODE"),
+)
+
+VM_ROWS = (
+    Row("machines.store", CRITICAL, "the VM inventory cannot be written", _DISK),
+    Row("machines.behind", CRITICAL, "a replica of the VM inventory is not keeping up[: {nodes:nodes}]",
+        "check that node's corolistener and disk: coroctl inventory status"),
+    Row("machines.unopened", CRITICAL, "the VM inventory cannot be opened",
+        "bring the nodes with replication: on back online; coroctl inventory status lists them"),
+    Row("machines.command", CRITICAL, "a libvirt command failed[: {detail}]",
+        "coroctl events shows the command and the error; compare with virsh list --all on that node"),
+    Row("machines.not-placed", CRITICAL, "no node could start a VM[: {detail}]",
+        "coroctl vms shows why, and when it is retried; coroctl vm move NAME NODE tries at once"),
+    Row("machines.not-stored", CRITICAL, "the inventory lacks the changed definition of a VM[: {detail}]",
+        "upgrade corolistener on the master, or store it now with coroctl vm adopt NAME NODE"),
+    Row("machines.not-recovered", CRITICAL, "the VMs of an offline node are not recovered yet[: {nodes:nodes}]",
+        "coroctl status shows what the recovery waits for"),
+    Row("machines.fencing", CRITICAL, "a node could not be fenced[: {nodes:nodes}]",
+        f"check the agent with coroctl fence test; {_CONFIRM}"),
+    Row("machines.not-fenced", CRITICAL, "a node is still running after it was fenced[: {nodes:nodes}]",
+        "its fence agent switches another host, or reports a wrong state: check the file that fence_conf names"),
+)
+# fmt: on
