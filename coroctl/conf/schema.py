@@ -63,7 +63,7 @@ LINKS = 8
 """corosync supports links 0 to 7."""
 IHTTPD_PORTS = 64
 SLACK_MS = 200
-"""How much longer a promise lasts than a lease, in milliseconds; not configurable."""
+"""How much longer a promise lasts than a lease, in milliseconds, unless the lease is short; not configurable."""
 
 
 def _words(*choices: str, default: str | None = None) -> Key:

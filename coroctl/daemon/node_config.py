@@ -15,7 +15,7 @@ from coroctl.conf.cmap_values import stored
 from coroctl.conf.document import Document
 from coroctl.conf.files import load
 from coroctl.conf.lint import blockers, lint
-from coroctl.conf.rules.corolistener import slack_needed_ms
+from coroctl.conf.rules.corolistener import slack_ms
 from coroctl.conf.schema import SLACK_MS
 from coroctl.daemon.peers.own_addresses import all_own, can_bind, is_own, with_zones
 from coroctl.decision.lease_types import Identity
@@ -102,16 +102,15 @@ def settings_of(loaded: Loaded, *, dead_man: bool = True, read_only: bool = Fals
     """
     listener = loaded.cluster.listener
     lease_ms = listener.lease_ms
-    needed_ms = slack_needed_ms(lease_ms)
-    slack_ms = max(SLACK_MS, needed_ms) if dead_man else LIFETIME_SLACK_MS + max(needed_ms - SLACK_MS, 0)
+    slack = slack_ms(lease_ms) if dead_man else LIFETIME_SLACK_MS + max(slack_ms(lease_ms) - SLACK_MS, 0)
     holdoff_ms = listener.start_holdoff_ms
     return Settings(
         identity=loaded.identity,
         members=tuple(_member(node) for node in loaded.cluster.nodes if node.nodeid is not None),
         lease_us=lease_ms * MS,
-        slack_us=slack_ms * MS,
+        slack_us=slack * MS,
         heartbeat_us=listener.heartbeat_ms * MS,
-        holdoff_us=(lease_ms + slack_ms + 1000 if holdoff_ms is None else holdoff_ms) * MS,
+        holdoff_us=(lease_ms + slack + 1000 if holdoff_ms is None else holdoff_ms) * MS,
         failback=listener.failback or read_only,
         failback_delay_us=listener.failback_delay_s * SECOND,
         address=listener.cloud_ip is not None,

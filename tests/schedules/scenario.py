@@ -95,7 +95,8 @@ def build(
     nftables = script.options.get("nftables") != "none"
     template = settings_of(schedule._replace(failback=script.options.get("failback") == "on", nftables=nftables))
     if "slack" in script.options:
-        template = template._replace(slack_us=script.number("slack", 200) * 1000)
+        slack_us = script.number("slack", 200) * 1000
+        template = template._replace(slack_us=slack_us, holdoff_us=template.lease_us + slack_us + SECOND)
     template = template._replace(
         failback_delay_us=script.number("failback_delay", 60) * SECOND,
         address=script.options.get("address") != "none",

@@ -9,6 +9,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.conf.rules.corolistener import slack_ms
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
 from coroctl.decision.settings import Fencing, Settings
@@ -147,13 +148,13 @@ def judged(schedule: Schedule, cluster: Cluster) -> tuple[Result, Cluster]:
 
 
 def settings_of(schedule: Schedule) -> Settings:
-    """Return settings with the schedule's times, and slack for the ticket, the kernel and two clocks: at least 200 ms.
+    """Return settings with the schedule's times, and the daemon's slack: for the ticket, the kernel and two clocks.
 
     Without nftables the address's lifetime takes the ticket's place: whole seconds, and the kernel's delay after them.
     """
     lease = schedule.lease_ms * MS
-    late = 100 * MS if schedule.nftables else SECOND + SWEEP_US[1]
-    slack = max(200 * MS, 20 * MS + late + int(0.0101 * (lease + late)))
+    late = SECOND + SWEEP_US[1]
+    slack = slack_ms(schedule.lease_ms) * MS if schedule.nftables else 20 * MS + late + int(0.0101 * (lease + late))
     return Settings(
         Identity(1, ""),
         (),

@@ -35,5 +35,13 @@ def test_with_all_rules_the_directed_scenario_is_harmless(name: str) -> None:
     assert not violations
 
 
+@pytest.mark.parametrize(
+    ("name", "promise"), [("short-lease-commit-is-late", "P1"), ("short-lease-kill-takes-its-time", "P1b")]
+)
+def test_a_slack_below_ticket_and_guard_is_noticed(name, promise):
+    violations, _ = play(parse((FOLDER / name / "commands").read_text() + "cluster slack=80"))
+    assert [violation.promise for violation in violations] == [promise]
+
+
 def test_production_runs_all_rules() -> None:
     assert all(NO_MUTATION)

@@ -25,6 +25,11 @@ def slack_needed_ms(lease_ms: int) -> int:
     return TICKET_MS + GRANULARITY_MS + ceil(round(drifted, 6))
 
 
+def slack_ms(lease_ms: int) -> int:
+    """Return how many ms a promise outlasts its lease: a quarter of it, up to SLACK_MS, but no less than needed."""
+    return max(min(SLACK_MS, lease_ms // 4), slack_needed_ms(lease_ms))
+
+
 def _cloud_ip(subject: Subject) -> IPv4Address | None:
     found = address(subject.cluster.listener.cloud_ip or "")
     return found if isinstance(found, IPv4Address) else None
@@ -121,7 +126,7 @@ def _timing_line(subject: Subject) -> int:
 def _holdoff(subject: Subject) -> Iterator[Remark]:
     """After a start, a voter must not vote again before the promises of its previous run have expired."""
     listener = subject.cluster.listener
-    promise = listener.lease_ms + SLACK_MS
+    promise = listener.lease_ms + min(slack_ms(listener.lease_ms), SLACK_MS)
     if listener.start_holdoff_ms is not None and listener.start_holdoff_ms < promise:
         message = f"start_holdoff_ms {listener.start_holdoff_ms} is shorter than a promise ({promise} ms)"
         yield error(subject.line("corolistener.start_holdoff_ms"), message, f"leave it out ({promise + 1000})")
