@@ -10,6 +10,7 @@ import contextlib
 import errno
 import secrets
 import signal
+import threading
 import time
 from typing import TYPE_CHECKING, Any
 
@@ -27,10 +28,12 @@ from coroctl.daemon.facts import facts_of, fenced_by, warnings_of
 from coroctl.daemon.file_in_force import FileInForce
 from coroctl.daemon.inventory.vm_service import VmService
 from coroctl.daemon.master_steps import Master
+from coroctl.daemon.netlink.kernel_threads import NFTABLES
 from coroctl.daemon.node_config import master_config_of
 from coroctl.daemon.node_info.node_info import NodeInfo
 from coroctl.daemon.peers.peer_network import PeerNetwork
 from coroctl.daemon.peers.tcp_protocol import About, Question, Reply
+from coroctl.daemon.realtime import DAEMON_PRIORITY, Realtime
 from coroctl.daemon.reporter import Reporter
 from coroctl.daemon.service.client_probe import ClientProbe
 from coroctl.daemon.service.supervisors import GuardLink, Systemd, SystemdProbe
@@ -93,6 +96,7 @@ class Daemon:
         note = self.reporter.note
         self._systemd = Systemd()
         self._systemd_probe = SystemdProbe()
+        self._realtime = Realtime(DAEMON_PRIORITY, lambda: note(Level.INFO, "realtime-paused"))
 
         # corosync, its file, and the other nodes
         self._corosync = Corosync(self.loop, self._heard_corosync)
@@ -216,6 +220,9 @@ class Daemon:
         await self._sockets.start()
         for group in self._sockets.missing_groups:
             self.reporter.note(Level.WARNING, "no-group", group=group, text="only root can use its socket")
+        if why := self._realtime.start():
+            self.reporter.note(Level.NOTICE, "no-realtime", why=why)
+        NFTABLES.begin(threading.get_native_id, self._realtime.add)  # That thread renews the dead-man switch.
         self._systemd.ready()
         self.vm_service.core_loop.reach()
 
@@ -232,6 +239,7 @@ class Daemon:
 
     async def _end(self) -> None:
         """Close every part, each one before the parts that it depends on."""
+        self._realtime.stop()
         self.core_loop.close()
         self._corosync.stop()
         self._tasks.cancel()
@@ -282,6 +290,7 @@ class Daemon:
             self.master.configure(config)
 
     def _stepped(self, state: State) -> None:
+        self._realtime.review()
         if (source := (state.files, state.disk.wanted)) != self._contacts_from:
             self._contacts_from = source
             self.peer_network.keep(contacts(state))

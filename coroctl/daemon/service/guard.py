@@ -2,8 +2,8 @@
 
 It is a process of its own (``python3 -IS guard.py watch``), beside the daemon and not below it. It reads the run file,
 waits until the lease in it has ended, and then kills the daemon, kills the service and removes the address. Of
-coroctl it uses only that file. It calls the kernel directly, and systemd only for what the kernel does not know. The
-daemon kills the service with the same functions.
+coroctl it uses only that file and realtime.py. It calls the kernel directly, and systemd only for what the kernel does
+not know. The daemon kills the service with the same functions.
 
     guard.py watch [FOLDER [UNIT]]        guard until ended; UNIT is the daemon's
     guard.py clean [FOLDER [UNIT]]        once: act if the lease has ended, else leave everything as it is
@@ -99,6 +99,11 @@ def may_start(folder: str, _daemon: str = DAEMON) -> int:
 
 def watch(folder: str, daemon: str = DAEMON) -> int:
     """Guard for ever. The daemon wakes the guard through its socket, but only the run file counts."""
+    from coroctl.daemon.realtime import GUARD_PRIORITY, Realtime
+
+    realtime = Realtime(GUARD_PRIORITY)
+    if refused := realtime.start():
+        print(f"guard: the host refuses {refused}", file=sys.stderr, flush=True)
     listener = _listen(f"{folder}/{SOCKET}")
     known = read(folder)
     ended = _acted_upon(folder)
@@ -113,6 +118,7 @@ def watch(folder: str, daemon: str = DAEMON) -> int:
         if time.monotonic() - pinged >= _IDLE_S:
             pinged = time.monotonic()
             _notify_systemd("WATCHDOG=1")
+        realtime.review()
         _wait(listener, known, ended)
 
 
@@ -251,12 +257,15 @@ def _run(words: Sequence[str], until: float, units: Sequence[str] = ()) -> str:
     """Return a program's output; nothing if it fails or is late. If it is slow, keep killing the units' processes."""
     import subprocess
 
+    from coroctl.daemon.realtime import share_nice_value
+
     began, quiet = time.monotonic(), subprocess.DEVNULL
     environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C"}
     try:
         child = subprocess.Popen(words, stdin=quiet, stdout=subprocess.PIPE, stderr=quiet, env=environment)
     except OSError:  # it does not exist, or memory is short
         return ""
+    share_nice_value(child.pid)
     with child:
         while time.monotonic() < until:
             try:
@@ -406,4 +415,5 @@ def main(words: list[str]) -> int:
 
 
 if __name__ == "__main__":
+    sys.path.append(os.path.realpath(f"{__file__}/../../../.."))  # -IS leaves coroctl out
     sys.exit(main(sys.argv[1:]))

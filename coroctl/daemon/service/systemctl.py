@@ -10,6 +10,7 @@ import asyncio
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.daemon.realtime import share_nice_value
 from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
@@ -144,6 +145,7 @@ async def run(*words: str, timeout_s: float | None) -> tuple[int, str]:
         )
     except OSError as error:
         raise ServiceError(f"systemctl cannot be run: {error.strerror}") from None
+    share_nice_value(process.pid)
     try:
         async with asyncio.timeout(timeout_s):
             output, _ = await process.communicate()

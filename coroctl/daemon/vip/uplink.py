@@ -10,6 +10,7 @@ import os
 import signal
 from typing import TYPE_CHECKING
 
+from coroctl.daemon.realtime import share_nice_value
 from coroctl.decision import events
 
 if TYPE_CHECKING:
@@ -84,6 +85,7 @@ class Uplink:
             )  # fmt: skip
         except OSError:
             return False
+        share_nice_value(process.pid)
         answered = False
         try:
             assert process.stdout is not None

@@ -216,6 +216,19 @@ def test_nothing_of_a_frozen_master_outlives_its_lease(master: Served) -> None:
     master.lab.until(lambda: master.pid(DAEMON) not in {daemon, ""}, 60, "systemd to restart the daemon")
 
 
+@pytest.mark.parametrize(("unit", "priorities"), [(DAEMON, ["1", "1"]), (GUARD, ["2"])])
+def test_only_the_lease_loop_the_dead_mans_thread_and_the_guard_are_real_time(master, unit, priorities):
+    if master.lab.ask(master.name, "chrt", "--rr", "1", "true").returncode:
+        pytest.skip("this host refuses real-time priority")
+    pid = master.pid(unit)
+
+    def real_time():
+        return master.tell("ps", "-L", "-o", "rtprio=", "-p", pid, "--ppid", pid).replace("-", "").split()
+
+    master.lab.until(lambda: real_time() == priorities, 60, "real-time priority, which a busy start pauses")
+    assert not re.search(r"VmLck:\s+0 kB", master.tell("cat", f"/proc/{pid}/status"))
+
+
 def test_the_guard_is_back_at_once_and_disturbs_nobody(master: Served) -> None:
     guard, others = master.pid(GUARD), (master.pid(DAEMON), master.pid(MANAGER))
     master.tell("systemctl", "kill", "--signal=KILL", GUARD)
