@@ -12,14 +12,9 @@ import json
 import os
 import sys
 import time
-from functools import partial
 from typing import TYPE_CHECKING
 
-from coroctl.control.change import ChangeClient
-from coroctl.control.client import Client
-from coroctl.sources.history.read import DAY_S, read_story
-from coroctl.sources.live import Watch
-from coroctl.sources.logs.known_logs import choose_log
+from coroctl.sources.local import LocalCluster
 from coroctl.tui.app import Console
 from coroctl.tui.profile import Profile
 from coroctl_widgets import Band
@@ -82,13 +77,7 @@ async def serve(console: Console, pilot: Pilot[None]) -> None:
 async def main() -> None:
     """One console."""
     os.environ["COLORTERM"] = "truecolor"
-    console = Console(
-        Watch(),
-        choose_log(),
-        operator=ChangeClient(Client()),
-        profile=Profile(theme=sys.argv[3]),
-        remember=partial(read_story, DAY_S),
-    )
+    console = Console(LocalCluster(), profile=Profile(theme=sys.argv[3]))
     async with console.run_test(size=(int(sys.argv[1]), int(sys.argv[2]))) as pilot:
         while console.screen.query_one(Band).value.word != sys.argv[4]:
             await pilot.pause(0.05)

@@ -11,11 +11,8 @@ import asyncio
 import json
 import sys
 import time
-from functools import partial
 
-from coroctl.sources.history.read import DAY_S, read_story
-from coroctl.sources.live import Watch
-from coroctl.sources.logs.known_logs import choose_log
+from coroctl.sources.local import LocalCluster
 from coroctl.tui.app import Console
 
 DEADLINE_S, LOOK_S = 15.0, 0.05
@@ -28,7 +25,7 @@ def text(console: Console) -> str:
 
 async def main() -> None:
     """One walk."""
-    console = Console(Watch(), choose_log(), remember=partial(read_story, DAY_S))
+    console = Console(LocalCluster(), read_only=True)
     async with console.run_test(size=(int(sys.argv[1]), int(sys.argv[2]))) as pilot:
         for line in sys.stdin:
             keys, _, words = line.strip().partition(";")

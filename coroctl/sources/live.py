@@ -44,7 +44,7 @@ class Watch:
     def __init__(self, conf: str = CONF, client: Client | None = None) -> None:
         self._conf = conf
         self._listening = Listening(client)
-        self._service = ManagerReader()
+        self._manager = ManagerReader()
         self._publish: Callable[[Update], object] = lambda _update: None
         self._latest: Update | None = None
         self._asking_since: float | None = None
@@ -119,13 +119,13 @@ class Watch:
             changed = self._listening.take()
             if session.take_changes() or known is None or not session.still_counts(known):
                 known = _keep_links(session.read(), known)
-                self._say(known)
+                self._emit(known)
                 self._links_at = 0.0
             elif changed:
-                self._say(known)
+                self._emit(known)
             if time.monotonic() >= self._links_at:
                 self._links_at = time.monotonic() + LINKS_S
-                self._say(session.with_links(known))
+                self._emit(session.with_links(known))
         except CorosyncBusy:
             return  # a ring is forming; the next change or the next second brings an answer
         finally:
@@ -143,8 +143,8 @@ class Watch:
             error = answer
         return from_file(self._conf, *explain(error))
 
-    def _say(self, snapshot: Snapshot) -> None:
-        known = self._service.add_to(with_configuration(self._listening.apply(snapshot), self._conf))
+    def _emit(self, snapshot: Snapshot) -> None:
+        known = self._manager.add_to(with_configuration(self._listening.apply(snapshot), self._conf))
         self._latest = Update(known, time.monotonic())
         if not self._stopping.is_set():
             self._publish(self._latest)
@@ -155,7 +155,7 @@ class Watch:
         while not self._stopping.is_set():
             self._listening.take()
             if base is not None:
-                self._say(base)
+                self._emit(base)
             left = deadline - time.monotonic()
             if left <= 0:
                 return

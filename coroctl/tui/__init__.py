@@ -1,1 +1,1 @@
-"""The console: the application, its screens and their texts. It gets its data from a feed and from logs."""
+"""The console: the application, its screens and their texts. All its data comes from one `ClusterAccess`."""

@@ -1,4 +1,4 @@
-"""Connect the console's data (a feed of snapshots) to its screens."""
+"""Connect a cluster to the console's screens."""
 
 from __future__ import annotations
 
@@ -15,9 +15,7 @@ from textual.screen import ModalScreen
 
 from coroctl.changes import IN_CONSOLE
 from coroctl.errors import CoroctlError
-from coroctl.model import Source, label, named
-from coroctl.sources.corolistener.vms import vm_list
-from coroctl.sources.logs.known_logs import known_logs
+from coroctl.model import label, named
 from coroctl.sources.snapshot_diff import Change, Level
 from coroctl.tui.bell import Bell
 from coroctl.tui.messages import ActionEnded, Opened, ShellWanted, Stepped, Wanted
@@ -26,7 +24,7 @@ from coroctl.tui.screens.choice import Choice, ChoiceScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import ActingScreen, Page, key_of, name_of
 from coroctl.tui.terminal_app import PLAIN, TerminalApp
-from coroctl.tui.view import Current, screen_of_node
+from coroctl.tui.view import Current
 from coroctl_widgets import Note, Tone
 
 if TYPE_CHECKING:
@@ -35,11 +33,10 @@ if TYPE_CHECKING:
     from coroctl.alarms import NextStep
     from coroctl.changes import ChangeKind
     from coroctl.model import NodeId
-    from coroctl.sources.corolistener.vms import VmList
-    from coroctl.sources.feed import Feed, Update
+    from coroctl.sources.access import ClusterAccess
+    from coroctl.sources.feed import Update
     from coroctl.sources.history.values import Story
     from coroctl.tui.profile import Profile
-    from coroctl.tui.screens.change_dialog import Operator
     from coroctl.tui.view import View
 
 TICK_S = 1.0
@@ -66,30 +63,23 @@ class Console(TerminalApp):
 
     def __init__(
         self,
-        feed: Feed,
-        log: str,
+        cluster: ClusterAccess,
         notices: Iterable[str] = (),
         clock: Callable[[], float] = time.time,
-        operator: Operator | None = None,
         profile: Profile = PLAIN,
-        read_vms: Callable[[], VmList] = vm_list,
-        remember: Callable[[Story | None], Story] | None = None,
+        *,
+        read_only: bool = False,
     ) -> None:
-        """`log`: the path of the log that is shown first. Without an `operator` the console offers no actions. `clock`
-        returns the time in seconds since 1970. `read_vms` returns the list of VMs, and `remember` what the nodes have
-        recorded (`read_story`); both run on threads."""
+        """`notices` are the first events. `clock` returns the time in seconds since 1970."""
         super().__init__(profile)
+        self.cluster = cluster
+        self._acts = not read_only
         self._bell = Bell()
-        self._operator = operator
-        self._read_vms = read_vms
-        self._feed = feed
-        self._log_path = log
         self._waiting: deque[Update] = deque(maxlen=WAITING)
         told = (*((Level.WARNING, one) for one in profile.problems), *((Level.INFO, one) for one in notices))
         notes = [Change(level, text) for level, text in told]
         self._current = Current(clock, (profile.name, profile.colour), notes)
-        self._overview = Overview(self._current.history, clock(), read_vms=self._read_vms, actions=operator is not None)
-        self._remember = remember
+        self._overview = Overview(cluster, self._current.history, clock(), actions=self._acts)
         self._ended, self._changed = threading.Event(), threading.Event()
         """`_changed`: something has happened, which the nodes have recorded by now."""
 
@@ -100,16 +90,13 @@ class Console(TerminalApp):
 
     def _begin(self) -> None:
         """Start the sources after the first frame, so that a slow one cannot delay it."""
-        self._feed.start(self._publish)
-        if self._remember is not None:
-            threading.Thread(target=self._recall, args=(self._remember,), name="reads the past", daemon=True).start()
-        else:
-            self._current.recall(None, "nothing is recorded here")
+        self.cluster.start(self._publish)
+        threading.Thread(target=self._recall, name="reads the history", daemon=True).start()
 
     def on_unmount(self) -> None:
         self._ended.set()
         self._changed.set()
-        self._feed.stop()
+        self.cluster.stop()
 
     def _publish(self, update: Update) -> None:
         """Queue an update, on the feed's thread. The event loop is blocked while the terminal does not read."""
@@ -184,12 +171,11 @@ class Console(TerminalApp):
         module = import_module(f"coroctl.tui.screens.{'vms' if place == 'machines' else place}")
         match place:
             case "log":
-                known = known_logs()
-                if self._log_path not in {one.path for one in known}:  # a demo's log has nothing to do with this host's
-                    known = ()
-                screen = module.LogScreen(self._log_path, known, view, self._current.clock)
+                screen = module.LogScreen(view, self.cluster, self._current.clock())
             case "machines":
-                screen = module.VmsScreen(view, self._read_vms, actions=self._operator is not None)
+                screen = module.VmsScreen(view, self.cluster, actions=self._acts)
+            case "configuration":
+                screen = module.ConfigurationScreen(view, self.cluster)
             case _:
                 screen = module.SCREEN(view)
         assert isinstance(screen, Page)
@@ -239,30 +225,26 @@ class Console(TerminalApp):
             self._open_node(message.node)
 
     def _open_node(self, node: NodeId) -> None:
-        self.push_screen(screen_of_node(node, self._current.view, actions=self._operator is not None))
+        from coroctl.tui.screens.node import NodeScreen
+
+        self.push_screen(NodeScreen(node, self._current.view, self.cluster, actions=self._acts))
 
     @on(ShellWanted)
     def open_shell(self, message: ShellWanted) -> None:
         """Run ssh to a node in this terminal, or say why that cannot work."""
-        node, snapshot = message.node, self._current.view.snapshot if self._current.view else None
-        name = label(node)
-        if snapshot is None or snapshot.source is Source.SIMULATION:
-            self.tell(Note(f"{name} is simulated: nobody can log in there", Tone.WARN))
-        elif node.nodeid == snapshot.local:
-            self.tell(Note(f"you are on {name} already", Tone.WARN))
-        elif not node.address:
-            self.tell(Note(f"the address of {name} is not known", Tone.WARN))
-        else:
-            try:
-                self.log_in(node.address)
-            except (OSError, SuspendNotSupported) as error:
-                self.tell(Note(f"ssh to {name} cannot be started: {error}", Tone.BAD))
+        assert self._current.view is not None
+        try:
+            self.log_in(self.cluster.shell_command(self._current.view.snapshot, message.node))
+        except CoroctlError as error:
+            self.tell(Note(str(error), Tone.WARN))
+        except (OSError, SuspendNotSupported) as error:
+            self.tell(Note(f"cannot start ssh to {label(message.node)}: {error}", Tone.BAD))
 
     @on(Wanted)
     def open_action(self, message: Wanted) -> None:
         """Open the dialog of an action, or the menu of actions if none was chosen yet."""
         screen = self.screen
-        if self._operator is None or screen.is_modal:
+        if not self._acts or screen.is_modal:
             return
         if message.action is not None:
             self._act(message, message.action)
@@ -281,8 +263,7 @@ class Console(TerminalApp):
     def _act(self, wanted: Wanted, action: ChangeKind) -> None:
         view = self._current.view
         names = {node.nodeid: label(node) for node in view.snapshot.nodes} if view else {}
-        if self._operator is not None:
-            self.push_screen(ActionScreen(self._operator, wanted, action, names))
+        self.push_screen(ActionScreen(self.cluster, wanted, action, names))
 
     @on(ActionEnded)
     def show_end(self, message: ActionEnded) -> None:
@@ -302,7 +283,7 @@ class Console(TerminalApp):
         view = self._current.view
         node = view.snapshot.node(step.node) if view else None
         action = next((one for one in IN_CONSOLE if one.command == step.opens), None)
-        if node is not None and action is not None and self._operator is not None:
+        if node is not None and action is not None and self._acts:
             self.post_message(Wanted(action, node.nodeid, label(node), node.prio))
         elif node is not None and (action is not None or step.opens == "node"):
             self.post_message(Opened(node.nodeid))
@@ -312,7 +293,7 @@ class Console(TerminalApp):
             self.action_open(step.opens)
 
     def _tick(self) -> None:
-        latest = self._feed.latest()
+        latest = self.cluster.latest()
         if latest is None:
             return
         age = time.monotonic() - latest.at
@@ -326,13 +307,13 @@ class Console(TerminalApp):
         for screen in self._others():
             screen.show_age(view)
 
-    def _recall(self, remember: Callable[[Story | None], Story]) -> None:
+    def _recall(self) -> None:
         """Read what the nodes have recorded: at the start, after every change, and when there are new samples."""
         story: Story | None = None
         while not self._ended.is_set():
             self._changed.clear()
             try:
-                story = remember(story)
+                story = self.cluster.history(story)
                 self.call_later(self._show_past, story)
             except CoroctlError as error:
                 self.call_later(self._show_past, None, str(error))

@@ -89,12 +89,12 @@ class TerminalApp(App[None]):
         if isinstance(self._driver, BackpressureDriver):
             self._driver.name_window(neutral(title))
 
-    def log_in(self, address: str) -> None:
+    def log_in(self, command: list[str]) -> None:
         """Give the terminal to ssh until that ends. Raises OSError or SuspendNotSupported if it cannot begin."""
         before = signal.signal(signal.SIGINT, lambda *_: None)  # Ctrl-C is meant for ssh
         try:
             with self.suspend():
-                if subprocess.run(["ssh", "--", address], check=False).returncode == SSH_FAILED:
+                if subprocess.run(command, check=False).returncode == SSH_FAILED:
                     input("Enter leads back to coroctl. ")  # so that one can read what ssh says
         finally:
             signal.signal(signal.SIGINT, before)

@@ -1,14 +1,13 @@
-"""The cluster's state as all screens get it (`View`), and functions that import and create the screens."""
+"""The cluster's state as all screens get it (`View`)."""
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.alarms import alarms, judge
 from coroctl.alarms.samples import LinkSamples
 from coroctl.catalogue import reasons
-from coroctl.model import Source, label
+from coroctl.model import label
 from coroctl.sources.history.values import Happening, History
 from coroctl.sources.snapshot_diff import changes
 
@@ -16,12 +15,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from coroctl.alarms import Alarm, ClusterVerdict
-    from coroctl.model import NodeId, Snapshot
+    from coroctl.model import Snapshot
     from coroctl.sources.feed import Update
     from coroctl.sources.history.values import Story
-    from coroctl.sources.host.types import Host
     from coroctl.sources.snapshot_diff import Change
-    from coroctl.tui.screens.page import Page
 
 KEPT = 1000
 """The number of events that this console remembers having seen."""
@@ -93,37 +90,3 @@ def shortened(snapshot: Snapshot) -> Snapshot:
         if node.cause is not None and node.cause.code in reasons.ROWS:
             nodes[place] = node._replace(reason=reasons.sentence(*node.cause, labels))
     return snapshot._replace(nodes=tuple(nodes))
-
-
-def nodes_with_logs(view: View | None) -> tuple[dict[NodeId, str], NodeId | None]:
-    """Return the labels of the nodes whose logs corolistener can fetch, and the ID of this node."""
-    if view is None or view.snapshot.mastership is None or view.snapshot.source is Source.SIMULATION:
-        return {}, None
-    nodes = (node for node in view.snapshot.nodes if node.heard_ms is not None)
-    return {node.nodeid: label(node) for node in nodes}, view.snapshot.local
-
-
-def screen_of_node(node: NodeId, view: View | None, *, actions: bool) -> Page:
-    """Create the screen of one node. `actions`: whether the screen offers actions.
-
-    The screen shows the host's load if this is the local node, or if a corolistener runs here that can ask for it.
-    """
-    from coroctl.tui.screens.node import NodeScreen
-
-    look = _look_at(node, view.snapshot) if view is not None else None
-    return NodeScreen(node, view, look, actions=actions)
-
-
-def _look_at(node: NodeId, snapshot: Snapshot) -> Callable[[], Host] | None:
-    if snapshot.source is Source.SIMULATION:
-        return None
-    if node == snapshot.local:
-        from coroctl.sources.host.local import HostReader, units
-
-        own = snapshot.node(node)
-        return HostReader(own.addresses if own else (), units(snapshot)).read
-    if snapshot.mastership is None:
-        return None
-    from coroctl.sources.host.types import host_of
-
-    return partial(host_of, node)

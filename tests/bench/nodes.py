@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.model import Load, Node, NodeId, Quorum, Reachability, Snapshot, Source
 from coroctl.sources.feed import Update
-from coroctl.tui.app import Console
 from tests.alarms.build import WELL, link, node
 from tests.bench.console_probe import QUIET_S, SETTLE_S, OnAPty
+from tests.tui.feeds import console_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -111,7 +111,7 @@ def table() -> list[Row]:
 def main() -> int:
     """Print the rows, or be what is measured."""
     if sys.argv[1:] == ["console"]:
-        Console(Many(), "nowhere.log").run()
+        console_of(Many(), "nowhere.log").run()
         return 0
     for row in table():
         print(f"| {' | '.join(row)} |")

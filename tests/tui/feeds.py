@@ -3,22 +3,35 @@
 from __future__ import annotations
 
 import json
+import os
 import time
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from coroctl.control.client import Client
 from coroctl.model import NodeId
+from coroctl.sources.access import Log
 from coroctl.sources.feed import Update
-from coroctl.sources.history.read import tell
+from coroctl.sources.history.read import DAY_S, read_story, tell
 from coroctl.sources.history.values import Past, Record
+from coroctl.sources.local import LocalCluster
+from coroctl.sources.logs.known_logs import open_log
+from coroctl.tui.app import Console
+from coroctl.tui.terminal_app import PLAIN
 from tests.alarms.build import NOW
 from tests.sources.stored import from_json
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
+
+    from textual.pilot import Pilot
 
     from coroctl.model import Snapshot
+    from coroctl.sources.corolistener.vms import VmList
+    from coroctl.sources.feed import Feed
     from coroctl.sources.history.values import Story
+    from coroctl.tui.profile import Profile
 
 
 def remembered(_known: Story | None = None) -> Story:
@@ -78,3 +91,51 @@ class ByHand:
     def fall_silent(self, snapshot: Snapshot, age: float) -> None:
         """From now on `latest` says this, and nobody is told."""
         self._latest = Aged(snapshot, age)
+
+
+class FakeCluster(LocalCluster):
+    """The local cluster without a daemon, with the parts that a test replaces."""
+
+    def __init__(
+        self,
+        feed: Feed,
+        log: str,
+        operator: Any = None,
+        read_vms: Callable[[], VmList] | None = None,
+        remember: Callable[[Story | None], Story] | None = None,
+    ) -> None:
+        super().__init__("/nonexistent", Client("/nonexistent"))
+        os.close(self._wake_read)
+        os.close(self._wake_write)
+        self.feed = feed
+        self.start, self.stop, self.latest = feed.start, feed.stop, feed.latest
+        self.known_logs = [("corosync", log)]
+        if operator is not None:
+            self.preflight, self.carry_out = operator.preflight, operator.carry_out
+        self.vm_list = read_vms or self.vm_list
+        self.history = remember or partial(read_story, DAY_S, client=self._client)
+
+    def logs(self, snapshot: Snapshot | None) -> list[Log]:
+        """Not the logs of this host."""
+        fetched = [one for one in super().logs(snapshot) if one.whose != "this node"]
+        return [Log(name, "this node", path, open_log) for name, path in self.known_logs] + fetched
+
+
+def console_of(
+    feed: Feed,
+    log: str,
+    notices: Iterable[str] = (),
+    clock: Callable[[], float] = time.time,
+    profile: Profile = PLAIN,
+    **parts: Any,
+) -> Console:
+    """A console on a `FakeCluster`; without an operator it is read-only."""
+    return Console(FakeCluster(feed, log, **parts), notices, clock, profile, read_only=parts.get("operator") is None)
+
+
+async def shows(pilot: Pilot[None], words: str) -> None:
+    """Wait until the screen has these words."""
+    end = time.monotonic() + 20
+    while words not in (text := "\n".join(strip.text for strip in pilot.app.screen._compositor.render_strips())):
+        assert time.monotonic() < end, text
+        await pilot.pause(0.01)

@@ -14,7 +14,7 @@ from coroctl.control.client import Denied
 from coroctl.control.config_progress import NodeReport
 from coroctl.control.operations import OperationRequest
 from coroctl.control.preflight import PreflightResult, Seen
-from coroctl.model import NodeId, NodeStatus, Role, Source
+from coroctl.model import NodeId, NodeStatus, Role
 from coroctl.tui.app import Console
 from coroctl.tui.presenters.change_dialog import HOPELESS, end_note, preflight_dialog, report_dialog, running_dialog
 from coroctl.tui.screens.change_dialog import ActionScreen
@@ -26,7 +26,7 @@ from coroctl.tui.screens.page import ActingScreen
 from coroctl_widgets import Band, ConfirmDialog, LiveTable, Note, Tone
 from tests.alarms.build import NOW, SERVED, THREE, changed
 from tests.alarms.build import WELL as SERVING
-from tests.tui.feeds import ByHand, recorded
+from tests.tui.feeds import ByHand, console_of, recorded
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -118,7 +118,7 @@ class Stand:
 
     def console(self, *, read_only: bool = False) -> Console:
         operator = None if read_only else self.operator
-        return Console(self.feed, self.log, clock=lambda: NOW, operator=operator)
+        return console_of(self.feed, self.log, clock=lambda: NOW, operator=operator)
 
     async def show(self, pilot: Pilot[None]) -> None:
         """The recorded cluster, the cursor on node2."""
@@ -571,10 +571,7 @@ async def test_where_nobody_can_log_in_that_is_said(stand: Stand) -> None:
         await stand.show(pilot)
         stand.feed.say(SERVING)
         await pilot.press("home", "t")
-        await until(pilot, lambda: noted(pilot) == "▸ you are on n1 already")
-        stand.feed.say(SERVING._replace(source=Source.SIMULATION))
-        await pilot.press("down", "t")
-        await until(pilot, lambda: noted(pilot) == "▸ n2 is simulated: nobody can log in there")
+        await until(pilot, lambda: noted(pilot) == "▸ you are already on n1")
 
 
 async def test_the_next_step_is_one_key_away(stand: Stand) -> None:

@@ -18,7 +18,7 @@ from textual._compositor import CompositorUpdate
 from coroctl.tui.app import Console
 from coroctl.tui.terminal.frame_diff import CLEAR, FrameDiff
 from tests.tui import gallery
-from tests.tui.feeds import ByHand
+from tests.tui.feeds import ByHand, console_of
 from tests.tui.fleets import VM_LIST
 from tests.tui.test_actions import FakeOperator
 from tests.tui.test_gallery import CLUSTER, place
@@ -127,7 +127,7 @@ async def test_every_screen_comes_whole_and_for_a_third(place: Path, monkeypatch
 
     monkeypatch.setattr(Console, "_display", display)
     feed = ByHand()
-    console = Console(feed, "corosync.log", operator=FakeOperator(), read_vms=lambda: VM_LIST)
+    console = console_of(feed, "corosync.log", operator=FakeOperator(), read_vms=lambda: VM_LIST)
     async with console.run_test(size=size) as pilot:
         while feed.publish is None:
             await pilot.pause()

@@ -13,7 +13,7 @@ from coroctl.tui.app import WAITING, Console
 from coroctl.tui.presenters import overview
 from coroctl_widgets import Band, LiveTable
 from tests.alarms.build import NOW
-from tests.tui.feeds import ByHand, recorded
+from tests.tui.feeds import ByHand, console_of, recorded
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -50,12 +50,12 @@ def feed() -> ByHand:
 
 @pytest.fixture
 def console(feed: ByHand, log: str) -> Console:
-    return Console(feed, log, ["a picture for a test"], clock=lambda: NOW)
+    return console_of(feed, log, ["a picture for a test"], clock=lambda: NOW)
 
 
 async def settle(pilot: Pilot[None]) -> None:
     """Until the console has begun."""
-    feed = pilot.app._feed  # type: ignore[attr-defined]
+    feed = pilot.app.cluster.feed  # type: ignore[attr-defined]
     while feed.publish is None:
         await pilot.pause()
 

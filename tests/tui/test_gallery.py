@@ -14,15 +14,12 @@ from typing import TYPE_CHECKING
 import pytest
 
 from coroctl.model import Configuration, NodeId
-from coroctl.sources.config.shown_files import File
-from coroctl.sources.logs.known_logs import KnownLog
-from coroctl.tui import app
-from coroctl.tui.app import Console
+from coroctl.sources.access import LoadedFile
 from coroctl.tui.profile import Profile
 from tests.alarms.build import NOW, ONE, TWO, changed
 from tests.logfile.files import corosync_log
 from tests.tui import gallery
-from tests.tui.feeds import ByHand, remembered
+from tests.tui.feeds import ByHand, console_of, remembered
 from tests.tui.fleets import VM_LIST, VM_SUMMARY
 from tests.tui.screens.test_configuration import CONF
 from tests.tui.test_actions import FakeOperator
@@ -30,6 +27,8 @@ from tests.tui.test_screens import BROKEN, MACHINE
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+
+    from coroctl.tui.app import Console
 
 KEPT = Path(__file__).parent / "gallery"
 DARK = Profile(theme="dark")
@@ -45,7 +44,7 @@ WALKS = [
     ("80x24-unknown", Profile(), True),
 ]
 DIGEST = sha256(CONF.encode()).hexdigest()
-THERE = File(CONF.replace("prio: 100", "prio: 50").replace("    token: 1000000000\n", "").encode(), 8)
+THERE = LoadedFile(CONF.replace("prio: 100", "prio: 50").replace("    token: 1000000000\n", "").encode(), 8)
 """What the other nodes have loaded."""
 CLUSTER = changed(
     TWO,
@@ -60,12 +59,11 @@ def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     with monkeypatch.context() as patch:
         patch.chdir(tmp_path)
         patch.setattr("coroctl.sources.host.local.HostReader.read", lambda _reader: MACHINE)
-        patch.setattr("coroctl.sources.host.types.host_of", lambda _node: MACHINE)
+        patch.setattr("coroctl.sources.host.types.host_of", lambda _node, _client: MACHINE)
         patch.setattr("coroctl.tui.screens.node.LOOK_S", 3600)
         patch.setattr("coroctl.tui.screens.vms.LOOK_S", 3600)
-        patch.setattr("coroctl.tui.screens.config_diff.loaded_by", lambda _node: THERE)
+        patch.setattr("coroctl.sources.config.shown_files.loaded_by", lambda _node, _client: THERE)
         patch.setattr("coroctl.sources.config.shown_files.local_facts", lambda: None)
-        patch.setattr(app, "known_logs", lambda: (KnownLog("corosync", "corosync.log"),))
         corosync_log(tmp_path / "corosync.log", 40)
         (tmp_path / "corosync.conf").write_text(CONF)
         yield tmp_path
@@ -89,7 +87,7 @@ async def test_walk(
         monkeypatch.setenv("COLORTERM", "truecolor")
     width, height = map(int, walk.partition("-")[0].split("x"))
     feed, operator = ByHand(), FakeOperator() if acts else None
-    console = Console(
+    console = console_of(
         feed,
         "corosync.log",
         clock=lambda: NOW,
@@ -129,7 +127,7 @@ async def test_walk(
 @pytest.mark.parametrize("count", [3, 16, 64])
 async def test_nothing_is_driven_off_the_overview(size: tuple[int, int], count: int, place: Path) -> None:
     feed = ByHand()
-    console = Console(feed, "corosync.log", operator=FakeOperator())
+    console = console_of(feed, "corosync.log", operator=FakeOperator())
     nodes = tuple(BROKEN.nodes[number % 3]._replace(nodeid=NodeId(number + 1)) for number in range(count))
     async with console.run_test(size=size) as pilot:
         while feed.publish is None:

@@ -17,7 +17,7 @@ from coroctl.tui.screens.links import Links
 from coroctl.tui.screens.overview import Overview
 from coroctl_widgets import Band, Keys, KeyTable, LiveTable
 from tests.alarms.build import NOW, THREE, WELL, changed
-from tests.tui.feeds import ByHand
+from tests.tui.feeds import ByHand, console_of
 from tests.tui.test_screens import Compare, Stage
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 def staged(profile: Profile) -> Stage:
     feed = ByHand()
-    return Stage(Console(feed, "nowhere.log", clock=lambda: NOW, profile=profile), feed)
+    return Stage(console_of(feed, "nowhere.log", clock=lambda: NOW, profile=profile), feed)
 
 
 def test_picture_of_production(snap_compare: Compare, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -11,14 +11,13 @@ from coroctl.alarms.links import reachability
 from coroctl.control.client import Silent
 from coroctl.model import Load, MissingData, NodeStatus, Snapshot
 from coroctl.sources.host.types import Disk, Host, Service, Traffic
-from coroctl.tui.app import Console
 from coroctl.tui.screens.alarms import Alarms
 from coroctl.tui.screens.links import Links
 from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl_widgets import Band, LiveTable, Notes
 from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed, link, with_reachability
-from tests.tui.feeds import ByHand
+from tests.tui.feeds import ByHand, console_of
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -27,6 +26,7 @@ if TYPE_CHECKING:
     from textual.pilot import Pilot
 
     from coroctl.model import NodeId
+    from coroctl.tui.app import Console
 
 SIZES = [(80, 24), (120, 40), (200, 60)]
 SLOW = (link(0, THREE, 40_000), link(1, THREE)._replace(connected=False, downs=3))
@@ -87,10 +87,10 @@ def stage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Stage:
     """No log, and a machine that is always the same."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("coroctl.sources.host.local.HostReader.read", lambda _reader: MACHINE)
-    monkeypatch.setattr("coroctl.sources.host.types.host_of", lambda _node: MACHINE)
+    monkeypatch.setattr("coroctl.sources.host.types.host_of", lambda _node, _client: MACHINE)
     monkeypatch.setattr("coroctl.tui.screens.node.LOOK_S", 3600)
     feed = ByHand()
-    return Stage(Console(feed, "corosync.log", clock=lambda: NOW), feed)
+    return Stage(console_of(feed, "corosync.log", clock=lambda: NOW), feed)
 
 
 def text(console: Console) -> str:
@@ -196,7 +196,7 @@ async def test_the_machines_of_all_nodes(stage: Stage, monkeypatch: pytest.Monke
             assert any("/var/log 95% of 100.0 GiB FULL" in line for line in shown)
             await pilot.press("escape")
 
-        def unknown(node: NodeId) -> Host:
+        def unknown(node: NodeId, _client: object) -> Host:
             raise Silent(f"node {node} is deaf")
 
         monkeypatch.setattr("coroctl.sources.host.types.host_of", unknown)
@@ -210,7 +210,7 @@ async def test_the_machines_of_all_nodes(stage: Stage, monkeypatch: pytest.Monke
 async def test_of_a_node_that_has_died_nothing_old_is_shown(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     gone = ""
 
-    def host(_node: NodeId) -> Host:
+    def host(_node: NodeId, _client: object) -> Host:
         if gone:
             raise Silent(gone)
         return MACHINE
@@ -234,7 +234,7 @@ async def test_without_corolistener_only_this_node_is_looked_at(stage: Stage) ->
     async with stage.console.run_test(size=(120, 40)) as pilot:
         await stage.show(pilot, BARE, "G", "enter")
         assert lines(stage.console, "machine") == []
-        assert "not known from here" in lines(stage.console, "services")[0]
+        assert "not available from here" in lines(stage.console, "services")[0]
 
 
 def test_picture_of_loads(snap_compare: Compare, stage: Stage) -> None:

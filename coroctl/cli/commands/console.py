@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-from functools import partial
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -35,18 +34,11 @@ def open_console(notices: list[str], *, read_only: bool) -> int:
 
     gc.disable()  # the imports make next to no garbage, and looking for it takes time
     from coroctl.cli import user_config
-    from coroctl.control.change import ChangeClient
-    from coroctl.control.client import Client
-    from coroctl.sources.history.read import DAY_S, read_story
-    from coroctl.sources.live import Watch
-    from coroctl.sources.logs.known_logs import choose_log
+    from coroctl.sources.local import LocalCluster
     from coroctl.tui.app import Console
 
     liked = user_config.load(user_config.path())
-    operator = None if read_only or liked.read_only else ChangeClient(Client())
-    console = Console(
-        Watch(), choose_log(), notices, operator=operator, profile=profile(liked), remember=partial(read_story, DAY_S)
-    )
+    console = Console(LocalCluster(), notices, profile=profile(liked), read_only=read_only or liked.read_only)
     gc.freeze()
     gc.enable()
     console.run()

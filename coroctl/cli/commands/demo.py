@@ -48,7 +48,8 @@ def _simulated() -> int:
     from coroctl.cli import user_config
     from coroctl.cli.commands.console import profile
     from coroctl.cli.node_list import lines
-    from coroctl.sources.simulated import Simulated, still
+    from coroctl.sources.simulated import still
+    from coroctl.sources.simulated_cluster import SimulatedCluster
     from coroctl.tui.app import Console
 
     if not is_terminal():
@@ -62,9 +63,7 @@ def _simulated() -> int:
         "it tells a story; config.toml makes the console read-only" if liked.read_only else story,
     )
     with NamedTemporaryFile("w", buffering=1, prefix="simulated-cluster-", suffix=".log") as log:
-        simulated = Simulated(log=log.write)
-        operator = None if liked.read_only else simulated
-        console = Console(simulated, log.name, notices, operator=operator, profile=told, read_vms=simulated.vm_list)
+        console = Console(SimulatedCluster(log), notices, profile=told, read_only=liked.read_only)
         console.run()
     return console.return_code or 0
 

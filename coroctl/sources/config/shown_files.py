@@ -3,25 +3,19 @@
 from __future__ import annotations
 
 from hashlib import sha256
-from typing import NamedTuple
+from typing import TYPE_CHECKING
 
 from coroctl.conf.files import load
-from coroctl.conf.findings import Finding
 from coroctl.conf.lint import lint
-from coroctl.conf.scanner import Line, scan
+from coroctl.conf.scanner import scan
 from coroctl.control.client import Client, ProtocolError
 from coroctl.errors import ConfigError
 from coroctl.model import NodeId
+from coroctl.sources.access import LoadedFile, Reading
 from coroctl.sources.config.host_addresses import local_facts
 
-
-class Reading(NamedTuple):
-    file: str
-    lines: tuple[Line, ...] = ()
-    findings: tuple[Finding, ...] = ()
-    sha256: str = ""
-    reason: str = ""
-    """Why the file could not be read; empty if it could."""
+if TYPE_CHECKING:
+    from coroctl.conf.findings import LocalFacts
 
 
 def read(file: str) -> Reading:
@@ -29,21 +23,19 @@ def read(file: str) -> Reading:
     try:
         data = load(file)
     except ConfigError as error:
-        return Reading(file, reason=str(error))
-    return Reading(file, scan(data), lint(data, file, local_facts()), sha256(data).hexdigest())
+        return Reading(reason=str(error))
+    return checked(data, file, local_facts())
 
 
-class File(NamedTuple):
-    """A configuration file as the node has loaded it."""
-
-    data: bytes
-    version: int
+def checked(data: bytes, file: str, facts: LocalFacts | None = None) -> Reading:
+    """Run lint on a file's content. `facts`: about the host that the file is for."""
+    return Reading(data, scan(data), lint(data, file, facts), sha256(data).hexdigest())
 
 
-def loaded_by(node: NodeId, client: Client | None = None) -> File:
+def loaded_by(node: NodeId, client: Client) -> LoadedFile:
     """Ask the node's corolistener for its file. Blocks. Raises CoroctlError with the reason if there is no answer."""
-    answer = (client or Client()).conf(node)
+    answer = client.conf(node)
     try:
-        return File(answer["text"].encode("utf-8", "surrogateescape"), int(answer["version"]))
+        return LoadedFile(answer["text"].encode("utf-8", "surrogateescape"), int(answer["version"]))
     except (KeyError, TypeError, ValueError, AttributeError):
-        raise ProtocolError("corolistener hands the file out in a way that this coroctl does not know") from None
+        raise ProtocolError("corolistener sent the file in a format that this coroctl does not support") from None

@@ -48,13 +48,13 @@ class VmList(NamedTuple):
     """Whether there is an inventory, as new as the master's was when the master first heard of this daemon."""
 
 
-def vm_list(client: Client | None = None) -> VmList:
+def vm_list(client: Client) -> VmList:
     """Return the VMs as they are now. Raises CoroctlError with the reason if they are not known."""
-    answer = (client or Client()).vms()
+    answer = client.vms()
     try:
         return from_json(answer)
     except (KeyError, TypeError, ValueError, AttributeError):
-        raise ProtocolError("corolistener tells of VMs in a way that this coroctl does not know") from None
+        raise ProtocolError("corolistener sent its VMs in a format that this coroctl does not support") from None
 
 
 def from_json(answer: Json) -> VmList:

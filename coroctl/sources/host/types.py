@@ -56,7 +56,7 @@ class Host(NamedTuple):
 
 
 def from_json(data: Json) -> Host:
-    """Return the host that a corolistener tells. Raises KeyError, TypeError or ValueError for malformed data."""
+    """Return the host that a corolistener reports. Raises KeyError, TypeError or ValueError for malformed data."""
     known = {name: data[name] for name in Host._fields}
     return Host(
         **{
@@ -68,10 +68,10 @@ def from_json(data: Json) -> Host:
     )
 
 
-def host_of(node: NodeId, client: Client | None = None) -> Host:
+def host_of(node: NodeId, client: Client) -> Host:
     """Ask the node's corolistener for its host. Blocks. Raises CoroctlError with the reason if it is not available."""
-    answer = (client or Client()).host(node)
+    answer = client.host(node)
     try:
         return from_json(answer)
     except (KeyError, TypeError, ValueError, AttributeError):
-        raise ProtocolError("its corolistener tells of its host in a way that this coroctl does not know") from None
+        raise ProtocolError("corolistener sent host data in a format that this coroctl does not support") from None

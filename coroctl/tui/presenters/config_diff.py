@@ -36,7 +36,7 @@ class Compared(NamedTuple):
 def compared(before: Side, after: Side) -> Compared:
     """Return the lines that only `after` has (+), and those that only `before` has (-)."""
     if same(before.data, after.data):
-        equal = Note("the two files are the same, byte for byte", Tone.GOOD)
+        equal = Note("the two files are identical", Tone.GOOD)
         return Compared((equal, Note(before.name, Tone.DIM), Note(after.name, Tone.DIM)))
     names = Note(f"- {before.name}", Tone.BAD), Note(f"+ {after.name}", Tone.GOOD)
     found = unified(before.data, after.data, before.name, after.name)[_HEAD:]

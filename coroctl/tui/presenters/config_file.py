@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from coroctl.conf.findings import Finding
     from coroctl.conf.scanner import Line
     from coroctl.model import Configuration, Node, Snapshot
-    from coroctl.sources.config.shown_files import Reading
+    from coroctl.sources.access import Reading
 
 DIGITS = 12
 """Digits of a hash that are shown: as many as `coroctl conf history` shows."""

@@ -214,5 +214,5 @@ def silence(node: Node | None) -> str:
 
 def elsewhere(node: Node) -> tuple[Note, ...]:
     """Say that the other node's host is unknown, because no corolistener reports it."""
-    text = f"services and load of {label(node)} are not known from here: no corolistener tells them"
+    text = f"Services and load of {label(node)} are not available from here"
     return (line("host", text, Tone.DIM),)

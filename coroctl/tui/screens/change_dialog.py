@@ -6,7 +6,7 @@ The node's ID, or the VM's name, is fixed when the action is chosen, even if the
 from __future__ import annotations
 
 import threading
-from typing import TYPE_CHECKING, ClassVar, Final, Protocol
+from typing import TYPE_CHECKING, ClassVar, Final
 
 from textual import on
 
@@ -27,23 +27,12 @@ if TYPE_CHECKING:
     from coroctl.control.change import Report, Step
     from coroctl.control.preflight import PreflightResult
     from coroctl.model import NodeId
+    from coroctl.sources.access import ClusterAccess
     from coroctl.tui.messages import Wanted
     from coroctl_widgets import ConfirmContent
 
 
 _NOBODY: Final[Mapping[NodeId, str]] = {}
-
-
-class Operator(Protocol):
-    """Runs preflights and actions. All methods block."""
-
-    def preflight(self, operation: OperationRequest) -> PreflightResult:
-        """Return the checks and the effects of the change, without making it. Raises CoroctlError."""
-
-    def carry_out(
-        self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object]
-    ) -> Report:
-        """Carry out the change. `on_step` is called with each step, on the calling thread."""
 
 
 class ActionScreen(ModalPage[None]):
@@ -52,12 +41,12 @@ class ActionScreen(ModalPage[None]):
     FORMER_KEYS: ClassVar[Mapping[str, str]] = {"next": "down", "previous": "up"}
 
     def __init__(
-        self, operator: Operator, wanted: Wanted, action: ChangeKind, names: Mapping[NodeId, str] = _NOBODY
+        self, cluster: ClusterAccess, wanted: Wanted, action: ChangeKind, names: Mapping[NodeId, str] = _NOBODY
     ) -> None:
         """`names`: of all nodes, as the console shows them."""
         super().__init__()
         self._names = names
-        self._operator = operator
+        self._cluster = cluster
         self._action = action
         self._lacks_value = "value" in action.arguments
         self._lacks_node = "node" in action.arguments and not wanted.node
@@ -145,7 +134,7 @@ class ActionScreen(ModalPage[None]):
 
         def work() -> None:
             try:
-                self.call_later(self._show_outlook, operation, self._operator.preflight(operation))
+                self.call_later(self._show_outlook, operation, self._cluster.preflight(operation))
             except CoroctlError as error:
                 self.call_later(self._show_failure, str(error))
 
@@ -157,7 +146,7 @@ class ActionScreen(ModalPage[None]):
         app = self.app
 
         def work() -> None:
-            report = self._operator.carry_out(operation, preflight, lambda step: self.call_later(self._show_step, step))
+            report = self._cluster.carry_out(operation, preflight, lambda step: self.call_later(self._show_step, step))
             self.call_later(self._show_report, report)
             # The application tells the end, since this dialog may be closed by now.
             self._note = None

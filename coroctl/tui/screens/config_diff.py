@@ -7,10 +7,8 @@ from typing import TYPE_CHECKING, ClassVar
 
 from textual.binding import Binding
 
-from coroctl.conf.files import load
 from coroctl.errors import CoroctlError
 from coroctl.model import named
-from coroctl.sources.config.shown_files import loaded_by
 from coroctl.tui.presenters import node as node_facts
 from coroctl.tui.presenters.config_diff import Compared, Side, compared
 from coroctl.tui.screens.page import Page
@@ -21,6 +19,7 @@ if TYPE_CHECKING:
     from textual.binding import BindingType
 
     from coroctl.model import NodeId
+    from coroctl.sources.access import ClusterAccess
     from coroctl.tui.view import View
 
 
@@ -29,10 +28,11 @@ class Difference(Page):
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("d", "leave", "Back", show=False, id="differences")]
 
-    def __init__(self, node: NodeId, view: View) -> None:
+    def __init__(self, node: NodeId, view: View, cluster: ClusterAccess) -> None:
         """`view` must have this node's configuration."""
         super().__init__(view)
         self._node = node
+        self._cluster = cluster
         self._compared = view
         self._notes = Notes(id="differing")
         self._annotated_text = AnnotatedText(empty=f"asking the corolistener of {self._called} ...", id="lines")
@@ -71,6 +71,8 @@ class Difference(Page):
         """Read both files and compare them. Blocks: on corolistener and on the disk."""
         local = self._compared.snapshot.configuration
         assert local is not None
-        there = loaded_by(self._node)
+        here, there = self._cluster.configuration(local.file), self._cluster.loaded_file(self._node)
+        if here.reason:
+            raise CoroctlError(here.reason)
         after = Side(f"{self._called}: version {there.version}, as loaded there", there.data)
-        return compared(Side(f"{local.file} of this node", load(local.file)), after)
+        return compared(Side(f"{local.file} of this node", here.data), after)

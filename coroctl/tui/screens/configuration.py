@@ -9,7 +9,6 @@ from textual import on
 from textual.binding import Binding
 
 from coroctl.model import NodeId
-from coroctl.sources.config.shown_files import Reading, read
 from coroctl.tui.presenters import config_file, overview
 from coroctl.tui.screens.config_diff import Difference
 from coroctl.tui.screens.page import Page
@@ -20,6 +19,7 @@ if TYPE_CHECKING:
     from textual.binding import BindingType
 
     from coroctl.model import Configuration
+    from coroctl.sources.access import ClusterAccess, Reading
     from coroctl.tui.view import View
 
 
@@ -36,8 +36,9 @@ class ConfigurationScreen(Page):
     ConfigurationScreen #nodes { height: 4; max-height: 30%; }
     """
 
-    def __init__(self, view: View | None) -> None:
+    def __init__(self, view: View | None, cluster: ClusterAccess) -> None:
         super().__init__(view)
+        self._cluster = cluster
         self._known: Configuration | None = None
         self._reading: Reading | None = None
         self._nodes_table = LiveTable(config_file.COLUMNS, empty="asking corosync ...", id="nodes")
@@ -69,7 +70,7 @@ class ConfigurationScreen(Page):
         self._summary.show_lines(config_file.summary(snapshot, self._reading))
 
     async def _read(self, known: Configuration) -> None:
-        reading = await asyncio.to_thread(read, known.file)
+        reading = await asyncio.to_thread(self._cluster.configuration, known.file)
         self._reading = reading
         self._file.set_lines(config_file.lines(reading), reading.reason or "the file is empty")
         if self._view is not None:
@@ -79,11 +80,8 @@ class ConfigurationScreen(Page):
         """Compare the file of the node under the cursor with this node's."""
         key, view = self._nodes_table.cursor_key, self._view
         if key is not None and view is not None and view.snapshot.configuration is not None:
-            self.app.push_screen(Difference(NodeId(int(key)), view))
+            self.app.push_screen(Difference(NodeId(int(key)), view, self._cluster))
 
     @on(LiveTable.RowSelected, "#nodes")
     def compare_node(self) -> None:
         self.action_difference()
-
-
-SCREEN = ConfigurationScreen

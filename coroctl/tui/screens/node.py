@@ -15,11 +15,10 @@ from coroctl.tui.screens.page import NodeActing, key_of, name_of
 from coroctl_widgets import Cell, Column, Heading, LiveTable, Note, Notes, Row, Tone
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from textual.app import ComposeResult
 
     from coroctl.model import Node, NodeId
+    from coroctl.sources.access import ClusterAccess
     from coroctl.sources.host.types import Host
     from coroctl.tui.view import View
 
@@ -41,13 +40,10 @@ class NodeScreen(NodeActing):
     #warnings, #services, #machine, #host { display: none; }
     """
 
-    def __init__(
-        self, node: NodeId, view: View | None, look: Callable[[], Host] | None = None, *, actions: bool = False
-    ) -> None:
-        """`look` returns the host's state, and is called on a thread. None: the state is not available."""
+    def __init__(self, node: NodeId, view: View | None, cluster: ClusterAccess, *, actions: bool = False) -> None:
         super().__init__(view, actions=actions)
         self._node = node
-        self._look = look
+        self._look = cluster.host_reader(view.snapshot, node) if view else None
         self._past: deque[Host] = deque(maxlen=60)
         self._standing = Notes(id="standing")
         self._facts = Notes(id="facts")

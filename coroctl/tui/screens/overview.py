@@ -18,12 +18,13 @@ from coroctl_widgets import Heading, LiveTable, NodeMap, Note, TimeLines, Tone
 from coroctl_widgets.band import Form
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Mapping
 
     from textual.app import ComposeResult
     from textual.binding import BindingType
 
     from coroctl.model import Node
+    from coroctl.sources.access import ClusterAccess
     from coroctl.sources.corolistener.vms import VmList
     from coroctl.sources.history.values import History
     from coroctl.tui.view import View
@@ -53,15 +54,8 @@ class Overview(NodeActing):
     #guests { width: 40; margin-left: 3; }
     """
 
-    def __init__(
-        self,
-        past: History,
-        now: float,
-        *,
-        read_vms: Callable[[], VmList],
-        actions: bool = False,
-    ) -> None:
-        """`past`: what is known `now`, before the first view. `read_vms` returns the VMs, and is called on a thread."""
+    def __init__(self, cluster: ClusterAccess, past: History, now: float, *, actions: bool = False) -> None:
+        """`past`: the events that are known at the time `now`, before the first view."""
         super().__init__(None, actions=actions)
         self._nodes_title = Heading("Nodes", id="nodes-title")
         self._map = NodeMap(id="map")
@@ -80,7 +74,7 @@ class Overview(NodeActing):
         self._vms = LiveTable(vms.BRIEF, id="vms")
         for one in (self._also, self._links, self._events, self._vms):
             one.can_focus = False
-        self._read_vms = read_vms
+        self._read_vms = cluster.vm_list
         self.vm_list: VmList | None = None
         """The VMs, as last seen here; None if they are not known."""
 

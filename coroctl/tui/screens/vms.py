@@ -15,12 +15,11 @@ from coroctl.tui.screens.page import ActingScreen, bindings
 from coroctl_widgets import Heading, LiveTable, Notes
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from textual.app import ComposeResult
     from textual.binding import BindingType
 
     from coroctl.changes import ChangeKind
+    from coroctl.sources.access import ClusterAccess
     from coroctl.sources.corolistener.vms import VmList, VmView
     from coroctl.tui.view import View
 
@@ -43,10 +42,9 @@ class VmsScreen(ActingScreen):
     #machines { height: 1fr; min-height: 3; }
     """
 
-    def __init__(self, view: View | None, look: Callable[[], VmList], *, actions: bool = False) -> None:
-        """`look` returns the list of VMs, and is called on a thread."""
+    def __init__(self, view: View | None, cluster: ClusterAccess, *, actions: bool = False) -> None:
         super().__init__(view, actions=actions)
-        self._look = look
+        self._look = cluster.vm_list
         self._vms: VmList | None = None
         self._trouble = ""
         self._title = Heading("VMs")

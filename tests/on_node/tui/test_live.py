@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from coroctl.conf.document import Document
 from coroctl.model import Availability, NodeStatus
 from coroctl.sources.live import Watch
+from coroctl.sources.local import LocalCluster
 from coroctl.tui.app import Console
 from coroctl_widgets import Band, LiveTable
 from tests.on_node import corosync_control as control
@@ -120,7 +121,7 @@ def state(console: Console) -> str:
 
 async def test_the_screen_follows() -> None:
     """The nodes have priorities, and no corolistener runs: so who serves is not known, and that is a risk."""
-    console = Console(Watch(), "/var/log/corosync/corosync.log")
+    console = Console(LocalCluster(), read_only=True)
     async with console.run_test(size=(120, 40)) as pilot:
         await shows(pilot, lambda app: state(app) == "AT RISK")
         with control.frozen():

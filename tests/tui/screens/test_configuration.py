@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING
 import pytest
 from textual.geometry import Region
 
-from coroctl.control.client import Client
 from coroctl.model import Configuration, Snapshot
 from coroctl.sources.config.shown_files import read
 from coroctl.tui.presenters import config_file
@@ -185,11 +184,10 @@ def test_differences_of_files_that_are_none() -> None:
     found = compared(Side("here", CONF.encode()), Side("n2", b"junk\xff {\n"))
     assert "settings cannot be compared: n2:1" in found.notes[-1].text
     assert any(span.text.startswith("+junk") for line in found.lines for span in line.spans)
-    assert "the same" in compared(Side("here", b"\xff"), Side("n2", b"\xff")).notes[0].text
+    assert "identical" in compared(Side("here", b"\xff"), Side("n2", b"\xff")).notes[0].text
 
 
-async def test_a_file_that_cannot_be_had(stage: Stage, cluster: Snapshot, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("coroctl.sources.config.shown_files.Client", lambda: Client("/nonexistent"))
+async def test_a_file_that_cannot_be_had(stage: Stage, cluster: Snapshot) -> None:
     async with stage.console.run_test(size=(100, 30)) as pilot:
         await stage.show(pilot, cluster, "c", "tab", "down", "enter")
         assert [type(screen) for screen in pilot.app.screen_stack[-2:]] == [ConfigurationScreen, Difference]

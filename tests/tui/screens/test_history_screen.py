@@ -8,11 +8,10 @@ from typing import TYPE_CHECKING
 from coroctl.control.client import NoDaemon
 from coroctl.model import NodeStatus
 from coroctl.tui import app
-from coroctl.tui.app import Console
 from coroctl.tui.screens.page import Details
 from coroctl_widgets import Band, LiveTable, Notes, TimeLines
 from tests.alarms.build import NOW, THREE, WELL, changed
-from tests.tui.feeds import ByHand, remembered
+from tests.tui.feeds import ByHand, console_of, remembered
 
 if TYPE_CHECKING:
     import pytest
@@ -33,7 +32,7 @@ async def wait_until(pilot: Pilot[None], text: str) -> list[str]:
 
 async def test_a_failover_before_the_console_was_opened_is_told_in_a_sentence() -> None:
     feed = ByHand()
-    console = Console(feed, "nowhere.log", clock=lambda: NOW, remember=remembered)
+    console = console_of(feed, "nowhere.log", clock=lambda: NOW, remember=remembered)
     async with console.run_test(size=(120, 40)) as pilot:
         while feed.publish is None:
             await pilot.pause()
@@ -63,7 +62,7 @@ async def test_nodes_that_take_long_to_tell_hold_nothing_up(monkeypatch: pytest.
         may.wait()
         return remembered(known)
 
-    console = Console(feed, "nowhere.log", clock=lambda: NOW, remember=slowly)
+    console = console_of(feed, "nowhere.log", clock=lambda: NOW, remember=slowly)
     async with console.run_test(size=(80, 24)) as pilot:
         while feed.publish is None or not asked.acquire(blocking=False):
             await pilot.pause()
@@ -81,7 +80,7 @@ async def test_without_corolistener_only_what_was_seen_is_told() -> None:
         raise NoDaemon
 
     feed = ByHand()
-    console = Console(feed, "nowhere.log", clock=lambda: NOW, remember=nobody)
+    console = console_of(feed, "nowhere.log", clock=lambda: NOW, remember=nobody)
     async with console.run_test(size=(80, 24)) as pilot:
         while feed.publish is None or not console._current.history.why:
             await pilot.pause()

@@ -8,17 +8,13 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from coroctl.control.client import Client
-from coroctl.model import Source
-from coroctl.sources.logs.known_logs import KnownLog
-from coroctl.tui import app
-from coroctl.tui.app import Console
 from coroctl.tui.screens.log import LogScreen
 from coroctl.tui.screens.page import Details
 from coroctl_widgets import LogView
 from tests.alarms.build import NOW, WELL
 from tests.daemon.control.control_sockets import serving
 from tests.logfile.files import append, corosync_log
-from tests.tui.feeds import ByHand
+from tests.tui.feeds import ByHand, console_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -27,6 +23,7 @@ if TYPE_CHECKING:
     from textual.pilot import Pilot
 
     from coroctl.model import Snapshot
+    from coroctl.tui.app import Console
 
     Compare = Callable[..., bool]
 
@@ -40,9 +37,9 @@ def console(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Console
         patch.chdir(tmp_path)
         corosync_log(tmp_path / "corosync.log", 500)
         append(tmp_path / "corolistener.log", "2026-11-22T12:00:00.000+00:00 notice node1 7 granted\n")
-        known = (KnownLog("corolistener", "corolistener.log"), KnownLog("corosync", "corosync.log"))
-        patch.setattr(app, "known_logs", lambda: known)
-        yield Console(ByHand(), "corosync.log", clock=lambda: NOW)
+        console = console_of(ByHand(), "corosync.log", clock=lambda: NOW)
+        console.cluster.known_logs.append(("corolistener", "corolistener.log"))
+        yield console
 
 
 async def shows(pilot: Pilot[Any], words: str) -> LogView:
@@ -136,26 +133,16 @@ async def test_lines_are_short_until_somebody_wants_them_raw_or_in_full(console:
         assert isinstance(pilot.app.screen, LogScreen)
 
 
-async def test_a_demo_offers_no_logs_of_this_host(console: Console) -> None:
-    console._log_path = "demo.log"
-    async with console.run_test(size=(80, 24)) as pilot:
-        await cluster(pilot, WELL._replace(source=Source.SIMULATION))
-        await pilot.press("o")
-        await pilot.pause()
-        assert isinstance(pilot.app.screen, LogScreen)
-        assert not {"1", "2", "w"} & set(pilot.app.screen.active_bindings)
-
-
 @pytest.fixture
 def told(console: Console, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Console:
     """Its corolisteners tell logs, at the sockets of `serving`."""
-    monkeypatch.setattr("coroctl.tui.screens.log.Client", lambda: Client(str(tmp_path / "run")))
+    monkeypatch.setattr(console.cluster, "_client", Client(str(tmp_path / "run")))
     return console
 
 
 async def cluster(pilot: Pilot[Any], snapshot: Snapshot = WELL) -> None:
     """The console has seen it."""
-    feed = pilot.app._feed  # type: ignore[attr-defined]
+    feed = pilot.app.cluster.feed  # type: ignore[attr-defined]
     while feed.publish is None:
         await pilot.pause()
     feed.say(snapshot)

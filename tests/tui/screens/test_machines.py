@@ -12,7 +12,6 @@ from coroctl.changes import ChangeKind
 from coroctl.control.client import NoDaemon
 from coroctl.control.operations import OperationRequest
 from coroctl.model import NodeId, VmSummary, Wait
-from coroctl.tui.app import Console
 from coroctl.tui.presenters import vms
 from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
@@ -20,7 +19,7 @@ from coroctl.tui.screens.vms import VmsScreen
 from coroctl.tui.view import View
 from coroctl_widgets import LiveTable, Notes
 from tests.alarms.build import NOW, TWO, WELL
-from tests.tui.feeds import ByHand
+from tests.tui.feeds import ByHand, console_of
 from tests.tui.fleets import VM_LIST, VM_SUMMARY
 from tests.tui.test_actions import PREFLIGHT, FakeOperator, ends, until
 
@@ -43,7 +42,9 @@ class Stand:
         self.feed = ByHand()
         self.operator = FakeOperator(OF_A_MACHINE)
         self.fleet = fleet
-        self.console = Console(self.feed, "corosync.log", operator=self.operator if acts else None, read_vms=self._look)
+        self.console = console_of(
+            self.feed, "corosync.log", operator=self.operator if acts else None, read_vms=self._look
+        )
 
     def _look(self) -> VmList:
         if self.fleet is None:

@@ -1,0 +1,35 @@
+"""Every screen works on the second implementation of `ClusterAccess`, and shows nothing of this host."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.sources.simulated_cluster import SimulatedCluster
+from coroctl.tui.app import Console
+from tests.tui.feeds import shows
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    import pytest
+
+
+async def test_every_screen_of_the_simulated_demo(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("coroctl.sources.simulated.STEP_S", 1.0)  # fewer updates
+    walk = (
+        ((), "MASTER"),
+        (("t",), "node1 is simulated and has no shell"),
+        (("enter",), "Services and load of node1 are not available"),
+        (("escape", "v"), "backup"),
+        (("h",), "simulated nodes keep no event log"),
+        (("c",), "version 1, no errors, no warnings"),
+        (("d",), "the two files are identical"),
+        (("escape", "o"), "simulated.log"),
+    )
+    with (tmp_path / "simulated.log").open("w", buffering=1) as log:
+        console = Console(SimulatedCluster(log))
+        async with console.run_test(size=(200, 40)) as pilot:
+            for keys, words in walk:
+                await pilot.press(*keys)
+                await shows(pilot, words)
+            assert not {"1", "2", "3", "w"} & set(console.screen.active_bindings)
