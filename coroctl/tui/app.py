@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections import deque
+from dataclasses import replace
 from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING
@@ -13,12 +14,13 @@ from textual import on
 from textual.app import SuspendNotSupported
 from textual.screen import ModalScreen
 
-from coroctl.changes import IN_CONSOLE
+from coroctl.changes import IN_CONSOLE, ON_VMS
 from coroctl.errors import CoroctlError
-from coroctl.model import label, named
+from coroctl.model import NodeId, label, named
 from coroctl.sources.snapshot_diff import Change, Level
 from coroctl.tui.bell import Bell
 from coroctl.tui.messages import ActionEnded, Opened, ShellWanted, Stepped, Wanted
+from coroctl.tui.presenters.overview import node_state
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import Choice, ChoiceScreen
 from coroctl.tui.screens.overview import Overview
@@ -32,7 +34,6 @@ if TYPE_CHECKING:
 
     from coroctl.alarms import NextStep
     from coroctl.changes import ChangeKind
-    from coroctl.model import NodeId
     from coroctl.sources.access import ClusterAccess
     from coroctl.sources.feed import Update
     from coroctl.sources.history.values import Story
@@ -192,32 +193,41 @@ class Console(TerminalApp):
         self.push_screen(HelpScreen(self._current.view, [(key, does) for does, key in keys.items()]))
 
     def action_go_to(self) -> None:
-        """Offer every action on what is selected, every screen, node and VM, to be found by a part of its name."""
+        """Open the palette: a search over all actions, screens, nodes and VMs."""
         offers = tuple(self._offers())
 
         def go(place: int | None) -> None:
             if place is not None:
                 offers[place][1]()
 
-        self.push_screen(ChoiceScreen("Go to", [choice for choice, _ in offers], finder=True), go)
+        self.push_screen(ChoiceScreen("Search", [choice for choice, _ in offers], finder=True), go)
 
     def _offers(self) -> Iterator[tuple[Choice, Callable[[], object]]]:
+        """Yield the palette's entries. Among equally good matches, the earlier one wins."""
         screen, view = self.screen, self._current.view
-        if isinstance(screen, ActingScreen) and screen.acts:
-            for action in screen.offers():
-                if (wanted := screen.wanted(action)) is not None:
-                    yield Choice(f"{action.label} {wanted.label}", action.help), partial(self.post_message, wanted)
+        nodes = view.snapshot.nodes if view else ()
+        lists = (one.vm_list for one in reversed(self.screen_stack) if isinstance(one, ActingScreen))
+        vms = next((one.vms for one in lists if one is not None), ())
+        every = [Wanted(action, node.nodeid, label(node), node.prio) for node in nodes for action in IN_CONSOLE]
+        every += [Wanted(action, NodeId(0), vm.name, None, vm.name, vm.node) for vm in vms for action in ON_VMS]
+        selected = [screen.wanted(one) for one in screen.offers()] if isinstance(screen, ActingScreen) else []
+        yield from self._actions(one for one in every if one in selected)
         for place, (name, about) in PLACES.items():
-            yield Choice(name, about), partial(self.action_open, place)
-        for node in view.snapshot.nodes if view else ():
+            if self.check_action("open", (place,)):
+                yield Choice(name, about), partial(self.action_open, place)
+        for node in nodes:
             yield Choice(label(node), f"node {node.nodeid}, {node.address}"), partial(self._open_node, node.nodeid)
-        known = self._overview.vm_list
-        for one in known.vms if known is not None else ():
-            if view is not None and one.node is not None:
-                where = f"VM on {named(view.snapshot, one.node)}"
-                yield Choice(one.name, where), partial(self.action_open, "machines")
+        for vm in vms:
+            if view is not None and vm.node is not None:
+                yield Choice(vm.name, f"VM on {named(view.snapshot, vm.node)}"), partial(self.action_open, "machines")
         yield Choice("Save the screen", "as SVG and as text"), self.action_save
         yield Choice("Quit", "leave the console"), self.exit
+        yield from self._actions(one for one in every if one not in selected)
+
+    def _actions(self, requests: Iterable[Wanted]) -> Iterator[tuple[Choice, Callable[[], object]]]:
+        for one in requests if self._overview.acts else ():
+            assert one.action is not None
+            yield Choice(f"{one.action.label} {one.label}", one.action.help), partial(self._act, one, one.action)
 
     @on(Opened)
     def open_node(self, message: Opened) -> None:
@@ -246,24 +256,29 @@ class Console(TerminalApp):
         screen = self.screen
         if not self._acts or screen.is_modal:
             return
-        if message.action is not None:
+        if not self._overview.acts:
+            self.tell(Note("actions need corolistener, which is not set up in this cluster", Tone.WARN))
+        elif message.action is not None:
             self._act(message, message.action)
         elif isinstance(screen, ActingScreen):
             offers = screen.offers()
             choices = [Choice(one.label, one.help, key_of(screen, name_of(one))) for one in offers]
-            chosen = partial(self._chosen, message, offers)
-            self.push_screen(ChoiceScreen(f"What to do with {message.label}", choices), chosen)
+            self._ask(f"Actions for {message.label}", choices, message, lambda place: self._act(message, offers[place]))
 
-    def _chosen(self, wanted: Wanted, offers: tuple[ChangeKind, ...], place: int | None) -> None:
-        if place is None:
-            self.tell(Note(f"{wanted.label}: nothing was changed"))
-        else:
-            self._act(wanted, offers[place])
+    def _ask(self, title: str, choices: list[Choice], wanted: Wanted, then: Callable[[int], None]) -> None:
+        cancelled = Note(f"{wanted.label}: nothing was changed")
+        self.push_screen(ChoiceScreen(title, choices), lambda at: self.tell(cancelled) if at is None else then(at))
 
     def _act(self, wanted: Wanted, action: ChangeKind) -> None:
-        view = self._current.view
-        names = {node.nodeid: label(node) for node in view.snapshot.nodes} if view else {}
-        self.push_screen(ActionScreen(self.cluster, wanted, action, names))
+        """Open the action's dialog. If a VM is to move, ask for the target node first."""
+        nodes = self._current.view.snapshot.nodes if self._current.view else ()
+        if "node" in action.arguments and not wanted.node:
+            targets = [node for node in nodes if node.nodeid != wanted.runs_on]
+            choices = [Choice(label(node), node_state(node).text) for node in targets]
+            requests = [replace(wanted, node=node.nodeid) for node in targets]
+            self._ask(f"{action.label} {wanted.label} to", choices, wanted, lambda at: self._act(requests[at], action))
+        else:
+            self.push_screen(ActionScreen(self.cluster, wanted, action, {node.nodeid: label(node) for node in nodes}))
 
     @on(ActionEnded)
     def show_end(self, message: ActionEnded) -> None:

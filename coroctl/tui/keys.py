@@ -36,7 +36,7 @@ EVERYWHERE = "everywhere"
 PLACES: Mapping[str, tuple[type[DOMNode], ...]] = {
     EVERYWHERE: (TerminalApp,),
     "overview": (Overview, LiveTable),
-    "node": (NodeScreen, LiveTable),
+    "node": (NodeScreen,),
     "links": (Links, LiveTable),
     "machines": (VmsScreen, LiveTable),
     "alarms": (Alarms, AnnotatedText),

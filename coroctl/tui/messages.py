@@ -52,5 +52,5 @@ class Wanted(Message):
     prio: int | None
     """The node's priority, as the screen shows it."""
     vm: str = ""
-    places: tuple[tuple[NodeId, str], ...] = ()
-    """The nodes that the VM could move to, with their labels."""
+    runs_on: NodeId | None = None
+    """The VM's node. `node` is its target, or 0 while there is none."""

@@ -104,7 +104,7 @@ def test_rotation_while_following(session: Session, path: Path) -> None:
     session.frame()
     path.rename(path.with_suffix(".1"))
     assert session.poll()
-    assert session.frame().reason == "the file has no name any more"
+    assert session.frame().reason == "the file was deleted"
     assert texts(session) == last()
     append(path, "new\n")
     assert session.poll()
@@ -225,3 +225,17 @@ def test_ten_gigabytes_cost_as_little_as_a_page(tmp_path: Path, kind: str) -> No
     tracemalloc.stop()
     session.close()
     assert peak < 10 << 20
+
+
+def test_the_cursor_steps_through_the_log_and_the_window_follows_it(tmp_path: Path) -> None:
+    (tmp_path / "log").write_text("a\nb\nc\n")
+    session = Session(str(tmp_path / "log"))
+    session.height = 2
+    seen = []
+    for by in (1, -1, -1, -1, -1, 1, 1, 1):
+        session.step(by)
+        frame = session.frame()
+        seen.append("".join(row.text.upper() if row.start == frame.found else row.text for row in frame.rows))
+    session.close()
+    assert seen == ["bc", "bC", "Bc", "Ab", "Ab", "aB", "bC", "bc"]
+    assert frame.follows

@@ -79,7 +79,7 @@ async def reach(pilot: Pilot[None], scene: Scene) -> None:
 
 async def whole(pilot: Pilot[None], condition: Callable[[Screen[object]], bool] = lambda _: True) -> None:
     """Wait until the screen is so, and has its keys."""
-    while not condition(pilot.app.screen) or not all(keys.words for keys in pilot.app.screen.query(Keys)):
+    while not condition(pilot.app.screen) or not all(keys.words for keys in pilot.app.screen.query(Keys)[-1:]):
         await pilot.pause()
     await pilot.pause()
 

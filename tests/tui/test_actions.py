@@ -23,10 +23,11 @@ from coroctl.tui.screens.links import Links
 from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import ActingScreen
-from coroctl_widgets import Band, ConfirmDialog, LiveTable, Note, Tone
+from coroctl_widgets import Band, Cell, ConfirmDialog, LiveTable, Note, Row, Tone
+from coroctl_widgets.table.order import best_first
 from tests.alarms.build import NOW, SERVED, THREE, changed
 from tests.alarms.build import WELL as SERVING
-from tests.tui.feeds import ByHand, console_of, recorded
+from tests.tui.feeds import ByHand, console_of, recorded, shows
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -420,6 +421,38 @@ async def test_the_palette_offers_the_actions_on_the_node(stand: Stand) -> None:
         await pilot.press("enter")
         await until(pilot, lambda: isinstance(pilot.app.screen, ActionScreen))
         assert dialog(pilot).sheet.title == "Promote node2"
+
+
+@pytest.mark.parametrize(
+    "screen",
+    [
+        "",
+        "o",
+        *(pytest.param(key, marks=pytest.mark.thorough) for key in ("l", "h", "a", "c", "v", "enter", "question_mark")),
+    ],
+)
+async def test_the_palette_promotes_any_node_from_every_screen(stand: Stand, screen: str) -> None:
+    async with stand.console().run_test(size=(80, 24)) as pilot:
+        await stand.show(pilot)
+        await pilot.press(*screen.split(), "colon", *("prm n3" if screen else "promote node3"), "enter")
+        await ends(pilot, "What will happen")
+    assert stand.operator.looked == [OperationRequest(ChangeKind.PROMOTE, NodeId(3))]
+
+
+async def test_one_escape_closes_the_palette(stand: Stand) -> None:
+    async with stand.console().run_test(size=(80, 24)) as pilot:
+        await stand.show(pilot)
+        await pilot.press("colon", "q")
+        await shows(pilot, "Esc Cancel")
+        await pilot.press("escape")
+        assert isinstance(pilot.app.screen, Overview)
+
+
+def test_the_palette_prefers_whole_words() -> None:
+    rows = [Row(one, (Cell(one),)) for one in ("Promote node10", "Priority node1", "Promote node1", "node1", "Log")]
+    assert [row.key for row in best_first(rows, "promote NODE1")] == ["Promote node1", "Promote node10"]
+    assert best_first(rows, "node1")[0].key == "node1"
+    assert best_first(rows, "") == tuple(rows)
 
 
 # On the screen of a node

@@ -110,7 +110,7 @@ async def test_the_users_key_wins_over_a_default_and_help_and_footer_say_so():
         footer = drawn(pilot.app.screen.query_one(Keys))
         assert "j Links" in footer
         assert "h Alarms" in footer
-        assert "^p Go to" in footer
+        assert "^p Search" in footer
         assert "History" not in footer + drawn(pilot.app.screen.query_one("#past-title"))
         await pilot.press("?")
         listed = drawn(pilot.app.screen.query_one(KeyTable))

@@ -347,7 +347,7 @@ async def test_what_the_owner_does_not_allow_is_not_bound() -> None:
 async def test_nothing_matches() -> None:
     async def act(pilot: Pilot[object], terminal: Terminal) -> None:
         await pilot.press(*"/nobody")
-        assert terminal.lines[1] == "  no row has this"
+        assert terminal.lines[1] == "  no match"
         await pilot.press("escape")
 
     await on_terminal(LiveTable(COLUMNS, SERVERS, arranged=True), act, (60, 10))

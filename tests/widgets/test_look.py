@@ -42,10 +42,12 @@ def test_every_text_can_be_read(ground: Ground) -> None:
     assert not [word for word in TEXTS if contrast(look.style(word), ground) < 4.5]
 
 
-def test_on_an_unknown_ground_only_fills_have_colours() -> None:
-    look = Look(Ground.UNKNOWN, truecolor=True)
-    assert look.style("warn").color is None
-    assert look.style("warn").bold
+@pytest.mark.parametrize("look", [Look(Ground.UNKNOWN, truecolor=True), Look(Ground.LIGHT)])
+def test_unless_the_ground_is_dark_the_terminals_normal_colours_are_used(look: Look) -> None:
+    """Debian 12's tmux does not report its background."""
+    words = ("ok", "votes-ok", "warn", "err", "press", "hold", "strong")
+    names = [getattr(look.style(word).color, "name", None) for word in words]
+    assert names == ["green", "green", "yellow", "red", "cyan", "magenta", None]
     assert look.style("fill-warn").bgcolor is not None
 
 

@@ -28,8 +28,10 @@ class Keys(LineWidget):
     Keys { height: 1; }
     """
 
-    def __init__(self, *, id: str | None = None) -> None:  # noqa: A002 - Textual's name for it
+    def __init__(self, *, only: Sequence[str] = (), id: str | None = None) -> None:  # noqa: A002 - Textual's name
+        """`only`: the IDs of the bindings to list, instead of those with `show`."""
         super().__init__(id=id)
+        self._only = only
         self._shown: tuple[Binding, ...] = ()
 
     @property
@@ -45,9 +47,9 @@ class Keys(LineWidget):
         """Read the bindings again."""
         shown: dict[str, Binding] = {}
         for one in self.screen.active_bindings.values():
-            if one.binding.show and one.enabled:
+            if one.enabled and (one.binding.id in self._only if self._only else one.binding.show):
                 shown.setdefault(one.binding.description, one.binding)
-        # Those of the application lead elsewhere, and are the same on every screen.
+        # The application's keys come last: they are the same on every screen.
         self._shown = tuple(sorted(shown.values(), key=lambda one: one.action.startswith("app.")))
         self.repaint()
 

@@ -138,8 +138,11 @@ class Look:
 
 
 def _on_any_ground(style: Style) -> Style:
-    """Return the style without a colour of text, which could not be read on every ground; a filled one as it is."""
-    return style if style.bgcolor is not None else Style(bold=style.bold, dim=style.dim, reverse=style.reverse)
+    """Return the style with the terminal's normal colour instead of the bright one, and without white text."""
+    if style.color is None or style.bgcolor is not None or style.color.name == "bright_black":
+        return style
+    name = style.color.name.removeprefix("bright_")
+    return Style(color=None if name == "white" else name, bold=style.bold)
 
 
 def signs(term: str, locale: str) -> Mapping[int, str]:

@@ -36,19 +36,6 @@ def value_dialog(action: ChangeKind, name: str, prio: int | None, wrong: str = "
     return ConfirmContent(title(action, name), tuple(remarks), "", Entry("New priority"), "Preview")
 
 
-def place_dialog(
-    action: ChangeKind, name: str, places: Iterable[tuple[NodeId, str]], wrong: str = ""
-) -> ConfirmContent:
-    """Ask for the node that a VM is to move to. `wrong`: the error in the last input."""
-    remarks = [
-        Remark(f"{action.help[0].upper()}{action.help[1:]}."),
-        Remark(", ".join(called for _, called in places), "nodes"),
-    ]
-    if wrong:
-        remarks.append(Remark(wrong, tone=Tone.BAD))
-    return ConfirmContent(title(action, name), tuple(remarks), "", Entry("To which node"), "Preview")
-
-
 def waiting_dialog(action: ChangeKind, name: str) -> ConfirmContent:
     """Say that the daemon is running the preflight."""
     return ConfirmContent(title(action, name), (Remark("corolistener is looking ..."),))

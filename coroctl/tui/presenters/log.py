@@ -1,31 +1,15 @@
-"""Turn lines of logs into what the log screen shows. Pure."""
+"""Turn a log line and its explanation into the screen that shows it in full. Pure."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
-from coroctl.sources.logs.readable import readable
-from coroctl.tui.presenters.times import exact
-from coroctl_widgets import Align, Note, Tone
-from coroctl_widgets.text import fit
+from coroctl_widgets import Note, Tone
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterator
 
-    from coroctl.model import NodeId
     from coroctl.sources.logs.explain import Explanation
-
-LEAST_NAME, MOST_NAME = 5, 16
-"""Cells for the names of nodes."""
-TIME: Final = len("12-31 23:59:59")
-
-
-def brief(line: str, names: Mapping[NodeId, str], now: float) -> str:
-    """Return a line with its time, its node, and a sentence. `names`: those of the nodes."""
-    said = readable(line, names, now)
-    when = "" if said.at is None else exact(said.at, now)
-    width = min(max([LEAST_NAME, *map(len, names.values())]), MOST_NAME)
-    return f"{when:<{TIME}}  {fit(said.who, width, Align.NAME)}  {said.text}"
 
 
 def whole(line: str, found: Explanation | None) -> tuple[Note, ...]:
@@ -39,6 +23,6 @@ def _whole(line: str, found: Explanation | None) -> Iterator[Note]:
         yield Note("")
         yield Note("coroctl has no explanation for this line", Tone.DIM)
         return
-    for title, texts in (("It means", (found.means,)), ("Why", found.causes), ("Next", found.next)):
+    for title, texts in (("Meaning", (found.means,)), ("Causes", found.causes), ("Next", found.next)):
         yield Note("")
         yield from (Note(text, label=" " if place else title) for place, text in enumerate(texts))

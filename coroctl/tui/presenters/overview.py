@@ -110,7 +110,7 @@ def _cells(node: Node, view: View, current: int | None, vms: Mapping[NodeId, int
     return (
         Cell(label(node), Tone.STRONG if node.role is Role.MASTER else Tone.NORMAL),
         _role(node, _manager(snapshot)),
-        Cell("‖ suspended", Tone.WARN) if suspended and node.status is NodeStatus.JOINED else _status(node),
+        Cell("‖ suspended", Tone.WARN) if suspended and node.status is NodeStatus.JOINED else node_state(node),
         Cell(str(vms.get(node.nodeid, 0)) if vms and node.status is NodeStatus.JOINED else "-"),
         Cell("-", Tone.DIM) if node.prio is None else Cell(str(node.prio)),
         _links(node),
@@ -122,7 +122,7 @@ def _cells(node: Node, view: View, current: int | None, vms: Mapping[NodeId, int
     )
 
 
-def _status(node: Node) -> Cell:
+def node_state(node: Node) -> Cell:
     return _STATUS[node.status] if node.fenced_at is None else Cell("○ fenced", Tone.BAD)
 
 

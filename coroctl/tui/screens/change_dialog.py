@@ -49,12 +49,10 @@ class ActionScreen(ModalPage[None]):
         self._cluster = cluster
         self._action = action
         self._lacks_value = "value" in action.arguments
-        self._lacks_node = "node" in action.arguments and not wanted.node
-        self._node = wanted.node
         self._of = wanted.label
         self._prio = wanted.prio
-        self._places = wanted.places
-        self._operation = OperationRequest(action, wanted.node, vm=wanted.vm)
+        words = (wanted.vm, names[wanted.node]) if wanted.vm and wanted.node in names else None
+        self._operation = OperationRequest(action, wanted.node, vm=wanted.vm, words=words)
         self._preflight: PreflightResult | None = None
         self._steps: list[Step] = []
         self._note: Note | None = Note(f"{change_dialog.title(action, wanted.label)}: nothing was changed")
@@ -66,7 +64,7 @@ class ActionScreen(ModalPage[None]):
 
     def on_mount(self) -> None:
         self._dialog.focus()
-        if not (self._lacks_value or self._lacks_node):
+        if not self._lacks_value:
             self._look(self._operation)
 
     @on(ConfirmDialog.Dismissed)
@@ -104,30 +102,17 @@ class ActionScreen(ModalPage[None]):
         return change_dialog.waiting_dialog(self._action, self._of)
 
     def _first(self, wrong: str = "") -> ConfirmContent:
-        """Return the first content: a question if the action needs a node or a value, else a message to wait."""
-        if self._lacks_node:
-            return change_dialog.place_dialog(self._action, self._of, self._places, wrong)
+        """Return the first content: a question if the action needs a value, else a message to wait."""
         if self._lacks_value:
             return change_dialog.value_dialog(self._action, self._of, self._prio, wrong)
         return self._waiting()
 
     def _take(self, typed: str) -> None:
-        if self._lacks_node:
-            self._take_place(typed)
-        elif typed.isascii() and typed.isdigit() and int(typed) <= LARGEST_PRIO:
+        if typed.isascii() and typed.isdigit() and int(typed) <= LARGEST_PRIO:
             self._look(self._operation._replace(value=int(typed)))
         else:
             wrong = f"{typed!r} is no priority: a whole number from 0 to {LARGEST_PRIO} is one"
             self._dialog.show(self._first(wrong))
-
-    def _take_place(self, typed: str) -> None:
-        """Run the preflight for the node with the typed name or, if no node has that name, with the typed ID."""
-        named = [node for node, called in self._places if called == typed]
-        found = named or [node for node, _ in self._places if str(node) == typed]
-        if len(found) == 1:
-            self._look(self._operation._replace(node=found[0], words=(self._operation.vm, typed)))
-        else:
-            self._dialog.show(self._first(f"{'more than one' if found else 'no other'} node is called {typed!r}"))
 
     def _look(self, operation: OperationRequest) -> None:
         self._dialog.show(self._waiting())

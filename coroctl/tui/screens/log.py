@@ -10,9 +10,10 @@ from textual.binding import Binding
 from coroctl.model import label
 from coroctl.sources.logs.explain import explain
 from coroctl.tui.presenters import log
+from coroctl.tui.presenters.log_line import REWORDED, Brief
 from coroctl.tui.screens.choice import Choice, ChoiceScreen
 from coroctl.tui.screens.page import Details, Page
-from coroctl_widgets import LogView
+from coroctl_widgets import Keys, LogView
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -26,34 +27,35 @@ class LogScreen(Page):
     """Shows one of the cluster's logs at a time."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("1", "known('corolistener')", "corolistener", id="corolistener"),
-        Binding("2", "known('corosync')", "corosync", id="corosync"),
-        Binding("3", "known('journal')", "journal", id="journal"),
-        Binding("w", "whose", "Node", id="whose-log"),
+        Binding("1", "known('corolistener')", "corolistener", show=False, id="corolistener"),
+        Binding("2", "known('corosync')", "corosync", show=False, id="corosync"),
+        Binding("3", "known('journal')", "journal", show=False, id="journal"),
+        Binding("w", "whose", "Other nodes", show=False, id="whose-log"),
     ]
     PLACE = "Log"
-    CSS = """
-    LogScreen LogView { margin-top: 1; }
-    """
 
     def __init__(self, view: View | None, cluster: ClusterAccess, now: float) -> None:
         """`now`: in seconds since 1970."""
         super().__init__(view)
-        self._now = now
+        self._brief = Brief(now)
         self._logs = {(one.name, one.whose): one for one in cluster.logs(view.snapshot if view else None)}
         self._chosen = first = next(iter(self._logs.values()))
         self._origins = list(dict.fromkeys(whose for _, whose in self._logs))
-        self._log = LogView(first.path, opened=first.open, explain=_explained, brief=self._brief, id="view")
+        self._log = LogView(
+            first.path, opened=first.open, explain=_explained, brief=self._brief, reworded=REWORDED, id="view"
+        )
 
     def parts(self) -> ComposeResult:
+        yield Keys(only=("corolistener", "corosync", "journal", "whose-log"))
         yield self._log
 
     def on_mount(self) -> None:
         self._log.focus()
 
-    def _brief(self, line: str) -> str:
-        names = {node.nodeid: label(node) for node in self._view.snapshot.nodes} if self._view else {}
-        return log.brief(line, names, self._view.now if self._view else self._now)
+    def show(self, view: View) -> None:
+        super().show(view)
+        self._brief.names = {node.nodeid: label(node) for node in view.snapshot.nodes}
+        self._brief.now = view.now
 
     @on(LogView.LineSelected)
     def open_line(self, message: LogView.LineSelected) -> None:

@@ -11,8 +11,8 @@ from coroctl.errors import CoroctlError
 from coroctl.model import label
 from coroctl.tui.presenters import alarms, links
 from coroctl.tui.presenters import node as node_facts
-from coroctl.tui.screens.page import NodeActing, key_of, name_of
-from coroctl_widgets import Cell, Column, Heading, LiveTable, Note, Notes, Row, Tone
+from coroctl.tui.screens.page import NodeActing
+from coroctl_widgets import Heading, LiveTable, Note, Notes, Tone
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -27,7 +27,6 @@ LOOK_S = 2.0
 
 A read takes 20 ms, on a thread of this process or on the other node.
 """
-CAN = (Column("key", "", 3), Column("label", "", 14), Column("help", "", 20, grow=1))
 
 
 class NodeScreen(NodeActing):
@@ -53,8 +52,7 @@ class NodeScreen(NodeActing):
         self._host = Heading("Host", id="host")
         self._services = Notes(id="services")
         self._machine = Notes(id="machine")
-        self._can = LiveTable(CAN, id="can")
-        self._can.can_focus = False
+        self._links.can_focus = False
 
     def parts(self) -> ComposeResult:
         with VerticalScroll(id="page"):
@@ -67,9 +65,6 @@ class NodeScreen(NodeActing):
             yield self._machine
             yield Heading("In the cluster")
             yield self._facts
-            if self.acts:
-                yield Heading("What you can do")
-                yield self._can
 
     def chosen(self) -> Node | None:
         """Return the screen's node, or None if it is not in the configuration any more."""
@@ -81,7 +76,7 @@ class NodeScreen(NodeActing):
         return label(node) if node else f"node {self._node}"
 
     def on_mount(self) -> None:
-        self._links.focus(scroll_visible=False)
+        self.query_one("#page").focus()
         if self._look is not None:
             self.read_often(LOOK_S, self._look, self._show_host)
 
@@ -99,13 +94,6 @@ class NodeScreen(NodeActing):
         self._show_links(view, node)
         if self._look is None:
             self._show_services(node_facts.elsewhere(node))
-        keys = ((key_of(self, name_of(one)), one) for one in self.offers())
-        can = [(key, one.label, one.help) for key, one in keys]
-        can.append((key_of(self, "ssh"), "Log in", "a shell on this node, by ssh; its end leads back"))
-        self._can.set_rows(
-            Row(does, (Cell(key, Tone.PRESS), Cell(does), Cell(about, Tone.DIM))) for key, does, about in can
-        )
-        self._can.styles.height = self._can.needed
 
     def _show_links(self, view: View, node: Node) -> None:
         """Show all links if the node is the local one, else those between the local node and this one."""

@@ -75,8 +75,6 @@ class Overview(NodeActing):
         for one in (self._also, self._links, self._events, self._vms):
             one.can_focus = False
         self._read_vms = cluster.vm_list
-        self.vm_list: VmList | None = None
-        """The VMs, as last seen here; None if they are not known."""
 
     def parts(self) -> ComposeResult:
         yield self._nodes_title

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from textual.screen import Screen
 
     from coroctl.model import Node
+    from coroctl.sources.corolistener.vms import VmList
     from coroctl.tui.view import View
 
 T = TypeVar("T")
@@ -62,7 +63,7 @@ class Page(UserKeysScreen[None]):
         Binding("c", "app.open('configuration')", "Config", id="configuration"),
         Binding("x", "app.next_step", "Next step", show=False, id="next-step"),
         Binding("tab", "app.focus_next", "Next part", show=False, id="next-part"),
-        Binding("colon,ctrl+p", "app.go_to", "Go to", id="palette"),
+        Binding("colon,ctrl+p", "app.go_to", "Search", id="palette"),
         Binding("question_mark", "app.help", "Help", key_display="?", id="help"),
     ]
 
@@ -209,6 +210,8 @@ class ActingScreen(Page):
         """Without `actions` the screen has no keys for actions, no menu, and no help about them."""
         super().__init__(view)
         self._actions = actions
+        self.vm_list: VmList | None = None
+        """The VMs, as this screen last read them."""
 
     @property
     def acts(self) -> bool:
@@ -224,7 +227,7 @@ class ActingScreen(Page):
         """Return the actions that make sense for what is selected."""
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        return self.acts or super().check_action(action, parameters)
+        return self._actions or super().check_action(action, parameters)
 
     def action_act(self, value: str) -> None:
         self._want(ChangeKind(value))
@@ -253,7 +256,7 @@ class NodeActing(ActingScreen):
 
     BINDINGS: ClassVar[list[BindingType]] = [
         *bindings(IN_CONSOLE),
-        Binding("t", "shell", "Log in by ssh", show=False, id="ssh"),
+        Binding("t", "shell", "Log in with ssh", show=False, id="ssh"),
     ]
 
     @abstractmethod

@@ -8,7 +8,7 @@ from textual import on
 
 from coroctl.changes import ON_VMS
 from coroctl.errors import CoroctlError
-from coroctl.model import NodeId, label
+from coroctl.model import NodeId
 from coroctl.tui.messages import Opened, Wanted
 from coroctl.tui.presenters import vms
 from coroctl.tui.screens.page import ActingScreen, bindings
@@ -45,7 +45,6 @@ class VmsScreen(ActingScreen):
     def __init__(self, view: View | None, cluster: ClusterAccess, *, actions: bool = False) -> None:
         super().__init__(view, actions=actions)
         self._look = cluster.vm_list
-        self._vms: VmList | None = None
         self._trouble = ""
         self._title = Heading("VMs")
         self._notes = Notes(id="told")
@@ -63,9 +62,9 @@ class VmsScreen(ActingScreen):
     def show(self, view: View) -> None:
         """Show a new view of the cluster."""
         super().show(view)
-        if self._vms is not None:
-            self._title.value = vms.count(self._vms)
-        self._notes.show_lines(vms.notes(view, self._vms, self._trouble))
+        if self.vm_list is not None:
+            self._title.value = vms.count(self.vm_list)
+        self._notes.show_lines(vms.notes(view, self.vm_list, self._trouble))
 
     def offers(self) -> tuple[ChangeKind, ...]:
         return ON_VMS if self._chosen() is not None else ()
@@ -73,10 +72,7 @@ class VmsScreen(ActingScreen):
     def wanted(self, action: ChangeKind | None) -> Wanted | None:
         """Return the request for an action on the VM under the cursor."""
         vm = self._chosen()
-        if vm is None or self._view is None:
-            return None
-        nodes = tuple((one.nodeid, label(one)) for one in self._view.snapshot.nodes if one.nodeid != vm.node)
-        return Wanted(action, NodeId(0), vm.name, None, vm.name, nodes)
+        return None if vm is None else Wanted(action, NodeId(0), vm.name, None, vm.name, vm.node)
 
     @on(LiveTable.RowSelected, "#machines")
     def open_node(self) -> None:
@@ -86,14 +82,14 @@ class VmsScreen(ActingScreen):
             self.post_message(Opened(vm.node))
 
     def _chosen(self) -> VmView | None:
-        found = self._vms.vms if self._vms is not None else ()
+        found = self.vm_list.vms if self.vm_list is not None else ()
         return next((one for one in found if one.name == self._table.cursor_key), None)
 
     def _show_list(self, found: VmList | CoroctlError) -> None:
         """Show the newest list or, above the one that is known, why there is none."""
         self._trouble = str(found) if isinstance(found, CoroctlError) else ""
-        self._vms = self._vms if isinstance(found, CoroctlError) else found
-        self._table.set_empty(vms.nothing(self._vms, self._trouble))
+        self.vm_list = self.vm_list if isinstance(found, CoroctlError) else found
+        self._table.set_empty(vms.nothing(self.vm_list, self._trouble))
         if self._view is not None:
-            self._table.set_rows(vms.rows(self._vms, self._view.snapshot) if self._vms is not None else ())
+            self._table.set_rows(vms.rows(self.vm_list, self._view.snapshot) if self.vm_list is not None else ())
             self.show(self._view)

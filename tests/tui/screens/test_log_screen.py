@@ -8,13 +8,18 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from coroctl.control.client import Client
+from coroctl.model import NodeId
+from coroctl.tui.presenters.log_line import REWORDED, Brief
 from coroctl.tui.screens.log import LogScreen
 from coroctl.tui.screens.page import Details
 from coroctl_widgets import LogView
+from coroctl_widgets.logfile.matching import Display, Matcher, Pattern
 from tests.alarms.build import NOW, WELL
 from tests.daemon.control.control_sockets import serving
 from tests.logfile.files import append, corosync_log
 from tests.tui.feeds import ByHand, console_of
+from tests.tui.feeds import shows as screen_shows
+from tests.widgets.test_log_view import answer, found, until
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -127,7 +132,7 @@ async def test_lines_are_short_until_somebody_wants_them_raw_or_in_full(console:
         await pilot.press("enter")
         await pilot.pause()
         assert isinstance(pilot.app.screen, Details)
-        assert "It means" in drawn(pilot)
+        assert "Meaning" in drawn(pilot)
         await pilot.press("enter")
         await pilot.pause()
         assert isinstance(pilot.app.screen, LogScreen)
@@ -194,3 +199,52 @@ async def test_without_corolistener_nobody_is_offered(console: Console) -> None:
         await pilot.press("o", "w")
         await pilot.pause()
         assert isinstance(pilot.app.screen, LogScreen)
+
+
+OWN = "2026-11-22T12:00:0{}.000+00:00 notice n1 7 {}\n"
+
+
+async def test_search_filter_and_cursor_work_on_what_is_shown(console: Console, tmp_path: Path) -> None:
+    append(tmp_path / "corolistener.log", OWN.format(1, "hand-over to=2") + OWN.format(2, "master"))
+    async with console.run_test(size=(80, 24)) as pilot:
+        await cluster(pilot)
+        await pilot.press("o", "1")
+        view = await shows(pilot, "hand-over")
+        assert "2 corosync  w Other nodes" in drawn(pilot)
+        await answer(pilot, "slash", "to n2")  # the file has "to=2"
+        await until(pilot, view, lambda frame: found(frame) == [OWN.format(1, "hand-over to=2").strip()])
+        await pilot.press("escape")
+        await until(pilot, view, lambda _: "/ to n2" not in drawn(pilot))
+        await answer(pilot, "ampersand", "!to n2")
+        await until(pilot, view, lambda frame: frame.hits == 2)
+        await pilot.press("G", "up", "up")
+        await until(pilot, view, lambda frame: "granted" in "".join(found(frame)))
+        await pilot.press("enter")
+        await screen_shows(pilot, "notice node1 7 granted")
+
+
+@pytest.mark.parametrize(
+    ("line", "wanted"),
+    [
+        (OWN.format(1, "hand-over to=2"), "to beta"),
+        (OWN.format(1, "hand-over to=2"), "hand-over"),
+        (OWN.format(1, "hand-over to=2"), "n1 +.*(alpha|beta)$"),
+        ("n1 | " + OWN.format(1, "hand-over to=2"), "beta"),
+        ("2026-11-22T12:00:00.123456+00:00 systemd[1]: Started corosync.service\n", "systemd: started"),
+        ("Nov 22 11:51:18 alpha corosync notice  [TOTEM ] A new membership\n", "alpha  A new"),
+    ],
+)
+def test_a_line_matches_as_it_is_shown_and_as_it_is_written(line: str, wanted: str) -> None:
+    brief = Brief(NOW)
+    brief.names = {NodeId(1): "alpha", NodeId(2): "beta"}
+    other = OWN.format(0, "master")
+    block, display = (other + line + other).encode(), Display(brief, REWORDED)
+    assert list(Matcher(Pattern(wanted), display).starts(block, 0)) == [len(other)]
+    assert list(Matcher(Pattern(wanted, inverse=True), display).starts(block, 0)) == [0, len(other + line)]
+
+
+def test_a_search_of_another_programs_log_renders_no_line(tmp_path: Path) -> None:
+    """Rendering would make the search of a large log a hundred times slower."""
+    corosync_log(tmp_path / "log", 100)
+    matcher = Matcher(Pattern("no such words"), Display(pytest.fail, REWORDED))
+    assert not list(matcher.starts((tmp_path / "log").read_bytes(), 0))

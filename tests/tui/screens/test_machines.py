@@ -19,7 +19,7 @@ from coroctl.tui.screens.vms import VmsScreen
 from coroctl.tui.view import View
 from coroctl_widgets import LiveTable, Notes
 from tests.alarms.build import NOW, TWO, WELL
-from tests.tui.feeds import ByHand, console_of
+from tests.tui.feeds import ByHand, console_of, shows
 from tests.tui.fleets import VM_LIST, VM_SUMMARY
 from tests.tui.test_actions import PREFLIGHT, FakeOperator, ends, until
 
@@ -103,10 +103,9 @@ async def test_a_machine_is_moved_by_keys_alone() -> None:
         table = await stand.open(pilot)
         await until(pilot, lambda: table.cursor_key == "db")
         await pilot.press("M")
-        await ends(pilot, "n1, n3")
-        await pilot.press(*"n2", "enter")
-        await ends(pilot, "no other node is called 'n2'")
-        await pilot.press(*"n3", "enter")  # in place of the wrong one
+        await shows(pilot, "Move db to")
+        assert [row.cells[0].text for row in pilot.app.screen.query_one(LiveTable).rows] == ["n1", "n3"]
+        await pilot.press("down", "enter")
         await ends(pilot, "What will happen")
         await pilot.press(*"n3", "enter")
         await pilot.pause()

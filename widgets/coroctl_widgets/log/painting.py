@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl_widgets.line_widget import HIT, STRONG, LineWidget, Piece, Tone, rule
+from coroctl_widgets.line_widget import CURSOR, HIT, STRONG, LineWidget, Piece, Tone, rule
 from coroctl_widgets.logfile import times
 from coroctl_widgets.logfile.levels import Weight
 from coroctl_widgets.text import Align, cells, crop, fit, neutral, skip
@@ -28,8 +28,8 @@ SIDEWAYS: Final = 16
 MOST_TEXT: Final = 4096
 """Characters of a line that can be scrolled to."""
 PROMPTS: Final = {
-    "search": ("/", "a text or a regular expression; small letters match large ones, too"),
-    "filter": ("&", "lines with this, or !this for those without; nothing for all lines"),
+    "search": ("/", "text or regular expression; all lower case ignores case"),
+    "filter": ("&", "text or regular expression; !text excludes; empty shows all lines"),
     "time": ("time", times.FORMS),
     "file": ("file", "/path/of/any.log"),
 }
@@ -131,17 +131,18 @@ class LogLines(LineWidget, can_focus=True):
         sign = "▶" if found else "·" if context else " "
         gutter = Piece(f"{sign}{weight.value} ", (tone.value, STRONG) if found else (tone.value,))
         text = fit(skip(text, self._shift), self.size.width - GUTTER)
-        return (gutter, *([Piece(text, (tone.value,))] if context else self._marked(text, tone.value)))
+        styles = (tone.value, CURSOR) if found else (tone.value,)
+        return (gutter, *([Piece(text, styles)] if context else self._marked(text, *styles)))
 
-    def _marked(self, text: str, style: str) -> Iterable[Piece]:
+    def _marked(self, text: str, *styles: str) -> Iterable[Piece]:
         at = 0
         for start, end in sorted(span for spans in self._marks for span in spans(text.rstrip())):
             if start < at or start == end:
                 continue
-            yield Piece(text[at:start], (style,))
-            yield Piece(text[start:end], (style, HIT))
+            yield Piece(text[at:start], styles)
+            yield Piece(text[start:end], (*styles, HIT))
             at = end
-        yield Piece(text[at:], (style,))
+        yield Piece(text[at:], styles)
 
 
 class StatusLine(LineWidget):

@@ -1,6 +1,6 @@
 """What is searched for in a log and what is filtered, and the processes that search for it.
 
-`LogView` tells what the user wants. This module asks it for the file, passes it what was found, and says how far it is.
+`LogView` passes on the user's requests. This module gets the file from it, and returns matches and progress.
 """
 
 from __future__ import annotations
@@ -17,10 +17,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from coroctl_widgets.log.view import LogView
+    from coroctl_widgets.logfile.matching import Display
     from coroctl_widgets.logfile.search import Found
     from coroctl_widgets.logfile.session import Session
 
-FAILED: Final = "the search ended before its time"
+FAILED: Final = "the search was interrupted"
 
 
 class _Task(Enum):
@@ -37,12 +38,13 @@ class _Task(Enum):
 class Searches:
     """Runs at most one search and one filter."""
 
-    def __init__(self, view: LogView) -> None:
+    def __init__(self, view: LogView, display: Display | None) -> None:
         self.doing = ""
         """What is under way, in words; empty if nothing is."""
         self.complaint = ""
         """Why the last search or filter has no result; empty if there is no error."""
         self._view = view
+        self._display = display
         self._turn = asyncio.Lock()
         self._wanted: Matcher | None = None
         self._selected: Matcher | None = None
@@ -120,11 +122,12 @@ class Searches:
             self.doing = ""
 
     async def forget(self) -> None:
-        """End search and filter, and drop their expressions, because another log is opened or none."""
+        """End search and filter, and drop their expressions, and show all lines again."""
         async with self._turn:
             await self._end(*_Task)
             self._wanted = self._selected = None
-            self.doing = ""
+            self.doing = self.complaint = ""
+            self._mark()
 
     async def _run(
         self,
@@ -141,7 +144,9 @@ class Searches:
             self.doing = ""
             return
         take = self._take_found if task is _Task.MATCH else self._take_selected
-        search = self._running[task] = await Search.start(fd, [matcher.pattern for matcher in matchers], take)
+        search = self._running[task] = await Search.start(
+            fd, [matcher.pattern for matcher in matchers], take, self._display
+        )
         search.ask(low, high, most, up)
 
     async def _end(self, *tasks: _Task) -> None:

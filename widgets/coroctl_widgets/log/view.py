@@ -1,4 +1,4 @@
-"""A log file of any size: at its end at once, followed, searched and filtered as a whole, gone to by time.
+"""A log file of any size: at its end at once, followed, searched and filtered as a whole, positioned by time.
 
 `LogView` handles keys and the prompt. A `Session` reads on a thread of its own, `Searches` runs processes that search,
 and `LogLines` paints. New lines are painted at most four times a second.
@@ -22,7 +22,7 @@ from coroctl_widgets.log.reader_thread import Reader
 from coroctl_widgets.log.searches import Searches
 from coroctl_widgets.log.weights import weigher
 from coroctl_widgets.logfile.file import LogFile
-from coroctl_widgets.logfile.matching import PatternError
+from coroctl_widgets.logfile.matching import Display, PatternError
 from coroctl_widgets.logfile.session import Session
 from coroctl_widgets.text import neutral
 
@@ -52,23 +52,23 @@ class LogView(Vertical):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("slash", "prompt('search')", "Find", key_display="/", id="find"),
         Binding("n", "again(True)", "Next match", show=False, id="next-match"),
-        Binding("N", "again(False)", "Match the other way", show=False, id="previous-match"),
+        Binding("N", "again(False)", "Previous match", show=False, id="previous-match"),
         Binding("ampersand", "prompt('filter')", "Filter", key_display="&", id="filter"),
-        Binding("C", "context", "Lines around matches", show=False, id="context"),
+        Binding("C", "context", "Context lines", show=False, id="context"),
         Binding("t", "prompt('time')", "Time", id="time"),
         Binding("F", "toggle_follow", "Follow", show=False, id="follow"),
         Binding("o", "prompt('file')", "Open another file", show=False, id="open-file"),
         Binding("g,home", "first", "Oldest line", show=False, id="first"),
         Binding("G,end", "follow", "Newest line", show=False, id="last"),
-        Binding("down,j", "move(1)", "Down", show=False, id="down"),
-        Binding("up,k", "move(-1)", "Up", show=False, id="up"),
+        Binding("down,j", "step(1)", "Down", show=False, id="down"),
+        Binding("up,k", "step(-1)", "Up", show=False, id="up"),
         Binding("pagedown,ctrl+f,space", "page(1)", "Page down", show=False, id="page-down"),
         Binding("pageup,ctrl+b,b", "page(-1)", "Page up", show=False, id="page-up"),
         Binding("right", "sideways(1)", "Right", show=False, id="right"),
         Binding("left", "sideways(-1)", "Left", show=False, id="left"),
-        Binding("T", "raw", "Lines as they are written", show=False, id="raw"),
-        Binding("enter", "whole", "Line in full", id="whole-line"),
-        Binding("y", "copy", "Copy the line that was found", show=False, id="copy"),
+        Binding("T", "raw", "Raw lines", show=False, id="raw"),
+        Binding("enter", "whole", "Details", id="whole-line"),
+        Binding("y", "copy", "Copy the line", show=False, id="copy"),
         Binding("escape", "cancel", "Back", id="cancel-search"),
     ]
 
@@ -92,6 +92,7 @@ class LogView(Vertical):
         opened: Callable[[str], LogFile] = LogFile,
         explain: Callable[[str], tuple[str, str]] = lambda _: ("", ""),
         brief: Callable[[str], str] = lambda line: line,
+        reworded: str = "",
         bad: re.Pattern[str] | None = None,
         warn: re.Pattern[str] | None = None,
         name: str | None = None,
@@ -101,6 +102,7 @@ class LogView(Vertical):
         """`explain` returns what a line means and what to do next, for the status line; empty texts if unknown.
 
         `brief` returns a line in the form that is shown until the user wants to see lines as they are written.
+        With `reworded` (see `matching.Display`), searches and filters also match that form; `brief` must be picklable.
         `bad` and `warn` find errors and warnings, in place of the usual words.
         """
         super().__init__(name=name, id=id, classes=classes)
@@ -116,7 +118,7 @@ class LogView(Vertical):
         self._polling = False
         self._asking = ""
         self._typed = dict.fromkeys(PROMPTS, "")
-        self._searches = Searches(self)
+        self._searches = Searches(self, Display(brief, reworded) if reworded else None)
         self._around = CONTEXTS[0]
 
     @property
@@ -164,16 +166,15 @@ class LogView(Vertical):
 
     async def _open(self, path: str, opened: Callable[[str], LogFile] | None = None, title: str = "") -> None:
         await self._searches.forget()
-        self.mark()
         old, self._session = self._session, Session(path, opened or self._opened)
         self.note(lambda _: old.close())
         self._frame = None
         self._lines.name_source(title or path)
         self.refresh_bindings()  # the key that opens this file may be disabled now
-        self.do(_nothing)
+        self.do()
 
     def on_resize(self) -> None:
-        self.call_after_refresh(self.do, _nothing)
+        self.call_after_refresh(self.do)
 
     def on_mouse_scroll_down(self, event: events.MouseScrollDown) -> None:
         event.stop()
@@ -185,7 +186,7 @@ class LogView(Vertical):
 
     # Reading, on the reader's thread, and painting, on the event loop.
 
-    def do(self, act: Callable[[Session], object]) -> None:
+    def do(self, act: Callable[[Session], object] = lambda _: None) -> None:
         """Run a function on the session, on the reader's thread, and show the new frame."""
         height = self._lines.body
 
@@ -245,13 +246,13 @@ class LogView(Vertical):
         about = self._searches.about(frame.hits or 0 if frame else 0, self._around)
         means, advice = ("", "") if notice else self._explain(self._current)
         left = "  ".join(part for part in (notice, self._searches.doing, *about, means) if part)
-        # At the end of the file its place says nothing new, and advice needs the room.
+        # At the end of the file the position is obvious, and the advice needs the room.
         right = place(frame) if frame and not (advice and frame.follows) else ""
         self._status.show(Status(left, right, Tone.WARN if notice else Tone.NORMAL, advice))
 
     @property
     def _current(self) -> str:
-        """The line that was found or, without one, the last visible line."""
+        """The line under the cursor or, if that is not visible, the last visible line."""
         if self._frame is None or not self._frame.rows:
             return ""
         rows, found = self._frame.rows, self._frame.found
@@ -325,10 +326,14 @@ class LogView(Vertical):
     def action_cancel(self) -> None:
         if self._searches.doing:
             self._spawn(self._cancel())
-        elif self._searches.filters:
-            self._spawn(self._searches.select(""))
+        elif self._searches.filters or self._searches.searches:
+            self._spawn(self._clear())
         else:
             raise SkipAction  # the key is the screen's
+
+    async def _clear(self) -> None:
+        await self._searches.forget()
+        self.do(lambda session: session.unselect())
 
     async def _cancel(self) -> None:
         await self._searches.cancel()
@@ -345,6 +350,9 @@ class LogView(Vertical):
         self._around = CONTEXTS[(CONTEXTS.index(self._around) + 1) % len(CONTEXTS)]
         count = self._around
         self._act(lambda session: session.set_context(count))
+
+    def action_step(self, by: int) -> None:
+        self._act(lambda session: session.step(by))
 
     def action_move(self, by: int) -> None:
         self._act(lambda session: session.move(by))
@@ -385,10 +393,6 @@ class LogView(Vertical):
 
     def _spawn(self, work: Coroutine[None, None, None]) -> None:
         self.run_worker(work)
-
-
-def _nothing(_session: Session) -> None:
-    """Do nothing: the caller only wants a new frame."""
 
 
 def _answered(future: asyncio.Future[Answer], answer: Answer) -> None:

@@ -7,18 +7,21 @@ wherever that gives the same answer as looking at each line.
 from __future__ import annotations
 
 import re
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl_widgets.logfile.lines import end_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterable, Iterator
 
 SPECIAL: Final = frozenset(r"\.^$*+?{}[]|()")
 ACROSS: Final = re.compile(r"\\[nsWDAZB0-9xuN]|\[\^|\(\?|\$|[*+?}]\+|[\r\n]")
 """Expressions that may match across a line's end, so that searching a whole block could give other results."""
 ODD: Final = re.compile(r"\[[^\]]*-|\\[x0-9]")
 """Expressions that may stand for capital letters without containing any."""
+SEAM: Final = re.compile(r"(?:: +| {2,})(?=\w)")
+"""Where a pattern may span parts that are adjacent only on the screen."""
 NO_BREAK: Final = "\xa0".encode()
 
 
@@ -31,6 +34,15 @@ class Pattern(NamedTuple):
     """Select the lines that do not match."""
 
 
+class Display(NamedTuple):
+    """How lines appear on the screen. A line matches if it does so as it is written, or as it is shown."""
+
+    show: Callable[[str], str]
+    """Returns a line as it is shown. It may drop parts of the line, and put two spaces or ``: `` between the others."""
+    reworded: str
+    """A regular expression that finds the lines in which `show` changes more. Only these cost time in a search."""
+
+
 class PatternError(ValueError):
     """The text is not a regular expression. The message is one line."""
 
@@ -38,10 +50,11 @@ class PatternError(ValueError):
 class Matcher:
     """A compiled pattern."""
 
-    def __init__(self, pattern: Pattern) -> None:
+    def __init__(self, pattern: Pattern, display: Display | None = None) -> None:
         """Raises PatternError if the pattern is not a regular expression."""
         self.pattern = pattern
         self.inverse = pattern.inverse
+        self._show = display.show if display else str
         text = pattern.text.replace("\xa0", " ")
         small = not any(letter.isupper() for letter in re.sub(r"\\.", "", text))
         flags = re.IGNORECASE if small else re.NOFLAG
@@ -50,6 +63,10 @@ class Matcher:
             self._bytes = re.compile(text.encode(), flags | re.MULTILINE) if text.isascii() else None
             # On lowercased text, an expression without IGNORECASE is several times as fast.
             self._folded = re.compile(text.encode(), re.MULTILINE) if text.isascii() else None
+            shown = [display.reworded] if display else []
+            shown += [f"(?i:{SEAM.sub('.*', text)})"] if display and SEAM.search(text) and "(?" not in text else []
+            self._differing = [re.compile(one.encode()) for one in shown]
+            """Find the lines that may match only as they are shown."""
         except (re.error, RecursionError, OverflowError) as error:
             raise PatternError(f"not a regular expression: {error}") from None
         self._fold = small and not ODD.search(text)
@@ -63,6 +80,8 @@ class Matcher:
         """Return True if the pattern selects this line. The line may have its newline or not."""
         line = line.rstrip(b"\r\n")
         found = self._is_in(line) or (_has_no_break(line) and self._is_in(line.replace(NO_BREAK, b" ")))
+        if not found and any(one.search(line) for one in self._differing):
+            found = self._text.search(self._show(line.decode("utf-8", "replace"))) is not None
         return found is not self.inverse
 
     def _is_in(self, line: bytes) -> bool:
@@ -84,23 +103,32 @@ class Matcher:
             return []
         return [found.span() for found in self._text.finditer(text.replace("\xa0", " "))]
 
-    def _candidates(self, block: bytes, base: int) -> Iterator[tuple[int, int]]:
-        """Yield the lines near each match in the block. They are few, because matches are rare."""
-        hay = block.lower() if self._fold else block
-        at = 0
-        while at < len(block) and (found := self._find(hay, at)) >= 0:
-            end = block.find(b"\n", found) + 1 or len(block)
-            first = max(block.rfind(b"\n", 0, found) + 1, at)
-            yield from _lines(block, first, end, base)
-            at = end
+    def _candidates(self, block: bytes, base: int) -> Iterable[tuple[int, int]]:
+        """Return the lines that may match, in their order. They are few, because matches are rare."""
+        found = _near(block, base, partial(self._find, block.lower() if self._fold else block))
+        shown = [line for one in self._differing for line in _near(block, base, partial(_position, one, block))]
+        return sorted({*found, *shown}) if shown else found
 
     def _find(self, hay: bytes, at: int) -> int:
         if self._needle:
             return hay.find(self._needle, at)
         expression = self._folded if self._fold else self._bytes
         assert expression is not None
-        found = expression.search(hay, at)
-        return found.start() if found else -1
+        return _position(expression, hay, at)
+
+
+def _position(expression: re.Pattern[bytes], hay: bytes, at: int) -> int:
+    found = expression.search(hay, at)
+    return found.start() if found else -1
+
+
+def _near(block: bytes, base: int, find: Callable[[int], int]) -> Iterator[tuple[int, int]]:
+    """Yield the lines around each position that `find` returns. It searches from an offset on, and ends with -1."""
+    at = 0
+    while at < len(block) and (found := find(at)) >= 0:
+        end = block.find(b"\n", found) + 1 or len(block)
+        yield from _lines(block, max(block.rfind(b"\n", 0, found) + 1, at), end, base)
+        at = end
 
 
 def _has_no_break(data: bytes) -> bool:

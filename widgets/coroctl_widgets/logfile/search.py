@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
+import pickle
 import sys
 from array import array
 from contextlib import suppress
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
     from typing import Self
 
-    from coroctl_widgets.logfile.matching import Pattern
+    from coroctl_widgets.logfile.matching import Display, Pattern
 
 
 class Found(NamedTuple):
@@ -50,7 +51,9 @@ class Search:
         self._reading = asyncio.create_task(self._read())
 
     @classmethod
-    async def start(cls, fd: int, patterns: Iterable[Pattern], found: Callable[[Found], object]) -> Self:
+    async def start(
+        cls, fd: int, patterns: Iterable[Pattern], found: Callable[[Found], object], display: Display | None = None
+    ) -> Self:
         """Start the process on the file with this descriptor, and close the descriptor."""
         inherited, lifeline = os.pipe()
         try:
@@ -62,6 +65,7 @@ class Search:
                 f"import sys; sys.path = {sys.path}; from {search_process.__name__} import main; main()",
                 str(fd),
                 str(inherited),
+                pickle.dumps(display).hex(),
                 *(json.dumps(pattern) for pattern in patterns),
                 stdin=asyncio.subprocess.PIPE,
                 stdout=asyncio.subprocess.PIPE,

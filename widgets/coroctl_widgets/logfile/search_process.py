@@ -1,6 +1,6 @@
 """The process that searches a log file. Standard input tells it where.
 
-Its arguments are FD LIFELINE PATTERN...
+Its arguments are FD LIFELINE DISPLAY PATTERN...; DISPLAY is pickled, in hexadecimal.
 
 It is a process of its own, because a regular expression may take forever, and a thread that evaluates one cannot be
 ended and stops all others. It reads a file that is already open, and ends when its stdin is closed.
@@ -11,6 +11,7 @@ from __future__ import annotations
 import fcntl
 import json
 import os
+import pickle
 import struct
 import sys
 from array import array
@@ -60,7 +61,8 @@ def main() -> int:
     """Carry out the orders on standard input, one JSON list per line."""
     end_with(int(sys.argv[2]))
     file = _Seen(int(sys.argv[1]))
-    matchers = [Matcher(Pattern(*json.loads(word))) for word in sys.argv[3:]]
+    display = pickle.loads(bytes.fromhex(sys.argv[3]))  # noqa: S301 - from the parent process
+    matchers = [Matcher(Pattern(*json.loads(word)), display) for word in sys.argv[4:]]
     try:
         for line in sys.stdin:
             order = Order(*json.loads(line))

@@ -1,4 +1,4 @@
-"""What one person sees of a log: the lines in the window, whether it follows the file, and what happened to the file.
+"""The state of a log view: the lines in the window, whether it follows the file, and what happened to the file.
 
 A `Session` blocks while it reads, so it belongs on a thread that nothing waits for. It returns a `Frame` to paint.
 """
@@ -26,7 +26,7 @@ class Frame(NamedTuple):
 
     rows: tuple[Line, ...]
     found: int
-    """The start of the line that the last search has found; -1 if there is none."""
+    """The start of the line under the cursor, which searches move, too; -1 if there is none."""
     context: frozenset[int]
     """The starts of the rows that are shown only because they are near a match."""
     size: int
@@ -111,7 +111,7 @@ class Session:
             case FileChange.ROTATED:
                 return self._say("rotated: this is the old file (F: the new one)")
             case FileChange.GONE:
-                return self._say("the file has no name any more")
+                return self._say("the file was deleted")
             case FileChange.GROWN:
                 pass
         return True
@@ -135,6 +135,19 @@ class Session:
         self._top = below[len(below) - self.height].start
         self._follows = not self._after(below[-1].end, 1)
 
+    def step(self, by: int) -> None:
+        """Move the cursor one line down, or up if `by` is negative. Below the last line, follow the file again."""
+        self._begin()
+        rows = self._window()
+        here = next((line for line in rows if line.start == self._found), None)
+        if here is None:
+            to = [] if by > 0 and self._follows else rows[:1] if by > 0 else rows[-1:]
+        else:
+            to = self._after(here.end, 1) if by > 0 else self._before(here.start, 1) or [here]
+        self._found, self._follows = (to[0].start, False) if to else (-1, True)
+        if to and to[0] not in rows:
+            self._top = rows[1].start if by > 0 and len(rows) > 1 else to[0].start
+
     def first(self) -> None:
         """Go to the oldest line."""
         self._begin()
@@ -145,6 +158,7 @@ class Session:
         self._begin()
         self._follows = on
         if on:
+            self._found = -1
             self.poll()
 
     def show(self, start: int, found: bool = False) -> None:
@@ -156,7 +170,7 @@ class Session:
         self._top, self._follows = (above[0].start if above else start), False
 
     def go_to_time(self, text: str) -> None:
-        """Go to a time as people type it. The frame's notice says if the text is no time, or no line is that late."""
+        """Go to a time as people type it. The frame has a notice if the text is no time, or the log ends earlier."""
         self._begin()
         file = self._file
         moment = times.typed(text, time.time(), file.changed_s)
@@ -168,7 +182,7 @@ class Session:
             return
         start = times.place_of(file, moment, file.changed_s)
         if start >= file.size:
-            self._notice = "no line is that late"
+            self._notice = "the log ends before that time"
             self._follows = True
             return
         self.show(lines.start_of(file, start))

@@ -17,7 +17,7 @@ from coroctl_widgets.log.prompt import Editor
 from coroctl_widgets.look import inked
 from coroctl_widgets.row_list import RowList
 from coroctl_widgets.table.columns import GAP, Column, Row, lay_out, telling
-from coroctl_widgets.table.order import Order, chosen, ordered
+from coroctl_widgets.table.order import Order, best_first, chosen, ordered
 from coroctl_widgets.text import cells, fit
 
 if TYPE_CHECKING:
@@ -42,8 +42,8 @@ class LiveTable(RowList):
         Binding("y", "copy", "Copy the name", show=False, id="copy"),
         Binding("slash", "filter", "Filter", show=False, key_display="/", id="filter"),
         Binding("greater_than_sign", "sort(1)", "Sort: next column", show=False, key_display=">", id="sort"),
-        Binding("less_than_sign", "sort(-1)", "Sort: previous one", show=False, key_display="<", id="sort-back"),
-        Binding("I", "invert", "Sort the other way", show=False, id="invert"),
+        Binding("less_than_sign", "sort(-1)", "Sort: previous col.", show=False, key_display="<", id="sort-back"),
+        Binding("I", "invert", "Reverse the sort", show=False, id="invert"),
         Binding("escape", "all_rows", "All rows", show=False, id="all-rows"),
     ]
 
@@ -92,13 +92,13 @@ class LiveTable(RowList):
         id: str | None = None,  # noqa: A002 - Textual's name for it
         classes: str | None = None,
     ) -> None:
-        """`arranged`: users may sort and filter the table. `finder`: what they type filters it, and Enter selects.
+        """`arranged`: users may sort and filter the table. `finder`: typing searches it fuzzily, and Enter selects.
 
-        `newest_last`: if there is too little room, the last rows are shown, and nothing tells of the others.
+        `newest_last`: if there is too little room, the last rows are shown, without a count of the others.
         """
         super().__init__(name=name, id=id, classes=classes)
         self._columns = self._telling = tuple(columns)
-        """`_telling`: the same, but those that tell nothing are hidden."""
+        """`_telling`: the same, but empty ones are hidden."""
         self._head = int(any(column.label for column in self._columns))
         """Lines for the columns' labels."""
         self._given: tuple[Row, ...] = ()
@@ -143,7 +143,7 @@ class LiveTable(RowList):
     def _arrange(self) -> None:
         """Filter and sort the rows. The cursor stays on its row or, if that is gone, at its place."""
         before, seen = self.cursor_key, self._cursor_is_seen()
-        self._rows = ordered(chosen(self._given, self._filter), self._order)
+        self._rows = ordered((best_first if self._finder else chosen)(self._given, self._filter), self._order)
         found = next((i for i, row in enumerate(self._rows) if row.key == before), None)
         last = max(0, len(self._rows) - 1)
         self._cursor = last if self._newest_last else min(self._cursor, last) if found is None else found
@@ -203,7 +203,7 @@ class LiveTable(RowList):
         if y >= self._body + self._head and y == self.size.height - 1:
             return self._footer()
         if not self._rows:
-            empty = "no row has this" if self._given else self._empty
+            empty = "no match" if self._given else self._empty
             return (Piece(fit(f"  {empty}", self.size.width), (Tone.DIM.value,)),) if y == self._head else ()
         index = self._top + y - self._head
         return self._row(index) if index < len(self._rows) else ()
@@ -227,7 +227,7 @@ class LiveTable(RowList):
         last = min(self._top + self._body, len(self._rows))
         seen = f"{self._top + 1}-{last} of {len(self._rows)}" if self._rows else ""
         if self._editor is not None:
-            hint = " words that a row has, !word for those without"
+            hint = " type to search" if self._finder else " words to match; !word excludes"
             return (Piece("  /", (STRONG,)), *self._editor.drawn(width - 3, hint))
         if self._filter:
             count = f"{len(self._rows)} of {len(self._given)} rows"
@@ -267,7 +267,7 @@ class LiveTable(RowList):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002
         """Disable sorting and filtering if the owner does not allow them, and "all rows" if there is no filter."""
         if action == "all_rows":
-            return bool(self._filter)
+            return bool(self._filter) and not self._finder
         return self._arranged if action in {"filter", "sort", "invert"} else True
 
     def on_key(self, event: events.Key) -> None:
@@ -310,7 +310,8 @@ class LiveTable(RowList):
         self._arrange()
         if self._filter and self._filter != before:  # "node1" is that node, and not node10
             wanted = self._filter.casefold()
-            self.move_to(next((row.key for row in self._rows if row.cells[0].text.casefold() == wanted), ""))
+            exact = (row.key for row in self._rows if self._finder or row.cells[0].text.casefold() == wanted)
+            self.move_to(next(exact, ""))
         self.post_message(self.Filtered(self))
 
     def action_filter(self) -> None:

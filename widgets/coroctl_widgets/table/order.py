@@ -26,6 +26,23 @@ def chosen(rows: Sequence[Row], wanted: str) -> tuple[Row, ...]:
     return tuple(row for row in rows if all(_has(row, word) for word in words)) if words else tuple(rows)
 
 
+def best_first(rows: Sequence[Row], wanted: str) -> tuple[Row, ...]:
+    """Return the rows that match every word, also if it is abbreviated (``prm n3``), the closest match first."""
+    words = wanted.casefold().split()
+    scored = (([_distance(row, word) for word in words], row) for row in rows)
+    found = [(sum(filter(None, distances)), row) for distances, row in scored if None not in distances]
+    return tuple(row for _, row in sorted(found, key=lambda one: one[0]))
+
+
+def _distance(row: Row, word: str) -> int | None:
+    """Return how far a word is from the row's first cell; None if it does not match the row at all."""
+    label = row.cells[0].text.casefold()
+    letters = iter(label)
+    tests: tuple[bool, ...] = (word == label, word in label.split(), f" {word}" in f" {label}", word in label)
+    tests += (all(letter in letters for letter in word), any(word in cell.text.casefold() for cell in row.cells))
+    return next((distance for distance, matches in enumerate(tests) if matches), None)
+
+
 def _has(row: Row, word: str) -> bool:
     text = word.removeprefix("!")
     return any(text in cell.text.casefold() for cell in row.cells) is (text == word)
