@@ -68,10 +68,11 @@ class Client:
         run(["ip", "link", "add", self._cable, "type", "veth", "peer", "name", "eth0", "netns", str(self._pid)])
         run(["ip", "link", "set", self._cable, "addrgenmode", "none"])
         run(["ip", "link", "set", self._cable, "master", self._plan.networks[0].bridge, "up"])
-        run(self._there("ip", "address", "add", f"{self.address}/24", "dev", "eth0"))
-        run(self._there("ip", "link", "set", "eth0", "up"))
+        run(self.there("ip", "address", "add", f"{self.address}/24", "dev", "eth0"))
+        run(self.there("ip", "link", "set", "eth0", "up"))
 
-    def _there(self, *command: str) -> list[str]:
+    def there(self, *command: str) -> list[str]:
+        """Return the words that run a command on the client machine."""
         return [
             "nsenter",
             f"--target={self._pid}",
@@ -94,12 +95,12 @@ class Client:
                 f"--connect-timeout={CONNECT_S}",
             )
             output = ("--batch", "--skip-column-names", "--unbuffered")
-            return self._there("mariadb", "--no-defaults", "--skip-reconnect", *login, *output, ACCOUNT)
+            return self.there("mariadb", "--no-defaults", "--skip-reconnect", *login, *output, ACCOUNT)
         # Not /usr/bin/psql: that wrapper reads the host's PostgreSQL clusters.
         psql = max(Path(f"/proc/{self._pid}/root/usr/lib/postgresql").glob("*/bin/psql"))
         url = f"postgresql://{ACCOUNT}:{ACCOUNT}@{address}/{ACCOUNT}?connect_timeout={CONNECT_S}"
         options = ("--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--set=ON_ERROR_STOP=1")
-        return self._there(f"/{psql.relative_to(f'/proc/{self._pid}/root')}", *options, url)
+        return self.there(f"/{psql.relative_to(f'/proc/{self._pid}/root')}", *options, url)
 
     def query(self, statement: str) -> list[str]:
         """Return the rows of an SQL statement, one line each. LabError if it fails."""
@@ -110,7 +111,7 @@ class Client:
         try:
             if self._plan.service:
                 return self.query("SELECT node()")[0]
-            get = self._there(sys.executable, "-IS", "-c", _GET, self._plan.cloud_ip)
+            get = self.there(sys.executable, "-IS", "-c", _GET, self._plan.cloud_ip)
             return run(get, timeout_s=_ANSWER_S).strip()
         except LabError:
             return None
