@@ -95,7 +95,7 @@ remove_programs() {
 
 # What the daemon leaves between two lives on purpose.
 remove_traces() {
-    for drop_in in /run/systemd/system/*.d/50-corolistener.conf; do
+    for drop_in in /run/systemd/system/*.d/50-corolistener*.conf; do
         if [ -e "$drop_in" ]; then
             rm -f "$drop_in"
             rmdir --ignore-fail-on-non-empty "$(dirname "$drop_in")"

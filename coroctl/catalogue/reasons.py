@@ -39,6 +39,9 @@ _NOT_ELIGIBLE: Final = (  # decision/lease_types.py:Reason
     Row("promotion-failed", WARNING, "failed as master recently", _JOURNAL),
     Row("no-guard", WARNING, "the guard process is not running", _JOURNAL),
     Row("no-systemd", WARNING, "systemd is not responding", "check `systemctl status` on that node"),
+    Row("check-pending", INFO, "node_check has no result yet"),
+    Row("check-failed", WARNING, "node_check fails", "fix what node_check tests on that node; its alarm has the error"),
+    Row("not-selected", INFO, "not selected by node_check"),
 )
 _NOT_MASTER: Final = (  # status/node_roles.py:why_not_master
     Row("standby", INFO, "{holder:node} holds the lease"),

@@ -9,7 +9,7 @@ from coroctl.cli.text import plain
 from coroctl.conf.cluster import read_cluster, unit_names
 from coroctl.conf.document import Document
 from coroctl.conf.findings import Finding, Severity
-from coroctl.daemon.service.unit_checks import examine
+from coroctl.daemon.service.unit_checks import examine, examine_standby
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -22,10 +22,14 @@ ALIASES = Path("/etc/systemd/system")
 def findings(data: bytes, file: str) -> Iterator[Finding]:
     """Yield lint's findings about the listed units. Only units that can never be a service are an error."""
     document, _ = Document.survey(data, file)
-    entry = next((one for section in document.sections("corolistener") if (one := section.entry("service"))), None)
-    if entry is not None:
-        found, problems = examine(read_cluster(document).listener.service or "")
-        severity = Severity.ERROR if found.refusal else Severity.WARNING
+    listener = read_cluster(document).listener
+    found, of_service = examine(listener.service or "")
+    of_standby = examine_standby(listener.standby_service or "", listener.service or "")
+    for key, problems in (("service", of_service), ("standby_service", of_standby)):
+        entry = next((one for section in document.sections("corolistener") if (one := section.entry(key))), None)
+        severity = Severity.ERROR if key == "service" and found.refusal else Severity.WARNING
+        if entry is None:
+            continue
         for fault, text in problems:
             yield Finding(
                 plain(file), entry.line, severity, f"service-{fault.name.lower().replace('_', '-')}", plain(text)

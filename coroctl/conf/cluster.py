@@ -66,6 +66,12 @@ class ListenerConf(NamedTuple):
     service_restarts: int
     service_check: str | None
     service_probe: bool
+    standby_service: str | None
+    start_order: str
+    node_check: str | None
+    node_check_interval_ms: int
+    node_check_timeout_ms: int
+    node_check_passes: str
     lease_ms: int
     heartbeat_ms: int
     start_holdoff_ms: int | None

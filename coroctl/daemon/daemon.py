@@ -36,6 +36,7 @@ from coroctl.daemon.peers.tcp_protocol import About, Question, Reply
 from coroctl.daemon.realtime import DAEMON_PRIORITY, Realtime
 from coroctl.daemon.reporter import Reporter
 from coroctl.daemon.service.client_probe import ClientProbe
+from coroctl.daemon.service.node_check import NodeCheck, Wanted
 from coroctl.daemon.service.supervisors import GuardLink, Systemd, SystemdProbe
 from coroctl.daemon.state import state_file
 from coroctl.daemon.state.runtime_file import read_run
@@ -123,6 +124,7 @@ class Daemon:
         config = master_config_of(ready.loaded, node)
         self.master = Master(config, post_event, paths.run_file, self.guard, note, vm_core_loop.carry_out, self._tasks)
         self.client_probe = ClientProbe(self._tasks, self._probed)
+        self.node_check = NodeCheck(self._tasks, post_event, self._checked)
         self._disk: state_file.StateWriter | None = None
 
         # Operators
@@ -183,6 +185,7 @@ class Daemon:
         for problem in ("" if self._is_new else known.why, staged.problem, *self.ready.warnings):
             if problem:
                 self.reporter.note(Level.WARNING, "start", text=problem)
+        self.node_check.configure(Wanted.of(self.file.now.cluster.listener))
         self.core_loop.begin(
             Start(
                 node=self.ready.node,
@@ -280,6 +283,7 @@ class Daemon:
         """Switch the other parts to the file that the core has adopted."""
         if self.file.adopt(settings.identity):
             self.peer_network.configure(self.file.now)
+            self.node_check.configure(Wanted.of(self.file.now.cluster.listener))
             self._tasks.begin(self._configure_master())
 
     async def _configure_master(self) -> None:
@@ -306,6 +310,7 @@ class Daemon:
             self._role, self._term = state.environment.role, state.voter_state.term
             self._systemd.status(f"{self._role.value}, term {self._term}")
         self.master.stepped(state.role_change, may_mount=may_mount(state))
+        self.master.stand_by(state)
         self.master.keeper.serves(self.recent_history.service and self.recent_history.service.lease_id)
         self.client_probe.follow(
             self.recent_history.lease_of_another(self.ready.node), self.file.now, self.master.resources.config
@@ -322,6 +327,10 @@ class Daemon:
         self._share_at = 0
         if problem:
             self.reporter.note(Level.WARNING, "unreachable", why=problem)
+
+    def _checked(self, error: str) -> None:
+        self._share_at = 0
+        self.reporter.note(Level.NOTICE, "node-check-fails" if error else "node-check-passes", why=error)
 
     def _share_alarms(self) -> None:
         """Have the next heartbeats tell the other nodes this node's alarms and warnings."""

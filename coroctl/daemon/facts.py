@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from coroctl import __version__
 from coroctl.daemon.service.unit_checks import Fault
+from coroctl.decision.lease_types import Reason
 from coroctl.model import NodeId, NodeStatus
 from coroctl.status import fenced_nodes
 from coroctl.status.facts import NO_SYSTEMD, DeadMan, Facts, Names, Votes, Warned
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.paths import Paths
     from coroctl.daemon.peers.peer_network import PeerNetwork
     from coroctl.daemon.service.client_probe import ClientProbe
+    from coroctl.daemon.service.node_check import NodeCheck
     from coroctl.daemon.service.supervisors import GuardLink
     from coroctl.daemon.startup_checks import Ready
     from coroctl.status.recent_history import RecentHistory
@@ -43,6 +45,7 @@ class Observed(Protocol):
     guard: GuardLink
     master: Master
     client_probe: ClientProbe
+    node_check: NodeCheck
     node_info: NodeInfo
 
 
@@ -110,6 +113,12 @@ def _about_service(daemon: Observed) -> Iterator[Warned]:
     if (watch := resources.service_watch) is not None:
         found = (Warned(Fault.UNGUARDED.name, watch.unguarded), Warned("SERVICE_CHECK", watch.problem))
         yield from (one for one in found if one.text)
+    if daemon.master.standby.problem:
+        yield Warned("STANDBY_SERVICE", f"standby_service: {daemon.master.standby.problem}")
+    if state is not None and (error := daemon.node_check.error):
+        is_normal = state.environment.check is Reason.NOT_SELECTED and not state.role_change.serving
+        if not is_witness and not is_normal:
+            yield Warned("NODE_CHECK", f"node_check fails: {error}")
     if daemon.master.keeps_former_service:
         yield Warned("FORMER_SERVICE", f"the master still runs {resources.config.service}, not the configured service")
     if daemon.client_probe.problem:

@@ -17,6 +17,7 @@ from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.netlink.kernel_threads import NFTABLES
 from coroctl.daemon.service import lock_files, service_watch
 from coroctl.daemon.service.service_set import Limits, ServiceSet
+from coroctl.daemon.service.standby import Standby
 from coroctl.daemon.service.supervisors import GuardLink, GuardMissing
 from coroctl.daemon.service.systemctl import ANSWER_S, ServiceError
 from coroctl.daemon.service.unit_keeper import UnitKeeper
@@ -33,7 +34,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.vip.dead_man import DeadManTables
     from coroctl.decision.events import Event
     from coroctl.decision.lease_types import RuntimeState
-    from coroctl.decision.state import RoleChange
+    from coroctl.decision.state import RoleChange, State
     from coroctl.errors import CoroctlError
 
 AT_ONCE = ("ports", "service_check", "service_start_s", "service_stop_s", "service_kill_ms")
@@ -71,6 +72,7 @@ class Master:
             lambda: (self.resources.service, self.resources.config.service_stop_s),
             lambda text: note(Level.WARNING, "manager", text=text),
         )
+        self.standby = Standby(tasks, lambda text: note(Level.WARNING, "manager", text=text))
         self._next: MasterConfig | None = None
         """The configuration to switch to as soon as no resource of the present one is in use."""
         self._tasks = tasks
@@ -157,6 +159,11 @@ class Master:
             self.resources = self._make(config, service)
             self.units_changed()
             self._tasks.begin(self._replace(former))
+
+    def stand_by(self, state: State) -> None:
+        """Run the standby service once the end of the service is confirmed. It runs until the service's next start."""
+        if not (state.role_change.has_resources or state.role_change.cleaning or state.instance.stopping):
+            self.standby.keep(self.resources.config, state.files.settings.member(state.instance.node))
 
     async def _replace(self, former: MasterResources) -> None:
         """Stop the unused former resources and start the new ones, whose dead-man rules are in place already."""
@@ -295,6 +302,10 @@ class Master:
     async def _to_service(self, service: ServiceSet, step: Step, before: int) -> None:
         config = self.resources.config
         match step:
+            case Step.START_SERVICE if self.standby.is_in_the_way(config):
+                await self.standby.make_way(config)
+                # That may have taken long. The core asks again, with the lease's new end, if it still wants the start.
+                raise TooLate("the standby service had to stop first")
             case Step.START_SERVICE:
                 if not self.guarded:
                     self._guard.nudge()

@@ -76,6 +76,7 @@ class MasterConfig(NamedTuple):
     ping_target: str
     service_check: str = ""
     """How to check that the service works: the path of a program, or an http address. Empty: no check."""
+    standby_service: str = ""
 
 
 def read(path: Path) -> Loaded:
@@ -116,6 +117,7 @@ def settings_of(loaded: Loaded, *, dead_man: bool = True, read_only: bool = Fals
         address=listener.cloud_ip is not None,
         service=listener.service is not None,
         ports=listener.service is not None and listener.cloud_ip is not None and bool(loaded.cluster.ihttpd_ports),
+        service_first=listener.start_order == "service-first",
         service_start_us=listener.service_start_s * SECOND,
         service_stop_us=listener.service_stop_s * SECOND,
         service_kill_us=listener.service_kill_ms * MS,
@@ -150,6 +152,7 @@ def master_config_of(loaded: Loaded, node: NodeId) -> MasterConfig:
         service_stop_s=listener.service_stop_s,
         service_kill_ms=listener.service_kill_ms,
         service_check=listener.service_check or "",
+        standby_service=" ".join(unit_names(listener.standby_service or "")) if listener.service else "",
         ports=loaded.cluster.ihttpd_ports if listener.service and listener.cloud_ip else (),
         lock_dir=listener.lock_dir,
         ping_target=listener.ping_target or "",

@@ -56,6 +56,7 @@ def check(conf: Path) -> Ready:
     ready = check_quickly(conf)
     listener = ready.loaded.cluster.listener
     later = [problem.text for problem in unit_checks.examine(listener.service or "")[1]]
+    later += [one.text for one in unit_checks.examine_standby(listener.standby_service or "", listener.service or "")]
     if listener.cloud_ip is not None and not any(_NO_DEAD_MAN in warning for warning in ready.warnings):
         try:
             check_egress_hook()

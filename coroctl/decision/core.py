@@ -34,6 +34,7 @@ from coroctl.decision.events import (
     Late,
     Membership,
     MountBusy,
+    NodeChecked,
     Relayed,
     ServiceLost,
     SharedDisk,
@@ -136,6 +137,8 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
             ctx.environment = ctx.environment._replace(guard_runs=runs)
         case Systemd(answers):
             ctx.environment = ctx.environment._replace(systemd_answers=answers)
+        case NodeChecked(reason):
+            ctx.environment = ctx.environment._replace(check=reason)
         case SharedDisk(mounts):
             ctx.environment = ctx.environment._replace(shared_disk=mounts)
         case Stored(number):

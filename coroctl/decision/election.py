@@ -13,7 +13,7 @@ from coroctl.decision.config import rollout
 from coroctl.decision.lease import former_holders, holder, promotion, voter
 from coroctl.decision.lease.cleanup import begin, holds_back_release
 from coroctl.decision.lease.survey import Survey, survey_peers
-from coroctl.decision.lease_types import CLAIMS, NOBODY, Eligibility, LeaseId, LeaseLoss, LeaseState
+from coroctl.decision.lease_types import CLAIMS, FAILS_CHECK, NOBODY, Eligibility, LeaseId, LeaseLoss, LeaseState
 from coroctl.decision.log import log
 from coroctl.decision.settings import SECOND
 from coroctl.decision.state import HandOver, LeaseHolderState, Operations
@@ -196,10 +196,17 @@ def decide_role_change(ctx: StepContext, survey: Survey) -> None:
         hand_over(ctx, survey.best if eligible else NOBODY)
     elif fit and not has_resources:
         promotion.promote(ctx)
-    else:
+    elif not stays_despite_check(ctx, survey):
         consider_handover(ctx, survey, urgent=has_resources and not fit)
         if has_resources and not fit and not ctx.role_change.demoting:
             promotion.demote(ctx, release=False)
+
+
+def stays_despite_check(ctx: StepContext, survey: Survey) -> bool:
+    """Return True if this master fails only node_check, and no node passes it or the service could not be stopped."""
+    if not ctx.role_change.has_resources or ctx.environment.unfit not in FAILS_CHECK:
+        return False
+    return survey.ranks[survey.best][0] is not Eligibility.MASTER or not ctx.environment.systemd_answers
 
 
 def consider_handover(ctx: StepContext, survey: Survey, *, urgent: bool) -> None:

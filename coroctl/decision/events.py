@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from coroctl.decision.actions import Step
-    from coroctl.decision.lease_types import Entry, Heartbeat, Identity
+    from coroctl.decision.lease_types import Entry, Heartbeat, Identity, Reason
     from coroctl.decision.operator_requests import Answer, Request
     from coroctl.decision.settings import Settings
     from coroctl.decision.vms.types import VmStatus
@@ -48,6 +48,12 @@ class Guard(NamedTuple):
     """The guard has started or stopped. Until the first such event, it counts as running."""
 
     runs: bool
+
+
+class NodeChecked(NamedTuple):
+    """The result of `node_check` on this node has changed: the reason that it gives, or None if the node passes."""
+
+    reason: Reason | None
 
 
 class Systemd(NamedTuple):
@@ -211,6 +217,7 @@ Event = (
     | Uplink
     | Guard
     | Systemd
+    | NodeChecked
     | SharedDisk
     | Stored
     | StoreFailed

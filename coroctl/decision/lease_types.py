@@ -149,10 +149,19 @@ class Reason(Enum):
     PROMOTION_FAILED = "promotion-failed"
     NO_GUARD = "no-guard"
     NO_SYSTEMD = "no-systemd"
+    CHECK_PENDING = "check-pending"
+    """Protocol 3 knows neither this reason nor the following ones."""
+    CHECK_FAILED = "check-failed"
+    NOT_SELECTED = "not-selected"
+    """node_check has answered "no", which `node_check_passes: one` makes normal for a standby."""
 
+
+FAILS_CHECK = frozenset({Reason.CHECK_FAILED, Reason.NOT_SELECTED})
+"""A master with one of these reasons keeps its role until another node may be master."""
 
 ONLY_COORDINATOR = frozenset(
-    {Reason.SUSPENDED, Reason.PRIO_ZERO, Reason.UPLINK, Reason.PING, Reason.NO_GUARD, Reason.PROMOTION_FAILED},
+    {Reason.SUSPENDED, Reason.PRIO_ZERO, Reason.UPLINK, Reason.PING, Reason.NO_GUARD, Reason.PROMOTION_FAILED}
+    | {Reason.CHECK_PENDING, *FAILS_CHECK},
 )
 """A node with one of these reasons may hold the lease, but not the address. Others, but NO_SYSTEMD, bar both."""
 

@@ -94,6 +94,8 @@ class Settings(NamedTuple):
     """A service is configured."""
     ports: bool = True
     """The service answers on TCP ports, which are checked."""
+    service_first: bool = False
+    """`start_order: service-first`."""
     service_start_us: int = 30 * SECOND
     service_stop_us: int = 30 * SECOND
     service_kill_us: int = 500 * MS

@@ -82,6 +82,8 @@ class Environment(NamedTuple):
     """When a node last sent a term that no cluster can have reached."""
     unfit: Reason | None = None
     """The reason that bars this node from the address. It is also known while another reason bars the lease."""
+    check: Reason | None = None
+    """The reason that `node_check` gives; None if the node passes it, or if there is no such check."""
 
 
 class PreviousInstance(NamedTuple):

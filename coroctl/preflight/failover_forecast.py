@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.election import BETTER_US
 from coroctl.decision.lease import peers
-from coroctl.decision.lease_types import PASSING, Eligibility, LeaseState, Reason, eligibility_of
+from coroctl.decision.lease_types import FAILS_CHECK, PASSING, Eligibility, LeaseState, Reason, eligibility_of
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.settings import SECOND
 from coroctl.status.node_roles import Holder, holder_of
@@ -47,7 +47,8 @@ def forecast_failover(ctx: StepContext, plan: Plan) -> FailoverForecast:
     present = master_of(ctx)
     best = _best(ctx, ranks, present)
     gains = best if best != present else None
-    loses = present if gains is not None or present not in eligible else None
+    may_stay = present in eligible or (present is not None and _reason_after(ctx, plan, present) in FAILS_CHECK)
+    loses = present if gains is not None or not may_stay else None
     reason = reason_of(ctx, gains) if gains is not None else None
     waits_for = reason if reason in PASSING else None
     if gains is None or loses is None or present not in eligible:

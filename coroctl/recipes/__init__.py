@@ -6,11 +6,8 @@ docs/recipes/.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from coroctl.recipes import haproxy, patroni
 
-if TYPE_CHECKING:
-    from coroctl.recipes.recipe import Recipe
-
-_ALL: tuple[Recipe, ...] = ()
+_ALL = (haproxy.RECIPE, patroni.RECIPE)
 
 RECIPES = {recipe.name: recipe for recipe in _ALL}

@@ -51,7 +51,7 @@ function _shtab_coroctl_using
 end
 
 set -g _shtab_coroctl_commands check conf 'conf lint' 'conf diff' 'conf history' 'conf show' 'conf restore' 'conf adopt' confirm-dead console demo events explain fence 'fence test' fetch init inventory 'inventory status' 'inventory export' keygen lab 'lab up' 'lab down' 'lab status' 'lab kill' 'lab start' 'lab gc' 'lab exec' 'lab shell' 'lab console' 'lab boot-log' 'lab wait' 'lab freeze' 'lab thaw' 'lab kill-process' 'lab power-switch' 'lab cut' 'lab loss' 'lab heal' links log metrics node 'node add' 'node remove' priority promote resume status suspend vm 'vm adopt' 'vm forget' 'vm move' vms watch
-set -g _shtab_coroctl_opts_with_value --cloud-ip --cloud-ip-dev --cloud-mask --conf --context --exec --expect-off --failback --fencing --file --force --from --grep --heartbeat --heartbeat-ms --ignore --ihttpd-port --lease --lease-ms --listen --machines --manager-conf --name --network --networks --node --nodeid --nodes --notice --one-way --ping-target --port --prio --recipe --seconds --service --since --textfile --timeout --token --transport --webhook --without -C -n
+set -g _shtab_coroctl_opts_with_value --cloud-ip --cloud-ip-dev --cloud-mask --conf --context --exec --expect-off --failback --fencing --file --force --from --grep --heartbeat --heartbeat-ms --ignore --ihttpd-port --lease --lease-ms --listen --machines --manager-conf --name --network --networks --node --node-check --node-check-passes --nodeid --nodes --notice --one-way --ping-target --port --prio --recipe --seconds --service --since --standby-service --start-order --textfile --timeout --token --transport --webhook --without -C -n
 
 complete -c coroctl -e
 complete -c coroctl -f
@@ -128,12 +128,16 @@ complete -c coroctl -n '_shtab_coroctl_using fetch' -s h -l help -d 'show this h
 complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a init -d 'make a corosync cluster one that corolistener serves: its section in corosync.conf'
 complete -c coroctl -n '_shtab_coroctl_using init' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using init' -l file -xka "(__fish_complete_path (commandline -ct))" -d 'default /etc/corosync/corosync.conf'
-complete -c coroctl -n '_shtab_coroctl_using init' -l recipe -x -d 'a tested set-up.'
+complete -c coroctl -n '_shtab_coroctl_using init' -l recipe -xka "haproxy patroni" -d 'a tested set-up. haproxy: HAProxy on all nodes, and the virtual IP where it is healthy; patroni: PostgreSQL under Patroni and etcd, and the virtual IP on its primary'
 complete -c coroctl -n '_shtab_coroctl_using init' -l files-only -d 'only install the recipe'"'"'s files, on a node that has the new file'
 complete -c coroctl -n '_shtab_coroctl_using init' -l cloud-ip -x -d 'the cluster address that the master holds'
 complete -c coroctl -n '_shtab_coroctl_using init' -l cloud-ip-dev -x -d 'its device on every node; default vmbr0'
 complete -c coroctl -n '_shtab_coroctl_using init' -l cloud-mask -x -d 'its prefix length; default 32'
 complete -c coroctl -n '_shtab_coroctl_using init' -l service -x -d 'the systemd units that the master runs; several in the order of their start'
+complete -c coroctl -n '_shtab_coroctl_using init' -l standby-service -x -d 'the systemd units that all other nodes run, such as a replica'
+complete -c coroctl -n '_shtab_coroctl_using init' -l start-order -x -d 'what a new master brings up first; default ip-first'
+complete -c coroctl -n '_shtab_coroctl_using init' -l node-check -x -d 'a check on every node; a node that fails it does not become master'
+complete -c coroctl -n '_shtab_coroctl_using init' -l node-check-passes -x -d 'one: the check selects a single node, such as Patroni'"'"'s primary'
 complete -c coroctl -n '_shtab_coroctl_using init' -l manager-conf -xka "(__fish_complete_path (commandline -ct))" -d 'the manager'"'"'s own file, whose CloudIpDev and CloudMask count'
 complete -c coroctl -n '_shtab_coroctl_using init' -l ping-target -x -d 'a node that does not reach it does not become master'
 complete -c coroctl -n '_shtab_coroctl_using init' -l failback -x -d 'whether the node with the largest priority takes the role back'
@@ -172,7 +176,7 @@ complete -c coroctl -n '_shtab_coroctl_using lab up' -l transport -xka "knet udp
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l networks -xka "1 2" -d networks
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l conf -xka "(__fish_complete_path (commandline -ct))" -d 'a corosync.conf; this lab'"'"'s addresses are put in'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l corolistener -d 'run corolistener on every node'
-complete -c coroctl -n '_shtab_coroctl_using lab up' -l service -xka "page mariadb mysql postgresql container" -d 'the service (default: page): a database on a shared disk, with --fencing agent, or a recipe'
+complete -c coroctl -n '_shtab_coroctl_using lab up' -l service -xka "page mariadb mysql postgresql container haproxy patroni" -d 'the service (default: page): a database on a shared disk, with --fencing agent, or a recipe'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l pacemaker -d 'run Pacemaker on every node; it has a DC after 20 s'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l lease -x -d 'lease_ms of corolistener (default: its own)'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l heartbeat -x -d 'heartbeat_ms of corolistener (default: its own)'

@@ -6,7 +6,17 @@ from typing import TYPE_CHECKING
 
 from coroctl.daemon.service.supervisors import PROBE_US, RECOVERY_US
 from coroctl.decision.actions import LoadFile, RenewDeadMan, RunStep, Send, StageFile, Step, Store
-from coroctl.decision.events import AddressGone, CorosyncGone, DeadManGone, Guard, ServiceLost, Systemd, Uplink
+from coroctl.decision.events import (
+    AddressGone,
+    CorosyncGone,
+    DeadManGone,
+    Guard,
+    NodeChecked,
+    ServiceLost,
+    Systemd,
+    Uplink,
+)
+from coroctl.decision.lease_types import Reason
 from coroctl.decision.operator_requests import ABOUT_VMS, COLD, ChangeKind
 from coroctl.decision.settings import Member
 from coroctl.decision.vms.actions import Command, StoreOperations
@@ -368,6 +378,13 @@ def guard_stops(cluster: Cluster, fault: Fault) -> None:
     later(cluster, fault, sim_node.deliver, Guard(runs=True))
 
 
+def check(cluster: Cluster, fault: Fault) -> None:
+    """Let node_check give the reason that the fault names (default: check-failed), and pass again afterwards."""
+    sim_node = cluster.sim_nodes[NodeId(fault.node)]
+    sim_node.deliver(NodeChecked(Reason(fault.extra[0]) if fault.extra else Reason.CHECK_FAILED))
+    later(cluster, fault, sim_node.deliver, NodeChecked(None))
+
+
 def systemd_hangs(cluster: Cluster, fault: Fault) -> None:
     """Let the node's systemd hang. The daemon notices that after one probe; a start or a stop fails after two.
 
@@ -535,6 +552,7 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.BREAK: break_step,
     Kind.UPLINK: uplink,
     Kind.GUARD_STOPS: guard_stops,
+    Kind.CHECK: check,
     Kind.SYSTEMD_HANGS: systemd_hangs,
     Kind.ADDRESS_GONE: address_gone,
     Kind.SERVICE_ENDS: service_ends,

@@ -101,6 +101,7 @@ def build(
         failback_delay_us=script.number("failback_delay", 60) * SECOND,
         address=script.options.get("address") != "none",
         service=script.options.get("service") != "none",
+        service_first=script.options.get("order") == "service-first",
         fencing=Fencing(script.options.get("fencing", "none")),
         takeover_waits=script.options.get("takeover_waits") == "fence",
         recover_stopped=script.options.get("stopped") == "recover",

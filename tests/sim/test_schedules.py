@@ -75,7 +75,7 @@ def test_the_generator_draws_every_kind_of_fault() -> None:
     about_machines |= {Kind.COMMAND_FAILS, Kind.COMMAND_SLOW, Kind.ARRIVES, Kind.PULL_SLOW, Kind.MIGRATION}
     about_fences = {Kind.AGENT, Kind.ON, Kind.SHUTDOWN, Kind.HALT}
     # To the core a stopped guard or a hung systemd is much like a lost uplink; a further kind would change every seed.
-    elsewhere = {Kind.SERVES, Kind.GUARD_STOPS, Kind.SYSTEMD_HANGS, Kind.MOUNT_BUSY}
+    elsewhere = {Kind.SERVES, Kind.GUARD_STOPS, Kind.SYSTEMD_HANGS, Kind.CHECK, Kind.MOUNT_BUSY}
     assert drawn == set(Kind) - about_machines - about_fences - elsewhere
 
 

@@ -56,6 +56,7 @@ class Kind(Enum):
     UPLINK = "uplink"
     GUARD_STOPS = "guard-stops"
     SYSTEMD_HANGS = "systemd-hangs"
+    CHECK = "check"
     ADDRESS_GONE = "address-gone"
     SERVICE_ENDS = "service-ends"
     MOUNT_BUSY = "mount-busy"

@@ -37,6 +37,10 @@ OPTIONS = {
     "cloud_ip_dev": ("DEVICE", f"its device on every node; default {default_of(SECTION, 'cloud_ip_dev')}"),
     "cloud_mask": ("BITS", f"its prefix length; default {default_of(SECTION, 'cloud_mask')}"),
     "service": ("UNITS", "the systemd units that the master runs; several in the order of their start"),
+    "standby_service": ("UNITS", "the systemd units that all other nodes run, such as a replica"),
+    "start_order": ("ip-first|service-first", "what a new master brings up first; default ip-first"),
+    "node_check": ("PATH|URL", "a check on every node; a node that fails it does not become master"),
+    "node_check_passes": ("all|one", "one: the check selects a single node, such as Patroni's primary"),
     "manager_conf": ("PATH", "the manager's own file, whose CloudIpDev and CloudMask count"),
     "ping_target": ("ADDRESS", "a node that does not reach it does not become master"),
     "failback": ("on|off", "whether the node with the largest priority takes the role back"),
@@ -63,7 +67,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--file", type=Path, metavar="FILE", default=Path(DEFAULT_FILE), help=f"default {DEFAULT_FILE}")
     recipes = "; ".join(f"{name}: {recipe.summary}" for name, recipe in RECIPES.items())
-    parser.add_argument("--recipe", choices=RECIPES, metavar="NAME", help=f"a tested set-up. {recipes}")
+    parser.add_argument("--recipe", choices=tuple(RECIPES), metavar="NAME", help=f"a tested set-up. {recipes}")
     parser.add_argument(
         "--files-only", action="store_true", help="only install the recipe's files, on a node that has the new file"
     )

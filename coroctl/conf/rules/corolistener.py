@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv4Interface, IPv4Network
 from math import ceil
 
-from coroctl.conf.cluster import HEARTBEATS_A_LEASE
+from coroctl.conf.cluster import HEARTBEATS_A_LEASE, unit_names
 from coroctl.conf.diff import WORDS
 from coroctl.conf.escape import quoted
 from coroctl.conf.lint_input import Remark, Subject, address, error, repeated, rule, warning
@@ -153,14 +153,37 @@ def _service_check(subject: Subject) -> Iterator[Remark]:
     """Report a service_check without effect: the operator would believe that the service is watched."""
     if subject.cluster.listener.service_check and not subject.cluster.listener.service:
         line = subject.line("corolistener.service_check")
-        yield warning(line, "service_check has no effect without service", "service: the unit that the master runs")
+        yield warning(line, "service_check has no effect without service", "node_check needs no service")
+
+
+@rule("standby-service")
+def _standby_service(subject: Subject) -> Iterator[Remark]:
+    """Report a standby_service that would never be started, or never be stopped."""
+    listener, line = subject.cluster.listener, subject.line("corolistener.standby_service")
+    if listener.standby_service and not listener.service:
+        yield warning(line, "standby_service has no effect without service", "service: the units that the master runs")
+    for name in unit_names(listener.standby_service or ""):
+        if name in unit_names(listener.service or ""):
+            yield error(line, f"{quoted(name)} is listed in both service and standby_service")
+
+
+@rule("node-check")
+def _node_check(subject: Subject) -> Iterator[Remark]:
+    """Report a check of the virtual IP: all nodes get the same result, and without a master none can pass."""
+    listener = subject.cluster.listener
+    host = (listener.node_check or "").removeprefix("http://").partition("/")[0].partition(":")[0]
+    if host == listener.cloud_ip:
+        message = "node_check requests the virtual IP, so no node can pass it while there is no master"
+        yield error(
+            subject.line("corolistener.node_check"), message, "an address of the node itself, such as 127.0.0.1"
+        )
 
 
 @rule("ihttpd-unwatched")
 def _ihttpd_unwatched(subject: Subject) -> Iterator[Remark]:
     """Report ports that the master does not check: the operator would believe that their failure moves the role."""
     listener = subject.cluster.listener
-    if listener.present and listener.cloud_ip and subject.cluster.ihttpd_ports and not listener.service:
+    if listener.cloud_ip and subject.cluster.ihttpd_ports and not (listener.service or listener.node_check):
         message = "without service, a port that does not answer is only reported, and does not move the role"
         yield warning(subject.line("ihttpd.count"), message, "service: the units that the master runs")
 

@@ -30,8 +30,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 
-VERSION = 3
-"""The newest protocol version that this daemon understands. Since 3, heartbeats name the decided configuration."""
+VERSION = 4
+"""The newest protocol version that this daemon understands. Since 3, heartbeats name the decided configuration.
+Since 4, they can have more reasons."""
 OLDEST = 2
 """The oldest protocol version that this daemon uses: that of release 0.1, whose datagrams name no newest version."""
 

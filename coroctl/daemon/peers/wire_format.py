@@ -73,6 +73,7 @@ LEASE_STATE = Choice(
     LeaseState.VOTER, LeaseState.STORING, LeaseState.CANDIDATE, LeaseState.HOLDER, LeaseState.RELEASING
 )
 REASON = Choice(*Reason)
+REASONS_SINCE_4 = frozenset(tuple(Reason)[tuple(Reason).index(Reason.NO_SYSTEMD) + 1 :])
 VERB = Choice(*ChangeKind)
 VERDICT = Choice(Verdict.OK, Verdict.REFUSED, Verdict.UNKNOWN)
 
@@ -228,6 +229,18 @@ class CurrentFormat:
         return value._replace(staged=value.decided) if decided else value, at
 
 
+def known_to_3(value: AdvertisedState) -> AdvertisedState:
+    """Replace a reason that protocol 3 cannot decode by one that bars the same: the address, but not the lease."""
+    return value._replace(reason=Reason.PROMOTION_FAILED) if value.reason in REASONS_SINCE_4 else value
+
+
+class Format3(CurrentFormat):
+    """Codec for AdvertisedState in protocol version 3."""
+
+    def write(self, value: AdvertisedState) -> bytes:
+        return super().write(known_to_3(value))
+
+
 ALARMS: Several[tuple[str, str]] = Several(Record(tuple, code=Text(NAME_MAX), detail=Text(NAME_MAX)), ALARMS_MAX)
 
 
@@ -269,7 +282,7 @@ class FormerFormat:
     )
 
     def write(self, value: AdvertisedState) -> bytes:
-        if value.reason in (Reason.NO_GUARD, Reason.NO_SYSTEMD):  # Release 0.1 does not know these reasons.
+        if value.reason in (Reason.NO_GUARD, Reason.NO_SYSTEMD, *REASONS_SINCE_4):  # Release 0.1 does not know them.
             value = value._replace(reason=Reason.PROMOTION_FAILED)
         *state, staged, proposal = to_release_0_1(value)
         common = value[: len(COMMON)]
@@ -296,7 +309,7 @@ def _heartbeat(advertised: Codec[AdvertisedState]) -> Record[Heartbeat]:
     )
 
 
-HEARTBEATS = {2: _heartbeat(FormerFormat()), 3: _heartbeat(CurrentFormat())}
+HEARTBEATS = {2: _heartbeat(FormerFormat()), 3: _heartbeat(Format3()), 4: _heartbeat(CurrentFormat())}
 """Heartbeat formats by protocol version. A version that is missing here has the format of the version before it."""
 LAST_FORMAT = max(HEARTBEATS)
 

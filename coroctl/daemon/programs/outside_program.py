@@ -46,10 +46,12 @@ async def run(
     unit: str = "",
     given: bytes = b"",
     environment: Mapping[str, str] = {},
+    quiet: bool = False,
 ) -> Said:
     """Run a program to its end, with `given` on its standard input. Raises nothing.
 
-    systemd refuses a second program for a `unit` until the first one is surely over.
+    systemd refuses a second program for a `unit` until the first one is surely over. With `quiet`, it does not log
+    that the unit starts and ends.
     """
     systemd = await asyncio.to_thread(SYSTEMD.is_dir)
     try:
@@ -57,7 +59,7 @@ async def run(
             exchange.write(given)
             file = (f"/proc/{os.getpid()}/fd/{exchange.fileno()}", run_program.inode_of(exchange.fileno()))
             command = (
-                *(_outside(timeout_s, description, unit, environment) if systemd else ()),
+                *(_outside(timeout_s, description, unit, environment, quiet=quiet) if systemd else ()),
                 *(sys.executable, "-IS", run_program.__file__, str(timeout_s), str(program), *file),
             )
             complaints = await _to_its_end(command, environment, timeout_s + BEYOND_S)
@@ -96,11 +98,14 @@ async def _let_go(process: asyncio.subprocess.Process) -> None:
             await asyncio.wait_for(process.wait(), LETTING_GO_S)
 
 
-def _outside(timeout_s: float, description: str, unit: str, environment: Mapping[str, str]) -> tuple[str, ...]:
+def _outside(
+    timeout_s: float, description: str, unit: str, environment: Mapping[str, str], *, quiet: bool
+) -> tuple[str, ...]:
     """Return the words that run a command in its own unit, and wait until that unit is over."""
     return (
         "systemd-run", "--quiet", "--collect", "--service-type=oneshot",
         *([f"--unit={unit}"] if unit else []),
+        *(["--property=LogLevelMax=notice"] if quiet else []),
         f"--description={description}",
         f"--property=TimeoutStartSec={timeout_s + BEYOND_S / 2:g}",
         "--property=TimeoutStopSec=2", "--property=SendSIGKILL=yes",

@@ -20,14 +20,31 @@ if TYPE_CHECKING:
 
 UNITS = Path("/run/systemd/system")
 DROP_IN = "50-corolistener.conf"
+STANDBY_DROP_IN = "50-corolistener-standby.conf"
 _MAY_START = (sys.executable, "-IS", str(Path(guard.__file__)), "may-start")
 
 
 def write(units: Collection[str], *, free_others: bool) -> bool:
     """Give these units their drop-ins. Return True if a file has changed. Raises ServiceError."""
-    wanted = {_path(unit): _text(unit) for unit in units}
+    return _write_all({_path(unit): _text(unit) for unit in units}, DROP_IN, free_others=free_others)
+
+
+def write_standbys(units: Collection[str]) -> bool:
+    """Do the same for exactly these members of `standby_service`: they cannot start while the service may."""
+    text = f"[Unit]\nAssertPathExists=!{guard.FOLDER}/{guard.PERMIT}\n"
+    return _write_all(
+        {UNITS / f"{unit}.d" / STANDBY_DROP_IN: text for unit in units}, STANDBY_DROP_IN, free_others=True
+    )
+
+
+def standbys() -> list[str]:
+    """Return the units that have the drop-in of `write_standbys`."""
+    return sorted(path.parent.name.removesuffix(".d") for path in UNITS.glob(f"*.d/{STANDBY_DROP_IN}"))
+
+
+def _write_all(wanted: dict[Path, str], name: str, *, free_others: bool) -> bool:
     try:
-        stale = [path for path in UNITS.glob(f"*.d/{DROP_IN}") if free_others and path not in wanted]
+        stale = [path for path in UNITS.glob(f"*.d/{name}") if free_others and path not in wanted]
         for path in stale:
             path.unlink(missing_ok=True)
             with suppress(OSError):  # it has other drop-ins

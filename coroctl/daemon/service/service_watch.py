@@ -12,12 +12,12 @@ import socket
 import struct
 import time
 from contextlib import suppress
-from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from coroctl.daemon.netlink import privileged_ports
 from coroctl.daemon.programs import hooks
 from coroctl.daemon.service import listeners
+from coroctl.daemon.service.checks import Check, Outcome
 from coroctl.daemon.service.service_set import ServiceSet, failed
 from coroctl.daemon.service.systemctl import ServiceError
 from coroctl.decision.events import Event, ServiceLost
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from coroctl.daemon.node_config import MasterConfig
+    from coroctl.daemon.service.members import Member
 
 CONNECT_AGAIN_S = 0.03
 ATTEMPT_S = 1.0
@@ -180,7 +181,12 @@ async def check_started(service: ServiceSet, config: MasterConfig) -> None:
         await asyncio.gather(ports, units, return_exceptions=True)
 
 
-async def until_failed(service: ServiceSet, after_s: float = 0) -> str:
+class Units(Protocol):
+    async def states(self) -> list[Member]:
+        """Return the members that should run, with their present state. Raises ServiceError."""
+
+
+async def until_failed(service: Units, after_s: float = 0) -> str:
     """Wait until a member that should run does not, and return which one, and how it has ended."""
     await asyncio.sleep(after_s)
     while True:
@@ -233,36 +239,7 @@ async def check_failure(check: str) -> str:
     """
     if not check:
         return ""
-    if not check.startswith("/"):
-        return await asyncio.to_thread(_page, check)
-    program = Path(check)
-    if problem := await asyncio.to_thread(hooks.objection, program):
-        raise CheckUnusableError(f"service_check cannot be run: {problem}")
-    code, text, begun = await hooks.call_program(program, {}, "Service check of corolistener")
-    if not begun:
-        raise CheckUnusableError(f"service_check cannot be run: {text}")
-    return "" if code == 0 else f"{check} ended with {'no exit code' if code is None else code}: {text}"
-
-
-def _page(url: str) -> str:
-    import urllib.request  # takes some megabytes, which few installations need
-    from http.client import HTTPException
-
-    try:
-        with urllib.request.urlopen(url, timeout=PATIENCE_S):  # noqa: S310  (http only: lint has seen to that)
-            return ""
-    except (OSError, ValueError, HTTPException) as error:
-        cause = getattr(error, "reason", None)
-        if isinstance(cause, OSError) and cause.errno == errno.EADDRNOTAVAIL and _all_ports_taken():
-            raise CheckUnusableError(f"service_check cannot be run: no local port is free to ask {url}") from error
-        return f"{url}: {error}"
-
-
-def _all_ports_taken() -> bool:
-    """Return True if no ephemeral port is free. EADDRNOTAVAIL alone may also mean that IPv6 is off."""
-    try:
-        with socket.socket() as trial:
-            trial.bind(("", 0))
-    except OSError as error:
-        return error.errno == errno.EADDRINUSE
-    return False
+    result = await Check("service_check", check).run(hooks.TIMEOUT_S if check.startswith("/") else PATIENCE_S)
+    if result.outcome is Outcome.UNUSABLE:
+        raise CheckUnusableError(result.text)
+    return result.text

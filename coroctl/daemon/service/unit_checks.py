@@ -54,6 +54,23 @@ def examine(service: str) -> tuple[Members, tuple[Problem, ...]]:
     return found, tuple(problems(found))
 
 
+def examine_standby(standby: str, service: str) -> tuple[Problem, ...]:
+    """Return the problems of `standby_service` on this host. It may start at boot, since no node boots as master."""
+    found, there = examine(standby)
+    if refusal := standby_refusal(found, examine(service)[0]) if found.members or found.refusal else "":
+        return (Problem(Fault.BAD_UNIT, refusal),)
+    return tuple(one for one in there if one.fault in (Fault.BAD_UNIT, Fault.UNGUARDED))
+
+
+def standby_refusal(standby: Members, service: Members) -> str:
+    """Return why these units cannot be the standby service; "" if they can."""
+    if both := next((name for name in standby.names if name in service.names), ""):
+        return f"{both} is a member of both service and standby_service"
+    if disk := next((member.name for member in standby.members if member.shared_disk), ""):
+        return f"{disk} of standby_service is a block device that all standbys would mount: let the boot mount it"
+    return standby.refusal
+
+
 def problems(found: Members) -> Iterator[Problem]:
     if found.refusal:
         yield Problem(Fault.BAD_UNIT, found.refusal)

@@ -71,6 +71,11 @@ def lacks_systemd(ctx: StepContext) -> bool:
     return not ctx.environment.systemd_answers and ctx.claim.lease_state not in CLAIMS
 
 
+def awaits_check(ctx: StepContext) -> bool:
+    """Return True if node_check has no result yet. A master keeps its role: its daemon was restarted (L15)."""
+    return ctx.environment.check is Reason.CHECK_PENDING and not ctx.role_change.has_resources
+
+
 def gave_up(ctx: StepContext) -> bool:
     """Return True if this node has recently failed as master. The wait is shorter if no other node can serve."""
     role_change = ctx.role_change
@@ -104,6 +109,10 @@ ADDRESS_CHECKS: Checks = (
     (Reason.PING, lambda ctx: not ctx.environment.ping),
     (Reason.NO_GUARD, lacks_guard),
     (Reason.PROMOTION_FAILED, gave_up),
+    (Reason.CHECK_PENDING, awaits_check),
+    # A master may stay in spite of these two, so they must not hide a reason that demotes it.
+    (Reason.CHECK_FAILED, lambda ctx: ctx.environment.check is Reason.CHECK_FAILED),
+    (Reason.NOT_SELECTED, lambda ctx: ctx.environment.check is Reason.NOT_SELECTED),
     (Reason.NO_SYSTEMD, lacks_systemd),  # The last one: it must not hide a reason that allows less.
 )
 """What bars only the address (lease_types.ONLY_COORDINATOR). Judged separately, since it binds a holder in any case."""

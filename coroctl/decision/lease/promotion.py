@@ -39,8 +39,12 @@ RESTARTS_US = 300 * SECOND
 
 
 def needed(ctx: StepContext, sequence: tuple[Step, ...]) -> tuple[Step, ...]:
-    """Return the steps of a sequence that this configuration asks for."""
+    """Return the steps of a sequence that this configuration asks for, in its order."""
     settings = ctx.files.settings
+    if settings.service_first and Step.ADD_ADDRESS in sequence and Step.START_SERVICE in sequence:
+        rest: list[Step] = [step for step in sequence if step is not Step.ADD_ADDRESS]
+        rest.insert(rest.index(Step.START_SERVICE) + 1, Step.ADD_ADDRESS)
+        sequence = tuple(rest)
     return tuple(
         step
         for step in sequence
@@ -180,7 +184,7 @@ def restart_service(ctx: StepContext, why: str) -> None:
         return
     rest = tuple(step for step in role_change.steps if step not in ABOUT_SERVICE)
     ctx.role_change = role_change._replace(
-        steps=(*needed(ctx, SERVICE_AGAIN), *rest), number=0, starts=role_change.starts + 1
+        steps=needed(ctx, (*SERVICE_AGAIN, *rest)), number=0, starts=role_change.starts + 1
     )
 
 

@@ -41,6 +41,7 @@ if TYPE_CHECKING:
 COLD_START_US = 5 * SECOND
 COMING_UP = frozenset(
     {Reason.STARTING, Reason.LEFTOVERS, Reason.UNTRUSTED, Reason.HOLDOFF, Reason.NOT_QUORATE, Reason.HEARS_TOO_FEW}
+    | {Reason.CHECK_PENDING}
 )
 """The reasons that a node passes through after its start."""
 

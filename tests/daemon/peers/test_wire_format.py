@@ -34,6 +34,7 @@ from coroctl.decision.lease_types import (
     MessageId,
     Proposal,
     Reason,
+    eligibility_of,
 )
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
 from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Report, Seen, VmStatus, Wait, WaitsFor
@@ -198,9 +199,17 @@ def test_a_node_of_release_0_1_can_be_told_everything_but_the_configuration(sent
         name: getattr(sent.advertised, name)
         for name in (*wire_format.COMMON, "identity", "serving", "stopping", "vm_status")
     }
-    if sent.advertised.reason in (Reason.NO_GUARD, Reason.NO_SYSTEMD):
+    if sent.advertised.reason in (Reason.NO_GUARD, Reason.NO_SYSTEMD, *wire_format.REASONS_SINCE_4):
         unchanged["reason"] = Reason.PROMOTION_FAILED
     assert found.advertised == found.advertised._replace(**unchanged)
+
+
+@pytest.mark.parametrize("reason", Reason)
+def test_protocol_3_gets_a_reason_that_it_knows_and_that_bars_the_same(reason: Reason) -> None:
+    known_to_3 = tuple(Reason)[:19]
+    found = decode_heartbeat(encode_heartbeat(heartbeat(3, reason=reason), 3), 3).advertised.reason
+    assert found is (reason if reason in known_to_3 else Reason.PROMOTION_FAILED)
+    assert eligibility_of(found) is eligibility_of(reason)
 
 
 def test_a_node_of_release_0_1_is_understood() -> None:

@@ -1,0 +1,118 @@
+"""Runs `node_check` on this node again and again, and reports when the result has changed for good (docs/services.md).
+
+An unchanged result is no event, so it costs the core and the heartbeats nothing.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.daemon.service.checks import Check, Outcome, Result
+from coroctl.decision.events import NodeChecked
+from coroctl.decision.lease_types import Reason
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.conf.cluster import ListenerConf
+    from coroctl.daemon.worker_thread import Tasks
+    from coroctl.decision.events import Event
+
+FALL = 3
+"""Failures in a row after which a node fails the check."""
+RISE = 2
+"""Successes in a row after which it passes again. The number doubles each time that it fails within FLAPPING_S."""
+HIGHEST_RISE = 32
+FLAPPING_S = 60.0
+
+
+class Verdict(NamedTuple):
+    """The result that counts, and the latest results that contradict it."""
+
+    reason: Reason | None = Reason.CHECK_PENDING
+    against: int = 0
+    succeeded: bool = False
+    """Whether those results are successes."""
+    rise: int = 1
+    passed_at: float | None = None
+    """When the node last began to pass after it had failed."""
+
+    def after(self, reason: Reason | None, now: float) -> Verdict:
+        """Return the verdict after one more run of the check. `reason` is None for a success."""
+        if reason is self.reason:
+            return self._replace(against=0)
+        succeeded = reason is None
+        against = self.against + 1 if succeeded is self.succeeded else 1
+        if against < (self.rise if succeeded else FALL):
+            return self._replace(against=against, succeeded=succeeded)
+        if succeeded:
+            return Verdict(None, rise=self.rise, passed_at=None if self.reason is Reason.CHECK_PENDING else now)
+        if self.reason not in (None, Reason.CHECK_PENDING):  # it fails in another way now
+            return Verdict(reason, rise=self.rise)
+        flaps = self.passed_at is not None and now - self.passed_at < FLAPPING_S
+        return Verdict(reason, rise=min(2 * self.rise, HIGHEST_RISE) if flaps else RISE)
+
+
+class Wanted(NamedTuple):
+    check: str = ""
+    interval_s: float = 0
+    timeout_s: float = 0
+    selects: bool = False
+    """`node_check_passes: one`: the answer "no" is normal for a standby."""
+
+    @staticmethod
+    def of(listener: ListenerConf) -> Wanted:
+        if not listener.node_check:
+            return Wanted()
+        times = (listener.node_check_interval_ms / 1000, listener.node_check_timeout_ms / 1000)
+        return Wanted(listener.node_check, *times, listener.node_check_passes == "one")
+
+
+class NodeCheck:
+    def __init__(self, tasks: Tasks, post_event: Callable[[Event], None], changed: Callable[[str], None]) -> None:
+        """`changed` gets the error with which the check has begun to fail, or "" when it passes again."""
+        self._tasks = tasks
+        self._post_event = post_event
+        self._changed = changed
+        self._wanted = Wanted()
+        self._task: asyncio.Task[None] | None = None
+        self._verdict = Verdict(None)
+        self.error = ""
+        """The latest error, while the node fails the check."""
+
+    def configure(self, wanted: Wanted) -> None:
+        """Use other settings. The verdict of the former check counts until the new one has contradicted it."""
+        if wanted == self._wanted:
+            return
+        if self._task is not None:
+            self._task.cancel()
+        if not wanted.check or not self._wanted.check:
+            self.error = ""
+            self._conclude(Verdict() if wanted.check else Verdict(None))
+        self._wanted = wanted
+        self._task = self._tasks.begin(self._repeat(wanted)) if wanted.check else None
+
+    async def _repeat(self, wanted: Wanted) -> None:
+        check = Check("node_check", wanted.check)
+        while True:
+            result = await check.run(wanted.timeout_s)
+            former, verdict = self._verdict.reason, self._verdict.after(_reason(result, wanted), time.monotonic())
+            has_failed = verdict.reason not in (None, Reason.CHECK_PENDING)
+            self.error = (result.text or self.error) if has_failed else ""
+            if verdict.reason is not former and (has_failed or former is not Reason.CHECK_PENDING):
+                self._changed(self.error)
+            self._conclude(verdict)
+            await asyncio.sleep(wanted.interval_s / 2 if verdict.against else wanted.interval_s)
+
+    def _conclude(self, verdict: Verdict) -> None:
+        former, self._verdict = self._verdict, verdict
+        if verdict.reason is not former.reason:
+            self._post_event(NodeChecked(verdict.reason))
+
+
+def _reason(result: Result, wanted: Wanted) -> Reason | None:
+    if result.outcome is Outcome.YES:
+        return None
+    return Reason.NOT_SELECTED if wanted.selects and result.outcome is Outcome.NO else Reason.CHECK_FAILED

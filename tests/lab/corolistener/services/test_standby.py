@@ -1,0 +1,146 @@
+"""standby_service, start_order and a program as node_check, with real units. The tests build on each other."""
+
+from __future__ import annotations
+
+import pytest
+
+from coroctl.lab.host.run import until
+from coroctl.lab.lifecycle import Wanted
+from tests.lab.recipes.page import wait_check
+
+pytestmark = pytest.mark.lab
+
+# Each unit notes its start and its end. The service notes whether the virtual IP was there before it.
+UNITS = """
+cd /etc/systemd/system
+cat > replica.service <<'END'
+[Service]
+ExecStartPre=/bin/sh -c '[ ! -e /run/broken ] && echo +standby >> /run/order'
+ExecStart=/bin/sleep infinity
+ExecStop=/bin/sh -c '[ ! -e /run/hangs ] || sleep 1000'
+ExecStopPost=/bin/sh -c 'echo -standby >> /run/order'
+END
+mkdir vmmgr.service.d
+cat > vmmgr.service.d/order.conf <<'END'
+[Service]
+ExecStartPre=/bin/sh -c 'ip -4 address | grep -q /32 && echo ip >> /run/order; echo +service >> /run/order'
+ExecStopPost=/bin/sh -c 'echo -service >> /run/order'
+END
+systemctl daemon-reload
+"""
+KEYS = "service: vmmgr.service\n  standby_service: replica.service\n  start_order: service-first\n  service_stop_s: 5"
+CYCLE = ["+standby", "-standby", "+service", "-service", "+standby"]
+
+
+@pytest.fixture(scope="module")
+def wanted():
+    return Wanted(token_ms=1000, lease_ms=2000)
+
+
+def order(cluster, name):
+    return cluster.lab.ask(name, "cat", "/run/order").stdout.split()
+
+
+def runs(cluster, name):
+    return not cluster.lab.ask(name, "systemctl", "-q", "is-active", "replica").returncode
+
+
+def wait_standbys(cluster, master):
+    others = [name for name in cluster.on() if name != master]
+    until(lambda: [name for name in cluster.on() if runs(cluster, name)] == others, 60, "the standbys", every_s=0.2)
+
+
+def promote(cluster, name):
+    cluster.wait_eligible(name)
+    cluster.lab.run(name, "coroctl", "promote", name, "--yes", timeout_s=90)
+    assert cluster.settle() == name
+
+
+def test_standby_and_service_take_turns_and_never_overlap(cluster):
+    for name in cluster.lab.names:
+        cluster.shell(name, UNITS)
+    cluster.edit(lambda text: text.replace("service: vmmgr.service", KEYS))
+    wait_standbys(cluster, "node1")
+    promote(cluster, "node2")
+    wait_standbys(cluster, "node2")
+    assert order(cluster, "node1") == CYCLE[-2:]
+    assert cluster.lab.ask("node2", "systemctl", "start", "replica").returncode
+    cluster.lab.isolate("node2")
+    cluster.checker.prove("node2 is isolated")
+    until(lambda: runs(cluster, "node2"), 60, "the standby service after the lost lease", every_s=0.2)
+    assert order(cluster, "node2") == CYCLE
+    cluster.checker.wait_answer("node1")
+    cluster.finish(answered=("node1", "node2", "node1"))
+
+
+@pytest.mark.slow
+def test_it_survives_a_restart_of_the_daemon_and_starts_at_boot(cluster):
+    pid = cluster.main_pid("node3", "replica")
+    cluster.lab.run("node3", "systemctl", "restart", "corolistener")
+    cluster.wait_eligible("node3")
+    assert cluster.main_pid("node3", "replica") == pid
+    cluster.lab.kill("node3")
+    cluster.lab.start("node3")
+    wait_standbys(cluster, cluster.settle())
+
+
+@pytest.mark.slow
+def test_a_failure_is_a_warning_and_is_retried(cluster):
+    cluster.shell("node3", "touch /run/broken; systemctl kill -s KILL replica")
+    wait_check(cluster.lab, "node1", 1, "replica.service did not start", "ExecStartPre")
+    assert cluster.eligible("node3")
+    cluster.shell("node3", "rm /run/broken")
+    wait_check(cluster.lab, "node1", 0, "SERVING")
+
+
+@pytest.mark.slow
+def test_a_stop_that_hangs_is_killed(cluster):
+    cluster.shell("node3", "touch /run/hangs")
+    promote(cluster, "node3")
+    assert cluster.lines("node3", "manager", "did not stop within 5 s")
+    assert not runs(cluster, "node3")
+    cluster.shell("node3", "rm /run/hangs")
+
+
+@pytest.mark.slow
+def test_it_comes_back_after_a_failed_promotion(cluster):
+    following = cluster.best(without="node3")
+    cluster.shell(following, "mv /etc/coroctl-lab/vmmgr.py /root/; : > /run/order")
+    cluster.lab.ask(following, "coroctl", "promote", following, "--yes", timeout_s=90)
+    until(lambda: order(cluster, following)[-2:] == CYCLE[-2:], 60, "the standby service", every_s=0.2)
+    assert order(cluster, following).count("+standby") == 1
+    cluster.shell(following, "mv /root/vmmgr.py /etc/coroctl-lab/; systemctl restart corolistener")
+
+
+@pytest.mark.slow
+def test_on_a_suspended_node_it_runs_until_somebody_stops_it(cluster):
+    master = cluster.settle()
+    cluster.lab.run(master, "coroctl", "suspend", master, "--yes", timeout_s=90)
+    wait_standbys(
+        cluster, following := cluster.lab.until(lambda: cluster.settle() != master and cluster.settle(), 60, "a move")
+    )
+    marks = cluster.marks()
+    for name in set(cluster.lab.names) - {following}:
+        cluster.lab.run(name, "systemctl", "stop", "replica")
+    (third,) = set(cluster.lab.names) - {master, following}
+    until(lambda: runs(cluster, third), 60, "the restart on a node that is not suspended", every_s=0.2)
+    assert (runs(cluster, master), cluster.lines(master, "manager", since=marks)) == (False, [])
+    cluster.lab.run(master, "coroctl", "resume", master, "--yes", timeout_s=90)
+    wait_standbys(cluster, cluster.settle())
+
+
+@pytest.mark.slow
+def test_a_program_as_node_check_moves_the_service(cluster):
+    master = cluster.settle()
+    following = cluster.best(without=master)
+    (third,) = set(cluster.lab.names) - {master, following}
+    script = "printf '#!/bin/sh\\n[ ! -e /run/ill ] || sleep 1000\\n' > /etc/corolistener/check"
+    for name in (master, third):
+        cluster.shell(name, f"{script}; chmod 755 /etc/corolistener/check")
+    cluster.edit(lambda text: text.replace("start_order:", "node_check: /etc/corolistener/check\n  start_order:"))
+    wait_check(cluster.lab, master, 1, "node_check cannot be run", following)
+    cluster.wait_eligible(third)
+    cluster.shell(master, "touch /run/ill")
+    cluster.checker.wait_answer(third)
+    wait_standbys(cluster, third)
+    assert "node_check of corolistener" not in cluster.lab.run(third, "journalctl", "--no-pager")

@@ -1,0 +1,69 @@
+"""Debian's HAProxy, set up as docs/recipes/haproxy.md says. The tests build on each other."""
+
+from __future__ import annotations
+
+import time
+
+import pytest
+
+from coroctl.lab.host.run import until
+from coroctl.recipes import RECIPES
+from coroctl.recipes.recipe import filled
+from tests.lab.corolistener.cluster import CONF
+from tests.lab.recipes import page
+
+pytestmark = pytest.mark.lab
+
+
+@pytest.fixture(scope="module")
+def lab():
+    with page.lab_with_packages("haproxy") as lab:
+        for name in lab.names:
+            lab.run(name, "sh", "-ec", filled(RECIPES["haproxy"].lab.before, {"CLOUD_IP": lab.plan.cloud_ip}))
+        yield lab
+
+
+def wait_answer(lab, name):
+    def answers():
+        return lab.ask("node3", "curl", "-s", "-m", "0.3", f"http://{lab.plan.cloud_ip}:1500/").stdout == f"{name}\n"
+
+    until(answers, 60, f"{name} to answer")
+
+
+def wait_barred(lab, *reasons):
+    until(lambda: tuple(page.barred(lab, "node3").values()) == reasons, 60, f"the reasons {reasons}")
+
+
+def test_the_page_leads_to_a_cluster_that_serves(lab):
+    own = lab.run("node2", "cat", "/etc/haproxy/haproxy.cfg")
+    page.follow(lab, "haproxy")
+    wait_answer(lab, "node1")
+    page.wait_check(lab, "node2", 0, "SERVING")
+    assert lab.run("node2", "cat", "/etc/haproxy/haproxy.cfg") == own
+
+
+def test_with_haproxy_dead_on_the_master_and_the_next_node_the_third_serves_within_5_s(lab):
+    wait_barred(lab, None, None, None)
+    for name in ("node2", "node1"):
+        lab.run(name, "systemctl", "stop", "haproxy")
+    stopped = time.monotonic()
+    wait_answer(lab, "node3")
+    took = time.monotonic() - stopped
+    print(f"node3 answered after {took:.2f} s")
+    assert took < 5
+    wait_barred(lab, "check-failed", "check-failed", None)
+    page.wait_check(lab, "node3", 1, "node_check fails", "Connection refused")
+    assert "suspended" not in lab.run("node1", "cat", CONF)
+
+
+@pytest.mark.slow
+def test_a_master_that_hangs_stays_until_another_node_passes(lab):
+    lab.freeze("node3", "haproxy")
+    wait_barred(lab, "check-failed", "check-failed", "check-failed")
+    assert list(lab.roles("node1").values()) == ["S", "S", "M"]
+    lab.run("node2", "systemctl", "start", "haproxy")
+    wait_answer(lab, "node2")
+    lab.thaw("node3", "haproxy")
+    lab.run("node1", "systemctl", "start", "haproxy")
+    page.wait_check(lab, "node1", 0, "SERVING")
+    assert list(lab.roles("node1").values()) == ["S", "M", "S"]
