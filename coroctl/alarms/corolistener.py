@@ -57,6 +57,8 @@ _WARNINGS: Final = {
         Kind.FAILOVER,
         "install or correct the unit, then systemctl daemon-reload; coroctl conf lint checks it",
     ),
+    "NODE_CHECK": (Kind.FAILOVER, "fix what the check tests; until it passes, the node cannot become master"),
+    "STANDBY_SERVICE": (Kind.FAILOVER, "check the unit's journal; corolistener keeps restarting it"),
     "UNGUARDED": (Kind.GUARD, "change that on every node; until then the service can run on two nodes at once"),
     "STARTS_AT_BOOT": (Kind.GUARD, "change that before the node's next boot, then systemctl daemon-reload"),
     "STILL_MOUNTED": (Kind.FAILOVER, "end what still uses the disk (fuser -vm MOUNTPOINT), such as a shell in it"),
