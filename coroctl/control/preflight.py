@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from coroctl.changes import Check, Effect, Verdict
 from coroctl.model import NodeId
+from coroctl.typed_json import plain, read
 
 SILENCE_MS = 100
 """Milliseconds: a planned hand-over keeps the address silent for less than this."""
@@ -56,41 +57,18 @@ class PreflightResult(NamedTuple):
 
     def as_json(self) -> dict[str, Any]:
         """Return the result as docs/control-sockets.md describes it, without `verb` and `node`."""
-        return {
-            "name": self.name,
-            "seen": self.seen.as_json(),
-            "nothing": self.nothing,
-            "checks": [{**check._asdict(), "verdict": check.verdict.value} for check in self.checks],
-            "effects": [effect._asdict() for effect in self.effects],
-            "address": {
-                "loses": self.loses,
-                "gains": self.gains,
-                "delay_ms": round(self.delay_s * 1000),
-                "silence_ms": SILENCE_MS if self.loses is not None and self.gains is not None else None,
-            },
-            "interrupts": self.interrupts,
-            "risks_quorum": self.risks_quorum,
-            "difference": list(self.difference),
-            "removes_this_node": self.removes_this_node,
+        answer: dict[str, Any] = plain(self)
+        address = {
+            "loses": answer.pop("loses"),
+            "gains": answer.pop("gains"),
+            "delay_ms": round(answer.pop("delay_s") * 1000),
+            "silence_ms": SILENCE_MS if self.loses is not None and self.gains is not None else None,
         }
+        return answer | {"seen": self.seen.as_json(), "address": address}
 
 
 def from_json(answer: dict[str, Any]) -> PreflightResult:
     """Return the result that `as_json` has written. Raises KeyError, TypeError or ValueError if it is none."""
-    configuration, address = answer["seen"]["configuration"], answer["address"]
-    return PreflightResult(
-        name=answer["name"],
-        seen=Seen(answer["seen"]["term"], configuration["version"], configuration["digest"]),
-        checks=tuple(
-            Check(one["name"], Verdict(one["verdict"]), one["reason"], one["safety"]) for one in answer["checks"]
-        ),
-        effects=tuple(Effect(one["what"], one["text"]) for one in answer["effects"]),
-        nothing=answer["nothing"],
-        loses=address["loses"],
-        gains=address["gains"],
-        delay_s=address["delay_ms"] / 1000,
-        interrupts=answer["interrupts"],
-        risks_quorum=answer["risks_quorum"],
-        difference=tuple(answer["difference"]),
-        removes_this_node=answer.get("removes_this_node", False),
-    )
+    seen, address = answer["seen"], answer["address"]
+    flat = {"seen": {**seen, **seen["configuration"]}, **address, "delay_s": address["delay_ms"] / 1000}
+    return read(PreflightResult, answer | flat)

@@ -7,7 +7,7 @@ to (CLOCK_BOOTTIME).
 from __future__ import annotations
 
 from enum import Enum, IntEnum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 from coroctl.model import NodeId
 
@@ -15,13 +15,15 @@ if TYPE_CHECKING:
     from coroctl.decision.vms.types import VmStatus
 
 NOBODY = NodeId(0)
+SomeNode = Annotated[NodeId, range(1, 1 << 32)]
+"""Not NOBODY. The ranges in annotations are checked when stored values are read (typed_json.py)."""
 
 
 class LeaseId(NamedTuple):
     """The name of one claim by one run of a daemon (L1). Lease ids are compared as a whole, and ordered by term."""
 
-    term: int
-    node: NodeId
+    term: Annotated[int, range(1, 1 << 63)]
+    node: SomeNode
     boot: int
     nonce: int
 
@@ -39,14 +41,14 @@ class MessageId(NamedTuple):
 class Identity(NamedTuple):
     """The identity of a configuration file: its version number and the sha256 of its content."""
 
-    version: int
+    version: Annotated[int, range(1 << 64)]
     digest: str
 
     def __str__(self) -> str:
         return f"{self.version}:{self.digest[:8]}"
 
 
-Weights = tuple[tuple[NodeId, int], ...]
+Weights = tuple[tuple[SomeNode, Annotated[int, range(1 << 32)]], ...]
 """Nodes and their votes, sorted by node. Nodes without votes are left out."""
 
 
@@ -73,7 +75,7 @@ class Entry(NamedTuple):
     identity: Identity
     votes: Weights
     """Empty in an entry from a node of release 0.1: the votes are unchanged."""
-    suspended: tuple[NodeId, ...] = ()
+    suspended: tuple[SomeNode, ...] = ()
     """Nodes that operators have suspended. The entry lists them so that a node knows it before it has the file."""
     takeover_waits: bool = False
     """The setting `takeover_waits: fence`, in the entry for the same reason as `suspended`."""
@@ -87,7 +89,7 @@ class FormerHolders(NamedTuple):
 
     before: int = 0
     """Of the holders with a term below this one, only those in `lease_ids` may still use the address."""
-    lease_ids: tuple[LeaseId, ...] = ()
+    lease_ids: Annotated[tuple[LeaseId, ...], "tenures"] = ()
     """The former holders' lease ids, at most one per node."""
 
 

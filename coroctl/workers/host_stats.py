@@ -8,9 +8,9 @@ import json
 import sys
 from threading import Event
 
+from coroctl import typed_json
 from coroctl.errors import ModuleMissing
 from coroctl.sources.host.local import SERVICES, HostReader
-from coroctl.sources.snapshot_json import plain_json
 from coroctl.workers.resource_limits import become_humble, say
 
 EVERY_S = 2.0
@@ -23,7 +23,7 @@ def main() -> int:
     reader, never = HostReader(asked["addresses"], (*SERVICES, asked["manager"])), Event()
     try:
         while True:
-            say(json.dumps(plain_json(reader.read())).encode())
+            say(json.dumps(typed_json.plain(reader.read())).encode())
             never.wait(EVERY_S)
     except ModuleMissing as missing:
         say(json.dumps({"error": str(missing)}).encode())

@@ -35,7 +35,7 @@ def place(vms: int = MACHINES, nodes: int = NODES) -> tuple[float, float, int]:
     """Seconds in all, in the longest step, and the number of steps, until all of them run."""
     others = tuple(NodeId(number) for number in range(2, nodes + 1))
     room_mib = (vms // nodes + 1) * MEMORY_MIB * 2
-    queue = (managed_vm(f"vm{number:05}", NOBODY, MEMORY_MIB, priority=number % 10) for number in range(vms))
+    queue = (managed_vm(f"vm{number:05}", NOBODY, MEMORY_MIB) for number in range(vms))
     holder = Holder(*queue, nodes=others, free_mib=room_mib)
     took = []
     while not all_run(holder):

@@ -49,8 +49,8 @@ def daemon_with_vms(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_a_table(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["machines"]) == 0
     lines = capsys.readouterr().out.splitlines()
-    assert lines[0].split() == ["NAME", "NODE", "STATE", "WANTED", "PRIO", "MEMORY", "LAST", "MOVE"]
-    assert lines[1].split() == ["a", "2", "running", "running", "5", "512", "MiB", "-"]
+    assert lines[0].split() == ["NAME", "NODE", "STATE", "WANTED", "MEMORY", "LAST", "MOVE"]
+    assert lines[1].split() == ["a", "2", "running", "running", "512", "MiB", "-"]
     assert "failed on 2 3" in lines[2]
     assert lines[2].endswith("from 3: its start failed")
 

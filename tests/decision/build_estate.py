@@ -25,11 +25,11 @@ TERM = 7
 LIFE = 9 << 20
 
 
-def managed_vm(name: str, node: NodeId, memory_mib: int = 512, priority: int = 0, **more: Any) -> ManagedVm:
+def managed_vm(name: str, node: NodeId, memory_mib: int = 512, **more: Any) -> ManagedVm:
     """One that should run, and did."""
     seen = Seen.RUNNING if node else Seen.OFF
     given = {"wanted": Wanted.RUNNING, "seen": seen, "seen_on": node, **more}
-    return ManagedVm(name, f"uuid of {name}", "", node, priority=priority, memory_mib=memory_mib, **given)
+    return ManagedVm(name, f"uuid of {name}", "", node, memory_mib=memory_mib, **given)
 
 
 class Holder:

@@ -30,14 +30,14 @@ def report(holder: Holder, node: NodeId, name: str, seen: Seen) -> None:
     holder.feed(Tick())
 
 
-def test_by_priority_and_name_to_the_node_with_most_free_memory() -> None:
+def test_by_name_to_the_node_with_most_free_memory() -> None:
     holder = Holder(free_mib=1000)
     holder.stocks[TWO] = holder.ready(free_mib=3000)
     holder.stocks[THREE] = holder.ready(free_mib=2600)
-    queue = [managed_vm("b", NOBODY, 512), managed_vm("a", NOBODY, 512), managed_vm("z", NOBODY, 512, priority=5)]
+    queue = [managed_vm("b", NOBODY, 512), managed_vm("a", NOBODY, 512), managed_vm("z", NOBODY, 512)]
     put(holder, *queue)
     holder.feed(Tick())
-    assert granted(holder) == [("z", TWO), ("a", THREE), ("b", TWO)]
+    assert granted(holder) == [("a", TWO), ("b", THREE), ("z", TWO)]
 
 
 def put(holder: Holder, *vms: ManagedVm) -> None:
@@ -94,7 +94,7 @@ def test_a_failed_start_goes_to_the_next_node_and_then_to_the_operator() -> None
 
 def test_too_large_is_told_and_does_not_hold_others_up() -> None:
     holder = Holder(free_mib=1000)
-    put(holder, managed_vm("large", NOBODY, 5000, priority=9), managed_vm("small", NOBODY, 500))
+    put(holder, managed_vm("large", NOBODY, 5000), managed_vm("small", NOBODY, 500))
     holder.feed(Tick())
     assert [name for name, _ in granted(holder)] == ["small"]
     assert [(one.alarm, one.about, one.detail) for one in holder.of(RaiseAlarm)] == [

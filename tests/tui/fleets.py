@@ -12,16 +12,15 @@ VM_SUMMARY = VmSummary(7, (LOST,), (FAILED,), ())
 RECOVERED = Move(None, TWO, "recovered", NOW - 56)
 VM_LIST = VmList(
     (
-        VmView("db", TWO, "running", "running", TWO, 100, 4096, None, (), RECOVERED, live=False, stayed=""),
-        VmView("mail", ONE, "running", "paused", ONE, 50, 1024, None, (), None, live=False, stayed=""),
-        VmView("old", None, "off", "off", ONE, 0, 512, None, (), None, live=False, stayed=""),
+        VmView("db", TWO, "running", "running", TWO, 4096, None, (), RECOVERED, live=False, stayed=""),
+        VmView("mail", ONE, "running", "paused", ONE, 1024, None, (), None, live=False, stayed=""),
+        VmView("old", None, "off", "off", ONE, 512, None, (), None, live=False, stayed=""),
         VmView(
             "queue",
             None,
             "running",
             "running",
             THREE,
-            0,
             512,
             None,
             (),
@@ -29,15 +28,14 @@ VM_LIST = VmList(
             live=False,
             stayed="",
         ),
-        VmView("web", ONE, "running", "running", ONE, 20, 2048, TWO, (), None, live=False, stayed=""),
-        VmView("web2", TWO, "running", "off", NodeId(3), 20, 2048, None, (), RECOVERED, live=False, stayed=""),
+        VmView("web", ONE, "running", "running", ONE, 2048, TWO, (), None, live=False, stayed=""),
+        VmView("web2", TWO, "running", "off", NodeId(3), 2048, None, (), RECOVERED, live=False, stayed=""),
         VmView(
             "wiki",
             None,
             "running",
             "failed",
             TWO,
-            0,
             256,
             None,
             (ONE, TWO),

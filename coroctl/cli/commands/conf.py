@@ -9,6 +9,7 @@ from hashlib import sha256
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from coroctl import typed_json
 from coroctl.changes import ChangeKind
 from coroctl.cli import change
 from coroctl.cli.text import moment, plain, plural, table
@@ -17,7 +18,6 @@ from coroctl.conf.files import DEFAULT_FILE, load, load_document
 from coroctl.control.operations import OperationRequest
 from coroctl.errors import ConfigError, CoroctlError
 from coroctl.model import NodeId
-from coroctl.sources.snapshot_json import plain_json
 
 if TYPE_CHECKING:
     from coroctl.control.client import Json
@@ -94,7 +94,7 @@ def _lint(file: str | None, *, as_json: bool) -> int:
     if as_json:
         print(
             json.dumps(
-                {"version": 1, "file": name, "errors": errors, "findings": plain_json(findings)},
+                {"version": 1, "file": name, "errors": errors, "findings": typed_json.plain(findings)},
                 indent=2,
             )
         )

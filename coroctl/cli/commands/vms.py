@@ -10,7 +10,7 @@ from coroctl.alarms.vms import next_attempt
 from coroctl.cli.text import plain, table
 from coroctl.control.client import Client, Json
 
-_HEADER = ("NAME", "NODE", "STATE", "WANTED", "PRIO", "MEMORY", "LAST MOVE")
+_HEADER = ("NAME", "NODE", "STATE", "WANTED", "MEMORY", "LAST MOVE")
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -33,7 +33,7 @@ def run(args: argparse.Namespace) -> int:
     if not vms:
         print("no VMs are managed")
     else:
-        print("\n".join(table(_HEADER, [_row(one) for one in vms], right=(1, 4, 5))))
+        print("\n".join(table(_HEADER, [_row(one) for one in vms], right=(1, 4))))
     for one in vms:
         if one["stayed"]:
             print(f"{plain(str(one['name']))} stays: {plain(str(one['stayed']))}")
@@ -74,7 +74,6 @@ def _row(one: Json) -> tuple[str, ...]:
         node,
         state,
         str(one["wanted"]),
-        str(one["priority"]),
         f"{one['memory_mib']} MiB",
         moved,
     )

@@ -203,4 +203,4 @@ def _decoded(data: bytes) -> tuple[Entry, str]:
 def _former(row: dict[str, Any]) -> dict[str, Any]:
     if row["format"] != _FORMER:
         raise ValueError(f"format {row['format']!r:.40} instead of {_FORMAT}")
-    return {"ballot": row["ballot"], "identity": row["identity"] or _IN_PLACE, "votes": [], "suspended": []}
+    return {"ballot": row["ballot"], "identity": row["identity"] or list(_IN_PLACE), "votes": [], "suspended": []}

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from xml.etree import ElementTree as ET
 
 from coroctl.daemon.hypervisor.interface import HypervisorError
+from coroctl.typed_json import parse, read_exact
 
 SNAPSHOT, CHECKPOINT = "snapshot", "checkpoint"
 _BEGIN, _END = "<!-- corolistener: snapshot records, NVRAM and TPM state\n", "\n-->\n"
@@ -64,10 +65,8 @@ def from_text(text: str) -> Definition:
     if xml == text:
         return Definition(text)
     try:
-        local = json.loads(unpacked(text[len(xml) + len(_BEGIN) : -len(_END)]))
-        records = tuple(Record(*one) for one in local["records"])
-        return Definition(xml, records, tuple(StateCopy(*one) for one in local["state"]))
-    except (ValueError, KeyError, TypeError, zlib.error) as error:
+        return read_exact(Definition, parse(unpacked(text[len(xml) + len(_BEGIN) : -len(_END)])), xml=xml)
+    except (ValueError, zlib.error) as error:
         raise HypervisorError(f"its definition in the inventory is damaged ({error})") from None
 
 

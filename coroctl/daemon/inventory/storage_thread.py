@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.event_log.database import Unusable, is_damage
 from coroctl.daemon.inventory import json_rows
-from coroctl.daemon.inventory.json_rows import RowError
 from coroctl.daemon.state.atomic_files import read, replace
 from coroctl.daemon.worker_thread import WorkerThread
 from coroctl.decision.vms.actions import RememberedVms, StoreOperations, StoreRememberedVms, StoreWhole
 from coroctl.decision.vms.events import Stored, StoreFailed
 from coroctl.decision.vms.inventory import EMPTY, Inventory, apply
 from coroctl.decision.vms.types import NOTHING, Operation, Position
+from coroctl.typed_json import JsonError, parse, read_exact
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -44,7 +44,7 @@ Write = StoreOperations | StoreWhole | StoreRememberedVms
 
 
 class Database:
-    """One file. Call `load` first. After any other error (sqlite3.Error, OSError, RowError) call `close` and go on."""
+    """One file. Call `load` first. After any other error (sqlite3.Error, OSError, JsonError) call `close` and go on."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -53,13 +53,13 @@ class Database:
         """The inventory as the file has it."""
 
     def load(self) -> Inventory:
-        """Return the inventory; EMPTY if there is no file. Raises sqlite3.Error, OSError or RowError if damaged."""
+        """Return the inventory; EMPTY if there is no file. Raises sqlite3.Error, OSError or JsonError if damaged."""
         if not self._path.exists():
             return EMPTY
         found = self._open()
         (verdict,) = found.execute("PRAGMA quick_check(1)").fetchone()
         if verdict != "ok":
-            raise RowError(f"the file is damaged: {verdict}")
+            raise JsonError(f"the file is damaged: {verdict}")
         self._inventory = _inventory_in(found)
         return self._inventory
 
@@ -76,7 +76,7 @@ class Database:
         """
         try:
             self._write(None, inventory)
-        except (sqlite3.Error, RowError) as error:
+        except (sqlite3.Error, JsonError) as error:
             if isinstance(error, sqlite3.Error) and not is_damage(error):
                 raise
             self.close()
@@ -137,15 +137,15 @@ def unread(path: Path) -> Path:
 
 
 def _inventory_in(connection: sqlite3.Connection) -> Inventory:
-    """Return the inventory in the file. Raises RowError if it is damaged."""
+    """Return the inventory in the file. Raises JsonError if it is damaged."""
     head = connection.execute("SELECT epoch, seq, wall_s FROM head").fetchone()
     if head is None:
-        raise RowError("it has no head")
+        raise JsonError("it has no head")
     vms = [json_rows.read_vm(row) for (row,) in connection.execute("SELECT row FROM machines ORDER BY name")]
     moves = tuple(json_rows.read_move(row) for (row,) in connection.execute("SELECT row FROM moves ORDER BY id"))
     at = Position(head[0], head[1])
     if at == NOTHING and vms:
-        raise RowError("VMs without a position")
+        raise JsonError("VMs without a position")
     return Inventory(at, {vm.name: vm for vm in vms}, moves, head[2])
 
 
@@ -171,16 +171,13 @@ class StorageThread:
         kept = Kept()
         try:
             kept = kept._replace(inventory=self._database.load())
-        except (sqlite3.Error, OSError, RowError) as error:
+        except (sqlite3.Error, OSError, JsonError) as error:
             kept = kept._replace(problem=f"{self._folder / REPLICA}: {error}")
         try:
-            row = json.loads(read(self._folder / NOTES))
-            kept = kept._replace(
-                remembered=RememberedVms(frozenset(map(str, row["managed"])), frozenset(map(str, row["paused"])))
-            )
+            kept = kept._replace(remembered=read_exact(RememberedVms, parse(read(self._folder / NOTES))))
         except FileNotFoundError:
             pass
-        except (OSError, ValueError, KeyError, TypeError, RecursionError) as error:
+        except (OSError, ValueError) as error:
             why = f"{self._folder / NOTES}: {error}; VMs that were paused below quorum stay paused"
             kept = kept._replace(remembered_problem=why)
         return kept
@@ -204,7 +201,7 @@ class StorageThread:
                 case StoreRememberedVms(_, remembered):
                     row = {"managed": sorted(remembered.managed), "paused": sorted(remembered.paused)}
                     replace(self._folder / NOTES, json.dumps(row).encode(), durable=True)
-        except (sqlite3.Error, OSError, RowError) as error:
+        except (sqlite3.Error, OSError, JsonError) as error:
             self._database.close()
             return StoreFailed(job.number, str(error))
         return Stored(job.number)

@@ -75,7 +75,7 @@ def read(folder: str) -> Facts | None:
     """Read the run file. Return None if it is missing or cannot be understood."""
     try:
         with open(f"{folder}/{RUN_FILE}", "rb", buffering=0) as file:  # noqa: PTH123 - pathlib costs 10 ms
-            # A renewal overwrites the times in place, and one read could mix old and new digits (docs/decisions.md).
+            # During an upgrade, a former daemon may still overwrite the times in place: one read could mix digits.
             before, text = None, file.read()
             while text != before:
                 file.seek(0)

@@ -1,6 +1,6 @@
 """Write files as a whole: a reader sees the old content or the new one, nothing between, also after a crash.
 
-The exceptions are `overwrite` and `rewrite`, whose readers must cope with half-written data. `replace` and `read` are
+The exception is `overwrite`, whose readers must cope with half-written data. `replace` and `read` are
 for the daemon's own small files (mode 0600); the other functions are for files that copy another file's owner and mode.
 Unless a function says otherwise, it blocks until the disk has finished.
 """
@@ -58,16 +58,6 @@ def overwrite(path: Path, data: bytes, at: int) -> None:
         os.lseek(descriptor, at, os.SEEK_SET)
         _write_all(descriptor, data)
         os.fsync(descriptor)
-    finally:
-        os.close(descriptor)
-
-
-def rewrite(path: Path, data: bytes) -> None:
-    """Give a file that exists another content, in place and without fsync. Raises OSError."""
-    descriptor = os.open(path, os.O_WRONLY | os.O_NOFOLLOW | os.O_NONBLOCK | os.O_CLOEXEC)
-    try:
-        _write_all(descriptor, data)
-        os.ftruncate(descriptor, len(data))
     finally:
         os.close(descriptor)
 

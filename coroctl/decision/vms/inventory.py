@@ -64,7 +64,7 @@ class Inventory(NamedTuple):
     def queue(self) -> list[ManagedVm]:
         """Return the VMs that have no owner, in the order in which they are recovered."""
         waiting = [vm for vm in self.vms.values() if vm.node == NOBODY]
-        return sorted(waiting, key=lambda one: (-one.priority, one.name))
+        return sorted(waiting, key=lambda one: one.name)
 
 
 EMPTY = Inventory()

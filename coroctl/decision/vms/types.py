@@ -72,7 +72,7 @@ class ManagedVm(NamedTuple):
     seen: Seen = Seen.UNKNOWN
     seen_on: NodeId = NOBODY
     priority: int = 0
-    """VMs with a larger priority are recovered first."""
+    """Unused. Stored rows and JSON have the key, and nodes of earlier releases insist on it."""
     memory_mib: int = 0
     grant: Position = NOTHING
     """The position of the operation that made `node` the owner."""

@@ -2,19 +2,20 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import Annotated, NamedTuple
 
 from coroctl.control.client import Client, Json, ProtocolError
 from coroctl.model import NodeId
+from coroctl.typed_json import read
 
 
 class Move(NamedTuple):
     """A VM was assigned to another node, or lost its node."""
 
-    source: NodeId | None
-    target: NodeId | None
+    source: Annotated[NodeId | None, "from"]
+    target: Annotated[NodeId | None, "to"]
     why: str
-    at: float
+    at: Annotated[float, "time_s"]
     """Seconds since 1970."""
 
 
@@ -28,7 +29,6 @@ class VmView(NamedTuple):
     """running, paused, off, failed, left or unknown."""
     seen_on: NodeId | None
     """The node that reported the state in `seen`."""
-    priority: int
     memory_mib: int
     moving_to: NodeId | None
     failed_on: tuple[NodeId, ...]
@@ -36,8 +36,8 @@ class VmView(NamedTuple):
     last_move: Move | None
     live: bool
     """Whether the VM is moving by live migration."""
-    stayed: str
-    """Why the VM's last live migration failed; empty if it did not."""
+    stayed: str | None
+    """Why the VM's last live migration failed; None if it did not."""
 
 
 class VmList(NamedTuple):
@@ -61,17 +61,4 @@ def from_json(answer: Json) -> VmList:
     """Convert the JSON that docs/control-sockets.md describes."""
     inventory = answer["inventory"]
     known = inventory is not None and inventory["position"] is not None and inventory["caught_up"]
-    return VmList(tuple(_vm(one) for one in answer["machines"]), bool(known))
-
-
-def _vm(one: Json) -> VmView:
-    move = one["last_move"]
-    known = {name: one[name] for name in VmView._fields}
-    return VmView(
-        **{
-            **known,
-            "failed_on": tuple(one["failed_on"]),
-            "last_move": Move(move["from"], move["to"], move["why"], move["time_s"]) if move else None,
-            "stayed": one["stayed"] or "",
-        }
-    )
+    return VmList(read(tuple[VmView, ...], answer["machines"]), bool(known))

@@ -1,13 +1,12 @@
-"""Define the data of a node's host, and convert it to and from JSON."""
+"""Define the data of a node's host, and ask a corolistener for it."""
 
 from __future__ import annotations
 
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from coroctl.control.client import Client, ProtocolError
 from coroctl.model import NodeId
-
-Json = dict[str, Any]
+from coroctl.typed_json import JsonError, read
 
 
 class Disk(NamedTuple):
@@ -55,23 +54,10 @@ class Host(NamedTuple):
     """Seconds since the host booted."""
 
 
-def from_json(data: Json) -> Host:
-    """Return the host that a corolistener reports. Raises KeyError, TypeError or ValueError for malformed data."""
-    known = {name: data[name] for name in Host._fields}
-    return Host(
-        **{
-            **known,
-            "disks": tuple(Disk(**one) for one in data["disks"]),
-            "traffic": tuple(Traffic(**one) for one in data["traffic"]),
-            "services": tuple(Service(**one) for one in data["services"]),
-        }
-    )
-
-
 def host_of(node: NodeId, client: Client) -> Host:
     """Ask the node's corolistener for its host. Blocks. Raises CoroctlError with the reason if it is not available."""
     answer = client.host(node)
     try:
-        return from_json(answer)
-    except (KeyError, TypeError, ValueError, AttributeError):
+        return read(Host, answer)
+    except JsonError:
         raise ProtocolError("corolistener sent host data in a format that this coroctl does not support") from None

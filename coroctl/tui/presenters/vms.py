@@ -25,7 +25,6 @@ COLUMNS = (
     Column("node", "Node", 8, Align.NAME, grow=2, most=32),
     Column("state", "State", 10),
     Column("wanted", "Wanted", 7, drop=3),
-    Column("prio", "Prio", 5, Align.RIGHT, drop=2),
     Column("memory", "Memory", 10, Align.RIGHT, drop=4),
     Column("move", "Last move", 20, grow=5, drop=1),
 )
@@ -60,7 +59,6 @@ def _cells(one: VmView, snapshot: Snapshot) -> tuple[Cell, ...]:
         Cell(where, Tone.WARN if one.node is None and one.wanted == "running" else Tone.NORMAL),
         _state(one),
         Cell(one.wanted),
-        Cell(str(one.priority)),
         Cell(f"{one.memory_mib} MiB", rank=one.memory_mib),
         _move(one, snapshot),
     )

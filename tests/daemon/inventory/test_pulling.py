@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING
 import pytest
 
 from coroctl.daemon.inventory import json_rows
-from coroctl.daemon.inventory.json_rows import RowError
 from coroctl.daemon.peers.encryption import DATA_MAX
 from coroctl.daemon.peers.tcp_protocol import About, Flow, PullError, Question
 from coroctl.decision.vms.events import Batch, DomainRead
 from coroctl.decision.vms.inventory import Inventory
 from coroctl.decision.vms.types import Domain, ManagedVm, Position, Seen
 from coroctl.model import NodeId
+from coroctl.typed_json import JsonError
 from tests.daemon.peers.test_tcp import N2, client, served
 
 if TYPE_CHECKING:
@@ -58,7 +58,7 @@ async def test_one_that_was_cut_off_is_no_snapshot() -> None:
     data = json_rows.packed(Batch(whole=WHOLE))
     async with served(serving(data, cut=1)) as server:  # type: ignore[arg-type]
         came = await client(server).inventory(N2, AT)
-    with pytest.raises(RowError):
+    with pytest.raises(JsonError):
         json_rows.unpacked(came)
 
 

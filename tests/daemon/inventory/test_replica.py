@@ -13,7 +13,6 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coroctl.daemon.inventory import json_rows, storage_thread
-from coroctl.daemon.inventory.json_rows import RowError
 from coroctl.daemon.inventory.storage_thread import NOTES, REPLICA, SCHEMA, Database, StorageThread, unread
 from coroctl.decision.vms.actions import RememberedVms, StoreOperations, StoreRememberedVms, StoreWhole
 from coroctl.decision.vms.events import Batch, DomainRead, Stored, StoreFailed
@@ -35,6 +34,7 @@ from coroctl.decision.vms.types import (
     Wanted,
 )
 from coroctl.model import NodeId
+from coroctl.typed_json import JsonError
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -125,10 +125,10 @@ def test_a_machine_of_a_hypervisor_arrives_as_it_was() -> None:
 def test_bytes_that_are_no_inventory_are_refused() -> None:
     good = json_rows.packed(Batch(whole=folded(LIFE)))
     for bad in (b"", b"x", good[:-1], good + b"x", good[: len(good) // 2], zlib.compress(b"whole\n{}")):
-        with pytest.raises(RowError):
+        with pytest.raises(JsonError):
             json_rows.unpacked(bad)
     for line in ("", "[]", '["opened", [[1, 2]], 1, 1, -1, ""]', '["opened", [], 1, 1, 1, ""]', "{", '["x", [], 1, 1]'):
-        with pytest.raises(RowError):
+        with pytest.raises(JsonError):
             json_rows.operation(line)
 
 
@@ -139,7 +139,7 @@ def test_a_whole_replaces_also_what_this_life_has_never_read(tmp_path: Path) -> 
     with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as found:
         found.execute("INSERT INTO machines VALUES ('broken', '[]')")
     database = Database(path)
-    with pytest.raises(RowError):
+    with pytest.raises(JsonError):
         database.load()
     whole = folded(LIFE)
     assert whole.vms.keys() < folded(LIFE[:3]).vms.keys()

@@ -25,7 +25,6 @@ from coroctl.daemon.state.runtime_file import (
     read_facts,
     read_run,
 )
-from coroctl.daemon.state.state_format import MOST
 from coroctl.decision.lease_types import LeaseId, RuntimeState
 from coroctl.model import NodeId
 
@@ -35,6 +34,7 @@ if TYPE_CHECKING:
 RUN = RuntimeState(99, 12, LeaseId(41, NodeId(7), 99, 5), 2_000_000, 123_456_789, 123_456_790)
 FACTS = GuardFacts("vmmgr.service", "10.0.0.100", 24, "vmbr0", "/tmp/.lock.vmmgr.service")
 
+MOST = (1 << 63) - 1
 numbers = st.integers(0, MOST)
 tenures = st.none() | st.builds(LeaseId, st.integers(1, MOST), st.integers(1, 1 << 31).map(NodeId), numbers, numbers)
 
@@ -134,26 +134,6 @@ def test_a_reader_never_sees_half_of_a_file_that_is_replaced(memory: Path) -> No
     assert reader.returncode == 0
 
 
-def test_only_a_renewal_is_written_in_place(tmp_path: Path) -> None:
-    path = tmp_path / "run.json"
-    run_file, renewed = RunFile(path), RUN._replace(lease_until=MOST, guard_until=MOST)
-
-    def is_in_place(run: RuntimeState, facts: GuardFacts = FACTS) -> bool:
-        with path.open() as before:
-            run_file.write(run, facts)
-            assert (read_run(path), json.loads(path.read_bytes())["may_start"]) == (run, facts.may_start)
-            return os.fstat(before.fileno()).st_nlink == 1
-
-    run_file.write(RUN, FACTS)
-    assert is_in_place(renewed)
-    assert is_in_place(RUN)
-    assert not is_in_place(RUN, FACTS._replace(may_start=True))
-    assert not is_in_place(RUN)
-    assert not is_in_place(RUN._replace(lease_until=0))
-    assert not is_in_place(RUN)
-    assert not is_in_place(RUN._replace(vote=None))
-
-
 @pytest.mark.parametrize("damage", [Path.unlink, lambda path: path.write_text("x" * 999)], ids=["removed", "damaged"])
 def test_a_renewal_brings_the_file_back(tmp_path: Path, damage: Callable[[Path], object]) -> None:
     run_file = RunFile(tmp_path / "run.json")
@@ -163,7 +143,7 @@ def test_a_renewal_brings_the_file_back(tmp_path: Path, damage: Callable[[Path],
     assert read_run(tmp_path / "run.json") == RUN
 
 
-def test_the_guard_does_not_believe_what_it_reads_during_a_renewal(
+def test_the_guard_does_not_believe_what_it_reads_while_a_former_daemon_overwrites_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path = tmp_path / "run.json"

@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 
 from coroctl.daemon.state import state_file as store
 from coroctl.daemon.state.state_file import SLOT
-from coroctl.daemon.state.state_format import MOST, MOST_NODE, Document, Unreadable, decode, encode
+from coroctl.daemon.state.state_format import Document, Unreadable, decode, encode
 from coroctl.decision.events import Stored, StoreFailed
 from coroctl.decision.lease_types import (
     INHERITED,
@@ -43,6 +43,7 @@ load = partial(store.load, clusters=("mine",))
 StateWriter = partial(store.StateWriter, cluster=lambda: "mine")
 StateFile = partial(store.StateFile, cluster=lambda: "mine")
 
+MOST, MOST_NODE = (1 << 63) - 1, (1 << 32) - 1
 NODE = NodeId(7)
 RECORD = PersistentState(
     counter=12,
