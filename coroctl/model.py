@@ -1,14 +1,15 @@
 """Define the values that every part shares: node ids, states, roles, and the immutable snapshot of a cluster.
 
 This module imports no other part of coroctl. Its values are named tuples, not dataclasses: ``coroctl -l`` pays for
-every import, and dataclasses cost it 16 ms.
+every import, and dataclasses cost it 16 ms. Each field is a key of ``status --json`` (typed_json.py explains
+`Annotated`); a new one needs a default, because earlier releases do not send it.
 """
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import Enum
-from typing import NamedTuple, NewType
+from typing import Annotated, NamedTuple, NewType
 
 NodeId = NewType("NodeId", int)
 """A corosync nodeid: 1 to 4294967295. No node has the id 0."""
@@ -51,6 +52,8 @@ class Link(NamedTuple):
     """How often the link came up since corosync started."""
     downs: int | None
     """How often knet has noted it as down since corosync started; the first time is when it was set up."""
+    recent_failures: int = 0
+    """How often the link has failed in the last 10 minutes."""
 
     @property
     def failures(self) -> int | None:
@@ -144,7 +147,7 @@ class Node(NamedTuple):
     """The SHA-256 of the file that the node's corolistener has loaded; empty if not known."""
     load: Load | None = None
     """None if the node's corolistener has not reported its load lately."""
-    alarms: tuple[Trouble, ...] = ()
+    alarms: Annotated[tuple[Trouble, ...], "alarm_details"] = ()
     """The alarms and warnings of the node's corolistener; those of the local node are in `Mastership`."""
     can_vote: bool | None = None
     """Whether the node's corolistener could vote for a master now; None if not known."""
@@ -154,6 +157,26 @@ class Node(NamedTuple):
     """When the node was fenced, in seconds since 1970, if it has been off since; else None."""
     cause: Cause | None = None
     """`reason` as a code; None also if the corolistener is of a release that sends only the sentence."""
+    departures: int | None = None
+    """How often the node has left the membership since this node's corosync started; None if not known."""
+    recent_departures: int = 0
+    """How often it has left in the last 10 minutes."""
+
+
+FROM_COROSYNC = (
+    "nodeid",
+    "name",
+    "address",
+    "status",
+    "prio",
+    "votes",
+    "addresses",
+    "config_version",
+    "links",
+    "departures",
+    "recent_departures",
+)
+"""The fields of a `Node` that corosync reports. All others come from corolistener."""
 
 
 class Quorum(NamedTuple):
@@ -199,9 +222,12 @@ class Token(NamedTuple):
     """How often the token did not arrive in time, since corosync started."""
     retransmits: int | None
     """How many messages this node sent again because another one had missed them, since corosync started."""
+    recent_losses: int = 0
+    """The `losses` of the last 10 minutes."""
+    recent_retransmits: int = 0
 
     def __str__(self) -> str:
-        timeout, rotation, losses, retransmits = ("?" if number is None else number for number in self)
+        timeout, rotation, losses, retransmits = ("?" if number is None else number for number in self[:4])
         return f"rotation {rotation} ms, timeout {timeout} ms, losses {losses}, retransmits {retransmits}"
 
 
@@ -217,6 +243,8 @@ class Configuration(NamedTuple):
     """The SHA-256 of the file as it is now, in hexadecimal; empty if the file cannot be read."""
     problem: str = ""
     """The first error in the file as it is now, with its line, as lint finds it on this host; empty if it has none."""
+    newer_version: int | None = None
+    """If corosync has exited because other nodes have a newer configuration: their version."""
 
 
 class Lease(NamedTuple):
@@ -249,30 +277,30 @@ class Transition(NamedTuple):
 class Mastership(NamedTuple):
     """What this node's corolistener reports in addition to the roles."""
 
-    master: NodeId | None
+    master: NodeId | None = None
     """The node that holds the address and runs the service; None if this corolistener knows of none."""
-    since: float | None
+    since: float | None = None
     """Since when this corolistener knows who is master, or that nobody is, in seconds since 1970."""
-    lease: Lease | None
-    address: str
+    lease: Lease | None = None
+    address: str = ""
     """For example ``10.0.0.100/32``; empty if none is configured."""
-    device: str
-    service: str
+    device: str = ""
+    service: str = ""
     """The systemd unit that the master runs; empty if none is configured."""
-    dead_man: str
+    dead_man: str = "none"
     """What silences the cluster address if its node freezes: nftables, lifetime, or none (there is no address)."""
-    warnings: tuple[Trouble, ...]
+    warnings: Annotated[tuple[Trouble, ...], "warning_details"] = ()
     """Protections that are missing now."""
-    alarms: tuple[Trouble, ...]
+    alarms: Annotated[tuple[Trouble, ...], "alarm_details"] = ()
     """The alarms that are still raised."""
-    change: str
+    change: str = ""
     """The configuration change in progress, in words; empty if there is none."""
-    transitions: tuple[Transition, ...]
+    transitions: tuple[Transition, ...] = ()
     """The latest events, the oldest first."""
-    stalls: int
+    stalls: int = 0
     """How often the daemon's main loop was more than 100 ms late."""
-    longest_stall_ms: int
-    dropped: tuple[tuple[str, int], ...]
+    longest_stall_ms: int = 0
+    dropped: Annotated[tuple[tuple[str, int], ...], dict] = ()
     """The number of discarded datagrams, by reason."""
 
 
@@ -281,10 +309,10 @@ class Wait(NamedTuple):
 
     node: NodeId
     waits_for: str
-    until: float | None
+    until: Annotated[float | None, "until_s"]
     """When the waiting ends, in seconds since 1970; None if that is not known."""
-    why: str
-    """Why the last attempt failed; empty if none has failed."""
+    why: str | None
+    """Why the last attempt failed; None if none has failed."""
     by_hand: bool = False
     """Whether only an operator can end the wait, with ``coroctl confirm-dead``."""
     code: str = ""
@@ -329,7 +357,7 @@ class VmSummary(NamedTuple):
     """What the recovery of each lost node waits for, as the master reports it."""
     failures: tuple[Failure, ...]
     """The latest failures, the oldest first."""
-    troubles: tuple[Trouble, ...]
+    troubles: Annotated[tuple[Trouble, ...], "alarms"]
     paused: tuple[Paused, ...] = ()
     notices: tuple[VmNotice, ...] = ()
 
@@ -348,7 +376,7 @@ class Manager(NamedTuple):
     """What a cluster manager other than corolistener reports: Pacemaker, or Proxmox VE."""
 
     name: str
-    facts: tuple[tuple[str, str], ...]
+    facts: Annotated[tuple[tuple[str, str], ...], dict]
     """Names and values, such as ``("DC", "node2")``."""
     nodes: tuple[ManagedNode, ...] = ()
     problems: tuple[tuple[str, str], ...] = ()
@@ -402,7 +430,7 @@ class Snapshot(NamedTuple):
     """Everything that is known of the cluster at one moment, with a reason for each gap."""
 
     source: Source
-    availability: Availability
+    availability: Annotated[Availability, "corosync"]
     cluster_name: str
     nodes: tuple[Node, ...]
     """The nodes, sorted by nodeid."""
@@ -410,23 +438,25 @@ class Snapshot(NamedTuple):
     """None if corosync did not report it."""
     reason: str = ""
     """Why ``availability`` is not ANSWERED, for the operator; empty otherwise."""
-    local: NodeId | None = None
+    local: Annotated[NodeId | None, "local_nodeid"] = None
     """The node that was asked."""
     transport: str = ""
     quorum: Quorum | None = None
     qdevice: Qdevice | None = None
     configuration: Configuration | None = None
-    gaps: tuple[MissingData, ...] = ()
+    gaps: Annotated[tuple[MissingData, ...], "unknown"] = ()
     mastership: Mastership | None = None
     """None if no corolistener reports it."""
     token: Token | None = None
     """None if corosync did not report it."""
     pauses: tuple[Pause, ...] | None = None
     """The last pauses of this node's corosync, the latest first, at most 10; None if not known."""
-    vm_summary: VmSummary | None = None
+    vm_summary: Annotated[VmSummary | None, "machines"] = None
     """None if no corolistener reports it, or if no node manages VMs."""
     manager: Manager | None = None
     """None if neither Pacemaker nor Proxmox VE runs on this node."""
+    reload_error: str = ""
+    """Why corosync refused the last reload; empty if it did not."""
 
     def node(self, nodeid: NodeId | None) -> Node | None:
         """Return the node with that id, or None if the snapshot does not contain it."""

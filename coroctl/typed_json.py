@@ -57,9 +57,10 @@ def plain(value: Any) -> Any:
         return {key: plain(item) for key, item in value.items()}
     if not hasattr(value, "_fields"):
         return [plain(item) for item in value]
+    kind: Any = type(value)
     return {
         key: dict(item) if is_pairs else item if type(item) in _PLAIN else plain(item)
-        for (key, is_pairs), item in zip(_keys(type(value)), value, strict=True)
+        for (key, is_pairs), item in zip(_keys(kind), value, strict=True)
     }
 
 
@@ -75,14 +76,18 @@ def read(kind: type[T], value: object, /, **given: object) -> T:
 
     `given`: fields of the named tuple `kind` that are taken as they are, and not read.
     """
-    found: T = _record(kind, False, frozenset(given))(value, given) if given else _reader(kind, False)(value)
+    found: T = _read(kind, value, given, exact=False)
     return found
 
 
 def read_exact(kind: type[T], value: object, /, **given: object) -> T:
     """Like `read`, for what was stored in a fixed format: no key may be missing or unknown, and no integer negative."""
-    found: T = _record(kind, True, frozenset(given))(value, given) if given else _reader(kind, True)(value)
+    found: T = _read(kind, value, given, exact=True)
     return found
+
+
+def _read(kind: Any, value: object, given: Json, *, exact: bool) -> Any:
+    return _record(kind, exact, frozenset(given))(value, given) if given else _reader(kind, exact)(value)
 
 
 @cache

@@ -16,9 +16,8 @@ from coroctl.lab.host.processes import this_process
 from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted, down, up
 from coroctl.model import Node, NodeId, NodeStatus, Role, Snapshot
-from coroctl.sources.snapshot_json import to_json
+from coroctl.sources.snapshot_json import from_json, to_json
 from tests.lab.lab import Lab
-from tests.sources.stored import from_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable

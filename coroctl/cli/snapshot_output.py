@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from coroctl.model import Snapshot
-    from coroctl.sources.snapshot_json import Json
+    from coroctl.typed_json import Json
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

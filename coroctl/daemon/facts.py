@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+from enum import Enum
 from typing import TYPE_CHECKING, Protocol
 
 from coroctl import __version__
 from coroctl.daemon.service.unit_checks import Fault
 from coroctl.decision.lease_types import Reason
-from coroctl.model import NodeId, NodeStatus
+from coroctl.model import Mastership, Node, NodeId, NodeStatus, Trouble
 from coroctl.status import fenced_nodes
-from coroctl.status.facts import NO_SYSTEMD, DeadMan, Facts, Names, Votes, Warned
+from coroctl.status.facts import NO_SYSTEMD, Facts, Votes
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -28,6 +29,16 @@ if TYPE_CHECKING:
     from coroctl.daemon.service.supervisors import GuardLink
     from coroctl.daemon.startup_checks import Ready
     from coroctl.status.recent_history import RecentHistory
+
+
+class DeadMan(Enum):
+    """What silences the virtual IP if this process stops running."""
+
+    NFTABLES = "nftables"
+    LIFETIME = "lifetime"
+    """Only the address's own lifetime: it counts whole seconds, and `ip address change` extends it."""
+    NONE = "none"
+    """No address is configured."""
 
 
 class Observed(Protocol):
@@ -50,34 +61,54 @@ class Observed(Protocol):
 
 
 def facts_of(daemon: Observed) -> Facts:
-    cluster, config, view = daemon.file.now.cluster, daemon.master.resources.config, daemon.view
+    cluster, view = daemon.file.now.cluster, daemon.view
     return Facts(
         cluster_name=cluster.cluster_name,
-        names={node.nodeid: Names(node.name, node.addresses) for node in cluster.nodes if node.nodeid is not None},
+        nodes={node.nodeid: node for node in _nodes(daemon)},
+        mastership=_mastership(daemon),
         file=str(daemon.paths.conf),
         transport=cluster.transport,
-        address=f"{config.address}/{config.prefix}" if config.address else "",
-        device=config.device,
-        service=config.service,
-        dead_man=dead_man_of(daemon.master.resources),
         guard=daemon.guard.is_there(),
         votes=Votes(view.present, view.needed, view.expected, view.ring_id) if view and view.needed else None,
         statuses=dict.fromkeys(view.left, NodeStatus.LEFT) if view else {},
-        stalls=daemon.core_loop.stalls,
-        longest_stall_us=daemon.core_loop.longest_stall_us,
-        dropped=daemon.peer_network.dropped(),
-        skew_ms=daemon.peer_network.transport.skew_ms,
-        key_fingerprints=daemon.peer_network.key_fingerprints(),
         with_another_key=daemon.peer_network.with_another_key(),
         reachability=daemon.peer_network.transport.reachability(),
         alarms=daemon.peer_network.transport.alarms,
-        loads=daemon.node_info.loads.latest(daemon.ready.node),
         vms=daemon.vm_service.core_loop.summary_json(),
-        warnings=warnings_of(daemon),
         started=daemon.started,
         program=__version__,
         past=daemon.recent_history,
         fenced=fenced_by(daemon),
+    )
+
+
+def _nodes(daemon: Observed) -> Iterator[Node]:
+    keys, loads = daemon.peer_network.key_fingerprints(), daemon.node_info.loads.latest(daemon.ready.node)
+    for node in daemon.file.now.cluster.nodes:
+        if node.nodeid is not None:
+            yield Node(
+                nodeid=node.nodeid,
+                name=node.name,
+                address="",
+                status=NodeStatus.UNKNOWN,
+                addresses=node.addresses,
+                skew_ms=daemon.peer_network.transport.skew_ms.get(node.nodeid),
+                key=keys.get(node.nodeid, ""),
+                load=loads.get(node.nodeid),
+            )
+
+
+def _mastership(daemon: Observed) -> Mastership:
+    config = daemon.master.resources.config
+    return Mastership(
+        address=f"{config.address}/{config.prefix}" if config.address else "",
+        device=config.device,
+        service=config.service,
+        dead_man=dead_man_of(daemon.master.resources).value,
+        warnings=warnings_of(daemon),
+        stalls=daemon.core_loop.stalls,
+        longest_stall_ms=daemon.core_loop.longest_stall_us // 1000,
+        dropped=tuple(daemon.peer_network.dropped().items()),
     )
 
 
@@ -88,50 +119,54 @@ def fenced_by(daemon: Observed) -> dict[NodeId, int]:
     return fenced_nodes.still_off(daemon.vm_service.fencing.fenced, heard_at)
 
 
-def warnings_of(daemon: Observed) -> tuple[Warned, ...]:
+def warning(code: str, text: str) -> Trouble:
+    return Trouble(text, code=code)
+
+
+def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:
     """Return this node's warnings, for its own status and for its heartbeats."""
     resources = daemon.master.resources
-    found = [Warned("NETWORK", text) for text in daemon.peer_network.troubles()]
+    found = [warning("NETWORK", text) for text in daemon.peer_network.troubles()]
     found += _about_service(daemon)
     if resources.vip is not None and (macs := resources.vip.conflict.others):
         found.append(
-            Warned("ADDRESS_CONFLICT", f"another host answers for {resources.config.address}: {', '.join(macs)}")
+            warning("ADDRESS_CONFLICT", f"another host answers for {resources.config.address}: {', '.join(macs)}")
         )
     if (state := daemon.core_loop.state) is not None and not state.environment.systemd_answers:
-        found.append(Warned(NO_SYSTEMD, "systemd does not answer: the service can be neither started nor stopped"))
-    found += [Warned(*warning) for warning in daemon.vm_service.fencing.warnings.items()]
+        found.append(warning(NO_SYSTEMD, "systemd does not answer: the service can be neither started nor stopped"))
+    found += [warning(code, text) for code, text in daemon.vm_service.fencing.warnings.items()]
     return (*found, *safety_warnings(dead_man_of(resources), guard=daemon.guard.is_there()))
 
 
-def _about_service(daemon: Observed) -> Iterator[Warned]:
+def _about_service(daemon: Observed) -> Iterator[Trouble]:
     resources, state = daemon.master.resources, daemon.core_loop.state
     member = state.files.settings.member(daemon.ready.node) if state is not None else None
     is_witness = member is not None and member.prio == 0
     for fault, text in resources.service.problems() if resources.service is not None else ():
         if fault is not Fault.NOTE and not (fault is Fault.BAD_UNIT and is_witness):
-            yield Warned(fault.name, text)
+            yield warning(fault.name, text)
     if (watch := resources.service_watch) is not None:
-        found = (Warned(Fault.UNGUARDED.name, watch.unguarded), Warned("SERVICE_CHECK", watch.problem))
+        found = (warning(Fault.UNGUARDED.name, watch.unguarded), warning("SERVICE_CHECK", watch.problem))
         yield from (one for one in found if one.text)
     if daemon.master.standby.problem:
-        yield Warned("STANDBY_SERVICE", f"standby_service: {daemon.master.standby.problem}")
+        yield warning("STANDBY_SERVICE", f"standby_service: {daemon.master.standby.problem}")
     if state is not None and (error := daemon.node_check.error):
         is_normal = state.environment.check is Reason.NOT_SELECTED and not state.role_change.serving
         if not is_witness and not is_normal:
-            yield Warned("NODE_CHECK", f"node_check fails: {error}")
+            yield warning("NODE_CHECK", f"node_check fails: {error}")
     if daemon.master.keeps_former_service:
-        yield Warned("FORMER_SERVICE", f"the master still runs {resources.config.service}, not the configured service")
+        yield warning("FORMER_SERVICE", f"the master still runs {resources.config.service}, not the configured service")
     if daemon.client_probe.problem:
-        yield Warned("UNREACHABLE", daemon.client_probe.problem)
+        yield warning("UNREACHABLE", daemon.client_probe.problem)
 
 
-def safety_warnings(dead_man: DeadMan, *, guard: bool) -> Iterator[Warned]:
+def safety_warnings(dead_man: DeadMan, *, guard: bool) -> Iterator[Trouble]:
     """Yield what would not protect the cluster if this process froze."""
     if dead_man is DeadMan.LIFETIME:
         text = "not safe against a frozen process: nftables is not usable, only the address's lifetime serves"
-        yield Warned("NO_DEAD_MAN", text)
+        yield warning("NO_DEAD_MAN", text)
     if not guard:
-        yield Warned("NO_GUARD", "no guard: the service cannot be started, and a running one could outlive its lease")
+        yield warning("NO_GUARD", "no guard: the service cannot be started, and a running one could outlive its lease")
 
 
 def dead_man_of(resources: MasterResources) -> DeadMan:

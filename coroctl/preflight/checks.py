@@ -228,8 +228,8 @@ def _configuration(subject: Subject) -> Iterator[Check]:
 
 
 def _device(subject: Subject) -> Iterator[Check]:
-    ctx, node, device = subject.ctx, subject.node, subject.facts.device
-    if not subject.facts.address or subject.leaves:
+    ctx, node, device = subject.ctx, subject.node, subject.facts.mastership.device
+    if not subject.facts.mastership.address or subject.leaves:
         return
     own, advertised = node == ctx.instance.node, ctx.heard.get(node)
     reason = reason_of(ctx, node)
@@ -246,7 +246,7 @@ def _device(subject: Subject) -> Iterator[Check]:
 
 
 def _service(subject: Subject) -> Iterator[Check]:
-    service, name = subject.facts.service, subject.label(subject.node)
+    service, name = subject.facts.mastership.service, subject.label(subject.node)
     if not service or not subject.takes:
         return
     fit = subject.looked_up.fit
@@ -280,7 +280,7 @@ def _systemd(subject: Subject) -> Iterator[Check]:
         return
     text = f"systemd does not answer on {subject.label(node)}, so the role cannot move until it does"
     if node == subject.forecast.loses and node not in subject.forecast.eligible:
-        text += f"; {subject.facts.service} is killed all the same, and nobody serves meanwhile"
+        text += f"; {subject.facts.mastership.service} is killed all the same, and nobody serves meanwhile"
     yield Check("systemd", Verdict.FAIL, text)
 
 

@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.changes import ChangeKind
 from coroctl.decision.vms.inventory import EMPTY, Inventory
-from coroctl.status.facts import NO_SYSTEMD, Facts, Names
+from coroctl.model import label
+from coroctl.status.facts import NO_SYSTEMD, Facts
 
 if TYPE_CHECKING:
     from coroctl.control.preflight import Seen
@@ -91,7 +92,7 @@ class Subject(NamedTuple):
 
     def label(self, node: NodeId) -> str:
         """Return the node's name, or "node ID" if it has none."""
-        return self.facts.names.get(node, Names()).name or f"node {node}"
+        return label(self.facts.node(node))
 
     @property
     def node(self) -> NodeId:
@@ -118,7 +119,8 @@ class Subject(NamedTuple):
     @property
     def without_systemd(self) -> NodeId | None:
         """The node that is to stop or start the service, and whose systemd does not answer; None if there is none."""
-        reported = {**self.facts.alarms, self.ctx.instance.node: self.facts.warnings}
+        own = tuple((one.code, one.text) for one in self.facts.mastership.warnings)
+        reported = {**self.facts.alarms, self.ctx.instance.node: own}
         nodes = (self.forecast.loses, self.forecast.gains)
         return next((node for node in nodes if node and NO_SYSTEMD in dict(reported.get(node, ()))), None)
 

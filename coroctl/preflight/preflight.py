@@ -151,7 +151,7 @@ def _raised(subject: Subject) -> str:
 
 def _address(subject: Subject) -> str:
     loses, gains = subject.forecast.loses, subject.forecast.gains
-    what = subject.facts.address or "the role (no address is configured)"
+    what = subject.facts.mastership.address or "the role (no address is configured)"
     if loses is None and gains is None:
         master = master_of(subject.ctx)
         return f"stays on {subject.label(master)}" if master is not None else "nobody has it, as before"
@@ -163,7 +163,11 @@ def _address(subject: Subject) -> str:
     moves = f"{what} moves from {subject.label(loses)} to {subject.label(gains)}"
     if subject.without_systemd is not None:
         return f"{moves} when systemd answers on {subject.label(subject.without_systemd)}"
-    silence = f"silent for less than {SILENCE_MS / 1000:g} s" if subject.facts.address else "without a gap in the lease"
+    silence = (
+        f"silent for less than {SILENCE_MS / 1000:g} s"
+        if subject.facts.mastership.address
+        else "without a gap in the lease"
+    )
     return f"{moves} {_when(subject)}, {silence}"
 
 
@@ -177,7 +181,7 @@ def _when(subject: Subject) -> str:
 
 
 def _service(subject: Subject) -> str:
-    service, loses, gains = subject.facts.service, subject.forecast.loses, subject.forecast.gains
+    service, loses, gains = subject.facts.mastership.service, subject.forecast.loses, subject.forecast.gains
     if not service or (loses is None and gains is None):
         return ""
     settings = subject.ctx.files.settings

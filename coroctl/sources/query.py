@@ -49,10 +49,15 @@ NO_RING = (
 
 def node_list(conf: str = CONF) -> Snapshot:
     """Return the snapshot for ``coroctl -l`` within 2 s, whatever state corosync is in."""
-    from coroctl.sources.corolistener.snapshot import with_roles
+    from coroctl.sources.corolistener.roles import with_roles
     from coroctl.sources.corosync.api import ask_list
 
-    return with_roles(_within(ask_list, conf))
+    snapshot = _within(ask_list, conf)
+    if snapshot.availability is not Availability.DENIED:
+        return with_roles(snapshot)
+    from coroctl.sources.corolistener.snapshot import with_daemon
+
+    return with_daemon(snapshot)
 
 
 def everything(conf: str = CONF) -> Snapshot:

@@ -6,7 +6,6 @@ where VMs run; corosync, network, nodes and hypervisors are simulated.
 
 from __future__ import annotations
 
-import json
 import re
 import threading
 import time
@@ -21,7 +20,7 @@ from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.decision.settings import Fencing, Member, Settings
 from coroctl.decision.vms.facts import facts_of
 from coroctl.decision.vms.types import Seen
-from coroctl.model import Link, NodeId, Snapshot, Source
+from coroctl.model import Link, Mastership, Node, NodeId, NodeStatus, Snapshot, Source
 from coroctl.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
 from coroctl.preflight.preflight import run_checks
 from coroctl.sim.clock import MS, SECOND
@@ -31,7 +30,7 @@ from coroctl.sources.corolistener.snapshot import snapshot_of
 from coroctl.sources.corolistener.vms import VmList, from_json
 from coroctl.sources.feed import Update
 from coroctl.sources.snapshot_diff import Change, Level
-from coroctl.status.facts import Facts, Names, Votes
+from coroctl.status.facts import Facts, Votes
 from coroctl.status.recent_history import RecentHistory
 from coroctl.status.report import status
 from coroctl.status.vms import inventory_json, summary_json
@@ -63,7 +62,7 @@ LATE_S = 1.0
 SETTLE_S = 30.0
 """How long a change is followed."""
 
-_ADDRESS, _DEVICE, _SERVICE = "10.0.0.100/32", "eth0", "vmmgr.service"
+MASTERSHIP = Mastership(address="10.0.0.100/32", device="eth0", service="vmmgr.service")
 _SENTENCES = (
     (r"the address is silent", Level.WARNING, "{node} gives the address up"),
     (r"the address answers", Level.GOOD, "{node} answers at the address"),
@@ -313,7 +312,7 @@ def snapshot(cluster: Cluster, histories: Mapping[NodeId, RecentHistory] | None 
         if sim_node.state is not None
     }
     facts = _facts(observer, histories[observer.node])._replace(reachability=reachability)
-    told = snapshot_of(json.loads(json.dumps(status(observer.state, _clock(observer), facts))))
+    told = snapshot_of(status(observer.state, _clock(observer), facts))
     nodes = tuple(one._replace(links=_links(observer, one.nodeid)) for one in told.nodes)
     return told._replace(source=Source.SIMULATION, nodes=nodes, gaps=())
 
@@ -344,15 +343,17 @@ def _facts(node: SimNode, past: RecentHistory | None = None) -> Facts:
     known = _known(node)
     return Facts(
         "VMmanager",
-        {one.node: Names(f"node{one.node}", (f"10.0.0.{one.node}",)) for one in members},
+        {one.node: numbered(one.node) for one in members},
+        MASTERSHIP,
         transport="simulated",
-        address=_ADDRESS,
-        device=_DEVICE,
-        service=_SERVICE,
         votes=Votes(present, total // 2 + 1, total),
         vms=None if known is None else summary_json(*known),
         past=past or RecentHistory(),
     )
+
+
+def numbered(node: NodeId) -> Node:
+    return Node(node, f"node{node}", "", NodeStatus.UNKNOWN, addresses=(f"10.0.0.{node}",))
 
 
 def _observer(cluster: Cluster) -> SimNode:

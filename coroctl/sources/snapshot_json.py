@@ -1,97 +1,74 @@
-"""Convert a snapshot to JSON. ``status --json`` prints this format, which docs/status-json.md documents.
+"""Convert a snapshot to JSON and back. ``status --json`` prints this format, which docs/status-json.md documents.
 
-The schema's version rises when a key changes its meaning or is removed; new keys may be added at any time.
+Each field of the model is a key, by `typed_json`; only keys that repeat a field in another form are named here. The
+schema's version rises when a key changes its meaning or is removed; new keys may be added at any time.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-from enum import Enum
-from typing import Any
+from itertools import zip_longest
 
-from coroctl.model import Manager, Mastership, Snapshot, Trouble, VmSummary
+from coroctl.model import Manager, Mastership, Node, Snapshot, Trouble
+from coroctl.typed_json import Json, JsonError, parse, plain, read
 
 VERSION = 1
-
-Json = dict[str, Any]
+BYTES_MAX = 16 << 20
+NODES_MAX = 1024
 
 
 def to_json(snapshot: Snapshot) -> Json:
     """Return the snapshot as plain JSON values. Unknown values are null, and ``unknown`` has the reasons."""
-    return {
-        "schema": VERSION,
-        "source": snapshot.source.value,
-        "corosync": snapshot.availability.value,
-        "reason": snapshot.reason,
-        "cluster_name": snapshot.cluster_name,
-        "local_nodeid": snapshot.local,
-        "transport": snapshot.transport,
-        "quorate": snapshot.quorate,
-        "quorum": plain_json(snapshot.quorum),
-        "can_lose": snapshot.can_lose,
-        "qdevice": plain_json(snapshot.qdevice),
-        "token": plain_json(snapshot.token),
-        "configuration": plain_json(snapshot.configuration),
-        "nodes": [{**plain_json(node), **_troubles("alarm", node.alarms)} for node in snapshot.nodes],
-        "mastership": _mastership(snapshot.mastership) if snapshot.mastership else None,
-        "machines": _vm_summary(snapshot.vm_summary) if snapshot.vm_summary else None,
-        "manager": _manager(snapshot.manager) if snapshot.manager else None,
-        "pauses": plain_json(snapshot.pauses),
-        "unknown": plain_json(snapshot.gaps),
-    }
+    document = {"schema": VERSION, **plain(snapshot), "can_lose": snapshot.can_lose}
+    for node, row in zip(snapshot.nodes, document["nodes"], strict=True):
+        row |= _texts("alarm", node.alarms)
+    if mastership := snapshot.mastership:
+        document["mastership"] |= _texts("warning", mastership.warnings) | _texts("alarm", mastership.alarms)
+    if manager := snapshot.manager:
+        document["manager"]["problems"] = [{"code": code, "about": about} for code, about in manager.problems]
+    return document
 
 
-def plain_json(value: Any) -> Any:
-    """Return a value of the model with objects in place of named tuples, and lists in place of other tuples."""
-    if isinstance(value, Enum):
-        return value.value
-    if not isinstance(value, tuple):
-        return value
-    if hasattr(value, "_asdict"):
-        return {name: plain_json(one) for name, one in value._asdict().items()}
-    return [plain_json(one) for one in value]
+def from_json(document: Json) -> Snapshot:
+    """Return the snapshot in what `to_json` of any release has made. Raises JsonError for anything else."""
+    if (schema := read(dict, document).get("schema")) != VERSION:
+        raise JsonError(f"schema {schema!r:.40} is not {VERSION}")
+    rows = read(tuple[Json, ...], document.get("nodes"))
+    if len(rows) > NODES_MAX:
+        raise JsonError(f"it has {len(rows)} nodes; the limit is {NODES_MAX}")
+    nodes = sorted((read(Node, row, alarms=troubles_in(row, "alarm")) for row in rows), key=lambda node: node.nodeid)
+    if len({node.nodeid for node in nodes}) != len(nodes):
+        raise JsonError("a nodeid occurs twice")
+    mastership, manager = _mastership(document.get("mastership")), _manager(document.get("manager"))
+    return read(Snapshot, document, nodes=tuple(nodes), mastership=mastership, manager=manager)
 
 
-def _mastership(mastership: Mastership) -> Json:
-    return {
-        **plain_json(mastership),
-        **_troubles("warning", mastership.warnings),
-        **_troubles("alarm", mastership.alarms),
-        "dropped": dict(mastership.dropped),
-    }
+def from_output(output: bytes) -> Snapshot:
+    """Return the snapshot that ``status --json`` has printed, perhaps on another host. Raises JsonError."""
+    if len(output) > BYTES_MAX:
+        raise JsonError(f"it has {len(output)} bytes; the limit is {BYTES_MAX}")
+    return from_json(parse(output))
 
 
-def _troubles(name: str, found: Iterable[Trouble]) -> dict[str, list[str]]:
-    """Return alarms or warnings as two arrays, one with the texts and one with the codes."""
-    return {f"{name}s": [trouble.text for trouble in found], f"{name}_codes": [trouble.code for trouble in found]}
+def troubles_in(row: Json, name: str) -> tuple[Trouble, ...]:
+    """Return the alarms or warnings of a node or of the mastership. Earlier releases have only texts, or codes too."""
+    if f"{name}_details" in read(dict, row):
+        return read(tuple[Trouble, ...], row[f"{name}_details"])
+    texts, codes = (read(tuple[str, ...], row.get(key, [])) for key in (f"{name}s", f"{name}_codes"))
+    return tuple(Trouble(text, code=code) for text, code in zip_longest(texts, codes, fillvalue=""))
 
 
-def _vm_summary(summary: VmSummary) -> Json:
-    """Return the summary about VMs as the daemon's snapshots have it."""
-    return {
-        "managed": summary.managed,
-        "recovery": [
-            {
-                "node": wait.node,
-                "code": wait.code,
-                "waits_for": wait.waits_for,
-                "by_hand": wait.by_hand,
-                "until_s": wait.until,
-                "why": wait.why or None,
-            }
-            for wait in summary.recovery
-        ],
-        "failures": plain_json(summary.failures),
-        "paused": plain_json(summary.paused),
-        "notices": plain_json(summary.notices),
-        "alarms": plain_json(summary.troubles),
-    }
+def _mastership(row: Json | None) -> Mastership | None:
+    if row is None:
+        return None
+    return read(Mastership, row, warnings=troubles_in(row, "warning"), alarms=troubles_in(row, "alarm"))
 
 
-def _manager(manager: Manager) -> Json:
-    return {
-        "name": manager.name,
-        "facts": dict(manager.facts),
-        "nodes": plain_json(manager.nodes),
-        "problems": [{"code": code, "about": about} for code, about in manager.problems],
-    }
+def _manager(row: Json | None) -> Manager | None:
+    if row is None:
+        return None
+    problems = [[one.get("code"), one.get("about")] for one in read(tuple[Json, ...], read(dict, row).get("problems"))]
+    return read(Manager, row | {"problems": problems})
+
+
+def _texts(name: str, troubles: tuple[Trouble, ...]) -> Json:
+    return {f"{name}s": [one.text for one in troubles], f"{name}_codes": [one.code for one in troubles]}

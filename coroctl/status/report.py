@@ -5,22 +5,28 @@ The functions are pure. Times are durations, or wall clock where the key's descr
 
 from __future__ import annotations
 
-from typing import Any
+from typing import TYPE_CHECKING
 
 from coroctl.catalogue import reasons
 from coroctl.decision.actions import Alarm
 from coroctl.decision.lease import peers
 from coroctl.decision.lease.eligibility import quorate
-from coroctl.decision.lease_types import CANNOT_VOTE, NOBODY, Identity, eligibility_of
+from coroctl.decision.lease_types import CANNOT_VOTE, NOBODY, Reason, eligibility_of
 from coroctl.decision.state import State, StepContext
-from coroctl.model import Cause, NodeId, NodeStatus
+from coroctl.model import Cause, Lease, Mastership, Node, NodeId, NodeStatus, Reachability
 from coroctl.status import fenced_nodes
-from coroctl.status.facts import Facts, Names
 from coroctl.status.node_roles import Holder, holder_of, role, why_not_master
+from coroctl.typed_json import Json, plain
+
+if TYPE_CHECKING:
+    from coroctl.status.facts import Facts
 
 SCHEMA = 1
 """Increased when a key changes its meaning or is removed."""
-Json = dict[str, Any]
+NODE_ELSEWHERE = ("address", "links", "config_version", "config_sha256", "eligible", "alarm_details")
+HEALTH = ("stalls", "longest_stall_ms", "dropped")
+MASTERSHIP_ELSEWHERE = ("dead_man", "warning_details", "alarm_details", "change", "transitions", *HEALTH)
+"""Keys of the model that schema 1 has in another place or form. All others are sent as they are."""
 
 
 def status(state: State, now: int, facts: Facts) -> Json:
@@ -28,7 +34,9 @@ def status(state: State, now: int, facts: Facts) -> Json:
     ctx = StepContext(state, now, 0)
     peers.find_heard(ctx)
     holder = holder_of(ctx)
-    nodes = [_node(ctx, facts, node, holder) for node in _known(ctx, facts)]
+    nodes = [_node_row(ctx, facts, _node(ctx, facts, node, holder)) for node in _known(ctx, facts)]
+    mastership = plain(_mastership(facts, holder))
+    pre_vote = ctx.heartbeat.advertised.pre_vote if ctx.heartbeat.advertised else NOBODY
     return {
         "schema": SCHEMA,
         "program": facts.program,
@@ -38,23 +46,23 @@ def status(state: State, now: int, facts: Facts) -> Json:
         "cluster_name": facts.cluster_name,
         "term": state.voter_state.term,
         "corosync": _corosync(ctx, facts),
-        "mastership": _mastership(ctx, facts, holder),
+        "mastership": {
+            **{key: value for key, value in mastership.items() if key not in MASTERSHIP_ELSEWHERE},
+            "would": pre_vote or None,
+            "paused": ctx.environment.paused,
+        },
         "safety": _safety(ctx, facts),
         "configuration": _configuration(ctx, facts),
         "nodes": nodes,
         "machines": facts.vms,
         "alarms": _alarms(state, facts),
-        "transitions": [transition._asdict() for transition in facts.past.transitions],
+        "transitions": plain(facts.past.transitions),
         "change": _change(ctx),
         "requests": [
             {"id": request.id, "verb": request.edit.verb.value, "node": request.edit.node}
             for request, _ in state.operations.pending_requests
         ],
-        "health": {
-            "stalls": facts.stalls,
-            "longest_stall_ms": facts.longest_stall_us // 1000,
-            "dropped": dict(facts.dropped),
-        },
+        "health": {key: mastership[key] for key in HEALTH},
     }
 
 
@@ -90,48 +98,58 @@ def _known(ctx: StepContext, facts: Facts) -> list[NodeId]:
     return sorted(configured | ctx.environment.members | facts.past.seen | {ctx.instance.node})
 
 
-def _node(ctx: StepContext, facts: Facts, node: NodeId, holder: Holder | None) -> Json:
+def _node(ctx: StepContext, facts: Facts, node: NodeId, holder: Holder | None) -> Node:
+    """Return the node with what follows from the core's state."""
     own = node == ctx.instance.node
     advertised = ctx.heard.get(node)
-    member = ctx.files.settings.member(node)
-    names = facts.names.get(node, Names())
-    acts_as = role(ctx, facts.past, node)
+    heard = own or advertised is not None
+    member, known = ctx.files.settings.member(node), facts.node(node)
     identity = ctx.files.settings.identity if own else advertised.identity if advertised else None
     contact = facts.past.contacts.get(node)
-    reason = ctx.environment.reason if own else advertised.reason if advertised else None
-    lease_state = ctx.claim.lease_state if own else advertised.lease_state if advertised else None
-    told = () if own or advertised is None else facts.alarms.get(node, ())
-    other_key = node in facts.with_another_key and not own and advertised is None
+    other_key = node in facts.with_another_key and not heard
     cause = Cause("other-key") if other_key else why_not_master(ctx, facts.past, node, holder)
+    return known._replace(
+        status=_status(ctx, facts, node),
+        role=role(ctx, facts.past, node),
+        reason=reasons.sentence(*cause, {one.nodeid: one.name for one in facts.nodes.values()}) if cause else "",
+        cause=cause,
+        can_vote=heard and _barred(ctx, node) not in CANNOT_VOTE,
+        prio=member.prio if member else None,
+        votes=member.votes if member else None,
+        heard_ms=0 if own else (ctx.now - contact.at) // 1000 if contact else None,
+        current=identity == ctx.decided.identity if identity else None,
+        key=known.key if heard else "",
+        hears=_hears(ctx, facts, node),
+        fenced_at=None if heard else _fenced_at(ctx, facts, node),
+    )
+
+
+def _node_row(ctx: StepContext, facts: Facts, node: Node) -> Json:
+    """Return the node, and the keys that only the socket has."""
+    own = node.nodeid == ctx.instance.node
+    advertised = ctx.heard.get(node.nodeid)
+    member, reason = ctx.files.settings.member(node.nodeid), _barred(ctx, node.nodeid)
+    lease_state = ctx.claim.lease_state if own else advertised.lease_state if advertised else None
+    alarms = () if own or advertised is None else facts.alarms.get(node.nodeid, ())
     return {
-        "nodeid": node,
-        "name": names.name,
-        "addresses": list(names.addresses),
-        "status": _status(ctx, facts, node).value,
-        "role": acts_as.value if acts_as else None,
-        "office": lease_state.value if lease_state else None,
-        "reason": reasons.sentence(*cause, {one: known.name for one, known in facts.names.items()}) if cause else "",
-        "cause": {"code": cause.code, "fields": dict(cause.fields)} if cause else None,
-        "barred": reason.value if reason else None,
+        **{key: value for key, value in plain(node).items() if key not in NODE_ELSEWHERE},
+        "office": plain(lease_state),
+        "barred": plain(reason),
         "may_be": eligibility_of(reason).name.lower() if own or advertised else None,
-        "can_vote": (own or advertised is not None) and reason not in CANNOT_VOTE,
-        "prio": member.prio if member else None,
-        "votes": member.votes if member else None,
         "suspended": member.suspended if member else None,
         "heard": own or advertised is not None,
-        "heard_ms": 0 if own else (ctx.now - contact.at) // 1000 if contact else None,
-        "configuration": _identity(identity),
-        "current": identity == ctx.decided.identity if identity else None,
-        "staged": _identity(advertised.staged.identity) if advertised and advertised.staged else None,
+        "configuration": plain(ctx.files.settings.identity if own else advertised.identity if advertised else None),
+        "staged": plain(advertised.staged.identity) if advertised and advertised.staged else None,
         "stopping": ctx.instance.stopping if own else advertised.stopping if advertised else None,
         "watchdog_ms": advertised.vm_status.watchdog_us // 1000 if advertised else None,
-        "skew_ms": facts.skew_ms.get(node),
-        "key": facts.key_fingerprints.get(node, "") if own or advertised else "",
-        "hears": _hears(ctx, facts, node),
-        "alarms": [_alarm(code, detail) for code, detail in told if code != fenced_nodes.CODE],
-        "fenced_at": None if own or advertised else _fenced_at(ctx, facts, node),
-        "load": facts.loads[node]._asdict() if node in facts.loads else None,
+        "alarms": [_alarm(code, detail) for code, detail in alarms if code != fenced_nodes.CODE],
     }
+
+
+def _barred(ctx: StepContext, node: NodeId) -> Reason | None:
+    if node == ctx.instance.node:
+        return ctx.environment.reason
+    return ctx.heard[node].reason if node in ctx.heard else None
 
 
 def _fenced_at(ctx: StepContext, facts: Facts, node: NodeId) -> int | None:
@@ -140,7 +158,7 @@ def _fenced_at(ctx: StepContext, facts: Facts, node: NodeId) -> int | None:
     return facts.fenced.get(node, told.get(node))
 
 
-def _hears(ctx: StepContext, facts: Facts, node: NodeId) -> list[Json] | None:
+def _hears(ctx: StepContext, facts: Facts, node: NodeId) -> tuple[Reachability, ...] | None:
     """Return which nodes `node` hears; None if this node has not heard `node` for a lease, so that this is unknown."""
     lease = ctx.files.settings.lease_us
     silent = facts.reachability.get(ctx.instance.node, {}).get(node)
@@ -148,7 +166,7 @@ def _hears(ctx: StepContext, facts: Facts, node: NodeId) -> list[Json] | None:
     if row is None or (node != ctx.instance.node and (silent is None or silent > lease)):
         return None
     listed = {member.node for member in ctx.files.settings.members}
-    return [{"node": peer, "ms": row[peer] // 1000} for peer in sorted(row) if peer in listed]
+    return tuple(Reachability(peer, row[peer] // 1000) for peer in sorted(row) if peer in listed)
 
 
 def _status(ctx: StepContext, facts: Facts, node: NodeId) -> NodeStatus:
@@ -167,51 +185,36 @@ def _corosync(ctx: StepContext, facts: Facts) -> Json:
         "quorate": quorate(ctx),
         "members": sorted(ctx.environment.members),
         "transport": facts.transport,
-        "votes": facts.votes._asdict() if facts.votes and not lost else None,
+        "votes": None if lost else plain(facts.votes),
     }
 
 
-def _mastership(ctx: StepContext, facts: Facts, holder: Holder | None) -> Json:
-    """Report the lease, the address, and since when the master serves, or nobody does.
-
-    For another node's lease, `remaining_ms` is an upper bound.
-    """
+def _mastership(facts: Facts, holder: Holder | None) -> Mastership:
+    """Return the mastership with what follows from the core's state: the lease, and since when who serves."""
     service = facts.past.service
     serving = holder is not None and holder.serving
     since = None if serving else facts.past.unserved_at
     if serving and service is not None and holder is not None and service.lease_id == holder.lease_id:
         since = service.at
-    return {
-        "master": holder.node if holder and serving else None,
-        "since": since,
-        "address": facts.address,
-        "device": facts.device,
-        "service": facts.service,
-        "lease": None
-        if holder is None
-        else {
-            "holder": holder.node,
-            "term": holder.lease_id.term,
-            "age_ms": holder.age_us // 1000,
-            "remaining_ms": max(holder.lease_us - holder.age_us, 0) // 1000,
-            "lease_ms": holder.lease_us // 1000,
-        },
-        "would": ctx.heartbeat.advertised.pre_vote
-        if ctx.heartbeat.advertised and ctx.heartbeat.advertised.pre_vote != NOBODY
-        else None,
-        "paused": ctx.environment.paused,
-    }
+    lease = None
+    if holder is not None:
+        left_us = max(holder.lease_us - holder.age_us, 0)
+        lease = Lease(
+            holder.node, holder.lease_id.term, holder.lease_us // 1000, holder.age_us // 1000, left_us // 1000
+        )
+    return facts.mastership._replace(master=holder.node if holder and serving else None, since=since, lease=lease)
 
 
 def _safety(ctx: StepContext, facts: Facts) -> Json:
     """Report what protects the cluster if this process freezes."""
     left = ctx.dead_man.until - ctx.now
     return {
-        "dead_man": facts.dead_man.value,
+        "dead_man": facts.mastership.dead_man,
         "dead_man_ms": max(left, 0) // 1000 if ctx.dead_man.until else None,
         "guard": facts.guard,
-        "warnings": [one.text for one in facts.warnings],
-        "warning_codes": [one.code for one in facts.warnings],
+        "warnings": [one.text for one in facts.mastership.warnings],
+        "warning_details": plain(facts.mastership.warnings),
+        "warning_codes": [one.code for one in facts.mastership.warnings],
     }
 
 
@@ -220,10 +223,10 @@ def _configuration(ctx: StepContext, facts: Facts) -> Json:
     conflict = own.identity.version == decided.identity.version and own.identity != decided.identity
     return {
         "file": facts.file,
-        "loaded": _identity(own.identity),
-        "current": _identity(decided.identity),
-        "staged": _identity(files.staged.identity) if files.staged else None,
-        "conflict": _identity(own.identity) if conflict else None,
+        "loaded": plain(own.identity),
+        "current": plain(decided.identity),
+        "staged": plain(files.staged.identity) if files.staged else None,
+        "conflict": plain(own.identity) if conflict else None,
         "lists": 1 if own.votes == decided.votes else 2,
         "failback": files.settings.failback,
     }
@@ -255,11 +258,7 @@ def _change(ctx: StepContext) -> Json | None:
         "value": change.edit.value,
         "request": change.edit.request,
         "for_ms": (ctx.now - change.since) // 1000,
-        "proposed": _identity(change.proposal.entry.identity) if change.proposal else None,
+        "proposed": plain(change.proposal.entry.identity) if change.proposal else None,
         "committed": bool(change.proposal and change.proposal.entry.ballot <= ctx.decided.ballot),
         "withdrawing": bool(change.why),
     }
-
-
-def _identity(identity: Identity | None) -> Json | None:
-    return {"version": identity.version, "digest": identity.digest} if identity else None

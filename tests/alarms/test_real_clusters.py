@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from coroctl.alarms import alarms
+from coroctl.sources.snapshot_json import from_json
 from tests.alarms.build import NOW
-from tests.sources.stored import from_json
 
 FOLDER = Path(__file__).parents[1] / "data/real_clusters"
 NONE = {"margin": "no reserve is left: the next failure stops the cluster"}

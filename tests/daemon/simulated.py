@@ -16,10 +16,12 @@ from coroctl.daemon.event_log.event_log import EventLog
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.vms.events import DomainRead
 from coroctl.decision.vms.facts import facts_of
+from coroctl.model import Trouble
 from coroctl.preflight.inputs import Draft, Fit, Known, Lookup
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import edited
-from coroctl.status.facts import Facts, Names, Votes
+from coroctl.sources.simulated import MASTERSHIP, numbered
+from coroctl.status.facts import Facts, Votes
 from coroctl.status.recent_history import RecentHistory
 from coroctl.status.report import status
 from coroctl.status.vms import inventory_json, summary_json
@@ -69,6 +71,7 @@ class Served:
         self.event_log = event_log
         self.recent_history = RecentHistory()
         self.fit = Fit("")
+        self.warnings: tuple[Trouble, ...] = ()
         self.told: dict[str, Any] = {}
         """Further fields of its facts."""
         self.file_problem = ""
@@ -109,10 +112,8 @@ class Served:
         total = sum(one.votes for one in members)
         return Facts(
             "VMmanager",
-            {one.node: Names(f"node{one.node}", (f"10.0.0.{one.node}",)) for one in members},
-            address="10.0.0.100/32",
-            device="eth0",
-            service="vmmgr.service",
+            {one.node: numbered(one.node) for one in members},
+            MASTERSHIP._replace(warnings=self.warnings),
             votes=Votes(present, total // 2 + 1, total),
             vms=summary_json(*known) if (known := self.known()) is not None else None,
             past=self.recent_history,

@@ -27,8 +27,7 @@ from coroctl.daemon.peers.tcp_client import PullClient
 from coroctl.daemon.peers.tcp_protocol import About, LoadedFile, Pulled, PullError, Question
 from coroctl.daemon.peers.tcp_server import ANSWERS, PullServer
 from coroctl.model import NodeId
-from coroctl.sources.host.types import Host
-from coroctl.typed_json import read
+from coroctl.sources.host.types import from_json
 from tests.conf.samples import GOOD
 from tests.daemon.loop_delay import STALL_S, Beat
 
@@ -296,7 +295,7 @@ async def test_machines_from_here_and_there(tmp_path: Path) -> None:
         mine, its = (await pair.here.hosts([HERE, THERE]))["hosts"]
         assert [mine["node"], its["node"]] == [HERE, THERE]
         for row in (mine, its):
-            host = read(Host, row["host"])
+            host = from_json(row["host"])
             assert host.memory_total > host.memory_used > 0
             assert host.cores == os.cpu_count()
             assert host.uptime > 0

@@ -8,15 +8,16 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from coroctl.catalogue import reasons
-from coroctl.daemon.facts import safety_warnings
+from coroctl.daemon.facts import DeadMan, safety_warnings, warning
 from coroctl.decision.actions import Alarm, Log, LogEvent, RaiseAlarm, RenewDeadMan, Step
 from coroctl.decision.events import CorosyncGone, DeadManCommitted, Heard, Membership, Tick
 from coroctl.decision.fast_path import was_taken
 from coroctl.decision.lease_types import AdvertisedState, Heartbeat, Identity, LeaseId, LeaseState, MessageId, Reason
 from coroctl.decision.settings import SECOND, Member
-from coroctl.model import NodeId, NodeStatus
+from coroctl.model import Mastership, NodeId, NodeStatus
 from coroctl.sim import clock as sim_clock
-from coroctl.status.facts import DeadMan, Facts, Names, Votes, Warned
+from coroctl.sources.simulated import numbered
+from coroctl.status.facts import Facts, Votes
 from coroctl.status.recent_history import RecentHistory
 from coroctl.status.report import status, visible
 from tests.decision.build import ALL, INCARNATION, ME, SETTINGS, THREE, TWO, Node, advertised
@@ -30,9 +31,8 @@ WALL = 1_700_000_000.0
 T = LeaseId(4, TWO, 9, 99)
 FACTS = Facts(
     "VMmanager",
-    {ME: Names("n1", ("10.0.0.1",)), TWO: Names("n2", ("10.0.0.2",)), THREE: Names("n3", ("10.0.0.3",))},
-    address="10.0.0.100/32",
-    dead_man=DeadMan.NFTABLES,
+    {node: numbered(node)._replace(name=f"n{node}") for node in (ME, TWO, THREE)},
+    Mastership(address="10.0.0.100/32", dead_man="nftables"),
     votes=Votes(3, 2, 3, "1.a"),
 )
 HOLDER = advertised(lease_state=LeaseState.HOLDER, lease_id=T, term=4, lease_us=2 * SECOND, promise_us=2_200_000)
@@ -295,8 +295,8 @@ def test_alarms_until_they_are_over() -> None:
 
 def test_what_is_not_safe_is_said() -> None:
     node = Watched()
-    received = (Warned("NETWORK", "a stranger"), *safety_warnings(DeadMan.LIFETIME, guard=False))
-    safety = node.status(dead_man=DeadMan.LIFETIME, guard=False, warnings=received)["safety"]
+    received = (warning("NETWORK", "a stranger"), *safety_warnings(DeadMan.LIFETIME, guard=False))
+    safety = node.status(mastership=Mastership(warnings=received), guard=False)["safety"]
     assert safety["warning_codes"] == ["NETWORK", "NO_DEAD_MAN", "NO_GUARD"]
     assert safety["warnings"][0] == "a stranger"
     assert "not safe against a frozen process" in safety["warnings"][1]

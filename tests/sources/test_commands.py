@@ -10,8 +10,8 @@ import pytest
 
 from coroctl.alarms import Kind, alarms
 from coroctl.model import Availability, NodeStatus, Role, Source, Token
-from coroctl.sources.corolistener import snapshot as corolistener
-from coroctl.sources.corolistener.snapshot import read_roles
+from coroctl.sources.corolistener import roles as corolistener
+from coroctl.sources.corolistener.roles import read_roles
 from coroctl.sources.corosync import tools
 from coroctl.sources.corosync.tools import _token, read_cmap, read_status
 from coroctl.sources.run_command import ProgramFailed

@@ -14,13 +14,13 @@ import pytest
 from coroctl.control.client import Client, Denied, NoDaemon, Silent
 from coroctl.model import Availability, MissingData, Node, NodeId, NodeStatus, Role, Snapshot, Source, Trouble
 from coroctl.sources.corolistener import snapshot as source
-from coroctl.sources.corolistener.snapshot import Listening, combined, snapshot_of, with_daemon, with_roles, without
-from coroctl.sources.snapshot_json import to_json
+from coroctl.sources.corolistener.roles import with_roles, without
+from coroctl.sources.corolistener.snapshot import Listening, combined, snapshot_of, with_daemon
+from coroctl.sources.snapshot_json import from_json, to_json
 from coroctl.status.report import status
 from tests.daemon.control.control_sockets import DEADLINE_S, serving
 from tests.daemon.test_snapshot import FACTS, HOLDER, Watched
 from tests.decision.build import TWO
-from tests.sources.stored import from_json
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -145,7 +145,7 @@ async def test_the_list_asks_for_roles_only(tmp_path: Path) -> None:
         assert "emperor" in found.gaps[0].reason
         daemon.shown = daemon_status()
         daemon.sockets.snapshots.changed()
-        assert (await asyncio.to_thread(with_roles, DENIED, client)).source is Source.DAEMON
+        assert (await asyncio.to_thread(with_daemon, DENIED, client)).source is Source.DAEMON
 
 
 # The stream
@@ -178,7 +178,7 @@ async def test_the_stream_lives_through_death_and_return(tmp_path: Path, monkeyp
                 await until(listening, lambda snapshot: snapshot.mastership is not None)
                 daemon.shown = {**daemon_status(), "alarms": [{"alarm": "a", "since": 0, "detail": "b"}]}
                 daemon.sockets.snapshots.changed()
-                await until(listening, lambda snapshot: snapshot.mastership.alarms == (Trouble("a: b"),))
+                await until(listening, lambda snapshot: snapshot.mastership.alarms == (Trouble("a", "b"),))
             await until(listening, lambda snapshot: snapshot.mastership is None)
     finally:
         listening.close()

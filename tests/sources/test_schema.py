@@ -3,168 +3,132 @@
 from __future__ import annotations
 
 import json
+import math
 import re
+from collections.abc import Iterator, Mapping
+from enum import Enum
 from pathlib import Path
+from types import NoneType, UnionType
+from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints
 
 import pytest
-from hypothesis import given
+from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
-from coroctl.model import (
-    Availability,
-    Configuration,
-    Failure,
-    Lease,
-    Link,
-    Load,
-    ManagedNode,
-    Manager,
-    Mastership,
-    MissingData,
-    Node,
-    NodeId,
-    NodeStatus,
-    Pause,
-    Qdevice,
-    Quorum,
-    Role,
-    Snapshot,
-    Source,
-    Token,
-    Transition,
-    Trouble,
-    VmNotice,
-    VmSummary,
-    Wait,
-)
-from coroctl.sources.snapshot_json import to_json
-from tests.sources.stored import from_json
+from coroctl.model import Availability, Node, NodeId, NodeStatus, Quorum, Snapshot, Source
+from coroctl.sources.snapshot_json import BYTES_MAX, from_json, from_output, to_json
+from coroctl.typed_json import JsonError
 
 DOCUMENT = Path(__file__).parents[2] / "docs/status-json.md"
 
-counts = st.integers(0, 2**32)
-maybe = st.none() | counts
-links = st.builds(Link, counts, st.text(), st.text(), st.booleans(), st.booleans(), maybe, maybe, maybe, maybe)
-troubles = st.lists(st.builds(Trouble, st.text(), st.just(""), st.none(), st.text()), max_size=2).map(tuple)
-nodes = st.builds(
-    Node,
-    nodeid=counts.map(NodeId),
-    name=st.text(),
-    address=st.text(),
-    status=st.sampled_from(NodeStatus),
-    role=st.none() | st.sampled_from(Role),
-    prio=maybe,
-    votes=maybe,
-    addresses=st.lists(st.text(), max_size=2).map(tuple),
-    config_version=maybe,
-    heard_ms=maybe,
-    current=st.none() | st.booleans(),
-    skew_ms=maybe,
-    reason=st.text(),
-    config_sha256=st.text(),
-    links=st.lists(links, max_size=2).map(tuple),
-    alarms=troubles,
-    load=st.none() | st.builds(Load, st.floats(0, 1e6), counts),
-)
-quorums = st.builds(Quorum, counts, counts, counts, counts, st.just(("Quorate", "2Node")), st.text(), st.text())
-moments = st.floats(allow_nan=False, allow_infinity=False)
-masterships = st.builds(
-    Mastership,
-    master=maybe.map(lambda number: number and NodeId(number)),
-    since=st.none() | moments,
-    lease=st.none() | st.builds(Lease, counts.map(NodeId), counts, counts, counts, counts),
-    warnings=troubles,
-    alarms=troubles,
-    transitions=st.lists(st.builds(Transition, moments, counts, st.text(), st.text(), counts), max_size=2).map(tuple),
-    dropped=st.dictionaries(st.text(), counts, max_size=2).map(lambda found: tuple(found.items())),
-)
-snapshots = st.builds(
-    Snapshot,
-    source=st.sampled_from(Source),
-    availability=st.sampled_from(Availability),
-    cluster_name=st.text(),
-    nodes=st.lists(nodes, max_size=3).map(tuple),
-    quorate=st.none() | st.booleans(),
-    reason=st.text(),
-    local=st.none() | counts.map(NodeId),
-    transport=st.text(),
-    quorum=st.none() | quorums,
-    qdevice=st.none()
-    | st.builds(
-        Qdevice,
-        st.text(),
-        counts,
-        st.booleans(),
-        st.booleans(),
-        registered=st.booleans(),
-        server=st.text(),
-        last_poll=st.none() | moments,
-    ),
-    token=st.none() | st.builds(Token, maybe, maybe, maybe, maybe),
-    configuration=st.none() | st.builds(Configuration, st.text(), maybe, maybe, st.text()),
-    gaps=st.lists(st.builds(MissingData, st.text(), st.text()), max_size=2).map(tuple),
-    mastership=st.none() | masterships,
-    vm_summary=st.none()
-    | st.builds(
-        VmSummary,
-        counts,
-        st.lists(st.builds(Wait, counts.map(NodeId), st.text(), st.none() | moments, st.text()), max_size=2).map(tuple),
-        st.lists(st.builds(Failure, counts.map(NodeId), st.text(), moments, counts), max_size=2).map(tuple),
-        st.lists(st.builds(Trouble, st.text(), st.text(), st.none() | counts.map(NodeId)), max_size=2).map(tuple),
-    ),
-    pauses=st.none() | st.lists(st.builds(Pause, moments, counts), max_size=2).map(tuple),
-    manager=st.none()
-    | st.builds(
-        Manager,
-        st.text(),
-        st.dictionaries(st.text(), st.text(), max_size=2).map(lambda found: tuple(found.items())),
-        st.lists(st.builds(ManagedNode, counts.map(NodeId), st.text(), st.text()), max_size=2).map(tuple),
-        st.lists(st.tuples(st.text(), st.text()), max_size=2).map(tuple),
-    ),
-)
+LEAVES: dict[object, st.SearchStrategy[object]] = {
+    NodeId: st.integers(1, 2**32 - 1),
+    int: st.integers(-(2**63), 2**64 - 1),
+    float: st.floats(0, 1e12),
+    str: st.text(max_size=3),
+    bool: st.booleans(),
+    NoneType: st.none(),
+}
 
 
-@given(snapshots)
+def values_of(kind: Any) -> st.SearchStrategy[Any]:
+    """Follows the annotations, so that a new field of the model is tested without a change here."""
+    origin, inner = get_origin(kind), get_args(kind)
+    if origin is Annotated:
+        return values_of(inner[0]).map(lambda found: tuple(dict(found).items()) if dict in inner else found)
+    if origin in (Union, UnionType):
+        return st.one_of(*map(values_of, inner))
+    if origin is Mapping:
+        return st.dictionaries(*map(values_of, inner), max_size=2)
+    if origin is tuple and inner[-1] is ...:
+        return st.lists(values_of(inner[0]), max_size=2).map(tuple)
+    if origin is tuple:
+        return st.tuples(*map(values_of, inner))
+    if kind in LEAVES:
+        return LEAVES[kind]
+    if issubclass(kind, Enum):
+        return st.sampled_from(kind)
+    return st.tuples(*map(values_of, get_type_hints(kind, include_extras=True).values())).map(kind._make)
+
+
+def example_of(kind: Any) -> Any:
+    """A value in which nothing is None, and no list is empty."""
+    origin, inner = get_origin(kind), get_args(kind)
+    if origin in (Annotated, Union, UnionType):
+        return () if dict in inner else example_of(inner[0])
+    if origin is tuple:
+        return tuple(example_of(one) for one in inner if one is not ...)
+    if origin is Mapping or kind in LEAVES:
+        return {} if origin else 1 if kind is NodeId else kind()
+    if issubclass(kind, Enum):
+        return next(iter(kind))
+    return kind._make(map(example_of, get_type_hints(kind, include_extras=True).values()))
+
+
+FULL = example_of(Snapshot)
+
+
+@given(values_of(Snapshot))
+@settings(max_examples=40, phases=[Phase.generate], suppress_health_check=list(HealthCheck), deadline=None)
 def test_round_trip_through_text(snapshot: Snapshot) -> None:
-    assert from_json(json.loads(json.dumps(to_json(snapshot)))) == snapshot
+    by_id = {node.nodeid: node for node in snapshot.nodes}
+    snapshot = snapshot._replace(nodes=tuple(by_id[nodeid] for nodeid in sorted(by_id)))
+    assert from_output(json.dumps(to_json(snapshot)).encode()) == snapshot
 
 
 def test_every_key_is_documented() -> None:
-    node = Node(NodeId(1), "", "", NodeStatus.JOINED, links=(Link(0, "", "", True, True, 1, 2, 3, 4),))
-    quorum = Quorum(1, 1, 1, 1, (), "1.1")
-    full = Snapshot(
-        Source.COROSYNC,
-        Availability.ANSWERED,
-        "",
-        (node,),
-        True,
-        quorum=quorum,
-        qdevice=Qdevice("", 1, True, True),
-        token=Token(1, 2, 3, 4),
-        configuration=Configuration("", 1, 1, ""),
-        mastership=Mastership(
-            None,
-            None,
-            Lease(NodeId(1), 1, 2, 3, 4),
-            "",
-            "",
-            "",
-            "none",
-            (),
-            (),
-            "",
-            (Transition(0, 1, "", "", 0),),
-            0,
-            0,
-            (),
-        ),
-        vm_summary=VmSummary(
-            1, (Wait(NodeId(1), "", None, ""),), (Failure(NodeId(1), "", 1, 1),), (Trouble("", "", None),)
-        )._replace(notices=(VmNotice("", NodeId(1), ""),)),
-        manager=Manager("", (("DC", ""),), (ManagedNode(NodeId(1), "", ""),), (("", ""),)),
-    )
-    documented = set(re.findall(r"`(\w+)`", DOCUMENT.read_text()))
-    assert keys_of(to_json(full)) <= documented
+    assert keys_of(to_json(FULL)) - set(re.findall(r"`(\w+)`", DOCUMENT.read_text())) == set()
+
+
+def test_unknown_keys_are_ignored() -> None:
+    def with_news(value: Any) -> Any:
+        if isinstance(value, list):
+            return [with_news(one) for one in value]
+        if isinstance(value, dict) and value:
+            return {key: with_news(one) for key, one in value.items()} | {"new": [1]}
+        return value
+
+    assert from_json(with_news(to_json(FULL))) == FULL
+
+
+def damaged(value: Any, wrong: object) -> Iterator[Any]:
+    """Copies of a JSON value, in each of which one part is replaced."""
+    yield wrong
+    if isinstance(value, dict):
+        yield from (value | {key: other} for key, one in value.items() for other in damaged(one, wrong))
+    elif isinstance(value, list) and value:
+        yield from ([other] for other in damaged(value[0], wrong))
+
+
+@pytest.mark.parametrize("wrong", [None, True, -1, 2**70, math.nan, "x", [], [None], {}, {"x": []}], ids=repr)
+def test_a_wrong_value_anywhere_is_refused_or_gives_a_sound_snapshot(wrong: object) -> None:
+    refused = 0
+    for document in damaged(to_json(FULL), wrong):
+        try:
+            snapshot = from_json(document)
+        except JsonError:
+            refused += 1
+        else:
+            assert from_output(json.dumps(to_json(snapshot), allow_nan=False).encode()) == snapshot
+    assert refused > 50
+
+
+@pytest.mark.parametrize(
+    ("output", "why"),
+    [
+        (b"", "it is not JSON"),
+        (b"[" * 100_000, "it is not JSON"),
+        (b" " * (BYTES_MAX + 1), "the limit is"),
+        (to_json(FULL) | {"nodes": [{}] * 1025}, "it has 1025 nodes"),
+        (to_json(FULL._replace(nodes=FULL.nodes * 2)), "a nodeid occurs twice"),
+        (to_json(FULL) | {"quorum": {"present": "3"}}, "quorum.present: '3' is not an integer"),
+        (to_json(FULL) | {"pauses": [{"at": 1}]}, "pauses.ms: it is missing"),
+    ],
+    ids=["empty", "deep", "long", "many nodes", "twice", "type", "missing"],
+)
+def test_a_refusal_says_why(output: bytes | dict[str, Any], why: str) -> None:
+    with pytest.raises(JsonError, match=why):
+        from_output(output if isinstance(output, bytes) else json.dumps(output).encode())
 
 
 def keys_of(value: object) -> set[str]:

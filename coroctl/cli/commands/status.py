@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import time
+from typing import TYPE_CHECKING
 
 from coroctl.alarms import Kind, Severity, alarms, judge
 from coroctl.alarms.alarm import to_json as alarm_to_json
@@ -15,7 +16,10 @@ from coroctl.cli import snapshot_output
 from coroctl.cli.node_list import role_word
 from coroctl.cli.text import moment, optional, plain, plural, table
 from coroctl.model import Lease, Mastership, Node, NodeId, Snapshot, Transition
-from coroctl.sources.snapshot_json import Json, to_json
+from coroctl.sources.snapshot_json import to_json
+
+if TYPE_CHECKING:
+    from coroctl.typed_json import Json
 
 _DEAD_MAN = {
     "nftables": "nftables",

@@ -212,8 +212,8 @@ class Session:
         )
 
     def _token(self) -> Token:
-        counters = (self._counter(f"stats.srp.{name}") for name in TOTEM_COUNTERS)
-        return Token(whole(self._cmap.get(TOTEM_TIMEOUT)), *counters)
+        rotation_ms, losses, retransmits = (self._counter(f"stats.srp.{name}") for name in TOTEM_COUNTERS)
+        return Token(whole(self._cmap.get(TOTEM_TIMEOUT)), rotation_ms, losses, retransmits)
 
     def _counter(self, key: str) -> int | None:
         try:

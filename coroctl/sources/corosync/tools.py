@@ -160,8 +160,10 @@ def _statistics(deadline: float) -> tuple[dict[str, Value], tuple[MissingData, .
 
 
 def _token(keys: Mapping[str, Value], statistics: Mapping[str, Value]) -> Token:
-    counters = (whole(statistics.get(f"stats.srp.{name}", keys.get(f"{_TOTEM_2}{name}"))) for name in TOTEM_COUNTERS)
-    return Token(whole(keys.get(TOTEM_TIMEOUT)), *counters)
+    rotation_ms, losses, retransmits = (
+        whole(statistics.get(f"stats.srp.{name}", keys.get(f"{_TOTEM_2}{name}"))) for name in TOTEM_COUNTERS
+    )
+    return Token(whole(keys.get(TOTEM_TIMEOUT)), rotation_ms, losses, retransmits)
 
 
 def _with_rings(

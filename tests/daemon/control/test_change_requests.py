@@ -20,10 +20,10 @@ from coroctl.decision.lease_types import Identity, Reason
 from coroctl.decision.operator_requests import Edit, Request
 from coroctl.decision.settings import Member, Settings
 from coroctl.decision.state import StepContext
-from coroctl.model import NodeId
+from coroctl.model import NodeId, Trouble
 from coroctl.preflight.inputs import Fit
 from coroctl.sim.world.cluster import File
-from coroctl.status.facts import NO_SYSTEMD, Warned
+from coroctl.status.facts import NO_SYSTEMD
 from tests.daemon.simulated import Nodes, Served, master, simulated, told_events
 
 if TYPE_CHECKING:
@@ -273,8 +273,9 @@ async def test_failback_is_a_check_of_its_own(tmp_path: Path) -> None:
 
 async def test_the_role_is_not_taken_from_a_master_whose_systemd_hangs(tmp_path: Path) -> None:
     async with simulated(tmp_path) as cluster:
-        warning = Warned(NO_SYSTEMD, "systemd does not answer")
-        cluster.served[ONE].told, cluster.served[TWO].told = {"warnings": (warning,)}, {"alarms": {ONE: (warning,)}}
+        text = "systemd does not answer"
+        cluster.served[ONE].warnings = (Trouble(text, code=NO_SYSTEMD),)
+        cluster.served[TWO].told = {"alarms": {ONE: ((NO_SYSTEMD, text),)}}
         for at in (ONE, TWO):
             for kind, node in ((ChangeKind.PROMOTE, TWO), (ChangeKind.SUSPEND, ONE), (ChangeKind.NODE_REMOVE, ONE)):
                 preflight = await looked(cluster, at, OperationRequest(kind, node))
