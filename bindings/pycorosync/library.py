@@ -8,8 +8,8 @@ from __future__ import annotations
 import ctypes
 from typing import TYPE_CHECKING, Any
 
-from pycorosync.corotypes import Status
-from pycorosync.errors import (
+from .corotypes import Status
+from .errors import (
     BadArgument,
     CorosyncBusy,
     CorosyncDenied,

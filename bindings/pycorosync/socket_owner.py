@@ -13,9 +13,9 @@ import os
 import socket
 import struct
 
-from pycorosync.corotypes import Status
-from pycorosync.errors import CorosyncImpostor
-from pycorosync.library import check
+from .corotypes import Status
+from .errors import CorosyncImpostor
+from .library import check
 
 _IN_FILE_SYSTEM = "/etc/libqb/force-filesystem-sockets"
 """If this file exists, the sockets are in a directory that was chosen when libqb was built. They are not checked."""

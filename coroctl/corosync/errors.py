@@ -40,6 +40,10 @@ class CorosyncLost(CorosyncError):
     """The connection is gone (LIBRARY, BAD_HANDLE): corosync ended or was restarted. Connect anew."""
 
 
+class CorosyncImpostor(CorosyncLost):
+    """Another user's process listens in corosync's place (SECURITY). No connection was made."""
+
+
 class CorosyncBusy(CorosyncError):
     """Not now (TRY_AGAIN): the ring is forming, or a queue is full. The same call may succeed later."""
 

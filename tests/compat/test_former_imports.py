@@ -15,10 +15,10 @@ import coroctl_widgets
 from coroctl import errors
 from coroctl.actions import Seen
 from coroctl.client import Client, NoDaemon, Outcome
+from coroctl.corosync import socket_owner
 from coroctl.corosync.cmap import Cmap
 from coroctl.corosync.library import check
 from coroctl.lab import lab, lifecycle
-from pycorosync import socket_owner
 
 TOP = Path(__file__).parents[2]
 FORMER = r"coroctl\.(corosync|client|actions|lab\.(fixtures|handle|lab))\b|coroctl_widgets\.legacy"

@@ -1,0 +1,1 @@
+from pycorosync.cfg import *  # noqa: F403

@@ -1,0 +1,1 @@
+from pycorosync.cmap import *  # noqa: F403

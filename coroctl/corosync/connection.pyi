@@ -1,0 +1,1 @@
+from pycorosync.connection import *  # noqa: F403

@@ -1,0 +1,5 @@
+from collections.abc import Iterable
+
+from pycorosync.corotypes import *  # noqa: F403
+
+def node_ids(numbers: Iterable[int]) -> tuple[int, ...]: ...

@@ -1,0 +1,1 @@
+from pycorosync.cpg import *  # noqa: F403

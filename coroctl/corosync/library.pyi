@@ -1,0 +1,1 @@
+from pycorosync.library import *  # noqa: F403

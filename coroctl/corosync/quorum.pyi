@@ -1,0 +1,1 @@
+from pycorosync.quorum import *  # noqa: F403

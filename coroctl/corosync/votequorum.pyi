@@ -1,0 +1,1 @@
+from pycorosync.votequorum import *  # noqa: F403
