@@ -476,6 +476,8 @@ class Snapshot(NamedTuple):
         The remaining votes must suffice for quorum. If corolistener runs, the nodes that can vote for a master must
         also still be a majority, and at least one of them must be able to be master.
         """
+        if self.votes_can_lose and self.mastership is None and self.daemon_gap is not None:
+            return None
         if self.votes_can_lose is None or self.mastership is None:
             return self.votes_can_lose
         joined = [node for node in self.nodes if node.status is NodeStatus.JOINED]
@@ -497,6 +499,12 @@ class Snapshot(NamedTuple):
     def is_for_corolistener(self) -> bool:
         """Whether corolistener runs here, or is meant to: clusters of Pacemaker and Proxmox VE have no priorities."""
         return self.mastership is not None or any(node.prio is not None or node.role is not None for node in self.nodes)
+
+    @property
+    def daemon_gap(self) -> MissingData | None:
+        """Why this node's corolistener reports nothing; None if it does, or if none is expected to run."""
+        expected = ("corolistener", "roles") if self.is_for_corolistener else ("corolistener",)
+        return next((gap for gap in self.gaps if gap.what in expected), None)
 
     @property
     def votes_can_lose(self) -> int | None:

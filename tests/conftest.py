@@ -74,6 +74,14 @@ def plain_environment() -> Iterator[None]:
 
 
 @pytest.fixture(scope="session", autouse=True)
+def own_counters(tmp_path_factory):
+    """The samples of corosync's counters stay out of this host's /run."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("coroctl.sources.corosync.recent.FILE", tmp_path_factory.mktemp("run") / "links.json")
+        yield
+
+
+@pytest.fixture(scope="session", autouse=True)
 def default_signals() -> None:
     """Processes that tests start get signals as from any shell, also under nohup, `trap '' INT` or `make test &`.
 

@@ -1,43 +1,84 @@
 """Find what an operator must look at in a snapshot, each alarm with a reason and advice, and judge the whole. Pure.
 
-The console, ``check`` and ``status`` all show these alarms, and the verdict that follows from them. This package only
-imports the shared model.
+Alarms depend on the snapshot and the time alone, so the console, ``check`` and ``status`` show the same ones. The
+modules here find them; their sentences are in `coroctl.catalogue.alarms`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
-from coroctl.alarms import cluster, cluster_manager, corolistener, links, vms
-from coroctl.alarms.alarm import Alarm, Kind, Severity
+from coroctl.alarms import cluster, corolistener, links, vms
+from coroctl.alarms.alarm import Alarm, Kind, worded
 from coroctl.alarms.verdict import ClusterVerdict, NextStep, State, judge, next_step
-from coroctl.model import Availability, Snapshot
+from coroctl.catalogue.alarms import ROWS
+from coroctl.catalogue.row import Severity
+from coroctl.model import Availability, Snapshot, label
 
 if TYPE_CHECKING:
-    from coroctl.alarms.links import Counter
+    from collections.abc import Sequence
 
 __all__ = ["Alarm", "ClusterVerdict", "Kind", "NextStep", "Severity", "State", "alarms", "judge", "next_step"]
 
-_NOTHING: Mapping[Counter, int] = {}
+_ORDER: Final = {key: (row.impact, place) for place, (key, row) in enumerate(ROWS.items())}
 
 
-def alarms(snapshot: Snapshot, now: float, flaps: Mapping[Counter, int] = _NOTHING) -> tuple[Alarm, ...]:
-    """Return the present alarms, the worst first. `now`: seconds since 1970. `flaps`: from `LinkSamples.flaps`."""
+def alarms(snapshot: Snapshot, now: float) -> tuple[Alarm, ...]:
+    """Return the alarms for people, the worst first: without those that others explain. `now`: seconds since 1970."""
+    return folded(all_alarms(snapshot, now))
+
+
+def all_alarms(snapshot: Snapshot, now: float) -> tuple[Alarm, ...]:
+    """Return the alarms for programs, which watch for a code: also those that others explain."""
+    return tuple(one for one in _everything(snapshot, now) if one.severity is not Severity.INFO)
+
+
+def under_way(snapshot: Snapshot, now: float) -> tuple[Alarm, ...]:
+    """Return what is in progress and ends by itself, such as fencing. None of it is an alarm."""
+    return tuple(one for one in _everything(snapshot, now) if one.severity is Severity.INFO)
+
+
+def folded(found: Sequence[Alarm]) -> tuple[Alarm, ...]:
+    return tuple(one for one in found if explanation(one, found) is None)
+
+
+def explanation(alarm: Alarm, found: Sequence[Alarm]) -> Alarm | None:
+    """Return the alarm that explains this one. It is never a milder one, so that folding does not hide a severity."""
+    return next((one for one in found if one.impact <= alarm.impact and one.explains(alarm)), None)
+
+
+def to_json(found: Sequence[Alarm]) -> list[dict[str, object]]:
+    """Return the alarms in the format of docs/status-json.md."""
+    return [
+        {
+            "code": one.code,
+            "severity": one.severity.value,
+            "kind": one.kind.value,
+            "text": one.text,
+            "todo": one.todo,
+            "node": one.node,
+            "former_masters": list(one.finding.fields["nodes"]) if "former" in one.finding.fields else [],
+            "explained_by": by.code if (by := explanation(one, found)) else None,
+        }
+        for one in found
+    ]
+
+
+def _everything(snapshot: Snapshot, now: float) -> list[Alarm]:
     found = [*cluster.corosync(snapshot)]
     if snapshot.availability is Availability.ANSWERED:
         found += cluster.quorum(snapshot)
-        found += corolistener.missing_here(snapshot)
         found += cluster.votes(snapshot)
         found += cluster.nodes(snapshot)
         found += cluster.configuration(snapshot)
         found += cluster.starved(snapshot, now)
-        found += links.links(snapshot, flaps)
-        found += links.token(snapshot, flaps)
+        found += links.links(snapshot)
+        found += links.token(snapshot)
         found += links.partitions(snapshot)
         found += corolistener.presence(snapshot)
     found += corolistener.mastership(snapshot)
     found += vms.about_vms(snapshot, now)
-    found += cluster_manager.problems(snapshot)
+    found += cluster.manager(snapshot)
     found += cluster.margin(snapshot, found)
-    return tuple(sorted(found, key=lambda alarm: alarm.rank))
+    names = {node.nodeid: label(node) for node in snapshot.nodes}
+    return [worded(one, snapshot, names) for one in sorted(found, key=lambda one: _ORDER[one.key])]

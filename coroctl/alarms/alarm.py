@@ -1,18 +1,19 @@
-"""Define an alarm: severity, kind, reason and advice."""
+"""Define a finding, which is a key of the catalogue with fields, and the alarm that is made of it for people."""
 
 from __future__ import annotations
 
-from enum import Enum, IntEnum
-from typing import NamedTuple
+from enum import Enum
+from typing import TYPE_CHECKING, Any, NamedTuple
 
-from coroctl.model import Mastership, NodeId, Snapshot
+from coroctl.catalogue.alarms import ROWS
+from coroctl.catalogue.alarms.row import Impact
+from coroctl.catalogue.row import Severity, fill
 
+if TYPE_CHECKING:
+    from collections.abc import Mapping
 
-class Severity(Enum):
-    CRITICAL = "critical"
-    """Something does not work, or is not safe to leave as it is."""
-    WARNING = "warning"
-    """Everything works, but with less in reserve than it should have."""
+    from coroctl.catalogue.row import Names
+    from coroctl.model import Mastership, NodeId, Snapshot
 
 
 class Kind(Enum):
@@ -45,20 +46,15 @@ class Kind(Enum):
     PROXMOX = "proxmox"
 
 
-class Rank(IntEnum):
-    """How much an alarm matters for the service, the worst first."""
-
-    ENDS_SERVICE = 0
-    BROKEN = 1
-    """Something does not work, such as VMs that are paused."""
-    NO_RESERVE = 2
-    """The next failure would end the service, or let it run twice."""
-    MINOR = 3
+class Finding(NamedTuple):
+    key: str
+    node: NodeId | None
+    """The node with the problem; None if it concerns the cluster."""
+    fields: Mapping[str, Any]
 
 
-_ENDS_SERVICE = frozenset({Kind.MASTER, Kind.SERVICE})
-_NO_RESERVE = frozenset({Kind.MARGIN, Kind.FAILOVER})
-_RUNS_TWICE = frozenset({"guard.unguarded", "guard.starts-at-boot"})
+def found(key: str, node: NodeId | None = None, **fields: Any) -> Finding:
+    return Finding(key, node, {"node": node, **fields})
 
 
 class Alarm(NamedTuple):
@@ -67,15 +63,14 @@ class Alarm(NamedTuple):
     text: str
     todo: str
     node: NodeId | None = None
-    """The node with the problem; None if it concerns the cluster."""
     which: str = ""
     """Distinguishes alarms of the same kind; empty if the kind has only one."""
     action: str = ""
     """The name of the operators' action on `node` that helps, such as ``resume``; empty if none does."""
-    link: int | None = None
-    """The number of the link to `node` that has the problem; None if it is not about a link."""
-    former_masters: tuple[NodeId, ...] = ()
-    """The nodes that must surely be silent before the next master takes over."""
+    impact: Impact = Impact.DEGRADED
+    finding: Finding = Finding("", None, {})
+    brief: str = ""
+    """`text` without the statement that no node serves."""
 
     @property
     def code(self) -> str:
@@ -83,39 +78,45 @@ class Alarm(NamedTuple):
         return f"{self.kind.value}.{self.which}" if self.which else self.kind.value
 
     @property
-    def rank(self) -> Rank:
-        # Other alarms of kind QUORUM, such as quorum.device, do not say that there is no quorum.
-        if self.kind in _ENDS_SERVICE or self.code == Kind.QUORUM.value:
-            return Rank.ENDS_SERVICE
-        if self.severity is Severity.CRITICAL or self.kind is Kind.VMS:
-            return Rank.BROKEN
-        return Rank.NO_RESERVE if self.kind in _NO_RESERVE or self.code in _RUNS_TWICE else Rank.MINOR
+    def link(self) -> int | None:
+        """The number of the link to `node` that has the problem; None if it is not about a link."""
+        return self.finding.fields.get("link")
+
+    def explains(self, other: Alarm) -> bool:
+        """Whether the other alarm follows from this one: its row says so, and they are about the same node or link."""
+        row, fields = ROWS.get(self.finding.key), self.finding.fields
+        if other.finding == fields.get("because"):
+            return True
+        about = (None, self.node, fields.get("here"), fields.get("other"), *fields.get("nodes", ()))
+        is_listed = row is not None and other.finding.key in row.explains.split()
+        return is_listed and other.node in about and other.link in (None, self.link)
 
 
-def to_json(alarm: Alarm) -> dict[str, object]:
-    """Return the alarm in the format of docs/status-json.md."""
-    return {
-        "code": alarm.code,
-        "severity": alarm.severity.value,
-        "kind": alarm.kind.value,
-        "text": alarm.text,
-        "todo": alarm.todo,
-        "node": alarm.node,
-        "former_masters": list(alarm.former_masters),
-    }
-
-
-def which(code: str) -> str:
-    """Convert a daemon's code to the second part of an alarm's: ``STATE_LOST`` becomes ``state-lost``."""
-    return code.lower().replace("_", "-")
+def worded(finding: Finding, snapshot: Snapshot, names: Names) -> Alarm:
+    """Make the sentences for a finding. What a daemon has reported names its node, to read the same on every node."""
+    row, fields = ROWS[finding.key], dict(finding.fields)
+    if (because := fields.get("because")) is not None:
+        cause = worded(because, snapshot, names)
+        fields |= {"cause": cause.text, "advice": cause.todo}
+    text = fill(row.sentence, {**fields, "outage": nobody_serves(snapshot)}, names)
+    brief, todo = fill(row.sentence, fields, names), fill(row.advice, fields, names)
+    if fields.get("reported") and finding.node is not None:
+        who = fill("{node:node}", fields, names)
+        text = brief = f"{who}: {text}"
+        todo = todo if finding.node == snapshot.local else f"on {who}: {todo}"
+    kind, _, which = row.code.partition(".")
+    which = fields.get("which", which)
+    return Alarm(
+        row.impact.severity, Kind(kind), text, todo, finding.node, which, row.action, row.impact, finding, brief
+    )
 
 
 def serves(who: str, mastership: Mastership | None) -> str:
     """Return ``n1 serves 10.0.0.100``; without the address if none is known."""
     address = mastership.address.partition("/")[0] if mastership else ""
-    return f"{who} serves {address}" if address else f"{who} serves"
+    return f"{who} serves {address}" if address else f"{who} is master"
 
 
 def nobody_serves(snapshot: Snapshot) -> str:
     """Return the sentence that no master is known. It claims only as much as this node can know."""
-    return serves("nobody" if snapshot.would_know_master else "nobody heard here", snapshot.mastership)
+    return serves("no node" if snapshot.would_know_master else "no reachable node", snapshot.mastership)

@@ -1,145 +1,99 @@
-"""Alarms about corosync itself: whether it answers, its votes, its members, and their configuration files. Pure."""
+"""Find alarms about corosync itself (its process, votes, members and files), and of Pacemaker or Proxmox VE. Pure."""
 
 from __future__ import annotations
 
-import re
 import time
 from collections import Counter
-from collections.abc import Iterable, Iterator
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from coroctl.alarms.alarm import Alarm, Kind, Rank, Severity
-from coroctl.model import Availability, Node, NodeStatus, Qdevice, Snapshot, Source, label
+from coroctl.alarms.alarm import Finding, found
+from coroctl.catalogue.alarms import ROWS
+from coroctl.catalogue.alarms.row import Impact
+from coroctl.model import Availability, Node, NodeStatus, Qdevice, Snapshot, Source
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
 
 HEARD_MS: Final = 3000
 """A corolistener that was heard within this time is alive."""
 RECENT_S: Final = 600
 """How long a pause of corosync is reported, in seconds."""
+FLAPS: Final = 3
+"""A link or a node that has failed this often in 10 minutes is flapping."""
 
-_OUTDATED: Final = r"Received config version \((\d+)\) is different than my config version"
-_START: Final = "systemctl reset-failed corosync; systemctl start corosync"
-_SILENCE = {
-    Availability.DOWN: "mend what journalctl -u corosync tells; then systemctl start corosync",
-    Availability.SILENT: "look at the host's load and at journalctl -u corosync; a restart takes this node out",
-    Availability.DENIED: "run it as root, or as a member of group coroctl where corolistener runs",
-    Availability.UNUSABLE: "install what is missing, or run coroctl on another node",
+_UNANSWERED: Final = {
+    Availability.DOWN: "corosync",
+    Availability.SILENT: "corosync/frozen",
+    Availability.DENIED: "blind",
+    Availability.UNUSABLE: "blind/unusable",
 }
+_MANAGERS: Final = {"Pacemaker": "pacemaker", "Proxmox VE": "proxmox"}
+_TAKES_A_VOTE: Final = ("quorum.expected", "node", "quorum.device", "daemon")
+"""The codes of alarms that can be why no further node may fail."""
 
 
-def corosync(snapshot: Snapshot) -> Iterator[Alarm]:
-    known = snapshot.availability
+def corosync(snapshot: Snapshot) -> Iterator[Finding]:
+    known, conf = snapshot.availability, snapshot.configuration
     if known is Availability.ANSWERED:
         return
-    broken = known in (Availability.DOWN, Availability.SILENT)
-    severity, kind = (Severity.CRITICAL, Kind.COROSYNC) if broken else (Severity.WARNING, Kind.BLIND)
-    text, todo = snapshot.reason or f"corosync: {known.value}", _SILENCE[known]
-    if known is Availability.DOWN and (outdated := re.search(_OUTDATED, text)):
-        todo = _to_catch_up(snapshot, int(outdated[1]))
-    elif known is Availability.DOWN and snapshot.configuration and snapshot.configuration.problem:
-        todo = f"mend its configuration first ({snapshot.configuration.problem}); then systemctl start corosync"
-    yield Alarm(severity, kind, text, todo, snapshot.local)
-
-
-def _to_catch_up(snapshot: Snapshot, version: int) -> str:
-    """Return what to do for a corosync that has exited because the other nodes have this newer version."""
-    conf = snapshot.configuration
-    if conf and conf.version is not None and conf.version >= version:
-        return f"corosync.conf has been updated since: {_START}"
-    by_hand = f"copy corosync.conf from a node that runs; then {_START}"
-    if snapshot.mastership is None or _is_proxmox(snapshot):
-        return by_hand
-    return f"corolistener fetches the file; if it cannot, coroctl events says why (a full disk?). Or {by_hand}"
+    key = _UNANSWERED[known]
+    if known is Availability.DOWN and conf and conf.newer_version is not None:
+        fetches = snapshot.mastership is not None and not _is_proxmox(snapshot)
+        key += "/updated" if (conf.version or 0) >= conf.newer_version else "/fetching" if fetches else "/outdated"
+    elif known is Availability.DOWN and conf and conf.problem:
+        key += "/bad-file"
+    reason = snapshot.reason or f"corosync: {known.value}"
+    yield found(key, snapshot.local, reason=reason, problem=conf and conf.problem)
 
 
 def _is_proxmox(snapshot: Snapshot) -> bool:
     return snapshot.manager is not None and snapshot.manager.name == "Proxmox VE"
 
 
-def quorum(snapshot: Snapshot) -> Iterator[Alarm]:
+def quorum(snapshot: Snapshot) -> Iterator[Finding]:
     if snapshot.quorate is not False:
         return
-    vote, local, gone = snapshot.quorum, snapshot.node(snapshot.local), _gone(snapshot)
-    why = f", with {vote.present} of {vote.expected} votes" if vote else ""
-    todo = "look at expected_votes and at the nodes' votes"
+    vote, conf, gone = snapshot.quorum, snapshot.configuration, [node.nodeid for node in missing(snapshot)]
+    key = "quorum/offline" if gone else "quorum"
     if vote and vote.present >= vote.needed and "WaitForAll" in vote.flags:
-        why = f": it waits until it has seen all nodes at once ({vote.present} of {vote.expected} votes)"
-        todo = f"start {gone or 'them'}; if surely off: corosync-cmapctl -s quorum.cancel_wait_for_all u8 1"
-    elif gone:
-        todo = f"bring {gone} back, or their network; if they run without this node, it may have been removed"
-        todo = _own_fault(snapshot) or todo
-    text = f"{label(local) if local else 'this node'} has no quorum{why}"
-    yield Alarm(Severity.CRITICAL, Kind.QUORUM, text, todo)
+        key = "quorum/wait-for-all"
+    elif conf and conf.problem and gone and len(gone) == len(snapshot.nodes) - 1:
+        key = "quorum/bad-file"  # such as a wrong address of its own
+    numbers = vote._asdict() if vote else {}
+    yield found(key, here=snapshot.local, nodes=gone, problem=conf and conf.problem, **numbers)
 
 
-def margin(snapshot: Snapshot, found: Iterable[Alarm]) -> Iterator[Alarm]:
-    """Yield an alarm if the next failure would end quorum, or the service, and no alarm in `found` says why."""
-    if _is_split(snapshot):
+def margin(snapshot: Snapshot, others: Sequence[Finding]) -> Iterator[Finding]:
+    """Yield an alarm if the next failure would end quorum, or the service unless one of the `others` says so."""
+    rows = [ROWS[one.key] for one in others]
+    is_said = any(
+        row.impact is Impact.OUTAGE or (row.key.startswith("failover") and row.impact is not Impact.DEGRADED)
+        for row in rows
+    )
+    of_quorum, gone = snapshot.votes_can_lose == 0, [node.nodeid for node in missing(snapshot)]
+    if _is_split(snapshot) or not (of_quorum or (snapshot.can_lose == 0 and not is_said)):
         return
-    explained = any(alarm.kind is Kind.FAILOVER or alarm.rank is Rank.ENDS_SERVICE for alarm in found)
-    if snapshot.votes_can_lose == 0 or (snapshot.can_lose == 0 and not explained):
-        without = _gone(snapshot)
-        if not without and snapshot.qdevice and not snapshot.qdevice.casts_vote:
-            without = "the quorum device's vote"
-        why = f" without {without}" if without else ": the next failure stops the cluster"
-        yield Alarm(Severity.WARNING, Kind.MARGIN, f"no reserve is left{why}", _to_gain_reserve(snapshot))
+    causes = (one for code in _TAKES_A_VOTE for one in others if ROWS[one.key].code == code)
+    if of_quorum and len(gone) > 1:
+        yield found("margin/several", count=len(gone), nodes=gone)
+    elif because := next(causes, None):
+        yield found("margin" if of_quorum else "margin/service", because=because)
+    else:
+        yield found("margin/too-few-voters" if snapshot.is_for_corolistener else "margin/too-few")
 
 
-def _to_gain_reserve(snapshot: Snapshot) -> str:
-    """Return what to do so that one more node may fail."""
-    device, vote, expected = snapshot.qdevice, snapshot.quorum, _votes(snapshot)
-    if fenced := [node for node in missing(snapshot) if node.fenced_at is not None]:
-        return "; ".join(f"{was_fenced(node)}: power it on" for node in fenced)
-    if gone := missing(snapshot):
-        runs = all(any(link.connected for link in node.links) for node in gone)
-        how = "its link is up; does it reach every other node?" if runs else "look at power and network"
-        return f"bring {_gone(snapshot)} back: {how}"
-    if device and not device.casts_vote:
-        return _fault_of(device)[1]
-    if vote and expected and vote.expected > expected:
-        return f"let corosync expect {expected} votes"
-    if silent := [label(node) for node in snapshot.nodes if node.can_vote is False]:
-        return f"let the corolistener of {', '.join(silent)} vote again: see systemctl status corolistener there"
-    if snapshot.is_for_corolistener:
-        return "let three nodes vote: then one may fail (coroctl node add)"
-    return "let three nodes vote, or two and a quorum device: then one may fail"
-
-
-def _gone(snapshot: Snapshot) -> str:
-    return ", ".join(map(label, missing(snapshot)))
-
-
-def votes(snapshot: Snapshot) -> Iterator[Alarm]:
+def votes(snapshot: Snapshot) -> Iterator[Finding]:
     """Yield alarms for a quorum device that does not vote, and for expected votes that are not those of the nodes."""
-    device, vote, expected = snapshot.qdevice, snapshot.quorum, _votes(snapshot)
+    device, vote, total = snapshot.qdevice, snapshot.quorum, _votes(snapshot)
     if device and not device.casts_vote:
-        yield Alarm(Severity.WARNING, Kind.QUORUM, *_fault_of(device), snapshot.local, "device")
+        case = "" if device.server_state == "Connected" else "/server"
+        case = "/stopped" if not device.registered else case if device.alive else "/hung"
+        lost = device.server_state and (device.server or "its server")
+        yield found(f"quorum.device{case}", snapshot.local, server=device.server, lost=lost)
     if vote and _is_split(snapshot):
-        text = (
-            f"corosync needs {vote.needed} of {expected} votes: nodes without contact can be quorate at the same time"
-        )
-        todo = f"let nothing run twice; when all nodes are back: corosync-quorumtool -e {expected} (pvecm expected)"
-        yield Alarm(Severity.CRITICAL, Kind.QUORUM, text, todo, which="split")
-    elif vote and expected and vote.expected > expected:
-        text = f"corosync expects {vote.expected} votes, and there are {expected}: an old expected_votes"
-        todo = f"take expected_votes out of corosync.conf on every node, and: corosync-quorumtool -e {expected}"
-        yield Alarm(Severity.WARNING, Kind.QUORUM, text, todo, which="expected")
-
-
-def _fault_of(device: Qdevice) -> tuple[str, str]:
-    """Return why the quorum device does not vote, and what to do about it."""
-    if not device.registered:
-        what = "the quorum device does not run on this node"
-        return what, "systemctl status corosync-qdevice; systemctl enable --now corosync-qdevice"
-    if not device.alive:
-        what = "the quorum device has stopped answering on this node"
-        return what, "journalctl -u corosync-qdevice; systemctl restart corosync-qdevice"
-    what, todo = "the quorum device casts no vote", "corosync-qdevice-tool -s -v says why"
-    if device.server_state == "Connected":
-        return what, todo
-    server = device.server or "its server (TCP 5403)"
-    if device.server_state:
-        what += f": it has no connection to {server}"
-    return what, f"{todo}; does this node reach {server}, and does corosync-qnetd run there?"
+        yield found("quorum.split", needed=vote.needed, expected=total)
+    elif vote and total and vote.expected > total:
+        yield found("quorum.expected", expected=vote.expected, votes=total)
 
 
 def described(device: Qdevice) -> str:
@@ -153,12 +107,12 @@ def described(device: Qdevice) -> str:
         known.append(f"server {device.server} {device.server_state.lower()}".rstrip())
     if device.alive:
         last = device.last_poll and time.strftime("%H:%M:%S", time.localtime(device.last_poll))
-        known.append(f"last poll {last or 'unknown (it tells only root)'}")
+        known.append(f"last poll {last or 'unknown (only root can read it)'}")
     return ", ".join(known)
 
 
 def _votes(snapshot: Snapshot) -> int:
-    """Return the votes of all nodes and of the quorum device; 0 if corosync itself has not told them."""
+    """Return the votes of all nodes and of the quorum device; 0 if corosync itself has not reported them."""
     if snapshot.source is Source.DAEMON:
         return 0
     device = snapshot.qdevice.votes if snapshot.qdevice else 0
@@ -176,7 +130,7 @@ def _is_split(snapshot: Snapshot) -> bool:
 
 
 def missing(snapshot: Snapshot) -> list[Node]:
-    """Return the configured nodes that are no members. corosync tells of removed ones, too, until it restarts."""
+    """Return the configured nodes that are not members. corosync lists removed ones, too, until it restarts."""
     return [
         node
         for node in snapshot.nodes
@@ -184,62 +138,39 @@ def missing(snapshot: Snapshot) -> list[Node]:
     ]
 
 
-def _own_fault(snapshot: Snapshot) -> str:
-    """Return what to do if this node is alone and its file has an error, such as its own address; else nothing."""
-    conf = snapshot.configuration
-    is_alone = len(missing(snapshot)) == len(snapshot.nodes) - 1
-    return f"mend this node's configuration first: {conf.problem}" if conf and conf.problem and is_alone else ""
-
-
-def was_fenced(node: Node) -> str:
-    return f"{label(node)} was fenced at {time.strftime('%H:%M:%S', time.localtime(node.fenced_at))}"
-
-
-def nodes(snapshot: Snapshot) -> Iterator[Alarm]:
+def nodes(snapshot: Snapshot) -> Iterator[Finding]:
     for node in missing(snapshot):
         if node.fenced_at is not None:
-            yield Alarm(Severity.WARNING, Kind.NODE, was_fenced(node), "power it on", node.nodeid)
+            yield found("node/fenced", node.nodeid, at=node.fenced_at)
+        elif node.status is NodeStatus.UNKNOWN:
             continue
-        if node.status is NodeStatus.LEFT:
-            text = f"{label(node)} has left the cluster"
-        elif node.status is NodeStatus.ABSENT:
-            text = f"{label(node)} is configured and was never seen"
+        elif any(link.connected for link in node.links):
+            yield found("node/link-up", node.nodeid)
+        elif node.heard_ms is not None and node.heard_ms < HEARD_MS // 3:  # not a node that has just died
+            yield found("node/host-up", node.nodeid)
         else:
-            continue
-        todo = "look at its power and network, and there at systemctl status corosync and /etc/corosync/authkey"
-        todo = _own_fault(snapshot) or todo
-        if any(link.connected for link in node.links):
-            text += ", though it runs: its link is up"
-            todo = "does it reach every other node? has it the same corosync.conf and key (/etc/corosync/authkey)?"
-        elif node.heard_ms is not None and node.heard_ms < HEARD_MS:
-            todo = "its corolistener is heard, so the host runs: look at its corosync, and for a partial cut"
-        yield Alarm(Severity.WARNING, Kind.NODE, text, todo, node.nodeid)
+            yield found("node" if node.status is NodeStatus.LEFT else "node/never-seen", node.nodeid)
+    for node in snapshot.nodes:
+        if node.recent_departures >= FLAPS:
+            yield found("node.flapping", node.nodeid, count=node.recent_departures)
 
 
-def configuration(snapshot: Snapshot) -> Iterator[Alarm]:
-    """Yield alarms for nodes with another file than most, and for a file that is not loaded."""
-    most = current_version(snapshot)
+def configuration(snapshot: Snapshot) -> Iterator[Finding]:
+    """Yield alarms for a file with an error, for nodes with another file than most, and for one that is not loaded."""
+    conf, most = snapshot.configuration, current_version(snapshot)
+    if conf and conf.problem:
+        yield found("configuration.error", snapshot.local, problem=conf.problem)
+    if snapshot.mastership is not None and snapshot.mastership.change:
+        return  # The nodes are loading the new file.
     for node in snapshot.nodes:
         if node.status is NodeStatus.JOINED and _is_stale(node, most):
-            who, whose = label(node), "majority's" if node.current is None else "cluster's"
-            text = f"{who} has loaded configuration {node.config_version}, which is not the {whose}"
-            text += f" {most}" if most not in (None, node.config_version) else ""
-            todo = "compare the files (coroctl conf diff), copy the right one, and load it: corosync-cfgtool -R"
-            if _is_proxmox(snapshot):
-                todo = "if it lasts: give /etc/pve/corosync.conf a config_version above all that coroctl status shows"
-            elif node.current is False:
-                todo = f"if it lasts: coroctl events on {who} says why, and coroctl conf adopt takes the cluster's file"
-            yield Alarm(Severity.WARNING, Kind.CONFIGURATION, text, todo, node.nodeid)
-    conf = snapshot.configuration
-    if conf and conf.problem:
-        todo = "mend it before corosync restarts or reloads; coroctl conf lint tells everything that is wrong"
-        yield Alarm(Severity.WARNING, Kind.CONFIGURATION, conf.problem, todo, snapshot.local, "error")
+            case = "/proxmox" if _is_proxmox(snapshot) else "" if node.current is None else "/corolistener"
+            current = None if most == node.config_version else most
+            yield found(f"configuration{case}", node.nodeid, version=node.config_version, current=current)
     if conf and conf.version is not None and conf.loaded_version not in (None, conf.version):
-        text = f"{conf.file} is version {conf.version}, corosync has loaded {conf.loaded_version}"
-        todo = "corosync-cfgtool -R makes every node load its file; or put the former file back"
-        if conf.problem:
-            todo = f"mend its error, or put the former file back; then {todo.partition(';')[0]}"
-        yield Alarm(Severity.WARNING, Kind.CONFIGURATION, text, todo, snapshot.local)
+        case = "refused" if snapshot.reload_error else "bad-file" if conf.problem else "not-loaded"
+        versions = {"version": conf.version, "loaded": conf.loaded_version}
+        yield found(f"configuration/{case}", snapshot.local, file=conf.file, error=snapshot.reload_error, **versions)
 
 
 def current_version(snapshot: Snapshot) -> int | None:
@@ -258,12 +189,19 @@ def _is_stale(node: Node, most: int | None) -> bool:
     return node.config_version is not None and node.config_version != most
 
 
-def starved(snapshot: Snapshot, now: float) -> Iterator[Alarm]:
+def starved(snapshot: Snapshot, now: float) -> Iterator[Finding]:
     """Yield an alarm if corosync recently did not get processor time."""
-    lately = [pause for pause in snapshot.pauses or () if now - RECENT_S <= pause.at <= now + 1]
-    if lately:
-        worst = max(pause.ms for pause in lately)
-        often = "once" if len(lately) == 1 else f"{len(lately)} times"
-        text = f"corosync was not scheduled for up to {worst} ms, {often} in {RECENT_S // 60} minutes"
-        todo = "find what takes the processor or makes the host swap, or whether it is itself an overcommitted VM"
-        yield Alarm(Severity.WARNING, Kind.STARVED, text, todo, snapshot.local)
+    if lately := [pause.ms for pause in snapshot.pauses or () if now - RECENT_S <= pause.at <= now + 1]:
+        yield found("starved", snapshot.local, ms=max(lately), count=len(lately))
+
+
+def manager(snapshot: Snapshot) -> Iterator[Finding]:
+    """Yield the states of nodes, and the problems, that Pacemaker or Proxmox VE reports and that have a row."""
+    if (reported := snapshot.manager) is None:
+        return
+    states = ((one.state, one.name, one.node) for one in reported.nodes)
+    for which, name, node in (*states, *((which, about, None) for which, about in reported.problems)):
+        # Without quorum /etc/pve must be read-only.
+        key = f"{_MANAGERS.get(reported.name)}.{which}"
+        if key in ROWS and not (which == "read-only" and snapshot.quorate is False):
+            yield found(key, node, name=name)

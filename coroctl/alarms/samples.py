@@ -1,4 +1,4 @@
-"""Keep what a single snapshot cannot show: when counters rose, the course of latency and load, and of each alarm.
+"""Keep what a single snapshot cannot show: the recent latencies and loads, and when each alarm began.
 
 This is the only part of the alarms that keeps state. The caller passes times from any clock that does not jump.
 """
@@ -11,7 +11,6 @@ from typing import Final, NamedTuple
 
 from coroctl.alarms.alarm import Alarm, Kind
 from coroctl.alarms.cluster import missing
-from coroctl.alarms.links import Counter, Wire, counters
 from coroctl.model import NodeId, Snapshot, named
 
 _SEVERAL: Final = (Kind.VMS.value, Kind.PACEMAKER.value, Kind.PROXMOX.value, f"{Kind.LISTENER.value}.network")
@@ -20,7 +19,9 @@ _PARTS: Final = ("quorum", "quorate", "mastership", "vm_summary", "manager")
 
 Key = tuple[object, ...]
 
-FLAP_S: Final = 600.0
+Wire = tuple[NodeId, int]
+"""A link from this node: the other node, and the link's number."""
+
 SAMPLE_S: Final = 1.0
 LOAD_S: Final = 5.0
 """How often corolisteners send their load."""
@@ -32,9 +33,6 @@ class LinkSamples:
     """The recent samples of every link from this node, and of every node's load."""
 
     def __init__(self) -> None:
-        self._counters: dict[Counter, int] = {}
-        self._rises: dict[Counter, deque[tuple[float, int]]] = {}
-        """By how much each counter has risen, and when."""
         self._latencies: dict[Wire, deque[int | None]] = {}
         self._loads: dict[NodeId, deque[float | None]] = {}
         self._sampled = self._loads_sampled = float("-inf")
@@ -43,8 +41,6 @@ class LinkSamples:
         """Store the snapshot's values. Samples are at least SAMPLE_S (latency) or LOAD_S (load) apart."""
         links = {(node.nodeid, link.number): link for node in snapshot.nodes for link in node.links}
         sample = at - self._sampled >= SAMPLE_S and bool(links)
-        for counter, value in counters(snapshot).items():
-            self._count(counter, value, at)
         if sample:
             self._sampled = at
             for wire, link in links.items():
@@ -60,20 +56,6 @@ class LinkSamples:
             if node.load or node.nodeid in self._loads:
                 loads = self._loads.setdefault(node.nodeid, deque(maxlen=SAMPLES))
                 loads.append(node.load.average if node.load else None)
-
-    def _count(self, counter: Counter, value: int, at: float) -> None:
-        """Record the rise of a counter. If it is lower than before, corosync was restarted."""
-        more = value - self._counters.get(counter, value)
-        self._counters[counter] = value
-        rises = self._rises.setdefault(counter, deque())
-        if more > 0:
-            rises.append((at, more))
-        while rises and at - rises[0][0] > FLAP_S:
-            rises.popleft()
-
-    def flaps(self) -> Mapping[Counter, int]:
-        """Return by how much each counter has risen in the last 10 minutes, as far as it was watched."""
-        return {counter: sum(more for _, more in rises) for counter, rises in self._rises.items() if rises}
 
     def latencies(self, wire: Wire) -> tuple[int | None, ...]:
         """Return the link's last latencies in microseconds, the oldest first; None while the link was down."""

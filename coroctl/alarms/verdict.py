@@ -9,7 +9,8 @@ from collections.abc import Sequence
 from enum import Enum
 from typing import Final, NamedTuple
 
-from coroctl.alarms.alarm import Alarm, Kind, Rank, Severity, nobody_serves, serves
+from coroctl.alarms.alarm import Alarm, Kind, nobody_serves, serves
+from coroctl.catalogue.alarms.row import Impact
 from coroctl.model import NodeId, Snapshot, named
 
 
@@ -18,15 +19,15 @@ class State(Enum):
 
     SERVING = "SERVING"
     QUORATE = "QUORATE"
-    """There is quorum. No corolistener tells who serves."""
+    """There is quorum. No corolistener reports who serves."""
     AT_RISK = "AT RISK"
     """The cluster works, but something is broken, or the next failure stops it."""
     DOWN = "DOWN"
-    """No node that is heard serves, or no other node reaches the one that does."""
+    """No reachable node serves, or no other node reaches the one that does."""
     NO_QUORUM = "NO QUORUM"
     """As DOWN, in a cluster without corolistener."""
     UNKNOWN = "UNKNOWN"
-    """Neither corosync nor corolistener tells anything on this node."""
+    """Neither corosync nor corolistener reports anything on this node."""
 
 
 class NextStep(NamedTuple):
@@ -86,11 +87,11 @@ def judge(snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict:
     if not alarms:
         return ClusterVerdict(state, fact, "", since, None)
     worst = alarms[0]
-    if state is State.SERVING and worst.kind is Kind.SERVICE and worst.severity is Severity.CRITICAL:
+    if state is State.SERVING and worst.impact is Impact.OUTAGE and worst.kind is Kind.SERVICE:
         return ClusterVerdict(State.DOWN, "", worst.text, None, next_step(worst))  # There is a master, but no service.
-    if state in _WORKS and _is_risk(snapshot, worst):
+    if state in _WORKS and worst.impact < Impact.MINOR:
         state = State.AT_RISK
-    trouble = worst.text.removeprefix(f"{fact}: ") + _elsewhere(worst, alarms)
+    trouble = (worst.brief or worst.text) + _elsewhere(worst, alarms)
     return ClusterVerdict(state, fact, trouble, since, next_step(worst))
 
 
@@ -108,13 +109,11 @@ def _fact(snapshot: Snapshot) -> tuple[State, str]:
     if mastership is not None or any(node.role for node in snapshot.nodes):
         return State.DOWN, nobody_serves(snapshot)
     if snapshot.quorate is None:
-        return State.UNKNOWN, "" if snapshot.reason else "corosync does not tell whether there is quorum"
-    return (State.QUORATE, "there is quorum") if snapshot.quorate else (State.NO_QUORUM, "")
-
-
-def _is_risk(snapshot: Snapshot, worst: Alarm) -> bool:
-    """Whether the next failure may stop the cluster. A corolistener that is missing here cannot tell who serves."""
-    return worst.rank < Rank.MINOR or (snapshot.mastership is None and worst.kind is Kind.DAEMON)
+        return State.UNKNOWN, "" if snapshot.reason else "corosync does not report whether there is quorum"
+    if not snapshot.quorate:
+        return State.NO_QUORUM, ""
+    votes = snapshot.quorum
+    return State.QUORATE, f"{votes.present} of {votes.expected} votes present" if votes else "the cluster has quorum"
 
 
 def next_step(alarm: Alarm) -> NextStep:

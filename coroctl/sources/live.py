@@ -17,6 +17,7 @@ from coroctl.errors import CoroctlError
 from coroctl.model import Availability, NodeStatus, Snapshot, Source
 from coroctl.sources.config.snapshot import from_file, with_configuration
 from coroctl.sources.corolistener.snapshot import Listening
+from coroctl.sources.corosync.recent import with_recent
 from coroctl.sources.feed import Update
 from coroctl.sources.managers.reader import ManagerReader
 from coroctl.sources.query import CONF, NO_RING, explain
@@ -144,7 +145,8 @@ class Watch:
         return from_file(self._conf, *explain(error))
 
     def _emit(self, snapshot: Snapshot) -> None:
-        known = self._manager.add_to(with_configuration(self._listening.apply(snapshot), self._conf))
+        snapshot = with_recent(self._listening.apply(snapshot), time.time())
+        known = self._manager.add_to(with_configuration(snapshot, self._conf))
         self._latest = Update(known, time.monotonic())
         if not self._stopping.is_set():
             self._publish(self._latest)

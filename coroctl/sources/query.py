@@ -65,11 +65,13 @@ def everything(conf: str = CONF) -> Snapshot:
     from coroctl.sources.config.snapshot import with_configuration
     from coroctl.sources.corolistener.snapshot import with_daemon
     from coroctl.sources.corosync.api import ask
+    from coroctl.sources.corosync.recent import with_recent
     from coroctl.sources.managers.reader import ManagerReader
 
     manager = ManagerReader()
     manager.begin()
-    return manager.add_to(with_configuration(with_daemon(_within(ask, conf)), conf), wait=True)
+    snapshot = with_recent(with_daemon(_within(ask, conf)), time.time())
+    return manager.add_to(with_configuration(snapshot, conf), wait=True)
 
 
 def _within(ask: Callable[[], Snapshot], conf: str) -> Snapshot:

@@ -57,7 +57,7 @@ class Current:
         snapshot, now = shortened(update.snapshot), self.clock()
         self._samples.take(snapshot, update.at)
         self._see([*update.notes, *changes(self.view.snapshot if self.view else None, snapshot)])
-        found = alarms(snapshot, now, self._samples.flaps())
+        found = alarms(snapshot, now)
         verdict = judge(snapshot, found)
         self.view = View(snapshot, age, now, found, verdict, self._samples, self.history, self._label)
         return self.view

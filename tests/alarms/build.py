@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.alarms import Alarm, Kind, alarms
+from coroctl.alarms import Alarm, Kind, all_alarms
 from coroctl.model import (
     Availability,
     Configuration,
@@ -89,7 +89,7 @@ def with_reachability(rows: Mapping[NodeId, tuple[NodeId, ...] | None], snapshot
 
 def found(snapshot: Snapshot, kind: Kind) -> list[Alarm]:
     """Its alarms of a kind."""
-    return [alarm for alarm in alarms(snapshot, NOW) if alarm.kind is kind]
+    return [alarm for alarm in all_alarms(snapshot, NOW) if alarm.kind is kind]
 
 
 def only(snapshot: Snapshot, kind: Kind) -> Alarm:

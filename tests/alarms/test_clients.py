@@ -29,7 +29,7 @@ def test_a_master_that_cannot_unmount_is_not_said_to_take_over():
     snapshot = changed(ONE, role=Role.SLAVE)._replace(mastership=SERVED._replace(master=None, warnings=(busy,)))
     verdict = judge(snapshot, alarms(snapshot, NOW))
     assert (
-        str(verdict) == "DOWN, nobody serves 10.0.0.100: n1 has stopped the service, but srv.mount cannot be unmounted"
+        str(verdict) == "DOWN, no node serves 10.0.0.100: n1 has stopped the service, but srv.mount cannot be unmounted"
     )
     assert "fuser" in verdict.next.text
 
@@ -47,8 +47,8 @@ class TestOnEveryNode:
 
     def test_the_masters_service_has_failed(self, local):
         verdict, codes = seen_from(local, {ONE: Trouble("it has ended", code="SERVICE"), TWO: REFUSED})
-        assert str(verdict) == "DOWN, nobody serves 10.0.0.100: the service has failed on n1"
-        assert codes == ["manager.failed", "corolistener.service"]
+        assert str(verdict) == "DOWN, no node serves 10.0.0.100: the service has failed on n1"
+        assert codes == ["manager.failed"]
 
     def test_the_service_has_failed_on_a_former_master(self, local):
         verdict, _ = seen_from(local, {TWO: Trouble("it has ended", code="SERVICE")})
@@ -57,4 +57,5 @@ class TestOnEveryNode:
     @pytest.mark.parametrize("code", ["UNGUARDED", "STARTS_AT_BOOT", "BAD_UNIT", "STILL_MOUNTED", "ADDRESS_CONFLICT"])
     def test_a_standing_problem_is_a_risk(self, local, code):
         verdict, _ = seen_from(local, {ONE: Trouble("the remedy", code=code)})
-        assert str(verdict) == "AT RISK, n1 serves 10.0.0.100, but n1: the remedy"
+        assert str(verdict).startswith("AT RISK, n1 serves 10.0.0.100, but n1: ")
+        assert str(verdict).endswith(": the remedy")

@@ -12,28 +12,19 @@ from coroctl.sources.snapshot_json import from_json
 from tests.alarms.build import NOW
 
 FOLDER = Path(__file__).parents[1] / "data/real_clusters"
-NONE = {"margin": "no reserve is left: the next failure stops the cluster"}
-DEVICE = {"margin": "no reserve is left without the quorum device's vote"}
+LAST = "; one more failure loses quorum"
 SAID = {
-    "l01-quorum-device-casts-no-vote": DEVICE | {"quorum.device": "the quorum device casts no vote"},
-    "l02-removed-node-stays": NONE,
-    "l03-waits-for-all": {
-        "quorum": "node1 has no quorum: it waits until it has seen all nodes at once (1 of 2 votes)",
-        "node": "node2 is configured and was never seen",
-    },
-    "l04-expected-votes-left": NONE
-    | {"quorum.expected": "corosync expects 4 votes, and there are 3: an old expected_votes"},
-    "l05-left-but-its-link-is-up": {
-        "margin": "no reserve is left without node3",
-        "node": "node3 has left the cluster, though it runs: its link is up",
-    },
-    "l06-mtu-of-one-link": {"link.mtu": "link 0 to node3 carries 546 bytes, and 1446 to other nodes"},
+    "l01-quorum-device-casts-no-vote": {"margin": f"the quorum device casts no vote{LAST}"},
+    "l02-removed-node-stays": {"margin": "the failure of one node can cost the cluster its quorum"},
+    "l03-waits-for-all": {"quorum": "node1 has no quorum: corosync waits until all nodes have been online at once"},
+    "l04-expected-votes-left": {"margin": f"corosync expects 4 votes, but the cluster has only 3{LAST}"},
+    "l05-left-but-its-link-is-up": {"margin": f"node3 is not a member, although its link is up{LAST}"},
+    "l06-mtu-of-one-link": {"link.mtu": "link 0 to node3 carries packets of 546 bytes only, 1446 to other nodes"},
     "l07-quorum-by-hand": {
-        "quorum.split": "corosync needs 1 of 3 votes: nodes without contact can be quorate at the same time",
-        "node": "node3 has left the cluster",
+        "quorum.split": "corosync needs only 1 of 3 votes: two partitions can be quorate (split brain)",
+        "node": "node3 is offline",
     },
-    "l08-qnetd-killed": DEVICE
-    | {"quorum.device": "the quorum device casts no vote: it has no connection to node2:5403"},
+    "l08-qnetd-killed": {"margin": f"the quorum device casts no vote: it has no connection to node2:5403{LAST}"},
 }
 
 

@@ -35,6 +35,7 @@ GONE: dict[str, Any] = {
     "role": None,
     "links": (),
     "hears": None,
+    "heard_ms": 9000,
     "eligible": None,
     "can_vote": False,
 }
@@ -74,58 +75,64 @@ WAITS = WELL._replace(vm_summary=VmSummary(3, (Wait(TWO, "confirm-dead: no fenci
         pytest.param(WELL, State.SERVING, "n1 serves 10.0.0.100", id="well"),
         pytest.param(
             changed(TWO, links=(link(0, TWO), link(1, TWO)._replace(connected=False))),
-            State.SERVING,
-            "n1 serves 10.0.0.100, but link 1 to n2 is down; 1 other left",
+            State.AT_RISK,
+            "n1 serves 10.0.0.100, but link 1 to n2 is down; 1 other link still up",
             id="a warning",
         ),
         pytest.param(
             changed(TWO, **SUSPENDED),
             State.SERVING,
-            "n1 serves 10.0.0.100, but n2 is suspended: it cannot take over",
+            "n1 serves 10.0.0.100, but n2 is suspended and cannot take over",
             id="one suspended",
         ),
         pytest.param(
             changed(TWO, **SUSPENDED)._replace(vm_summary=VmSummary(3, (), (), (), (Paused(TWO, 2),))),
             State.AT_RISK,
-            "n1 serves 10.0.0.100, but 2 VMs are paused on n2",
+            "n1 serves 10.0.0.100, but 2 VMs paused on n2, which is suspended",
             id="VMs paused",
         ),
         pytest.param(
-            without(THREE), State.AT_RISK, "n1 serves 10.0.0.100, but no reserve is left without n3", id="one lost"
+            without(THREE),
+            State.AT_RISK,
+            "n1 serves 10.0.0.100, but n3 is offline; one more failure loses quorum",
+            id="one lost",
         ),
         pytest.param(
             WAITS,
             State.AT_RISK,
-            "n1 serves 10.0.0.100, but n2 is lost; until you confirm that it is off, its VMs wait (no fencing)",
+            "n1 serves 10.0.0.100, but n2 is offline, and its recovery waits for confirm-dead: no fencing",
             id="VMs wait",
         ),
-        pytest.param(ALL_SUSPENDED, State.DOWN, "nobody serves 10.0.0.100: all nodes are suspended", id="suspended"),
+        pytest.param(ALL_SUSPENDED, State.DOWN, "no node serves 10.0.0.100: all nodes are suspended", id="suspended"),
         pytest.param(
             changed(ONE, unserved(WELL), role=Role.SLAVE, reason="being promoted: check the ports"),
             State.DOWN,
-            "nobody serves 10.0.0.100: n1 takes over, and is not ready yet (being promoted: check the ports)",
+            "no node serves 10.0.0.100: n1 is taking over (being promoted: check the ports)",
             id="taking over",
         ),
         pytest.param(
             NO_QUORUM,
             State.DOWN,
-            "nobody heard here serves 10.0.0.100: n1 has no quorum, with 1 of 3 votes",
+            "no reachable node serves 10.0.0.100: n1 has no quorum: 1 of 3 votes present, 2 needed; offline: n2 and n3",
             id="no quorum",
         ),
-        pytest.param(BARE, State.QUORATE, "there is quorum", id="bare"),
+        pytest.param(BARE, State.QUORATE, "3 of 3 votes present", id="bare"),
         pytest.param(
             without(THREE, of=BARE),
             State.AT_RISK,
-            "there is quorum, but no reserve is left without n3",
+            "2 of 3 votes present, but n3 is offline; one more failure loses quorum",
             id="bare, lost",
         ),
         pytest.param(
-            without(TWO, THREE, of=BARE), State.NO_QUORUM, "n1 has no quorum, with 1 of 3 votes", id="bare, no quorum"
+            without(TWO, THREE, of=BARE),
+            State.NO_QUORUM,
+            "n1 has no quorum: 1 of 3 votes present, 2 needed; offline: n2 and n3",
+            id="bare, no quorum",
         ),
         pytest.param(
             BARE._replace(nodes=tuple(one._replace(prio=9) for one in BARE.nodes)),
             State.AT_RISK,
-            "there is quorum, but no corolistener runs on this node",
+            "3 of 3 votes present, but no corolistener runs on this node",
             id="corolistener is missing",
         ),
         pytest.param(
@@ -149,7 +156,7 @@ WAITS = WELL._replace(vm_summary=VmSummary(3, (Wait(TWO, "confirm-dead: no fenci
         pytest.param(
             WELL._replace(mastership=None),
             State.SERVING,
-            "n1 serves",
+            "n1 is master",
             id="only roles are told",
         ),
     ],
@@ -165,7 +172,7 @@ def test_the_word_and_its_reason(snapshot: Snapshot, state: State, reason: str) 
         (WELL, None),
         (ALL_SUSPENDED, NextStep("resume n1", "resume", ONE)),
         (changed(TWO, **SUSPENDED), NextStep("when its maintenance is over, resume n2", "resume", TWO)),
-        (without(THREE), NextStep("bring n3 back: look at power and network", "links", None)),
+        (without(THREE), NextStep("check its power and network, then systemctl status corosync on it", "links", None)),
     ],
 )
 def test_the_next_step(snapshot: Snapshot, step: NextStep | None) -> None:
@@ -182,7 +189,7 @@ def test_a_lost_node_whose_vms_wait_is_to_be_confirmed_dead() -> None:
 def test_since_when_somebody_serves_or_nobody_does() -> None:
     assert judged(WELL).since == NOW - 60
     assert judged(ALL_SUSPENDED).since == NOW - 83
-    assert judged(ALL_SUSPENDED).reason == "nobody serves 10.0.0.100: all nodes are suspended"
+    assert judged(ALL_SUSPENDED).reason == "no node serves 10.0.0.100: all nodes are suspended"
     assert judged(BARE).since is None
 
 

@@ -9,17 +9,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.sources.corosync import link_failures
-
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from pathlib import Path
-
-
-@pytest.fixture(autouse=True)
-def _own_counters(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    """What ``coroctl check`` remembers of links stays with the test."""
-    monkeypatch.setattr(link_failures, "FILE", tmp_path / "links.json")
 
 
 @pytest.fixture

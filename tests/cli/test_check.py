@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import json
 import re
+import time
 
 import pytest
 
@@ -13,6 +14,7 @@ from coroctl.cli.commands import check
 from coroctl.cli.commands.status import as_json
 from coroctl.cli.main import main
 from coroctl.model import Availability, NodeId, NodeStatus, Pause, Snapshot, Token
+from coroctl.sources.corosync.recent import with_recent
 from tests.alarms.build import NOW, THREE, TWO, WELL, changed, link
 
 PERFDATA = re.compile(r"[a-z_]+=\d+(us|ms|c)?(;[\d:]*){0,4}")
@@ -41,10 +43,10 @@ def test_the_token_in_numbers() -> None:
 
 
 def test_the_worst_counts() -> None:
-    left = changed(THREE, status=NodeStatus.LEFT, links=())
+    left = changed(THREE, status=NodeStatus.LEFT, links=(), heard_ms=None)
     assert checked(left)[0] == check.WARNING
     assert checked(left._replace(quorate=False))[0] == check.CRITICAL
-    served = "AT RISK, n1 serves 10.0.0.100, but n1 has no quorum, with 3 of 3 votes; n3 has left the cluster"
+    served = "AT RISK, n1 serves 10.0.0.100, but n1 has no quorum: 3 of 3 votes present, 2 needed; offline: n3"
     assert checked(left._replace(quorate=False))[1].startswith(f"COROCTL CRITICAL - VMmanager: {served} | ")
 
 
@@ -80,9 +82,10 @@ def test_no_name_breaks_the_line() -> None:
 
 def test_what_to_do_is_told_if_asked_for() -> None:
     left = changed(THREE, status=NodeStatus.LEFT, heard_ms=None, links=())
-    [margin, detail] = check.details(alarms(left, NOW))
-    assert margin == "warning [margin] no reserve is left without n3. To do: bring n3 back: look at power and network"
-    assert detail.startswith("warning [node] n3 has left the cluster. To do: look at its power")
+    [margin] = check.details(alarms(left, NOW))
+    assert margin.startswith(
+        "warning [margin] n3 is offline; one more failure stops the service. To do: check its power"
+    )
 
 
 def test_a_known_state_can_be_ignored(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
@@ -100,16 +103,16 @@ def test_a_known_state_can_be_ignored(monkeypatch: pytest.MonkeyPatch, capsys: p
     assert check.run(parser.parse_args(["--ignore", "failover.two-voters"])) == check.WARNING
     with pytest.raises(SystemExit):
         parser.parse_args(["--ignore", "nodes"])
-    assert "'nodes' is no kind of alarm: blind, " in capsys.readouterr().err
+    assert "'nodes' is not a kind of alarm: blind, " in capsys.readouterr().err
 
 
 def test_a_spare_node_may_be_off(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
     four = (*WELL.nodes, WELL.nodes[1]._replace(nodeid=NodeId(4)))
     plain = WELL._replace(mastership=None, nodes=tuple(node._replace(hears=None) for node in four))
-    off = changed(THREE, plain, status=NodeStatus.LEFT, votes=0, links=())
+    off = changed(THREE, plain, status=NodeStatus.LEFT, votes=0, links=(), heard_ms=None)
     monkeypatch.setattr("coroctl.sources.query.everything", lambda: off)
     assert main(["check"]) == check.WARNING
-    assert "n3 has left the cluster" in capsys.readouterr().out
+    assert "n3 is offline" in capsys.readouterr().out
     assert main(["check", "--expect-off", "n3"]) == main(["check", "--expect-off", "3"]) == check.OK
     assert main(["check", "--expect-off", "n9"]) == check.UNKNOWN
     assert "the cluster has no such node" in capsys.readouterr().out
@@ -122,7 +125,7 @@ def test_a_link_that_flaps_between_two_checks(
 ) -> None:
     for downs, code in ((7, check.OK), (12, check.WARNING), (0, check.OK)):
         flapping = changed(TWO, links=(link(0, TWO)._replace(downs=downs),))
-        monkeypatch.setattr("coroctl.sources.query.everything", lambda seen=flapping: seen)
+        monkeypatch.setattr("coroctl.sources.query.everything", lambda seen=flapping: with_recent(seen, time.time()))
         assert main(["check"]) == code
     assert "link 0 to n2 is flapping: it failed 5 times in 10 minutes" in capsys.readouterr().out
 
@@ -145,13 +148,17 @@ def test_an_error_while_it_is_judged_is_unknown_too(
 
 
 def test_status_has_the_same_alarms_as_json() -> None:
-    answer = json.loads(json.dumps(as_json(changed(THREE, status=NodeStatus.LEFT, links=()))))
+    answer = json.loads(json.dumps(as_json(changed(THREE, status=NodeStatus.LEFT, links=(), heard_ms=None))))
     assert answer["alarms"][1]["kind"] == "node"
     assert answer["alarms"][1]["node"] == THREE
     assert answer["alarms"][1]["severity"] == "warning"
     assert answer["verdict"] == {
         "state": "AT RISK",
-        "reason": "n1 serves 10.0.0.100, but no reserve is left without n3",
+        "reason": "n1 serves 10.0.0.100, but n3 is offline; one more failure stops the service",
         "since": NOW - 60,
-        "next": {"text": "bring n3 back: look at power and network", "opens": "links", "node": None},
+        "next": {
+            "text": "check its power and network, then systemctl status corosync on it",
+            "opens": "links",
+            "node": None,
+        },
     }

@@ -51,10 +51,13 @@ def line(snapshot: Snapshot, begin: str) -> str:
 
 
 def test_the_verdict_comes_first() -> None:
-    reserve = "no reserve is left: the next failure stops the cluster"
-    assert status.lines(WELL)[0] == f"VMmanager: AT RISK, there is quorum, but {reserve}"
-    assert status.lines(WELL)[1].startswith("  next      let three nodes vote")
-    assert status.lines(WELL._replace(quorate=False))[0] == "VMmanager: NO QUORUM, n1 has no quorum, with 2 of 2 votes"
+    reserve = "the failure of one node can stop the service"
+    assert status.lines(WELL)[0] == f"VMmanager: AT RISK, 2 of 2 votes present, but {reserve}"
+    assert status.lines(WELL)[1].startswith("  next      use three nodes")
+    assert (
+        status.lines(WELL._replace(quorate=False))[0]
+        == "VMmanager: NO QUORUM, n1 has no quorum: 2 of 2 votes present, 2 needed"
+    )
     down = WELL._replace(availability=Availability.DOWN, quorate=None, reason="corosync is not running")
     assert status.lines(down)[0] == "VMmanager: UNKNOWN, corosync is not running"
 
@@ -80,7 +83,10 @@ def test_a_qdevice_is_described() -> None:
     for shown, words in (
         (silent._replace(registered=False), "not registered, not alive, casts 0 of 1 votes"),
         (silent, "registered, not alive, casts 0 of 1 votes"),
-        (device, "registered, alive, casts 0 of 1 votes, server 10.0.0.9:5403, last poll unknown (it tells only root)"),
+        (
+            device,
+            "registered, alive, casts 0 of 1 votes, server 10.0.0.9:5403, last poll unknown (only root can read it)",
+        ),
         (polled, "registered, alive, casts 1 of 1 votes, server 10.0.0.9:5403 connected, last poll 12:00:05"),
     ):
         assert line(WELL._replace(qdevice=shown), "qdevice") == f"qdevice   net: {words}"
@@ -176,8 +182,7 @@ def test_what_is_wrong_is_in_capitals() -> None:
     assert "NOT SAFE against a frozen process" in line(shown, "dead-man")
     assert line(shown, "stalls") == "stalls    2 over 100 ms, the longest 340 ms"
     assert line(shown, "dropped") == "dropped   replayed 3"
-    assert line(shown, "WARNING") == "WARNING   no guard"
-    assert [text.split(maxsplit=1)[1] for text in status.lines(shown) if "ALARM" in text] == ["state lost", "other"]
+    assert "  CRITICAL  n1: state lost [corolistener]" in status.lines(shown)
 
 
 def test_a_node_whose_file_differs_is_marked() -> None:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from coroctl.alarms import alarms
+from coroctl.alarms import all_alarms
 from coroctl.alarms.alarm import Alarm, Kind, Severity
 from coroctl.alarms.samples import Standing, StandingAlarms
 from coroctl.cli.commands import watch
@@ -74,9 +74,9 @@ def test_a_node_that_fails_and_comes_back() -> None:
     assert list(lines) == [1, 7, 8, 10, 11]
     assert lines[1] == ["watching VMmanager through simulation"]
     assert "node1 has left" in lines[7]
-    assert any(line.startswith("ALARM: node1 has left the cluster. To do: look at its power") for line in lines[8])
+    assert any(line.startswith("ALARM: node1 is offline. To do: check its power") for line in lines[8])
     assert "node1 joined" in lines[10]
-    assert "over: node1 has left the cluster" in lines[11]
+    assert "over: node1 is offline" in lines[11]
 
 
 def test_what_was_so_at_the_start_is_old() -> None:
@@ -96,7 +96,7 @@ def follow(*snapshots: Snapshot) -> tuple[list[str], list[str]]:
     standing.take(WELL, (), NOW)
     for snapshot in snapshots:
         for _ in range(2):
-            for told, some in zip(codes, standing.take(snapshot, alarms(snapshot, NOW), NOW), strict=True):
+            for told, some in zip(codes, standing.take(snapshot, all_alarms(snapshot, NOW), NOW), strict=True):
                 told += [f"{one.alarm.code} {one.alarm.link}" for one in some]
     return codes
 
@@ -135,7 +135,7 @@ def test_each_unusable_link_is_told_and_a_service_that_fails_in_another_way_is_n
 def test_one_look_alone_raises_nothing() -> None:
     standing = StandingAlarms()
     for snapshot in (WELL, BROKEN_LINK, WELL, WELL):
-        assert standing.take(snapshot, alarms(snapshot, NOW), NOW) == ((), ())
+        assert standing.take(snapshot, all_alarms(snapshot, NOW), NOW) == ((), ())
 
 
 class Receiver(HTTPServer):
@@ -194,7 +194,7 @@ async def test_a_webhook_gets_each_alarm_and_its_end(capsys: pytest.CaptureFixtu
     [alert] = [one for one in begun["alerts"] if one["labels"]["alertname"] == "node"]
     labels = {"cluster": "VMmanager", "instance": os.uname().nodename}
     assert alert["labels"] == {**labels, "alertname": "node", "severity": "warning", "node": "node1"}
-    assert alert["annotations"]["summary"] == "node1 has left the cluster"
+    assert alert["annotations"]["summary"] == "node1 is offline"
     assert begun["commonLabels"].items() >= labels.items()
     [end] = [one for one in over["alerts"] if one["fingerprint"] == alert["fingerprint"]]
     assert (end["startsAt"], end["labels"]) == (alert["startsAt"], alert["labels"])
@@ -311,7 +311,7 @@ async def test_a_program_is_told_as_a_hook_of_corolistener_is(tmp_path: Path) ->
             os.close(os.open(told, os.O_WRONLY | os.O_NONBLOCK))
     task.cancel()
     await asyncio.wait({task})
-    both = {"COROLISTENER_TEXT=node1 has left the cluster", "COROLISTENER_DETAIL=node1"}
+    both = {"COROLISTENER_TEXT=node1 is offline", "COROLISTENER_DETAIL=node1"}
     assert both | {"COROLISTENER_EVENT=alarm", f"COROLISTENER_NODE={os.uname().nodename}"} <= set(alarm)
     assert both | {"COROLISTENER_EVENT=resolved"} <= set(over)
 
@@ -337,7 +337,11 @@ def test_wrong_calls_end_at_once(tmp_path: Path, capsys: pytest.CaptureFixture[s
 
 def test_an_alarm_of_corolistener_is_told_once() -> None:
     assert WELL.mastership is not None
-    alarmed = WELL._replace(mastership=WELL.mastership._replace(alarms=(Trouble("the disk is full", code="STORE"),)))
+    alarmed = WELL._replace(
+        mastership=WELL.mastership._replace(alarms=(Trouble("", "the disk is full", code="STORE"),))
+    )
     news = watch.News()
     lines = [event.line for one in (WELL, alarmed, alarmed) for event in news.look(Update(one, 0.0), NOW)]
-    assert [line.partition(". To do")[0] for line in lines if "disk" in line] == ["ALARM: n1: the disk is full"]
+    assert [line.partition(". To do")[0] for line in lines if "disk" in line] == [
+        "ALARM: n1: the state file cannot be written: the disk is full"
+    ]

@@ -39,29 +39,29 @@ def told(manager: Manager | None, *, quorate: bool = True) -> dict[str, str]:
 @pytest.mark.parametrize(
     ("name", "states", "found"),
     [
-        ("starting", [], {"no-dc": "Pacemaker has no DC: nobody starts, moves or recovers resources"}),
+        ("starting", [], {"no-dc": "Pacemaker has no DC: no resource is started, moved or recovered"}),
         ("healthy", ["online", "online", "online"], {}),
         ("standby", ["online", "standby", "online"], {"standby": "node2 is in standby: it runs no resources"}),
         (
             "node-maintenance",
             ["maintenance", "online", "online"],
-            {"maintenance": "node1 is in maintenance: Pacemaker does not watch its resources"},
+            {"maintenance": "node1 is in maintenance: Pacemaker does not monitor its resources"},
         ),
         (
             "maintenance",
             ["online", "online", "online"],
-            {"maintenance-mode": "Pacemaker is in maintenance mode: it starts, stops and watches no resources"},
+            {"maintenance-mode": "Pacemaker is in maintenance mode: it does not start, stop or monitor resources"},
         ),
         (
             "failed-action",
             ["online", "online", "online"],
-            {"failed-action": "an action failed: app_monitor_3000 on node3: not running"},
+            {"failed-action": "a resource action failed: app_monitor_3000 on node3: not running"},
         ),
         (
             "unclean",
             ["online", "online", "unclean"],
             {
-                "unclean": "node3 is unclean: until it is fenced, what ran there starts nowhere else",
+                "unclean": "node3 is unclean: its resources start nowhere else until it is fenced",
                 "fencing-failed": "Pacemaker could not fence node3",
             },
         ),
@@ -69,7 +69,7 @@ def told(manager: Manager | None, *, quorate: bool = True) -> dict[str, str]:
         (
             "stopped-elsewhere",
             ["online", "pending", "offline"],
-            {"pending": "Pacemaker does not run on node2, or has not joined yet"},
+            {"pending": "Pacemaker is not running on node2, or has not joined yet"},
         ),
     ],
 )
@@ -104,7 +104,7 @@ def test_a_frozen_pacemaker_is_an_alarm(tmp_path: Path, monkeypatch: pytest.Monk
     program.write_text("#!/bin/sh\nexec sleep 60\n")
     program.chmod(0o755)
     monkeypatch.setattr(pacemaker, "PROGRAM", str(program))
-    text = "Pacemaker does not answer on this node: it is frozen or starved"
+    text = "Pacemaker does not respond on this node: it is frozen or gets no CPU time"
     assert told(pacemaker.ask(0.05)) == {"pacemaker.silent": text}
 
 
@@ -209,7 +209,7 @@ def test_ha_that_does_not_recover_vms(pve: Proxmox) -> None:
     assert dict(found.facts)["fencing"] == "disarmed"
     assert told(found) == {
         "proxmox.disarmed": "HA is disarmed: VMs are not recovered after a failure",
-        "proxmox.service-error": "HA has given vm:101 up: it is in state error",
+        "proxmox.service-error": "HA has given up on vm:101: it is in the error state",
     }
 
 
@@ -224,7 +224,7 @@ def test_without_quorum_etc_pve_is_read_only_and_what_ha_wrote_is_old(pve: Proxm
 
 def test_another_corosync_conf_than_proxmox_has(pve: Proxmox) -> None:
     pve.write("corosync.conf", CONF.replace("7", "8"))
-    text = "this node's corosync.conf is not the one of Proxmox VE (version 8)"
+    text = "this node's corosync.conf differs from that of Proxmox VE (version 8)"
     assert told(pve.read()) == {"proxmox.corosync-conf": text}
 
 

@@ -9,16 +9,17 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.alarms import Kind
+from coroctl.alarms import Kind, alarms
 from coroctl.model import Availability, Configuration, NodeStatus, Qdevice, Snapshot, Source
 from coroctl.sources import query
 from coroctl.sources.config import host_addresses
 from coroctl.sources.config.snapshot import with_configuration
 from coroctl.sources.corosync import last_error, tools
 from coroctl.sources.corosync.keys import quorum_device
+from coroctl.sources.corosync.last_error import newer_version
 from coroctl.sources.run_command import ProgramFailed
 from pycorosync.errors import CorosyncBusy, CorosyncLost, LibraryMissing, LibraryTooOld, PycorosyncError
-from tests.alarms.build import THREE, TWO, WELL, changed, found, only
+from tests.alarms.build import NOW, THREE, TWO, WELL, changed, found, only
 from tests.conf.samples import GOOD, with_keys
 
 if TYPE_CHECKING:
@@ -118,18 +119,15 @@ def test_an_error_in_the_file_is_told_before_it_is_loaded(conf: Path) -> None:
     ahead = known._replace(configuration=known.configuration._replace(version=9, loaded_version=7))
     received = found(ahead, Kind.CONFIGURATION)
     assert [alarm.code for alarm in received] == ["configuration.error", "configuration"]
-    assert received[1].todo.startswith("mend its error, or put the former file back; then corosync-cfgtool -R")
+    assert received[1].todo.startswith("restore the previous file, or fix the error")
 
 
 def test_a_corosync_that_cannot_start_is_not_to_be_started() -> None:
     broken = Configuration("/f", None, 7, "ab", "/f:3: the folder '/var/log/cluster' does not exist")
     down = WELL._replace(availability=Availability.DOWN, reason="it is down", mastership=None, configuration=broken)
-    assert (
-        only(down, Kind.COROSYNC).todo
-        == f"mend its configuration first ({broken.problem}); then systemctl start corosync"
-    )
-    older = down._replace(reason=f"it is down; its last error: {VERSIONS}", configuration=None)
-    assert only(older, Kind.COROSYNC).todo.startswith("copy corosync.conf from a node that runs")
+    assert only(down, Kind.COROSYNC).todo == f"fix corosync.conf ({broken.problem}), then systemctl start corosync"
+    older = down._replace(configuration=Configuration("/f", None, 1, "", newer_version=newer_version(VERSIONS)))
+    assert only(older, Kind.COROSYNC).todo.startswith("copy corosync.conf from a running node")
 
 
 def test_a_node_that_is_alone_for_its_own_fault_does_not_accuse_the_others() -> None:
@@ -137,8 +135,8 @@ def test_a_node_that_is_alone_for_its_own_fault_does_not_accuse_the_others() -> 
     alone = WELL._replace(configuration=fault, quorate=False, mastership=None)
     for node in (TWO, THREE):
         alone = changed(node, alone, status=NodeStatus.ABSENT, links=(), heard_ms=None)
-    received = [*found(alone, Kind.NODE), *found(alone, Kind.QUORUM)]
-    assert {alarm.todo for alarm in received} == {f"mend this node's configuration first: {fault.problem}"}
+    received = alarms(alone, NOW)
+    assert {alarm.todo for alarm in received} == {f"fix this node's corosync.conf first: {fault.problem}"}
 
 
 STATUS = """\

@@ -162,8 +162,8 @@ def test_the_band_says_who_serves_and_since_when_or_what_to_do() -> None:
     assert (well.who, well.next, well.key) == ("n1 serves 10.0.0.100", "", "")
     assert well.since.startswith("for 1 min, since ")
     nobody = headline(view(WELL._replace(mastership=SERVED._replace(master=None, lease=None))), key="x")
-    assert nobody.who.startswith("Nobody serves 10.0.0.100, for 1 min 0 s: n2: ")
-    assert nobody.next.startswith("wait for an election")
+    assert nobody.who.startswith("No node serves 10.0.0.100, for 1 min 0 s: no node holds")
+    assert nobody.next.startswith("after a failure, an election")
     lost = headline(view(changed(TWO, status=NodeStatus.LEFT, links=())), key="x")
     assert (lost.next, lost.key) == ("bring n2 back: look at power and network", "x")
 

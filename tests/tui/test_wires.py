@@ -80,8 +80,8 @@ def test_links_of_this_node(links: tuple[object, ...], status: NodeStatus, text:
 def test_what_is_not_told_is_a_question_and_says_so() -> None:
     silent = with_reachability({TWO: None})
     assert cells(silent)[1] == ["?", "-", "?"]
-    assert [note.text for note in findings(silent)] == ["what n2 hears is not known here"]
-    assert findings(WELL) == ()
+    assert [note.text for note in findings(silent, ())] == ["what n2 hears is not known here"]
+    assert findings(WELL, ()) == ()
 
 
 def test_numbers() -> None:
@@ -119,5 +119,5 @@ def test_only_this_nodes_own_corosync_tells_of_token_and_quorum_device() -> None
     assert any(text.endswith("registered, not alive, casts 0 of 1 votes") for text in own)
     words = "rotation 47 ms, timeout 3650 ms, losses 0, retransmits 0"
     assert any(text.endswith(words) for text in own)
-    assert [note.text for note in findings(watched)] == [f"token: {words}"]
+    assert [note.text for note in findings(watched, ())] == [f"token: {words}"]
     assert not any(text.startswith(("qdevice", "token")) for text in other)

@@ -19,7 +19,7 @@ ROWS = (
     Row("corosync/bad-file", CRITICAL, "{reason}", "fix corosync.conf ({problem}), then systemctl start corosync"),
     Row("corosync/outdated", CRITICAL, "{reason}", f"copy corosync.conf from a running node, then {_START}"),
     Row("corosync/fetching", CRITICAL, "{reason}",
-        "corolistener fetches the newer corosync.conf; if it cannot, coroctl events shows why (a full disk?)"),
+        "corolistener fetches the newer corosync.conf; if it cannot, coroctl events shows why (such as a full disk)"),
     Row("corosync/updated", CRITICAL, "{reason}", f"corosync.conf has been updated since: {_START}"),
     Row("corosync/frozen", CRITICAL, "{reason}",
         "check the host's load and journalctl -u corosync; a restart takes this node out of the cluster"),

@@ -47,6 +47,7 @@ ROWS = (
         NOT_ENDED),
     Row("corolistener.not-staged", CRITICAL, "a node did not store the new configuration[: {nodes:nodes}]",
         "check the disk and the corolistener of the named node; it fetches the file later by itself"),
+    Row("corolistener", CRITICAL, "{detail}", "check journalctl -u corolistener"),  # from a later release
 
     Row("manager.address-conflict", IMPAIRED, "address conflict[: {detail}]",
         "find the host with that MAC address, and remove the virtual IP from it"),

@@ -64,7 +64,6 @@ ROWS = (
         "check chronyc tracking or timedatectl on both nodes"),
     Row("clock/behind", MINOR, "the clock of {node:node} is {skew:seconds} behind this node's",
         "check chronyc tracking or timedatectl on both nodes"),
-    Row("corolistener", CRITICAL, "{detail}", "check journalctl -u corolistener"),
 )
 
 VM_ROWS = (

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import argparse
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
-from coroctl.alarms import Alarm, Kind, Severity, State, alarms, judge
+from coroctl.alarms import Alarm, Kind, Severity, State, all_alarms, folded, judge
 from coroctl.cli.text import plain
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeStatus, Snapshot
@@ -16,7 +16,7 @@ WRONG_CALL = UNKNOWN
 """Not 1, which monitoring systems read as WARNING."""
 _WORDS = ("OK", "WARNING", "CRITICAL", "UNKNOWN")
 
-_EPILOG = "exit codes, as monitoring plugins have them: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN"
+_EPILOG = "exit codes, as for monitoring plugins: 0 OK, 1 WARNING, 2 CRITICAL, 3 UNKNOWN"
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -28,7 +28,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         default=[],
         type=_ignored,
         metavar="KIND",
-        help="leave alarms of that kind out, or one alarm by its code (-v prints it); may be repeated: "
+        help="ignore alarms of this kind, or one alarm by its code (-v prints it); may be repeated. Kinds: "
         + ", ".join(kinds),
     )
     parser.add_argument(
@@ -36,16 +36,18 @@ def configure(parser: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         metavar="NODE",
-        help="no alarm because that node is off, such as a spare one; may be repeated",
+        help="raise no alarm because this node is offline, such as a spare; may be repeated",
     )
-    parser.add_argument("-v", "--verbose", action="store_true", help="then a line an alarm, with what to do about it")
+    parser.add_argument(
+        "-v", "--verbose", action="store_true", help="add a line for each alarm, with its code and advice"
+    )
 
 
 def _ignored(text: str) -> str:
     """Return the word if it is a kind of alarm, or a code that begins with one. Raises ArgumentTypeError otherwise."""
     kinds = {kind.value for kind in Kind}
     if text.partition(".")[0] not in kinds:
-        raise argparse.ArgumentTypeError(f"{text!r} is no kind of alarm: {', '.join(sorted(kinds))}")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a kind of alarm: {', '.join(sorted(kinds))}")
     return text
 
 
@@ -60,20 +62,19 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _checked(args: argparse.Namespace) -> tuple[int, list[str]]:
-    from coroctl.sources.corosync.link_failures import recent_failures
     from coroctl.sources.query import everything
 
     snapshot, now = everything(), time.time()
     nodes = {word: node.nodeid for node in reversed(snapshot.nodes) for word in (node.name, str(node.nodeid))}
     expected_off = {name: nodes.get(name) for name in args.expect_off}
     spare = set(expected_off.values()) - {None}
-    found = [
+    kept = [
         alarm
-        for alarm in alarms(snapshot, now, recent_failures(snapshot, now))
+        for alarm in all_alarms(snapshot, now)
         if not {alarm.kind.value, alarm.code} & set(args.ignore)
         and not (alarm.kind is Kind.NODE and alarm.node in spare)
     ]
-    code = code_of(found)
+    found, code = folded(kept), code_of(kept)
     if wrong := [
         name for name, nodeid in expected_off.items() if nodeid is None and snapshot.nodes and code < CRITICAL
     ]:
@@ -91,7 +92,7 @@ def code_of(found: Iterable[Alarm]) -> int:
     return WARNING if found else OK
 
 
-def line(snapshot: Snapshot, found: list[Alarm], code: int) -> str:
+def line(snapshot: Snapshot, found: Sequence[Alarm], code: int) -> str:
     """Return ``COROCTL WARNING - cluster: AT RISK, who serves and what is wrong | numbers``."""
     verdict = judge(snapshot, found)
     # "CRITICAL ... UNKNOWN" would be two answers: the reason says what is not known.

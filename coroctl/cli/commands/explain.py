@@ -1,4 +1,4 @@
-"""``coroctl explain``: say what lines of logs mean, and what to do next."""
+"""``coroctl explain``: say what the code of an alarm, a reason or an event means, or lines of logs, and what to do."""
 
 from __future__ import annotations
 
@@ -8,25 +8,30 @@ import json
 import os
 import re
 import sys
+from collections import Counter
 from collections.abc import Iterator
 from typing import cast
 
+from coroctl.catalogue.manual import Article, articles_about
 from coroctl.cli.output import escape_unencodable
 from coroctl.cli.text import plain
 from coroctl.errors import CoroctlError
-from coroctl.sources.logs.explain import Explanation, as_logged, explain
+from coroctl.sources.logs.explain import as_logged, explain
 from coroctl_widgets.logfile.decoding import lines_of
 
 _LIKE_A_PATH = re.compile(r"[.~]{0,2}/\S*|\S+\.(?:log|txt|gz|xz|bz2|zst|\d)")
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
-    what = "lines in quotes, or a log file, which may be compressed; default: standard input"
-    parser.add_argument("line", nargs="?", metavar="LINE", help=what)
-    parser.add_argument("--json", action="store_true", help="print one JSON object for each line that is known")
+    what = "a code such as quorum.device, log lines in quotes, or a log file, also compressed; default: standard input"
+    parser.add_argument("line", nargs="?", metavar="CODE|LINE|FILE", help=what)
+    parser.add_argument(
+        "--json", action="store_true", help="print one JSON object for each known line, or each case of a code"
+    )
     parser.epilog = (
-        "Knows messages of corosync, its quorum device, Pacemaker, sbd, Proxmox VE, systemd and the kernel. "
-        "Exit code 1 if no line is known. Example: journalctl -b | coroctl explain"
+        "Knows the codes that coroctl shows, and messages of corosync, its quorum device, "
+        "Pacemaker, sbd, Proxmox VE, systemd and the kernel. "
+        "Exit code 1 if nothing is known. Examples: coroctl explain margin; journalctl -b | coroctl explain"
     )
 
 
@@ -34,15 +39,27 @@ def run(args: argparse.Namespace) -> int:
     """Print the explanation of each line that is known. Returns 1 if none is. Raises CoroctlError for bad input."""
     escape_unencodable()
     path = _path(args.line)
+    if path is None and (articles := articles_about(args.line)):
+        print("\n".join(json.dumps(one._asdict()) if args.json else _article(one) for one in articles))
+        return 0
     alone = path is None and len(args.line.strip().splitlines()) == 1
-    known = False
+    counts: Counter[str] = Counter()
     for lines in _lines(args.line, path):
-        if texts := [_text(line, found, args.json, alone) for line in lines if (found := explain(line))]:
-            known = True
+        if texts := [text for line in lines if (text := _text(line, counts, as_json=args.json, alone=alone))]:
             print("\n".join(texts), flush=True)
-    if not known:
+    if not counts:
         print("coroctl: no explanation is known", file=sys.stderr)
-    return 0 if known else 1
+    elif not args.json and (
+        repeated := [f"{name} ({count} lines)" for name, count in counts.most_common() if count > 1]
+    ):
+        print(f"Repeated: {', '.join(repeated)}")
+    return 0 if counts else 1
+
+
+def _article(one: Article) -> str:
+    return f"{one.type} {one.code} ({one.severity}): {one.sentence}" + (
+        f"\n    Next: {one.advice}" if one.advice else ""
+    )
 
 
 def _path(argument: str | None) -> str | None:
@@ -67,9 +84,12 @@ def _lines(argument: str, path: str | None) -> Iterator[list[str]]:
         raise CoroctlError(plain(f"{name}: {error.strerror or error}")) from None
 
 
-def _text(line: str, found: Explanation, as_json: bool, alone: bool) -> str:
-    """Return what is printed for a known line. `alone`: it is the only line, so it is not repeated."""
+def _text(line: str, counts: Counter[str], *, as_json: bool, alone: bool) -> str:
+    """Return what is printed for a line, and count it. A message is explained once. `alone`: it is the only line."""
+    if (found := explain(line)) is None:
+        return ""
+    counts[found.id] += 1
     if as_json:
         return json.dumps({"line": line, **found._asdict()})
-    text = f"{found.means} Next: {found.next[0]}"
-    return text if alone else f"{plain(as_logged(line).expandtabs())}\n    {text}"
+    shown, meaning = plain(as_logged(line).expandtabs()), f"{found.means} Next: {found.next[0]}"
+    return meaning if alone else shown if counts[found.id] > 1 else f"{shown}\n    {meaning}"

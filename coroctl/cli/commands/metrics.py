@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from coroctl.alarms import Alarm, ClusterVerdict, alarms, judge
+from coroctl.alarms import Alarm, ClusterVerdict, all_alarms, folded, judge
 from coroctl.cli.text import plain
 from coroctl.errors import CoroctlError
 from coroctl.model import Link, Node, NodeStatus, Snapshot, label
@@ -58,8 +58,8 @@ def current() -> str:
     from coroctl.sources.query import everything
 
     snapshot = everything()
-    found = alarms(snapshot, time.time())
-    return exposition(snapshot, found, judge(snapshot, found))
+    found = all_alarms(snapshot, time.time())
+    return exposition(snapshot, found, judge(snapshot, folded(found)))
 
 
 def _write(directory: Path, text: str) -> None:
@@ -177,7 +177,7 @@ def _corolistener(snapshot: Snapshot) -> Iterable[Family]:
     if told is None:
         return
     master = [(_node(one), one.nodeid == told.master) for one in snapshot.nodes]
-    yield Family("coroctl_master", "Whether the node holds the cluster address and runs the service", master)
+    yield Family("coroctl_master", "Whether the node holds the virtual IP and runs the service", master)
     able = [(_node(one), one.eligible) for one in snapshot.nodes]
     yield Family("coroctl_eligible", "Whether the node could be master now", able)
     if told.lease is not None:

@@ -6,12 +6,10 @@ import argparse
 import time
 from typing import TYPE_CHECKING
 
-from coroctl.alarms import Kind, Severity, alarms, judge
-from coroctl.alarms.alarm import to_json as alarm_to_json
+from coroctl.alarms import alarms, all_alarms, folded, judge, under_way
+from coroctl.alarms import to_json as alarms_to_json
 from coroctl.alarms.cluster import described
-from coroctl.alarms.corolistener import of_other_nodes
 from coroctl.alarms.verdict import to_json as verdict_to_json
-from coroctl.alarms.vms import about_vms
 from coroctl.cli import snapshot_output
 from coroctl.cli.node_list import role_word
 from coroctl.cli.text import moment, optional, plain, plural, table
@@ -35,17 +33,18 @@ def run(args: argparse.Namespace) -> int:
 
 
 def as_json(snapshot: Snapshot) -> Json:
-    found = alarms(snapshot, time.time())
+    found = all_alarms(snapshot, time.time())
     return {
         **to_json(snapshot),
         "time": time.strftime("%Y-%m-%dT%H:%M:%S%z"),
-        "verdict": verdict_to_json(judge(snapshot, found)),
-        "alarms": [alarm_to_json(alarm) for alarm in found],
+        "verdict": verdict_to_json(judge(snapshot, folded(found))),
+        "alarms": alarms_to_json(found),
     }
 
 
 def lines(snapshot: Snapshot) -> list[str]:
-    verdict = judge(snapshot, alarms(snapshot, time.time()))
+    found = alarms(snapshot, time.time())
+    verdict = judge(snapshot, found)
     facts = [
         ("next", plain(verdict.next.text) if verdict.next else ""),
         ("asked", _asked(snapshot)),
@@ -58,6 +57,8 @@ def lines(snapshot: Snapshot) -> list[str]:
         ("key", _key(snapshot)),
         ("manager", plain(snapshot.manager.summary) if snapshot.manager else ""),
         *_mastership(snapshot),
+        *(("ongoing", plain(one.text)) for one in under_way(snapshot, time.time())),
+        *((one.severity.name, plain(f"{one.text} [{one.code}]")) for one in found),
     ]
     return [
         f"{plain(snapshot.cluster_name) or '(no cluster name)'}: {plain(str(verdict))}",
@@ -95,7 +96,7 @@ def _configuration(snapshot: Snapshot) -> str:
         return ""
     text = f"version {conf.version}, sha256 {conf.sha256[:12]} ({conf.file})"
     if conf.loaded_version not in (None, conf.version):
-        text += f"; LOADED IS VERSION {conf.loaded_version} (corosync-cfgtool -R makes every node load its file)"
+        text += f"; LOADED IS VERSION {conf.loaded_version}"
     return text
 
 
@@ -155,13 +156,6 @@ def _mastership(snapshot: Snapshot) -> list[tuple[str, str]]:
         ("stalls", stalls if mastership.stalls else ""),
         ("dropped", ", ".join(f"{plain(why)} {count}" for why, count in mastership.dropped if count)),
         ("change", plain(mastership.change)),
-        *(("RECOVERY", plain(alarm.text)) for alarm in about_vms(snapshot, time.time()) if alarm.kind is Kind.RECOVERY),
-        *(("WARNING", plain(trouble.text)) for trouble in mastership.warnings),
-        *(("ALARM", plain(one.text)) for one in mastership.alarms),
-        *(
-            ("WARNING" if one.severity is Severity.WARNING else "ALARM", plain(one.text))
-            for one in of_other_nodes(snapshot)
-        ),
     ]
 
 

@@ -23,8 +23,8 @@ from urllib.error import HTTPError
 from urllib.parse import unquote_to_bytes, urlsplit
 from urllib.request import HTTPRedirectHandler, Request, build_opener
 
-from coroctl.alarms import alarms
-from coroctl.alarms.samples import LinkSamples, Standing, StandingAlarms
+from coroctl.alarms import all_alarms
+from coroctl.alarms.samples import Standing, StandingAlarms
 from coroctl.cli.output import escape_unencodable
 from coroctl.cli.text import plain
 from coroctl.daemon.event_log.entries import Level, Value
@@ -135,7 +135,6 @@ class News:
         self.cluster = ""
         self._looks = 0
         self._before: Snapshot | None = None
-        self._samples = LinkSamples()
 
     @property
     def is_old(self) -> bool:
@@ -149,8 +148,7 @@ class News:
         yield from (
             Event(one.text, Hook.CHANGE, {"text": one.text}) for one in changes(before, snapshot) if not one.alarm
         )
-        self._samples.take(snapshot, update.at)
-        begun, over = self.alarms.take(snapshot, alarms(snapshot, now, self._samples.flaps()), now)
+        begun, over = self.alarms.take(snapshot, all_alarms(snapshot, now), now)
         for one in begun:
             yield Event(f"ALARM: {one.alarm.text}. To do: {one.alarm.todo}", Hook.ALARM, _details(one))
         yield from (Event(f"over: {one.alarm.text}", Hook.RESOLVED, _details(one)) for one in over)

@@ -54,10 +54,12 @@ def with_configuration(snapshot: Snapshot, conf: str) -> Snapshot:
     """
     own = snapshot.node(snapshot.local)
     loaded = own.config_version if own else None
+    newer = None
     if snapshot.availability is Availability.DOWN:
-        from coroctl.sources.corosync.last_error import last_error
+        from coroctl.sources.corosync.last_error import last_error, newer_version
 
         error = last_error(conf)
+        newer = newer_version(error)
         snapshot = snapshot._replace(reason=f"{snapshot.reason}; its last error: {error}" if error else snapshot.reason)
     others = tuple(gap for gap in snapshot.gaps if gap.what != "configuration")
     signature = _signature(conf)
@@ -66,8 +68,8 @@ def with_configuration(snapshot: Snapshot, conf: str) -> Snapshot:
         now = _identity(conf, signature)
     except ConfigError as error:
         gaps = (*others, MissingData("configuration", str(error)))
-        return snapshot._replace(configuration=Configuration(conf, loaded, None, "", problem), gaps=gaps)
-    found = Configuration(conf, loaded, now.config_version, now.sha256, problem)
+        return snapshot._replace(configuration=Configuration(conf, loaded, None, "", problem, newer), gaps=gaps)
+    found = Configuration(conf, loaded, now.config_version, now.sha256, problem, newer)
     return snapshot._replace(configuration=found, gaps=others)
 
 

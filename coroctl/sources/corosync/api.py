@@ -22,6 +22,7 @@ from coroctl.sources.corosync.keys import (
     nodes,
     numbered,
     quorum_device,
+    reload_error,
     text,
     whole,
 )
@@ -37,7 +38,8 @@ if TYPE_CHECKING:
 _KNET = "stats.knet.node"
 _PAUSES = "stats.schedmiss."
 _RELOADING = "config.reload_in_progress"
-_WATCHED = (CONFIGURED, MEMBERS, "totem.config_version", _RELOADING)
+_SETTINGS = ("totem.", "quorum.", "config.")
+_WATCHED = (CONFIGURED, MEMBERS, "totem.config_version", _RELOADING, "config.reload_status")
 _ANY_CHANGE = TrackType.ADD | TrackType.DELETE | TrackType.MODIFY | TrackType.PREFIX
 
 RING_ID_S = 0.5
@@ -110,7 +112,7 @@ class Session:
 
     def read(self) -> Snapshot:
         """Return a snapshot without the links, which need separate calls for each link."""
-        keys = {key: value for prefix in ("totem.", "quorum.") for key, value in self._cmap.read(prefix).items()}
+        keys = {key: value for prefix in _SETTINGS for key, value in self._cmap.read(prefix).items()}
         configured = self._cmap.read(CONFIGURED)
         transport = text(keys.get("totem.transport")) or "knet"
         local = self._local(configured)
@@ -118,7 +120,7 @@ class Session:
         found = nodes(configured, self._cmap.read(MEMBERS))
         gaps = [MissingData("votes", self._no_votes)] if info is None else []
         if transport != "knet":
-            gaps.append(MissingData("links", f"transport {transport} does not tell the state of its links"))
+            gaps.append(MissingData("links", f"transport {transport} does not report the state of its links"))
         return Snapshot(
             source=Source.COROSYNC,
             availability=Availability.ANSWERED,
@@ -130,6 +132,7 @@ class Session:
             quorum=_vote(info, self._ring_id, text(keys.get("quorum.provider"))) if info else None,
             qdevice=_counted(quorum_device(keys), info) if info else None,
             gaps=tuple(gaps),
+            reload_error=reload_error(keys),
         )
 
     def with_links(self, snapshot: Snapshot) -> Snapshot:

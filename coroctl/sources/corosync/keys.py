@@ -37,16 +37,25 @@ def _node(nodeid: NodeId, conf: Mapping[str, Value], member: Mapping[str, Value]
         (reported[link] if link < len(reported) else "") or (written[link] if link < len(written) else "")
         for link in range(max(len(reported), len(written)))
     )
+    status = NodeStatus.ABSENT if member is None else _status(text(member.get("status")))
+    joins = whole((member or {}).get("join_count"))
     return Node(
         nodeid=nodeid,
         name=text(conf.get("name")),
         address=addresses[0] if addresses else "",
-        status=NodeStatus.ABSENT if member is None else _status(text(member.get("status"))),
+        status=status,
         prio=whole(conf.get("prio")),
         votes=whole(conf.get("quorum_votes"), 1) if conf else None,
         addresses=addresses,
         config_version=whole((member or {}).get("config_version")),
+        departures=0 if member is None else joins and joins - (status is NodeStatus.JOINED),
     )
+
+
+def reload_error(keys: Mapping[str, Value]) -> str:
+    """Return why corosync refused its last reload, from ``config.*``; empty if it did not. The status 1 is CS_OK."""
+    status = whole(keys.get("config.reload_status"), 1)
+    return "" if status == 1 else text(keys.get("config.reload_error_message")).strip() or f"error {status}"
 
 
 def _status(word: str) -> NodeStatus:

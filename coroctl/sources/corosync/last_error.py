@@ -28,6 +28,12 @@ def last_error(conf: str) -> str:
     return _asked(conf, int(time.monotonic() // KEEP_S))
 
 
+def newer_version(error: str) -> int | None:
+    """Return the other nodes' configuration version, if the error says that corosync exited because of it."""
+    found = re.search(r"Received config version \((\d+)\) is different than my config version", error)
+    return int(found[1]) if found else None
+
+
 @lru_cache(maxsize=1)
 def _asked(conf: str, _when: int) -> str:
     for source in (_in_journal, _in_file):

@@ -19,6 +19,7 @@ from coroctl.sources.corosync.keys import (
     nodes,
     numbered,
     quorum_device,
+    reload_error,
     text,
     whole,
 )
@@ -62,9 +63,9 @@ def ask(timeout_s: float) -> Snapshot:
     elif len(rings := numbered(keys, _RINGS_2)) > 1:
         found, gaps = _with_rings(found, local, rings), ()
     else:
-        gaps = (MissingData("links", f"transport {transport} does not tell the state of its links"),)
+        gaps = (MissingData("links", f"transport {transport} does not report the state of its links"),)
     if (quorum := _quorum(answer)) is None:
-        gaps = (*gaps, MissingData("votes", "corosync-quorumtool does not tell them"))
+        gaps = (*gaps, MissingData("votes", "corosync-quorumtool does not report them"))
     return Snapshot(
         source=Source.COMMANDS,
         availability=Availability.ANSWERED,
@@ -77,6 +78,7 @@ def ask(timeout_s: float) -> Snapshot:
         qdevice=polled(read_device(listing, quorum_device(keys))) if keys.get("quorum.device.model") else None,
         token=_token(keys, statistics),
         gaps=gaps,
+        reload_error=reload_error(keys),
     )
 
 

@@ -6,12 +6,15 @@ from collections import Counter
 from math import log10
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.alarms.links import Parted, Partition, described, parted, reachability
+from coroctl.alarms import Alarm, Kind
+from coroctl.alarms.links import Parted, Partition, parted, reachability
 from coroctl.model import NodeStatus, label
 from coroctl_widgets import Align, Cell, Column, Note, Row, Tone, spark
 from coroctl_widgets.table.columns import GAP
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from coroctl.alarms.links import HeardBy
     from coroctl.alarms.samples import LinkSamples
     from coroctl.model import Link, Node, NodeId, Snapshot
@@ -150,9 +153,9 @@ def milliseconds(latency_us: int) -> str:
     return f"{value:.2f}" if value < 0.995 else f"{value:.1f}" if value < 9.95 else f"{value:.0f}"
 
 
-def findings(snapshot: Snapshot) -> tuple[Note, ...]:
+def findings(snapshot: Snapshot, alarms: Iterable[Alarm]) -> tuple[Note, ...]:
     """Return a line for each broken connection, for what is unknown about the matrix, and for the token."""
-    found = [Note(described(snapshot, one), Tone.BAD) for one in parted(snapshot)]
+    found = [Note(one.text, Tone.BAD) for one in alarms if one.kind is Kind.CUT]
     found += [Note(f"links: {gap.reason}", Tone.WARN) for gap in snapshot.gaps if gap.what == "links"]
     heard_by = reachability(snapshot)
     joined = [node for node in snapshot.nodes if node.status is NodeStatus.JOINED]

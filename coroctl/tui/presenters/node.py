@@ -7,9 +7,9 @@ from itertools import dropwhile
 from typing import TYPE_CHECKING
 
 from coroctl.alarms.alarm import serves
-from coroctl.alarms.cluster import described, was_fenced
+from coroctl.alarms.cluster import described
 from coroctl.model import NodeStatus, Role, label
-from coroctl.tui.presenters.times import lasting
+from coroctl.tui.presenters.times import clock, lasting
 from coroctl_widgets import Note, Tone, spark
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ def standing(snapshot: Snapshot, node: Node) -> Note:
     """Return what the node does for the cluster, in one sentence."""
     name = label(node)
     if node.fenced_at is not None:
-        return Note(was_fenced(node), Tone.BAD)
+        return Note(f"{name} was fenced at {clock(node.fenced_at)}", Tone.BAD)
     if node.status is not NodeStatus.JOINED:
         return Note(f"{name} is {'lost' if node.status is NodeStatus.LEFT else node.status.value}", Tone.BAD)
     if node.role is Role.MASTER:

@@ -6,7 +6,7 @@ import time
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from coroctl.alarms import Kind
+from coroctl.alarms import Kind, under_way
 from coroctl.model import named
 from coroctl.tui.presenters import alarms
 from coroctl_widgets import Align, Cell, Column, Note, Row, Tone
@@ -139,7 +139,8 @@ def _plural(state: Cell) -> str:
 def notes(view: View, vm_list: VmList | None, trouble: str) -> tuple[Note, ...]:
     """Return lines about alarms, nodes that failed last, and the number of VMs in each state."""
     wrong = (one for one in view.alarms if one.kind in (Kind.RECOVERY, Kind.VMS))
-    found = [*alarms.whole(wrong), *_failures(view.snapshot)]
+    waits = (Note(one.text, Tone.WARN) for one in under_way(view.snapshot, view.now) if one.kind is Kind.RECOVERY)
+    found = [*alarms.whole(wrong), *waits, *_failures(view.snapshot)]
     if trouble:
         found.append(Note(f"not known now: {trouble}", Tone.WARN))
     elif vm_list is not None and not vm_list.known and vm_list.vms:

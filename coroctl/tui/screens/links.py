@@ -61,7 +61,7 @@ class Links(Page):
         self._matrix.set_table(matrix.columns, matrix.rows)
         self._matrix.styles.height = self._matrix.needed
         self._matrix_title.value = matrix.hidden
-        self._findings.show_lines(links.findings(snapshot))
+        self._findings.show_lines(links.findings(snapshot, view.alarms))
         self._legend.show_lines(links.legend(snapshot))
         self._links.set_empty(links.no_links(snapshot))
         self._links.set_rows(links.rows(snapshot.nodes, view.samples))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from coroctl.alarms import Kind, alarms, judge
+from coroctl.alarms import Kind, all_alarms, judge
 from coroctl.daemon.peers.wire_format import NAME_MAX
 from coroctl.model import NodeId, NodeStatus
 from coroctl.status.fenced_nodes import FencedAt, as_alarms, from_alarms, still_off
@@ -24,7 +24,7 @@ def test_it_survives_a_heartbeat() -> None:
 
 def test_the_advice_is_to_power_it_on() -> None:
     snapshot = changed(THREE, status=NodeStatus.LEFT, role=None, links=(), fenced_at=1_700_000_000)
-    found = alarms(snapshot, 1_700_000_100)
+    found = all_alarms(snapshot, 1_700_000_100)
     [alarm] = [one for one in found if one.kind is Kind.NODE]
     assert (" was fenced at " in alarm.text, alarm.todo, alarm.code) == (True, "power it on", "node")
     step = judge(snapshot, found).next

@@ -85,12 +85,12 @@ def test_what_is_said_of_each() -> None:
 
 
 def test_the_head_says_what_recovery_waits_for_and_who_failed() -> None:
-    wait = Wait(TWO, "its watchdog, until that must have fired", NOW + 12, "")
+    wait = Wait(TWO, "its watchdog to expire", NOW + 12, "")
     snapshot = WELL._replace(vm_summary=VmSummary(7, (wait,), VM_SUMMARY.failures, ()))
     found = alarms(snapshot, NOW)
     view = View(snapshot, 0.0, NOW, found, judge(snapshot, found), LinkSamples())
     texts = [note.text for note in vms.notes(view, VM_LIST, "")]
-    assert texts[0].endswith("n2 is lost, and its VMs wait for its watchdog, until that must have fired, 12 s more")
+    assert texts[0].endswith("recovery of n2 waits for its watchdog to expire, 12 s more")
     assert any("n3 failed" in text and text.endswith("fenced by its agent in 3.1 s; VMs: 2") for text in texts)
     assert texts[-1] == "2 running, 2 waiting, 1 paused, 1 off, 1 starting"
     old = vms.notes(view, VM_LIST._replace(known=False), "")

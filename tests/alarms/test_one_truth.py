@@ -1,0 +1,73 @@
+"""In the simulator's scenarios an old console, a new console, ``status`` and ``check`` say the same at every moment."""
+
+import argparse
+import re
+
+import pytest
+
+from coroctl.alarms import State
+from coroctl.cli.commands import check, status
+from coroctl.sim.clock import SECOND
+from coroctl.sources import simulated
+from coroctl.sources.feed import Update
+from coroctl.status.recent_history import RecentHistory
+from coroctl.tui.presenters.band import headline
+from coroctl.tui.view import Current
+from tests.alarms.build import NOW
+from tests.schedules.scenario import build, parse
+from tests.sim.scenarios import FOLDER, names
+
+MOMENTS = 25
+EXIT_CODES = {State.SERVING: {0, 1}, State.AT_RISK: {1, 2}, State.DOWN: {2}, State.UNKNOWN: {2}}
+
+
+def snapshots(name):
+    commands = FOLDER / name / "commands"
+    script = parse(commands.read_text(), str(commands))
+    cluster = build(script)
+    histories = {node: RecentHistory() for node in cluster.sim_nodes}
+    for _ in range(MOMENTS):
+        cluster.run(min(script.end, 100 * SECOND) // MOMENTS)
+        running = [node.state for node in cluster.sim_nodes.values() if node.state is not None]
+        listed = {member.node for state in running for member in state.files.settings.members}
+        if running and listed <= cluster.sim_nodes.keys():  # The simulated source has no links to other nodes.
+            yield simulated.snapshot(cluster, histories)
+
+
+def compare(scenarios, monkeypatch):
+    """Return the verdicts that occurred."""
+    monkeypatch.setattr("time.time", lambda: NOW)
+    options, seen = argparse.Namespace(ignore=[], expect_off=[], verbose=True), set()
+    for name in scenarios:
+        old = Current(lambda: NOW, ("", ""))
+        for at, snapshot in enumerate(snapshots(name)):
+            monkeypatch.setattr("coroctl.sources.query.everything", lambda snapshot=snapshot: snapshot)
+            view, new = (one.take(Update(snapshot, at), 0) for one in (old, Current(lambda: NOW, ("", ""))))
+            code, (line, *details) = check._checked(options)
+            printed, as_json = status.lines(snapshot), status.as_json(snapshot)
+            verdict, alarms = view.verdict, [(one.code, one.text) for one in view.alarms]
+            assert (headline(new), new.alarms) == (headline(view), view.alarms), name
+            assert printed[0].endswith(f": {verdict}"), name
+            assert (as_json["verdict"]["state"], as_json["verdict"]["reason"]) == (verdict.state.value, verdict.reason)
+            assert verdict.reason in line, name
+            assert code in EXIT_CODES[verdict.state], (name, line)
+            assert (code == check.OK) == (not alarms), name
+            assert [
+                one[::-1] for one in re.findall(r"(?m)^  (?:WARNING|CRITICAL) +(.*) \[(.*)\]$", "\n".join(printed))
+            ] == alarms
+            assert [re.match(r"\w+ \[(.*?)\] (.*?)\. To do: ", one).groups() for one in details] == alarms, name
+            assert [(one["code"], one["text"]) for one in as_json["alarms"] if not one["explained_by"]] == alarms
+            assert not [one for one in view.alarms if re.search(r"(^| )\?", f"{one.text} {one.todo}")], (
+                "a field is missing"
+            )
+            seen.add(verdict.state)
+    return seen
+
+
+def test_in_some_scenarios(monkeypatch):
+    assert compare(names()[::25], monkeypatch) >= {State.SERVING, State.AT_RISK, State.DOWN}
+
+
+@pytest.mark.slow
+def test_in_all_scenarios(monkeypatch):
+    assert compare(names(), monkeypatch) >= {State.SERVING, State.AT_RISK, State.DOWN}
