@@ -33,17 +33,17 @@ class LabError(CoroctlError):
 class ModuleMissing(CoroctlError):
     """A Python module that is no part of coroctl is not installed."""
 
-    _DEBIAN: ClassVar = {"cryptography": "coroctl[daemon]", "psutil": "psutil"}
-    """The modules whose Debian packages are new enough, and what pip installs to get each."""
+    _DEBIAN: ClassVar = ("cryptography", "psutil")
+    """The modules whose Debian packages are new enough."""
 
     def __init__(self, error: ModuleNotFoundError) -> None:
         """Raises `error` itself if it is about a module of coroctl or of Python: that is a bug, or a broken Python."""
         module = (error.name or "").partition(".")[0]
         if module in {"", "coroctl", "coroctl_widgets", "pycorosync", *sys.stdlib_module_names}:
             raise error
-        install = "pip install coroctl"
+        install = "run 'pip install .' in coroctl's checkout"
         if module in self._DEBIAN:
-            install = f"Debian package python3-{module}, or pip install '{self._DEBIAN[module]}'"
+            install = f"Debian package python3-{module}, or pip install {module}"
         super().__init__(f"the Python module {module} is not installed ({install})")
 
 

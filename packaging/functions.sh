@@ -1,9 +1,9 @@
-# Shell functions of scripts/install, of scripts/package, and of the scripts that the .deb and the .rpm run on a node.
+# Shell functions shared by scripts/install, scripts/package, and the maintainer scripts of the .deb and the .rpm.
 # shellcheck shell=sh
 
 mark="Installed by coroctl's \"make install\""
 
-# What is installed beside the Python packages, below /usr/local or /usr: file, place.
+# Lists the files installed besides the Python packages, as source and destination.
 files() { # /usr/local or /usr
     cat <<END
 systemd/corolistener.service $1/lib/systemd/system/corolistener.service
@@ -40,7 +40,7 @@ restart_services() {
     systemctl try-restart corolistener.service
 }
 
-# Whether the corolistener that a package has just brought may replace the one that runs.
+# Succeeds if the newly installed corolistener may replace the running one.
 new_one_would_start() {
     if has_systemd && systemctl -q is-active corolistener.service && ! /usr/bin/corolistener --check-config; then
         echo "coroctl: the new corolistener would not start here, so the one that runs goes on." >&2
@@ -48,7 +48,7 @@ new_one_would_start() {
     fi
 }
 
-# A package begins to serve. What "make install" has left goes; its programs go last, when nothing runs them any more.
+# Activates a package, and removes an earlier "make install". Its programs go last, once they are no longer running.
 take_over() {
     if grep -qsF "$mark" /usr/local/bin/coroctl; then
         enabled=$(systemctl is-enabled corolistener.service 2>/dev/null || true)
@@ -65,7 +65,7 @@ stop_services() {
     systemctl stop corolistener-guard.service corolistener-leaving.service
 }
 
-# The file, and the folders below /usr/local that were made for it.
+# Removes a file, and the directories under /usr/local that were created for it.
 remove_place() {
     rm -f "$1"
     folder=$(dirname "$1")
@@ -74,14 +74,14 @@ remove_place() {
     done
 }
 
-# What "make install" has written beside the Python packages.
+# Removes the files that "make install" wrote besides the Python packages.
 remove_files() {
     files /usr/local | while read -r _ place; do
         remove_place "$place"
     done
 }
 
-# The two commands that "make install" has written, and their Python environment.
+# Removes the two commands that "make install" wrote, and their Python environment.
 remove_programs() {
     for name in coroctl corolistener; do
         program=/usr/local/bin/$name
@@ -93,7 +93,7 @@ remove_programs() {
     done
 }
 
-# What the daemon leaves between two lives on purpose.
+# Removes the runtime state that the daemon deliberately keeps across restarts.
 remove_traces() {
     for drop_in in /run/systemd/system/*.d/50-corolistener*.conf; do
         if [ -e "$drop_in" ]; then
@@ -113,7 +113,7 @@ forget_services() {
     systemctl reset-failed corolistener.service corolistener-guard.service corolistener-fetch.service 2>/dev/null || true
 }
 
-# Key, state, log and groups.
+# Removes the key, state, log and groups.
 purge() {
     rm -rf /etc/corolistener /var/lib/corolistener
     rm -f /var/log/corolistener.log /var/log/corolistener.log[.-]*

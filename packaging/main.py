@@ -1,4 +1,4 @@
-"""Becomes ``__main__.py`` of coroctl.pyz. Any Python must be able to read it, to say which one is needed."""
+"""Becomes ``__main__.py`` of coroctl.pyz. It must parse on any Python, to report the required version."""
 
 import sys
 from zipimport import zipimporter
@@ -7,8 +7,8 @@ if sys.version_info < (3, 11):  # noqa: UP036
     sys.exit("coroctl needs Python 3.11 or newer, and this is %d.%d" % sys.version_info[:2])  # noqa: UP031
 
 
-def _get_filename(self, name):  # noqa: ANN001, ANN202 - Python 2 knows no annotations
-    """Say where a module is. Python's own method reads the module to find out, and another time to import it."""
+def _get_filename(self, name):  # noqa: ANN001, ANN202 - Python 2 has no annotations
+    """Return a module's path. The standard method reads the whole module for this, and again to import it."""
     file = "/__init__.py" if self.is_package(name) else ".py"
     return self.archive + "/" + self.prefix + name.rpartition(".")[2] + file
 

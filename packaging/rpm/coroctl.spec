@@ -13,7 +13,7 @@ Packager: %{maintainer}
 BuildArch: noarch
 AutoReqProv: no
 
-# Packages for Python have other names in each distribution. These, which rpm derives from the modules, are the same in all.
+# Python packages are named differently in each distribution. These, which rpm derives from the modules, are the same in all.
 %define any_python() (python3.11dist(%1) or python3.12dist(%1) or python3.13dist(%1) or python3.14dist(%1) or python3.15dist(%1))
 Requires: %{any_python cryptography}
 Requires: (iproute or iproute2)
@@ -33,13 +33,13 @@ Enhances: corosync
 coroctl shows a corosync cluster live in a terminal: nodes, quorum, links with
 their latency, alarms, and logs. It runs on any corosync cluster.
 
-corolistener, its daemon, keeps one IP address and one service running on
-exactly one healthy node. It is not started by the installation.
+corolistener, its daemon, provides high availability for a virtual IP and a
+service, with automatic failover. Installation does not start it.
 
 %install
 cp -a %{tree}/. %{buildroot}
 
-# After the files of the former release are gone: the daemon must not start with both.
+# Runs after the old release's files are removed, so that the daemon never starts with a mix of both.
 %posttrans -f %{scripts}/post
 %preun -f %{scripts}/preun
 %postun -f %{scripts}/postun

@@ -1,5 +1,5 @@
 # Distributions have Python 3.11 or newer under different names. The first one that also has cryptography runs coroctl.
-# rpm calls this again when one is installed or removed; the present one stays while it works.
+# rpm calls this again when one is installed or removed; the current choice is kept as long as it works.
 choose_python() {
     present=$(readlink /usr/libexec/coroctl-python || :)
     for name in ${present##*/} python3 python3.15 python3.14 python3.13 python3.12 python3.11; do
@@ -9,5 +9,5 @@ choose_python() {
             return
         fi
     done
-    echo "coroctl: it needs Python 3.11 or newer with the module cryptography, and there is none in /usr/bin" >&2
+    echo "coroctl: Python 3.11 or newer with the module cryptography is required, but was not found in /usr/bin" >&2
 }

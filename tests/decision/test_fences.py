@@ -1,4 +1,4 @@
-"""C1 to C4: what makes a lost node clear, and what does not."""
+"""D1 to D4: what makes a lost node clear, and what does not."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def test_a_node_that_has_just_begun_to_speak_again_is_given_time_to_join() -> No
     assert [one.node for one in holder.of(Fence)] == [TWO]
 
 
-# C1
+# D1
 
 
 def test_fenced_by_its_agent() -> None:
@@ -143,7 +143,7 @@ def test_what_was_asked_for_by_a_former_call_proves_nothing() -> None:
     assert holder.failed() == []
 
 
-# C2
+# D2
 
 
 def watched(*, who: tuple[NodeId, ...] = (THREE,), stopping: bool = False) -> Holder:
@@ -208,7 +208,7 @@ def test_a_later_life_is_not_the_one_that_was_armed() -> None:
     assert waits_for(holder) == [(TWO, WaitsFor.UNWATCHED)]
 
 
-# C3
+# D3
 
 
 def test_a_node_that_was_shut_down_empty() -> None:
@@ -236,7 +236,7 @@ def test_a_daemon_that_was_stopped_allows_nothing(more: dict[str, int], fencing:
     assert waits_for(holder) == [(TWO, WaitsFor.STOPPED)]
 
 
-# C4
+# D4
 
 
 def confirm(holder: Holder, node: NodeId) -> tuple[Verdict, str]:

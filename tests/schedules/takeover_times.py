@@ -78,7 +78,7 @@ def handed_over(seed: int, lease_ms: int, heartbeat_ms: int) -> int:
 
 
 def distributions(runs: int = 100) -> list[Spread]:
-    """Return the three distributions that the design is about."""
+    """Return the three distributions of takeover times."""
     return [
         spread("master killed, defaults (lease 2000)", [killed(seed, 2000, 200) for seed in range(runs)]),
         spread("master killed, lease 500 heartbeat 100", [killed(seed, 500, 100) for seed in range(runs)]),

@@ -1,4 +1,4 @@
-"""The one table of colours and signs: what each word of the design looks like on each class of terminal.
+"""The one table of colours and signs: what each named style looks like on each class of terminal.
 
 Widgets name a style by its word (``ok``, ``warn``, ``row``), never by a colour. docs/console.md explains the words.
 """

@@ -54,7 +54,7 @@ class Armed(NamedTuple):
     name: str
     """The driver's name for itself; for people."""
     resets_within_us: int
-    """The longest time from the daemon's last feed to the reset. This is what the other nodes wait for (C2)."""
+    """The longest time from the daemon's last feed to the reset. This is what the other nodes wait for (D2)."""
     nowayout: bool = False
     """The device cannot be disarmed."""
 

@@ -172,7 +172,7 @@ class VmCoreLoop:
         return await hypervisor.lacks(name, (await self._definition(node, name)).xml)
 
     def may_feed(self) -> bool:
-        """Return True if this node's watchdog may be fed now (C2)."""
+        """Return True if this node's watchdog may be fed now (D2)."""
         known = self.known()
         return known is not None and may_feed(*known)
 

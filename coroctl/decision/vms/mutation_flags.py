@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 
 class MutationFlags(NamedTuple):
-    """The rules of docs/vms.md. A False breaks one rule, for the mutation test only."""
+    """The rules of docs/vm-rules.md. A False breaks one rule, for the mutation test only."""
 
     open_on_newest: bool = True
     """I2: a new master copies the newest replica that it hears of before it opens its epoch."""
@@ -36,19 +36,19 @@ class MutationFlags(NamedTuple):
     noted_before_paused: bool = True
     """M4: the note that corolistener pauses a VM is stored before the pause; else a crash leaves it paused."""
     signs_through_others: bool = True
-    """C1, C2: what other nodes echo of a lost node counts as a sign of life."""
+    """D1, D2: what other nodes echo of a lost node counts as a sign of life."""
     status_after_off: bool = True
-    """C1: after `off`, a `status` that says off is needed."""
+    """D1: after `off`, a `status` that says off is needed."""
     watchdog_from_last_sign: bool = True
-    """C2: the watchdog's time is counted from the last sign of life, by the holder's clock."""
+    """D2: the watchdog's time is counted from the last sign of life, by the holder's clock."""
     watchdog_grace: bool = True
-    """C2: extra time is added, since the node may have fed its watchdog for a while after that sign."""
+    """D2: extra time is added, since the node may have fed its watchdog for a while after that sign."""
     armed_by_majority: bool = True
-    """C2: a majority must know the watchdog as armed."""
+    """D2: a majority must know the watchdog as armed."""
     disarm_is_told: bool = True
-    """C2: a watchdog is disarmed only after a majority has heard of it."""
+    """D2: a watchdog is disarmed only after a majority has heard of it."""
     feed_needs_quorum: bool = True
-    """C2: a node that holds something feeds its watchdog only while it is quorate."""
+    """D2: a node that holds something feeds its watchdog only while it is quorate."""
 
 
 NO_MUTATION = MutationFlags()

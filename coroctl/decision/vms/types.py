@@ -194,7 +194,7 @@ class Notice(NamedTuple):
 
 
 class LastHeard(NamedTuple):
-    """What this incarnation of a node last heard from another node that it no longer hears, where that matters (C2).
+    """What this incarnation of a node last heard from another node that it no longer hears, where that matters (D2).
 
     Sent only if that other node had heard of this incarnation.
     """
@@ -260,7 +260,7 @@ class VmStatus(NamedTuple):
     watchdog_us: int = 0
     """The timeout of the sender's armed watchdog, in microseconds; 0: not armed, or about to be disarmed."""
     leaving: bool = False
-    """The whole node is shutting down, and will start no VM any more (C3)."""
+    """The whole node is shutting down, and will start no VM any more (D3)."""
     last_heard: tuple[LastHeard, ...] = ()
     waits: tuple[Wait, ...] = ()
     """From a holder: what the recovery of lost nodes waits for."""

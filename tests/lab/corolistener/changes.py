@@ -76,7 +76,7 @@ class Files:
         return found
 
     def insist_one_file_a_version(self) -> None:
-        """Row 30."""
+        """No version may exist as two different files."""
         double = {version: files for version, files in self.versions().items() if len(files) > 1}
         assert not double, double
 

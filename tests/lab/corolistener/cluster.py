@@ -1,4 +1,4 @@
-"""A lab whose nodes run corolistener, and the checker beside it: what the tests of the rows share."""
+"""A lab whose nodes run corolistener, and the checker beside it: shared by the fault tests."""
 
 from __future__ import annotations
 

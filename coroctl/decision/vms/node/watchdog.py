@@ -1,4 +1,4 @@
-"""This node's own watchdog, and what it tells the master of other nodes' watchdogs (C2 in master/dead_nodes.py)."""
+"""This node's own watchdog, and what it tells the master of other nodes' watchdogs (D2 in master/dead_nodes.py)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ LOOK_US = 50 * MS
 
 
 def own_last_heard(ctx: VmStepContext) -> tuple[LastHeard, ...]:
-    """Return what nodes that this one does not hear now last sent, if they had heard of this incarnation (C2, M5)."""
+    """Return what nodes that this one does not hear now last sent, if they had heard of this incarnation (D2, M5)."""
     found = []
     for node, fact in sorted(ctx.facts.nodes.items()):
         if not fact.echoed or not (fact.vm_status.watchdog_us or fact.stopping):
@@ -31,7 +31,7 @@ def own_last_heard(ctx: VmStepContext) -> tuple[LastHeard, ...]:
 
 
 def may_feed(vm_state: VmState, facts: Facts) -> bool:
-    """C2: return True if the watchdog may be fed: the node is quorate, or holds nothing that another could be given.
+    """D2: return True if the watchdog may be fed: the node is quorate, or holds nothing that another could be given.
 
     Opening the device feeds it, too.
     """

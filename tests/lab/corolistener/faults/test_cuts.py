@@ -1,4 +1,4 @@
-"""Rows 7 to 11: cuts of the network, whole, one way, between two, into three, and again and again."""
+"""Network partitions: complete, one-way, between two nodes, into three parts, and repeated."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ NO_CALLBACK_S = 90
 
 
 def parted(cluster: Cluster, cut: Callable[[str], None], prove: Callable[[str, str], None]) -> None:
-    """Row 7: the master is on the smaller side."""
+    """The master is on the smaller side."""
     master = cluster.settle()
     following, marks = cluster.best(without=master), cluster.marks()
     cut(master)

@@ -1,4 +1,4 @@
-"""Rows 4 to 6: corosync, corolistener or a whole node stands still, and goes on."""
+"""corosync, corolistener or a whole node freezes, and later resumes."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Row 30: the master dies at each step of a change: it is everywhere or nowhere, and one version is one file."""
+"""The master dies at each step of a change: it is everywhere or nowhere, and one version is one file."""
 
 from __future__ import annotations
 

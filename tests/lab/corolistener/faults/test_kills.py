@@ -1,4 +1,4 @@
-"""Rows 1 to 3, and 5 for short: a slave loses its power; a daemon or corosync is killed, or frozen within the lease."""
+"""A standby loses power; a daemon or corosync is killed, or frozen within the lease."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Row 10 with more nodes: two and two of four, three and two of five."""
+"""Partitions of larger clusters: two and two of four, three and two of five."""
 
 from __future__ import annotations
 

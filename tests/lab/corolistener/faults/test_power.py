@@ -1,4 +1,4 @@
-"""Row 1: the master loses its power."""
+"""The master loses power."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def wanted() -> Wanted:
 
 
 def power_off(cluster: Cluster) -> float:
-    """Row 1, once; how long the address was silent, in ms."""
+    """Power the master off once, and return the downtime of the virtual IP in ms."""
     master = cluster.make_whole()
     following = cluster.best(without=master)
     cluster.checker.mark()

@@ -1,4 +1,4 @@
-"""Row 1 with the shortest lease: lease_ms 800, heartbeat_ms 160."""
+"""The master loses power, with a short lease: lease_ms 800, heartbeat_ms 160."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Rows 14 and 17: the wall clock jumps, and the state file is not what the daemon left."""
+"""The wall clock jumps, and the state file is not what the daemon left."""
 
 from __future__ import annotations
 

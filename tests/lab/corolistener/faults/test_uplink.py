@@ -1,4 +1,4 @@
-"""Row 29, and a device that is missing (row 21): the address's network goes, the cluster's stays."""
+"""The virtual IP's network fails or its device is missing, while the cluster's network stays up."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Rows 18 and 31, and the files of nodes that were away: one file on all nodes, and whose it is. And the key's."""
+"""All nodes end up with the same corosync.conf and key, including nodes that were offline."""
 
 from __future__ import annotations
 

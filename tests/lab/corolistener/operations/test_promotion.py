@@ -1,4 +1,4 @@
-"""Rows 21 and 22: the address cannot be had, or the manager does not do what it should."""
+"""Failed promotions: the virtual IP cannot be added, or the service misbehaves."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Row 25: a thousand changes asked of all nodes while nodes crash, freeze and are cut off; the answers are true."""
+"""A thousand changes asked of all nodes while nodes crash, freeze and are cut off; the answers are true."""
 
 from __future__ import annotations
 

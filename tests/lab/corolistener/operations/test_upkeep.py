@@ -1,4 +1,4 @@
-"""Rows 26 to 28: daemons are restarted one by one, and somebody else takes the dead-man or the address away, or all
+"""Daemons are restarted one by one, and somebody else takes the dead-man or the address away, or all
 places of a daemon's port.
 """
 

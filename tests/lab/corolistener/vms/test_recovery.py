@@ -1,4 +1,4 @@
-"""Rows 1, 4, 6, 20, 23, 26 for machines: what a lost node ran runs elsewhere, each machine on one node at every moment.
+"""The VMs of a failed node are recovered elsewhere, and no VM ever runs on two nodes.
 
 The fence agent's power switch is the lab's; what the machines write is the proof of where they ran.
 """
@@ -173,7 +173,7 @@ def test_row_23_a_machine_that_starts_nowhere_is_an_alarm_until_it_does(vm_clust
 
 
 def test_a_node_that_is_shut_down_as_a_whole_is_recovered_without_its_agent(vm_cluster: VmCluster) -> None:
-    """C3, with `on_clean_stop: recover`."""
+    """D3, with `on_clean_stop: recover`."""
     cluster, (victim, names) = vm_cluster.cluster, vm_cluster.victim()
     former = cluster.edit(lambda text: text.replace("fencing: agent", "fencing: agent\n  on_clean_stop: recover"))
     try:
