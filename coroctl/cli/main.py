@@ -34,6 +34,7 @@ COMMANDS = {
     "log": "a log's end, or what matches in all of it, and what comes from now on",
     "metrics": "metrics for Prometheus: printed, written to a file, or served",
     "node": "add a node to the cluster, or remove one",
+    "postgresql": "the recipe postgresql-replicated: set a node up, show its replica's state, or rebuild it",
     "status": "all that this node knows of its cluster",
     "vm": "adopt a VM, forget it, or move it to another node",
     "vms": "the managed VMs: where each belongs, and what it does",

@@ -1,0 +1,66 @@
+"""``coroctl postgresql``: the program of the recipe postgresql-replicated."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from coroctl.postgresql import cluster, files, primary, rebuild, report, standby
+from coroctl.postgresql.instance import SETTINGS, Instance, PostgresError
+
+if TYPE_CHECKING:
+    import argparse
+
+_ACTIONS = {
+    "setup": "hand this node's PostgreSQL over to the recipe; this stops it",
+    "status": "print the term and end of this node's WAL, or why it does not follow the master",
+    "rebuild": "replace this standby's database by a new copy of the master's; the former data is kept",
+    "position": "for corolistener: stop receiving from terms below TERM for good, and print the position",
+    "primary": "for coroctl-postgresql.service: promote the database, and run it",
+    "standby": "for coroctl-postgresql-standby.service: run the database as a standby of the master",
+}
+
+
+def configure(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--settings", type=Path, default=SETTINGS, metavar="FILE", help="default: %(default)s")
+    actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
+    of = {name: actions.add_parser(name, help=text, description=text) for name, text in _ACTIONS.items()}
+    of["setup"].add_argument("--first", action="store_true", help="this node's database becomes the cluster's")
+    of["setup"].add_argument("--cluster", metavar="VERSION/NAME", help="as in pg_lsclusters; default: the only one")
+    of["position"].add_argument("term", type=int, metavar="TERM")
+
+
+def run(args: argparse.Namespace) -> int:
+    if args.action == "setup":
+        return _set_up(args)
+    instance = Instance.load(args.settings)
+    instance.enter()
+    if args.action in ("position", "status"):
+        answer = report.position(instance, args.term) if args.action == "position" else report.status(instance)
+        print(answer.line)
+        return answer.code
+    if args.action == "rebuild":
+        return _rebuild(instance)
+    with suppress(cluster.Terminated):
+        (primary if args.action == "primary" else standby).run(instance)
+    return 0
+
+
+def _set_up(args: argparse.Namespace) -> int:
+    from coroctl.postgresql import set_up
+
+    if os.geteuid() != 0:
+        raise PostgresError("run this as root")
+    for line in set_up.set_up(set_up.find(args.cluster), args.settings, first=args.first):
+        print(line, flush=True)
+    return 0
+
+
+def _rebuild(instance: Instance) -> int:
+    if cluster.read(instance).is_master:
+        raise PostgresError("this node is the master, and only a standby can be rebuilt")
+    files.write(rebuild.request(instance), "")
+    print("The standby service will copy the master's database. `coroctl postgresql status` shows its state.")
+    return 0

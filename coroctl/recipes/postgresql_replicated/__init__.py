@@ -1,0 +1,61 @@
+"""Debian's PostgreSQL with streaming replication. The program is `coroctl.postgresql`."""
+
+from __future__ import annotations
+
+from coroctl.recipes.recipe import Copy, File, InLab, On, Recipe, Run
+
+_POSITION = "/etc/corolistener/postgresql-position"
+_UNITS = ("coroctl-postgresql.service", "coroctl-postgresql-standby.service")
+
+# What the package's installation does, and a user's database on the first node. A lab's disks are in memory.
+_IN_LAB = """\
+version=$(ls /usr/lib/postgresql | sort -n | tail -n 1); cluster=/etc/postgresql/$version/main
+chown postgres: /etc/postgresql /var/lib/postgresql
+pg_createcluster --port 5432 --pgoption wal_keep_size=128MB --pgoption shared_buffers=32MB $version main -- --no-sync
+echo 'host lab lab all scram-sha-256' >> $cluster/pg_hba.conf
+[ "$(uname -n)" = @NODE_NAME@ ] || exit 0
+sql() { runuser -u postgres -- /usr/lib/postgresql/$version/bin/postgres --single -D $cluster -c exit_on_error=on $1; }
+sql postgres <<'END'
+CREATE USER lab PASSWORD 'lab'
+CREATE DATABASE lab OWNER lab
+END
+sql lab <<'END'
+CREATE TABLE numbers (number integer PRIMARY KEY)
+ALTER TABLE numbers OWNER TO lab
+CREATE FUNCTION node() RETURNS text SECURITY DEFINER RETURN rtrim(pg_read_file('/proc/sys/kernel/hostname'), chr(10))
+END
+"""
+
+RECIPE = Recipe(
+    name="postgresql-replicated",
+    summary="PostgreSQL with synchronous streaming replication; a failover loses no acknowledged commit",
+    packages="postgresql",
+    programs=("/usr/lib/postgresql/*/bin/postgres",),
+    keys={
+        "service": _UNITS[0],
+        "standby_service": _UNITS[1],
+        "replica_position": _POSITION,
+        "replica_sync": "1",
+        # A promotion replays the WAL since the last checkpoint, and a shutdown writes a checkpoint.
+        "service_start_s": "300",
+        "service_stop_s": "120",
+    },
+    node_keys={"replication": "on"},
+    ports=(5432,),
+    files=(
+        *(File(unit, f"/etc/systemd/system/{unit}") for unit in _UNITS),
+        File("postgresql-position", _POSITION, 0o755),
+    ),
+    steps=(
+        Run("systemctl daemon-reload"),
+        Run("coroctl postgresql setup --first", On.FIRST),
+        Copy("/etc/corolistener/postgresql.secret", "postgres"),
+        Run("coroctl postgresql setup", On.OTHERS),
+    ),
+    notes=(
+        "This node's database becomes the cluster's. Those of the other nodes are set aside and replaced by a copy.",
+        "`coroctl postgresql setup` stops PostgreSQL; corolistener starts it again.",
+        "Give all nodes the same postgresql.conf and pg_hba.conf: they are not replicated.",
+    ),
+    lab=InLab(packages="postgresql", port=5432, before=_IN_LAB),
+)

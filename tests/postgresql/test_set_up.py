@@ -1,0 +1,50 @@
+"""``coroctl postgresql setup`` keeps the first node's database, and lets no other one count."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+
+from coroctl.postgresql import set_up
+from coroctl.postgresql.instance import PostgresError
+from tests.postgresql.nodes import initdb, set_up_all
+
+
+@pytest.mark.thorough
+def test_only_the_first_database_has_a_position_however_often_the_set_up_is_run(fresh):
+    first, other, late = fresh
+    initdb(other.instance.data)
+    with pytest.raises(PostgresError, match="secret is missing"):
+        other.set_up(first=False)
+    set_up_all((first, other))
+    shutil.copy(first.instance.secret, late.instance.secret)
+    with pytest.raises(PostgresError, match="another node was the first"):
+        late.set_up(first=True)
+    assert first.set_up(first=False) == other.set_up(first=True) == []
+    assert first.position(1)[0] == 0
+    assert other.position(1) is None
+    assert (other.instance.data / "PG_VERSION").exists()
+    assert "trust" not in (first.folder / "pg_hba.conf").read_text()
+
+    other.instance.state.rename(other.folder / "unmounted")
+    code, line = other.ask("position", "2")
+    assert (code, "mount its volume" in line) == (1, True)
+
+
+@pytest.mark.parametrize(
+    ("clusters", "chosen", "complaint"),
+    [
+        ((), None, "pg_createcluster"),
+        (("15/main", "16/main"), None, "this node has 15/main, 16/main"),
+        (("15/main",), "15/other", "this node has 15/main"),
+        (("13/main",), None, "14 or newer"),
+    ],
+)
+def test_the_cluster_is_never_guessed(tmp_path, monkeypatch, clusters, chosen, complaint):
+    monkeypatch.setattr(set_up, "CLUSTERS", tmp_path)
+    for name in clusters:
+        (tmp_path / name).mkdir(parents=True)
+        (tmp_path / name / "postgresql.conf").touch()
+    with pytest.raises(PostgresError, match=complaint):
+        set_up.find(chosen)

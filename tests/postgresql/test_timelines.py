@@ -1,0 +1,72 @@
+"""Terms in timeline histories, and the choice between streaming, a rewind and a copy."""
+
+from __future__ import annotations
+
+import pytest
+
+from coroctl.postgresql import configuration
+from coroctl.postgresql.cluster import Cluster
+from coroctl.postgresql.instance import PostgresError
+from coroctl.postgresql.timelines import Lineage, Tip, Way, lineage, stamped, term_at, way_to_follow, without_stamps
+
+
+def promoted(parent: Lineage, term: int | None, at: int) -> Lineage:
+    """Return the lineage after a promotion, with the history file that PostgreSQL writes. No term: by hand."""
+    text = parent[-1].history if term is None else stamped(parent[-1].history, term)
+    return lineage(len(parent) + 1, f"{text}\n{len(parent)}\t0/{at:X}\tno recovery target specified\n")
+
+
+FIRST = lineage(1, "")
+SECOND = promoted(FIRST, 4, 1000)
+THIRD = promoted(SECOND, 7, 2000)
+
+
+def test_a_history_has_the_term_and_the_history_of_each_ancestor():
+    assert [one[:3] for one in THIRD] == [(1, 0, 0), (2, 1000, 4), (3, 2000, 7)]
+    assert THIRD[:2] == SECOND
+
+
+def test_a_promotion_that_opened_no_timeline_leaves_no_term():
+    assert lineage(2, stamped(SECOND[-1].history, 5)) == SECOND
+
+
+def test_a_term_counts_from_the_first_record_of_its_timeline():
+    assert [term_at(THIRD, end) for end in (1000, 1001, 2000, 2001)] == [0, 4, 4, 7]
+
+
+def test_data_that_was_promoted_by_hand_has_no_term_until_it_is_set_up_anew():
+    by_hand = promoted(THIRD, None, 3000)
+    with pytest.raises(PostgresError, match="promoted by hand"):
+        _ = Tip(by_hand, 3100).term
+    assert Tip(lineage(4, without_stamps(by_hand[-1].history)), 3100).term == 0
+
+
+def test_a_damaged_history_is_an_error():
+    with pytest.raises(PostgresError, match="timeline 2 is damaged"):
+        lineage(2, "1\t0/\n")
+
+
+@pytest.mark.parametrize(
+    ("tip", "oldest_wal", "way"),
+    [
+        (Tip(THIRD, 2500), 0, Way.STREAM),
+        (Tip(FIRST, 900), 0, Way.STREAM),
+        (Tip(SECOND, 1999), 0, Way.STREAM),
+        (Tip(SECOND, 2000), 0, Way.REWIND),
+        (Tip(FIRST, 1500), 0, Way.REWIND),
+        (Tip(SECOND, 1500), 1600, Way.COPY),
+        (Tip(SECOND, 2500), 2100, Way.COPY),
+        (Tip(promoted(SECOND, 6, 2000), 2000), 0, Way.COPY),
+        (Tip(promoted(FIRST, 3, 1000), 1500), 0, Way.COPY),
+    ],
+)
+def test_a_replica_streams_only_if_the_master_has_all_of_its_wal(tip, oldest_wal, way):
+    assert way_to_follow(tip, THIRD, oldest_wal)[0] is way
+
+
+@pytest.mark.parametrize(
+    ("replicas", "sync", "names"),
+    [((1, 2, 3), 1, "ANY 1 (coroctl_1, coroctl_3)"), ((1, 2, 3), 0, ""), ((2,), 1, "ANY 1 (coroctl_nobody)")],
+)
+def test_only_the_other_copies_count_as_synchronous_standbys(replicas, sync, names):
+    assert configuration.standby_names(Cluster(2, replicas, sync)) == names
