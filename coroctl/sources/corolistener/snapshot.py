@@ -95,10 +95,15 @@ def _node(row: Json) -> Node:
         address=next(iter(row["addresses"]), ""),
         config_version=loaded.get("version"),
         config_sha256=loaded.get("digest", ""),
-        eligible=None if row.get("may_be") is None else row["may_be"] == "master",
+        eligible=None if row.get("may_be") is None else row["may_be"] == "master" or _awaits_selection(row),
         alarms=_alarms(row.get("alarms", ())),
         fenced_at=row.get("fenced_at") if row["status"] != NodeStatus.JOINED.value else None,
     )
+
+
+def _awaits_selection(row: Json) -> bool:
+    """Return True for a healthy standby of `node_check_passes: one`: it takes over as soon as the check selects it."""
+    return bool(row.get("barred") == "not-selected" and row.get("office") != "holding")
 
 
 def _quorum(votes: Json, *, quorate: bool) -> Quorum:
