@@ -6,6 +6,8 @@ BIN := $(VENV)/bin
 # What runs real clusters needs root; everything else does not.
 SUDO := $(shell [ "$$(id -u)" -eq 0 ] || echo sudo)
 PYTEST_ARGS ?=
+# Parts and options of `make bench`; BENCH=--help lists them.
+BENCH ?=
 # Of make install and make uninstall; scripts/install says more.
 PREFIX ?= /opt/coroctl
 WHEELS ?=
@@ -18,7 +20,7 @@ export PYTHONDONTWRITEBYTECODE :=
 TIMED = begun=$$(date +%s); trap 'echo "make $@: $$(($$(date +%s) - begun)) s"' EXIT;
 
 .DEFAULT_GOAL := help
-.PHONY: help venv libvirt demo install uninstall packages test test-clusters test-others test-lint check lint unit bench soak soak-core soak-simulator screenshots recording clean packages-lab packages-screenshots packages-test packages-soak packages-building
+.PHONY: help venv libvirt demo install uninstall packages test test-clusters test-others test-lint check lint unit bench soak soak-core soak-simulator screenshots recording clean packages-lab packages-bench packages-screenshots packages-test packages-soak packages-building
 
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -41,6 +43,9 @@ libvirt: packages-test $(BIN)/coroctl
 
 packages-lab:
 	@scripts/debian-packages lab
+
+packages-bench:
+	@scripts/debian-packages lab bench
 
 packages-screenshots:
 	@scripts/debian-packages lab screenshots
@@ -101,8 +106,8 @@ test-others: compiled
 test-lint:
 	nice -n 19 $(MAKE) --no-print-directory lint
 
-bench: packages-lab venv ## measure; the figures of docs/numbers.md come from here
-	$(SUDO) $(BIN)/python -m tests.bench
+bench: packages-bench venv ## measure; the figures of docs/numbers.md come from here. BENCH=contenders: only that part
+	$(SUDO) $(BIN)/python -m tests.bench $(BENCH)
 
 soak: packages-soak venv libvirt ## the long tests: MINUTES=10 of random schedules, search, mutations; then many nodes, long freezes
 	@$(MAKE) --no-print-directory -j2 soak-core soak-simulator

@@ -92,12 +92,19 @@ def leases(lab: Lab) -> int:
     return len([lease for node in lab.names for lease in terms.leases(lab.log(node))])
 
 
-def keep_cores_busy(seconds: float) -> float:
+def keep_cores_busy(seconds: float, per_core: int = BUSY_PER_CORE) -> float:
     """Return for how many seconds the busy processes have really run."""
     began = time.monotonic()
     command = (sys.executable, "-c", BUSY, str(seconds))
-    for process in [subprocess.Popen(command) for _ in range(BUSY_PER_CORE * (os.cpu_count() or 1))]:
-        process.wait()
+    # Each has a session of its own: the kernel's autogroups would give all of one session the share of one process.
+    busy = [subprocess.Popen(command, start_new_session=True) for _ in range(per_core * (os.cpu_count() or 1))]
+    try:
+        for process in busy:
+            process.wait()
+    finally:
+        for process in busy:
+            process.kill()
+            process.wait()
     return time.monotonic() - began
 
 
