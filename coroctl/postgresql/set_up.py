@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import os
+import pwd
 import shutil
 import subprocess
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -49,28 +51,34 @@ def set_up(instance: Instance, settings: Path, *, first: bool) -> Iterator[str]:
     if is_new:
         _check(instance, first=first)
     hba = Path(_setting(instance, "hba_file"))
-    if _HBA_BEGIN not in (rules := files.read(hba)):
-        _replace(hba, _HBA.format(user=instance.user) + rules)
+    if _HBA_BEGIN not in files.read(hba):
+        with _as_its_user(instance):
+            _replace(hba, _HBA.format(user=instance.user) + files.read(hba))
         yield f"Allowed the role {upstream.ROLE} to log in with a password, in {hba}."
     start_conf = instance.config_file.with_name("start.conf")
     if start_conf.exists() and files.read(start_conf) != _START_CONF:
         _stop_debians_unit(instance)
-        _replace(start_conf, _START_CONF)
+        with _as_its_user(instance):
+            _replace(start_conf, _START_CONF)
         yield f"Stopped Debian's unit, and disabled it in {start_conf}."
     if is_new:
         if server.processes(instance):
             raise PostgresError(f"a PostgreSQL server still uses {instance.data}: stop it, and run this again")
-        _make_state(instance, first=first)
+        with _as_its_user(instance):
+            _make_state(instance, first=first)
         yield (
             f"The database in {instance.data} will be the cluster's."
             if first
             else f"{instance.data} will be set aside, and replaced by a copy of the master's database."
         )
     if first and not instance.secret.exists() and not upstream.term_limit(instance):
-        _create(instance, instance.secret, f"{os.urandom(32).hex()}\n")
+        files.write(instance.secret, f"{os.urandom(32).hex()}\n")
+        shutil.chown(instance.secret, instance.user)
         yield f"Created {instance.secret}, which all nodes need."
     files.write(settings, instance.as_json())
     settings.chmod(0o644)
+    if (mode := _setting(instance, "synchronous_commit")) not in ("on", "remote_apply"):
+        yield f"Warning: synchronous_commit is {mode} in {instance.config_file}, so a failover can lose commits."
 
 
 def _check(instance: Instance, *, first: bool) -> None:
@@ -78,6 +86,9 @@ def _check(instance: Instance, *, first: bool) -> None:
         raise PostgresError(
             f"{instance.data} is a mount point, and cannot be set aside: move the data into a subfolder"
         )
+    with _as_its_user(instance):
+        if not os.access(instance.data.parent, os.W_OK, effective_ids=True):
+            raise PostgresError(f"{instance.user} must be able to write to {instance.data.parent}, to make new copies")
     if not first:
         if not instance.secret.exists():
             raise PostgresError(f"{instance.secret} is missing: copy it from the node that was set up with --first")
@@ -102,10 +113,9 @@ def _make_state(instance: Instance, *, first: bool) -> None:
     draft = instance.state.with_name(f"{instance.state.name}.new")
     shutil.rmtree(draft, ignore_errors=True)
     draft.mkdir(0o700)
-    _create(instance, draft / "term", "0\n")
+    files.write(draft / "term", "0\n")
     if not first:
-        _create(instance, draft / upstream.incomplete(instance).name, "this node has not copied the database yet")
-    shutil.chown(draft, instance.user)
+        files.write(draft / upstream.incomplete(instance).name, "this node has not copied the database yet")
     draft.rename(instance.state)
     files.sync(instance.state.parent)
 
@@ -130,15 +140,22 @@ def _run(command: list[str], user: str | None = None) -> str:
     return done.stdout.strip()
 
 
-def _create(instance: Instance, path: Path, text: str) -> None:
-    files.write(path, text)
-    shutil.chown(path, instance.user)
+@contextmanager
+def _as_its_user(instance: Instance) -> Iterator[None]:
+    """Give up root's rights for writing in the user's folders, where a link could point anywhere."""
+    account, before = pwd.getpwnam(instance.user), (os.geteuid(), os.getegid())
+    os.setegid(account.pw_gid)
+    os.seteuid(account.pw_uid)
+    try:
+        yield
+    finally:
+        os.seteuid(before[0])
+        os.setegid(before[1])
 
 
 def _replace(path: Path, text: str) -> None:
-    """Change a file of the user's, and keep its owner and mode."""
+    """Change a file of the user's, and keep its mode."""
     path = path.resolve()
-    before = path.stat()
+    mode = path.stat().st_mode
     files.write(path, text)
-    os.chown(path, before.st_uid, before.st_gid)
-    path.chmod(before.st_mode)
+    path.chmod(mode)

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import os
 from contextlib import suppress
+from importlib import import_module
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from coroctl.postgresql import cluster, files, primary, rebuild, report, standby
+from coroctl.postgresql import cluster, files, report
 from coroctl.postgresql.instance import SETTINGS, Instance, PostgresError
 
 if TYPE_CHECKING:
@@ -36,15 +37,21 @@ def run(args: argparse.Namespace) -> int:
     if args.action == "setup":
         return _set_up(args)
     instance = Instance.load(args.settings)
-    instance.enter()
-    if args.action in ("position", "status"):
-        answer = report.position(instance, args.term) if args.action == "position" else report.status(instance)
-        print(answer.line)
-        return answer.code
+    if args.action in ("primary", "standby"):
+        return _serve(instance, args.action)
     if args.action == "rebuild":
         return _rebuild(instance)
+    instance.enter()
+    answer = report.position(instance, args.term) if args.action == "position" else report.status(instance)
+    print(answer.line)
+    return answer.code
+
+
+def _serve(instance: Instance, role: str) -> int:
+    module = import_module(f"coroctl.postgresql.{role}")
+    instance.enter()
     with suppress(cluster.Terminated):
-        (primary if args.action == "primary" else standby).run(instance)
+        module.run(instance)
     return 0
 
 
@@ -59,6 +66,9 @@ def _set_up(args: argparse.Namespace) -> int:
 
 
 def _rebuild(instance: Instance) -> int:
+    from coroctl.postgresql import rebuild
+
+    instance.enter()
     if cluster.read(instance).is_master:
         raise PostgresError("this node is the master, and only a standby can be rebuilt")
     files.write(rebuild.request(instance), "")
