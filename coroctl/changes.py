@@ -23,6 +23,7 @@ class Risk(Enum):
     MOVES = "moves the address and the service"
     STOPS_VM = "stops a VM and starts it elsewhere"
     RUNS_TWICE = "lets VMs run twice, if the node is not dead"
+    LOSES_DATA = "may lose acknowledged commits"
 
 
 class ChangeKind(Enum):
@@ -67,6 +68,8 @@ class ChangeKind(Enum):
                     Risk.STOPS_VM, "move a VM: live if that is set up, else stopped and started")
     CONFIRM_DEAD = ("confirm-dead", "confirm-dead", "confirm-dead", {"node"}, "D", Risk.RUNS_TWICE,
                     "a lost node has no power: recover its VMs")
+    ACCEPT_DATA_LOSS = ("accept-data-loss", "accept-data-loss", "accept-data-loss", {"node"}, "A", Risk.LOSES_DATA,
+                        "start the service without the commits that only a node has")
     # fmt: on
 
     def __new__(cls, value: str, *columns: Any) -> Self:
@@ -83,6 +86,8 @@ class ChangeKind(Enum):
 
 ABOUT_VMS = frozenset(kind for kind in ChangeKind if "machine" in kind.arguments) | {ChangeKind.CONFIRM_DEAD}
 """The changes that the VM core carries out. They do not change the configuration."""
+KEEP_THE_FILE = ABOUT_VMS | {ChangeKind.ACCEPT_DATA_LOSS}
+"""The changes that leave corosync.conf as it is."""
 IN_CONSOLE = tuple(one for one in ChangeKind if one.key and "machine" not in one.arguments)
 """The changes that the console offers for a node."""
 ON_VMS = tuple(one for one in reversed(ChangeKind) if one.key and "machine" in one.arguments)

@@ -42,6 +42,9 @@ _NOT_ELIGIBLE: Final = (  # decision/lease_types.py:Reason
     Row("check-pending", INFO, "node_check has no result yet"),
     Row("check-failed", WARNING, "node_check fails", "fix what node_check tests on that node; its alarm has the error"),
     Row("not-selected", INFO, "not selected by node_check"),
+    Row("no-replication", INFO, "has no copy of the data (replication is off)"),
+    Row("no-position", WARNING, "replica_position reports no position", _JOURNAL),
+    Row("behind", INFO, "another node has newer data"),
 )
 _NOT_MASTER: Final = (  # status/node_roles.py:why_not_master
     Row("standby", INFO, "{holder:node} holds the lease"),

@@ -94,6 +94,13 @@ def lasting(seconds: float) -> str:
     return f"{seconds / 3600:.0f} h" if seconds < 171_000 else f"{seconds / 86_400:.0f} days"
 
 
+def size(count: int) -> str:
+    """Return a number of bytes with a binary prefix."""
+    power = min((max(count, 1).bit_length() - 1) // 10, 4)
+    value = count / (1 << 10 * power)
+    return f"{value:.{1 if power and value < 9.95 else 0}f} {('B', 'KiB', 'MiB', 'GiB', 'TiB')[power]}"
+
+
 def _node(node: Any, _argument: str, names: Names) -> str:
     return names.get(int(node)) or f"node {node}"  # type: ignore[call-overload]
 

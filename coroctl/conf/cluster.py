@@ -72,6 +72,8 @@ class ListenerConf(NamedTuple):
     node_check_interval_ms: int
     node_check_timeout_ms: int
     node_check_passes: str
+    replica_position: str | None
+    replica_sync: int
     lease_ms: int
     heartbeat_ms: int
     start_holdoff_ms: int | None

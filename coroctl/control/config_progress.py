@@ -10,7 +10,7 @@ import select
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.changes import ChangeKind
+from coroctl.changes import KEEP_THE_FILE, ChangeKind
 from coroctl.control.client import Client, Json, Stream
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, NodeStatus
@@ -52,7 +52,8 @@ class ConfigProgress:
         self._preflight = preflight
         self._adopts = operation.action is ChangeKind.ADOPT
         """Whether one node takes over an existing file; every other change makes a new version."""
-        self._version = preflight.seen.version + 1
+        self._keeps_file = operation.action in KEEP_THE_FILE
+        self._version = preflight.seen.version + (0 if self._keeps_file else 1)
         self._stream: Stream | None = None
         self._snapshot: Json | None = None
         self._first_term = 0
@@ -147,7 +148,8 @@ class ConfigProgress:
         row = self._row(self._preflight.gains)
         failed = before and row and row["barred"] == "promotion-failed" != before["barred"]
         # If the failure passed between two snapshots, there was a lease between the former master's and this one.
-        others = snapshot["mastership"]["master"] not in (None, self._preflight.loses, self._preflight.gains)
+        # The former master itself takes the role back if its data is newer.
+        others = snapshot["mastership"]["master"] not in (None, self._preflight.gains)
         term = (snapshot["mastership"]["lease"] or {"term": 0})["term"]
         self._first_term = self._first_term or term
         if failed or (others and self._operation.action is ChangeKind.PROMOTE and term > self._first_term + 1):
@@ -157,7 +159,7 @@ class ConfigProgress:
         return found
 
     def _said(self, snapshot: Json) -> Iterator[str]:
-        rows = [row for row in snapshot["nodes"] if self._concerns(row)]
+        rows = [row for row in snapshot["nodes"] if self._concerns(row) and not self._keeps_file]
         stored = [row["name"] for row in rows if not self._adopts and self._has(row, "staged", snapshot)]
         loaded = [row["name"] for row in rows if self._has(row, "configuration", snapshot)]
         # Name the file by its version only: it may come from another operator who was quicker.

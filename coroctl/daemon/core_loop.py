@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.inventory.vm_core_loop import VmCoreLoop
     from coroctl.daemon.master_steps import Master
     from coroctl.daemon.peers.datagrams import Transport
+    from coroctl.daemon.replica.watch import ReplicaWatch
     from coroctl.daemon.reporter import Reporter
     from coroctl.daemon.state.state_file import StateWriter
     from coroctl.decision.state import State
@@ -59,6 +60,7 @@ class Adapters(NamedTuple):
     master: Master
     observer: Reporter
     vms: VmCoreLoop
+    replica: ReplicaWatch
 
 
 class CoreLoop:
@@ -160,6 +162,8 @@ class CoreLoop:
             case RunStep():
                 # Each step is a task of its own; they start in the order of the actions.
                 self._steps.begin(self._carry_out_step(adapters, action))
+            case actions.ReadPosition(term):
+                adapters.replica.read_position(term)
             case actions.EditFile() | actions.FetchFile() | actions.StageFile() | actions.LoadFile():
                 adapters.files.handle(action)
             case actions.Relay(to, request):

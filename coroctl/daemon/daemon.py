@@ -34,6 +34,7 @@ from coroctl.daemon.node_info.node_info import NodeInfo
 from coroctl.daemon.peers.peer_network import PeerNetwork
 from coroctl.daemon.peers.tcp_protocol import About, Question, Reply
 from coroctl.daemon.realtime import DAEMON_PRIORITY, Realtime
+from coroctl.daemon.replica.watch import ReplicaWatch
 from coroctl.daemon.reporter import Reporter
 from coroctl.daemon.service.client_probe import ClientProbe
 from coroctl.daemon.service.node_check import NodeCheck, Wanted
@@ -57,7 +58,8 @@ if TYPE_CHECKING:
     from coroctl.decision.actions import Alarm
     from coroctl.decision.settings import Settings
     from coroctl.decision.state import State
-    from coroctl.model import Role
+    from coroctl.model import NodeId, Role
+    from coroctl.status.replica_report import ReplicaReport
 
 BEATS_A_WATCHDOG = 4
 BEAT_AGAIN_S = 0.01
@@ -125,6 +127,7 @@ class Daemon:
         self.master = Master(config, post_event, paths.run_file, self.guard, note, vm_core_loop.carry_out, self._tasks)
         self.client_probe = ClientProbe(self._tasks, self._probed)
         self.node_check = NodeCheck(self._tasks, post_event, self._checked)
+        self.replica = ReplicaWatch(node, paths.replication, self._tasks, post_event, note, self._replica_reports)
         self._disk: state_file.StateWriter | None = None
 
         # Operators
@@ -237,8 +240,8 @@ class Daemon:
             self.paths.record, self.ready.node, self.core_loop.post_event, network.state_tag
         )
         network.keys_changed = self._disk.write_again
-        vm_core_loop = self.vm_service.core_loop
-        return Adapters(network.transport, self._disk, self._files, self.master, self.reporter, vm_core_loop)
+        vms = self.vm_service.core_loop
+        return Adapters(network.transport, self._disk, self._files, self.master, self.reporter, vms, self.replica)
 
     async def _end(self) -> None:
         """Close every part, each one before the parts that it depends on."""
@@ -294,6 +297,7 @@ class Daemon:
             self.master.configure(config)
 
     def _stepped(self, state: State) -> None:
+        self.replica.follow(self.file.now.cluster, state.replica.master)
         self._realtime.review()
         if (source := (state.files, state.disk.wanted)) != self._contacts_from:
             self._contacts_from = source
@@ -322,6 +326,9 @@ class Daemon:
             self.reporter.note(*((Level.NOTICE, "systemd-back") if answers else (Level.WARNING, "systemd-silent")))
             self._share_at = 0
             self.core_loop.post_event(events.Systemd(answers))
+
+    def _replica_reports(self) -> dict[NodeId, ReplicaReport]:
+        return self.peer_network.transport.replicas
 
     def _probed(self, problem: str) -> None:
         self._share_at = 0

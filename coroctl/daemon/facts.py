@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.node_info.node_info import NodeInfo
     from coroctl.daemon.paths import Paths
     from coroctl.daemon.peers.peer_network import PeerNetwork
+    from coroctl.daemon.replica.watch import ReplicaWatch
     from coroctl.daemon.service.client_probe import ClientProbe
     from coroctl.daemon.service.node_check import NodeCheck
     from coroctl.daemon.service.supervisors import GuardLink
@@ -57,6 +58,7 @@ class Observed(Protocol):
     master: Master
     client_probe: ClientProbe
     node_check: NodeCheck
+    replica: ReplicaWatch
     node_info: NodeInfo
 
 
@@ -74,6 +76,7 @@ def facts_of(daemon: Observed) -> Facts:
         with_another_key=daemon.peer_network.with_another_key(),
         reachability=daemon.peer_network.transport.reachability(),
         alarms=daemon.peer_network.transport.alarms,
+        replicas=daemon.peer_network.transport.replicas,
         vms=daemon.vm_service.core_loop.summary_json(),
         started=daemon.started,
         program=__version__,
@@ -128,6 +131,7 @@ def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:
     resources = daemon.master.resources
     found = [warning("NETWORK", text) for text in daemon.peer_network.troubles()]
     found += _about_service(daemon)
+    found += [warning(code, text) for code, text in daemon.replica.warnings()]
     if resources.vip is not None and (macs := resources.vip.conflict.others):
         found.append(
             warning("ADDRESS_CONFLICT", f"another host answers for {resources.config.address}: {', '.join(macs)}")

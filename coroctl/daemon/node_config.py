@@ -126,6 +126,7 @@ def settings_of(loaded: Loaded, *, dead_man: bool = True, read_only: bool = Fals
         takeover_waits=listener.takeover_waits,
         recover_stopped=listener.on_clean_stop == "recover",
         migrates=listener.migration_uri is not None,
+        replica_sync=listener.replica_sync if listener.replica_position else None,
         read_only=read_only,
     )
 

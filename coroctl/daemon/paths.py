@@ -26,6 +26,11 @@ class Paths(NamedTuple):
         return self.run / "run.json"
 
     @property
+    def replication(self) -> Path:
+        """The environment file that names the confirmed master."""
+        return self.run / "replication.env"
+
+    @property
     def lock(self) -> Path:
         return self.run / "daemon.lock"
 

@@ -126,6 +126,8 @@ def _missing_here(loaded: Loaded) -> Iterator[str]:
     program = listener.service_check or ""
     if program.startswith("/") and (problem := hooks.objection(Path(program))):
         yield f"service_check cannot be run: {problem}"
+    if listener.replica_position and (problem := hooks.objection(Path(listener.replica_position))):
+        yield f"replica_position cannot be run: {problem}"
 
 
 def _not_fenced(loaded: Loaded) -> Iterator[str]:

@@ -100,6 +100,8 @@ class LogEvent(Enum):
     COMMITTED = "committed"
     WITHDRAWN = "withdrawn"
     VOTES = "votes"
+    NEWEST_DATA = "newest-data"
+    DATA_ABANDONED = "data-abandoned"
 
 
 class Alarm(Enum):
@@ -119,6 +121,7 @@ class Alarm(Enum):
     SERVICE = "the service has ended, or does not answer"
     NOT_ENDED = "the service was killed, but its end is not confirmed"
     NOT_STAGED = "a member did not store the new configuration"
+    POSITIONS = "the service waits for the positions of other replicas"
 
 
 class Send(NamedTuple):
@@ -157,6 +160,12 @@ class RunStep(NamedTuple):
     number: int
     step: Step
     before: int = 0
+
+
+class ReadPosition(NamedTuple):
+    """Run `replica_position position TERM`. Ends in PositionRead or PositionFailed."""
+
+    term: int
 
 
 class EditFile(NamedTuple):
@@ -241,6 +250,7 @@ Action = (
     | WriteRun
     | RenewDeadMan
     | RunStep
+    | ReadPosition
     | EditFile
     | FetchFile
     | StageFile

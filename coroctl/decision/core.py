@@ -16,6 +16,7 @@ from coroctl.decision.events import (
     AddressGone,
     Answered,
     Asked,
+    CaughtUp,
     ConfigurationLoaded,
     CorosyncGone,
     DeadManCommitted,
@@ -35,6 +36,8 @@ from coroctl.decision.events import (
     Membership,
     MountBusy,
     NodeChecked,
+    PositionFailed,
+    PositionRead,
     Relayed,
     ServiceLost,
     SharedDisk,
@@ -56,6 +59,7 @@ from coroctl.decision.lease_types import FIRST, Entry, LeaseState, PersistentSta
 from coroctl.decision.log import alarm
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
 from coroctl.decision.operator_requests import ChangeKind
+from coroctl.decision.replicas import own_copy
 from coroctl.decision.settings import Settings, Voters
 from coroctl.decision.state import (
     DaemonInstance,
@@ -100,8 +104,10 @@ def conclude(ctx: StepContext, before: State) -> tuple[State, list[Action]]:
         peers.end_alarms(ctx)
     if not ctx.instance.trusted:
         voter.regain_trust(ctx)
+    own_copy.follow(ctx)
     eligibility.judge(ctx)
     survey = election.run_lease_state(ctx)
+    own_copy.follow(ctx)  # This node may have become the holder, or the master.
     eligibility.update_role(ctx, survey)
     if ctx.files.adopting is not None:
         adopt.follow(ctx, ctx.files.adopting)
@@ -141,6 +147,12 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
             ctx.environment = ctx.environment._replace(check=reason)
         case SharedDisk(mounts):
             ctx.environment = ctx.environment._replace(shared_disk=mounts)
+        case PositionRead(term, position):
+            own_copy.read(ctx, term, position)
+        case PositionFailed():
+            own_copy.failed(ctx)
+        case CaughtUp(term):
+            ctx.replica = ctx.replica._replace(caught_up=term)
         case Stored(number):
             persistence.stored(ctx, number)
         case StoreFailed(number, why):

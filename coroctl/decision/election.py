@@ -15,6 +15,7 @@ from coroctl.decision.lease.cleanup import begin, holds_back_release
 from coroctl.decision.lease.survey import Survey, survey_peers
 from coroctl.decision.lease_types import CLAIMS, FAILS_CHECK, NOBODY, Eligibility, LeaseId, LeaseLoss, LeaseState
 from coroctl.decision.log import log
+from coroctl.decision.replicas import comparison
 from coroctl.decision.settings import SECOND
 from coroctl.decision.state import HandOver, LeaseHolderState, Operations
 
@@ -191,13 +192,20 @@ def as_holder(ctx: StepContext, survey: Survey) -> None:
 def decide_role_change(ctx: StepContext, survey: Survey) -> None:
     """Begin a promotion, a demotion or a hand-over, if one is due."""
     fit, has_resources = survey.eligibility is Eligibility.MASTER, ctx.role_change.has_resources
+    comparison.review(ctx)
     if ctx.instance.stopping:
         eligible = survey.best != ctx.instance.node and survey.ranks[survey.best][0] is not Eligibility.NONE
         hand_over(ctx, survey.best if eligible else NOBODY)
+    elif data_term := comparison.term_of_newer_data(ctx):
+        ctx.voter_state = ctx.voter_state._replace(term=max(ctx.voter_state.term, data_term))  # R7
+        hand_over(ctx, NOBODY)
     elif fit and not has_resources:
-        promotion.promote(ctx)
+        if comparison.confirm(ctx):
+            promotion.promote(ctx)
+        elif comparison.is_file_overdue(ctx):
+            promotion.step_down(ctx, "its corosync.conf is older than the cluster's, and may list other replicas")
     elif not stays_despite_check(ctx, survey):
-        consider_handover(ctx, survey, urgent=has_resources and not fit)
+        consider_handover(ctx, survey, urgent=(has_resources and not fit) or comparison.must_yield(ctx))
         if has_resources and not fit and not ctx.role_change.demoting:
             promotion.demote(ctx, release=False)
 
@@ -225,6 +233,8 @@ def consider_handover(ctx: StepContext, survey: Survey, *, urgent: bool) -> None
     # Without systemd the service cannot be stopped cleanly, and would be off until systemd has confirmed its end.
     cannot_stop = ctx.role_change.serving and not ctx.environment.systemd_answers
     if not worthwhile or (cannot_stop and not urgent):
+        return
+    if ctx.role_change.has_resources and not urgent and comparison.lags(ctx, node):
         return
     moment = claim.better_since + (0 if urgent else BETTER_US)
     if survey.eligibility is Eligibility.MASTER and not forced:

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from coroctl.decision.actions import Step
     from coroctl.decision.lease_types import Entry, Heartbeat, Identity, Reason
     from coroctl.decision.operator_requests import Answer, Request
+    from coroctl.decision.replicas.types import DataPosition
     from coroctl.decision.settings import Settings
     from coroctl.decision.vms.types import VmStatus
     from coroctl.model import NodeId
@@ -66,6 +67,23 @@ class SharedDisk(NamedTuple):
     """The service mounts a block device, or no longer does. Until the first such event, it counts as mounting none."""
 
     mounts: bool
+
+
+class PositionRead(NamedTuple):
+    """The copy accepts nothing from masters before `term`, and stands at `position`; None: there is no usable copy."""
+
+    term: int
+    position: DataPosition | None
+
+
+class PositionFailed(NamedTuple):
+    """The program has reported no position."""
+
+
+class CaughtUp(NamedTuple):
+    """This node's copy has caught up with the master of `term`; 0: it lags, or does not follow."""
+
+    term: int
 
 
 class Stored(NamedTuple):
@@ -219,6 +237,9 @@ Event = (
     | Systemd
     | NodeChecked
     | SharedDisk
+    | PositionRead
+    | PositionFailed
+    | CaughtUp
     | Stored
     | StoreFailed
     | DeadManCommitted

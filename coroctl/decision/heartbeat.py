@@ -18,6 +18,7 @@ from coroctl.decision.config import requests
 from coroctl.decision.lease import voter
 from coroctl.decision.lease.duplicate_nodeids import established
 from coroctl.decision.lease_types import CLAIMS, NOBODY, AdvertisedState, Heartbeat, LeaseId, LeaseState, MessageId
+from coroctl.decision.replicas import own_copy
 from coroctl.decision.state import HeartbeatState
 
 if TYPE_CHECKING:
@@ -175,4 +176,5 @@ def compose(ctx: StepContext, survey: Survey) -> AdvertisedState:
         proposal=change.proposal if change is not None and claim.lease_state is LeaseState.HOLDER else None,
         vm_status=ctx.vm_status,
         former=wanted.former,
+        replica=own_copy.status(ctx),
     )

@@ -9,6 +9,7 @@ from __future__ import annotations
 from enum import Enum, IntEnum
 from typing import TYPE_CHECKING, Annotated, NamedTuple
 
+from coroctl.decision.replicas.types import NO_STATUS, ReplicaStatus
 from coroctl.model import NodeId
 
 if TYPE_CHECKING:
@@ -156,6 +157,9 @@ class Reason(Enum):
     CHECK_FAILED = "check-failed"
     NOT_SELECTED = "not-selected"
     """node_check has answered "no", which `node_check_passes: one` makes normal for a standby."""
+    NO_REPLICATION = "no-replication"
+    NO_POSITION = "no-position"
+    BEHIND = "behind"
 
 
 FAILS_CHECK = frozenset({Reason.CHECK_FAILED, Reason.NOT_SELECTED})
@@ -163,7 +167,7 @@ FAILS_CHECK = frozenset({Reason.CHECK_FAILED, Reason.NOT_SELECTED})
 
 ONLY_COORDINATOR = frozenset(
     {Reason.SUSPENDED, Reason.PRIO_ZERO, Reason.UPLINK, Reason.PING, Reason.NO_GUARD, Reason.PROMOTION_FAILED}
-    | {Reason.CHECK_PENDING, *FAILS_CHECK},
+    | {Reason.CHECK_PENDING, *FAILS_CHECK, Reason.NO_REPLICATION, Reason.NO_POSITION, Reason.BEHIND},
 )
 """A node with one of these reasons may hold the lease, but not the address. Others, but NO_SYSTEMD, bar both."""
 
@@ -289,3 +293,5 @@ class AdvertisedState(NamedTuple):
     """The state of the sender's VMs. Only the VM core (decision/vms/) uses it."""
     former: FormerHolders = FormerHolders()
     """A voter sends this list together with its vote, and a holder sends it to its voters."""
+    replica: ReplicaStatus = NO_STATUS
+    """Since protocol 4."""

@@ -42,6 +42,26 @@ class MutationFlags(NamedTuple):
     """L9: a voter that starts grants nothing for P."""
     staging: bool = True
     """C3: an entry is decided only when majorities have accepted it."""
+    position_stops_receiving: bool = True
+    """R2: a copy accepts nothing from older terms once it has answered. (The program's part.)"""
+    position_after_service: bool = True
+    """R2: a node answers only when its own service has ended."""
+    enough_positions: bool = True
+    """R3: a holder needs N - k copies that are not ahead of its own."""
+    only_usable_copies: bool = True
+    """R3: a node without a usable copy is not one of the N - k."""
+    follow_only_confirmed: bool = True
+    """R3: standbys learn of a master only when it is confirmed."""
+    data_term_first: bool = True
+    """R4: positions compare by the data term before the offset."""
+    yield_to_newer: bool = True
+    """R5: a node that is behind leaves the role to the newer copy."""
+    hand_over_when_caught_up: bool = True
+    """R6: a switchover waits until the replica has caught up."""
+    terms_above_data: bool = True
+    """R7: no master opens a term below that of the data."""
+    copies_by_decided_file: bool = True
+    """R8: N and k are those of the cluster's configuration."""
 
 
 NO_MUTATION = MutationFlags()

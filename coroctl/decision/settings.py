@@ -34,7 +34,7 @@ class Member(NamedTuple):
     votes: int = 1
     suspended: bool = False
     replica: bool = False
-    """`replication: on`: the node keeps a replica of the inventory."""
+    """`replication: on`: the node keeps a replica of the inventory, and of the service's data."""
 
 
 def in_lowest_terms(votes: Iterable[tuple[NodeId, int]]) -> Weights:
@@ -110,6 +110,13 @@ class Settings(NamedTuple):
     """`migration_uri` is set."""
     read_only: bool = False
     """Proxmox VE distributes corosync.conf, so this node neither edits nor replaces it (C10). Implies `failback`."""
+    replica_sync: int | None = None
+    """How many standbys have each acknowledged commit (k); None without `replica_position`."""
+
+    @property
+    def replicas(self) -> tuple[NodeId, ...]:
+        """The nodes with `replication: on`."""
+        return tuple(member.node for member in self.members if member.replica)
 
     @property
     def promise_us(self) -> int:

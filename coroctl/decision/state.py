@@ -22,6 +22,7 @@ from coroctl.decision.lease_types import (
     Reason,
 )
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
+from coroctl.decision.replicas.types import ReplicaState
 from coroctl.decision.step_context import StepContextBase
 from coroctl.decision.vms.types import EMPTY as NO_VMS
 from coroctl.decision.vms.types import VmStatus
@@ -341,6 +342,7 @@ class State(NamedTuple):
     heartbeat: HeartbeatState = HeartbeatState()
     vm_status: VmStatus = NO_VMS
     """The state of this node's VMs, for the heartbeats. The VM core provides it; nothing in this core depends on it."""
+    replica: ReplicaState = ReplicaState()
     alarms: frozenset[Alarm] = frozenset()
     numbers: int = 0
     """The last number given to an operation."""
@@ -370,6 +372,7 @@ class StepContext(StepContextBase[Action]):
             self.operations,
             self.heartbeat,
             self.vm_status,
+            self.replica,
             self.alarms,
             numbers,
             self.idle_until,

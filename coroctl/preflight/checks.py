@@ -17,6 +17,7 @@ from coroctl.decision.lease.eligibility import ADDRESS_CHECKS, quorate
 from coroctl.decision.lease_types import NOBODY, PASSING, Identity, Reason
 from coroctl.decision.operator_requests import Request
 from coroctl.decision.settings import SECOND
+from coroctl.preflight import replica_checks
 from coroctl.preflight.failover_forecast import master_of, reason_of, surveyed_holder
 from coroctl.preflight.votes import afterwards, changes_list, margin, quorum_at_risk, votes_in_words
 from coroctl.status.node_roles import why_unreachable
@@ -311,6 +312,7 @@ def _quorum(subject: Subject) -> Iterator[Check]:
 
 
 Finder = Callable[["Subject"], "Iterator[Check]"]
+HOLDER: tuple[Finder, ...] = (quorate_here, _holder, view)
 SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _current, _file, _members, _own_files, _releases, _idle, view)
 ROLE: tuple[Finder, ...] = (
     _joined,
@@ -318,6 +320,7 @@ ROLE: tuple[Finder, ...] = (
     _configuration,
     _device,
     _service,
+    replica_checks.lag,
     _failback,
     _systemd,
     _successor,
@@ -325,8 +328,8 @@ ROLE: tuple[Finder, ...] = (
 )
 CHECKS: Mapping[ChangeKind, tuple[Finder, ...]] = {
     ChangeKind.NODE_ADD: (*SAFETY, _newcomer, _quorum),
-    ChangeKind.NODE_REMOVE: (*SAFETY, _leaver, _vms, _systemd, _successor, _quorum),
-    ChangeKind.RESTORE: (*SAFETY, _failback, _systemd, _successor, _quorum),
+    ChangeKind.NODE_REMOVE: (*SAFETY, _leaver, _vms, replica_checks.copies, _systemd, _successor, _quorum),
+    ChangeKind.RESTORE: (*SAFETY, replica_checks.copies, _failback, _systemd, _successor, _quorum),
     ChangeKind.ADOPT: (_source, _file, _idle, view),
 }
 """The checks of a change, in the order in which people read them; of all other changes: SAFETY and ROLE."""

@@ -13,8 +13,15 @@ from coroctl.changes import ABOUT_VMS, ChangeKind, Effect
 from coroctl.control.preflight import SILENCE_MS, PreflightResult, Seen
 from coroctl.decision.lease import peers
 from coroctl.decision.state import State, StepContext
-from coroctl.preflight import checks, proxmox_check, vm_checks, votes
-from coroctl.preflight.failover_forecast import STAYS, forecast_failover, master_of, prio_after, surveyed_holder
+from coroctl.preflight import checks, proxmox_check, replica_checks, vm_checks, votes
+from coroctl.preflight.failover_forecast import (
+    STAYS,
+    FailoverForecast,
+    forecast_failover,
+    master_of,
+    prio_after,
+    surveyed_holder,
+)
 from coroctl.preflight.inputs import Known, LookedUp, Plan, Subject
 
 if TYPE_CHECKING:
@@ -25,6 +32,11 @@ if TYPE_CHECKING:
 WHOLE = frozenset({ChangeKind.RESTORE, ChangeKind.ADOPT})
 """Changes that replace the file as a whole."""
 SHOWN = 4
+VERBS = {
+    **vm_checks.VERBS,
+    ChangeKind.ACCEPT_DATA_LOSS: ((*checks.HOLDER, replica_checks.awaited), replica_checks.loss_effects),
+}
+"""The changes that have checks and effects of their own."""
 
 
 def run_checks(
@@ -36,11 +48,11 @@ def run_checks(
     """
     ctx = StepContext(state, now, 0)
     peers.find_heard(ctx)
-    forecast = STAYS if plan.verb in ABOUT_VMS else forecast_failover(ctx, plan)
+    forecast = _forecast(ctx, plan)
     subject = Subject(ctx, facts, plan, seen, looked_up, known, forecast)
     holder = surveyed_holder(ctx)
     usual = (vm_checks.paused, *checks.CHECKS.get(plan.verb, checks.SAFETY + checks.ROLE))
-    finders, tell = vm_checks.VERBS.get(plan.verb, (usual, _effects))
+    finders, tell = VERBS.get(plan.verb, (usual, _effects))
     nothing = _nothing(subject)
     if not nothing:
         finders = (proxmox_check.file_is_writable, *finders)
@@ -58,6 +70,12 @@ def run_checks(
         difference=looked_up.draft.lines if plan.verb in WHOLE else (),
         removes_this_node=plan.after.member(ctx.instance.node) is None,
     )
+
+
+def _forecast(ctx: StepContext, plan: Plan) -> FailoverForecast:
+    if plan.verb is ChangeKind.ACCEPT_DATA_LOSS:
+        return replica_checks.forecast_loss(ctx, plan.node)
+    return STAYS if plan.verb in ABOUT_VMS else forecast_failover(ctx, plan)
 
 
 def makes_master(state: State, now: int, plan: Plan) -> bool:

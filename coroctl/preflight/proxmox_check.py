@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.changes import ABOUT_VMS, ChangeKind
+from coroctl.changes import KEEP_THE_FILE, ChangeKind
 from coroctl.conf.proxmox import SHARED_FILE
 from coroctl.preflight.checks import safe
 
@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 
 def file_is_writable(subject: Subject) -> Iterator[Check]:
-    if subject.ctx.files.settings.read_only and subject.plan.verb not in ABOUT_VMS:
+    if subject.ctx.files.settings.read_only and subject.plan.verb not in KEEP_THE_FILE:
         yield safe("proxmox", "", f"Proxmox VE owns corosync.conf: {_instead(subject)}")
 
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.decision.operator_requests import ABOUT_VMS, ChangeKind
+from coroctl.changes import KEEP_THE_FILE
+from coroctl.decision.operator_requests import ChangeKind
 
 if TYPE_CHECKING:
     from coroctl.model import NodeId
@@ -68,7 +69,7 @@ def afterwards(subject: Subject) -> Tally:
 
 def changes_list(subject: Subject) -> bool:
     plan = subject.plan
-    return plan.verb not in ABOUT_VMS and dict(plan.after.entry.votes) != subject.ctx.files.voters.weights
+    return plan.verb not in KEEP_THE_FILE and dict(plan.after.entry.votes) != subject.ctx.files.voters.weights
 
 
 def quorum_at_risk(subject: Subject) -> bool:

@@ -13,6 +13,8 @@ from coroctl.status.recent_history import RecentHistory
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from coroctl.status.replica_report import ReplicaReport
+
 
 NO_SYSTEMD = "NO_SYSTEMD"
 """The code of a warning that the preflight reads, too."""
@@ -46,6 +48,8 @@ class Facts(NamedTuple):
     """For each node, this one included, how many microseconds ago it heard each other node."""
     alarms: Mapping[NodeId, tuple[tuple[str, str], ...]] = {}
     """Codes and details of the alarms and warnings that other nodes report."""
+    replicas: Mapping[NodeId, ReplicaReport] = {}
+    """What each node, this one included, has last reported about its copy of the service's data."""
     vms: Mapping[str, Any] | None = None
     """A summary of the VMs; None if this node has nothing to do with VMs."""
     started: float = 0.0

@@ -50,7 +50,7 @@ class Tool:
         self.loop = asyncio.get_running_loop()
 
     def tools(self, _state: State) -> Adapters:
-        return Adapters(self, self, self, self, self, self)  # type: ignore[arg-type]
+        return Adapters(self, self, self, self, self, self, self)  # type: ignore[arg-type]
 
     def send_heartbeat(self, heartbeat: Heartbeat, _whole: object, _left_out: object) -> None:
         self.calls.append(f"send {heartbeat.advertised.lease_state.value}")

@@ -23,7 +23,7 @@ from coroctl.decision.vms.actions import Command, StoreOperations
 from coroctl.model import NodeId
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.dead_man import CommitDeadMan
-from tests.schedules import vm_faults
+from tests.schedules import database_faults, vm_faults
 from tests.simulator.corosync import Mode
 from tests.simulator.fault_types import CrashPoint, Fault, Kind
 from tests.simulator.node import CLONES, Node
@@ -495,7 +495,7 @@ def by_hand_everywhere(cluster: Cluster, fault: Fault) -> None:
 
 def rewritten(settings: Settings, extra: tuple[int | str, ...]) -> Settings:
     """Return edited settings. `extra` says by how much to raise config_version, then prio=NODE:PRIO, votes=NODE:VOTES,
-    add=NODE or remove=NODE.
+    add=NODE, remove=NODE or sync=K.
     """
     raised, *words = extra
     members = {member.node: member for member in settings.members}
@@ -507,6 +507,8 @@ def rewritten(settings: Settings, extra: tuple[int | str, ...]) -> Settings:
                 members[NodeId(node)] = members[NodeId(node)]._replace(prio=number)
             case "votes" if node in members:
                 members[NodeId(node)] = members[NodeId(node)]._replace(votes=number)
+            case "sync":
+                settings = settings._replace(replica_sync=node)
             case "add":
                 members[NodeId(node)] = Member(NodeId(node), 1)
             case "remove" if len(members) > 1:
@@ -566,4 +568,5 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.BY_HAND_EVERYWHERE: by_hand_everywhere,
     Kind.SERVES: serves,
     **vm_faults.BEGIN,
+    **database_faults.BEGIN,
 }

@@ -28,6 +28,16 @@ DIRECTED = {
     "former_first": "rule-former-first",
     "start_holdoff": "rule-start-holdoff",
     "staging": "rule-staging",
+    "position_stops_receiving": "rule-position-stops-receiving",
+    "position_after_service": "rule-position-after-service",
+    "enough_positions": "rule-enough-positions",
+    "only_usable_copies": "rule-only-usable-copies",
+    "follow_only_confirmed": "rule-follow-only-confirmed",
+    "data_term_first": "rule-data-term-first",
+    "yield_to_newer": "rule-yield-to-newer",
+    "hand_over_when_caught_up": "rule-hand-over-when-caught-up",
+    "terms_above_data": "rule-terms-above-data",
+    "copies_by_decided_file": "rule-copies-by-decided-file",
 }
 """The scenario that was written for each rule; `coroctl.sim` finds its folder where the tests are."""
 

@@ -106,6 +106,7 @@ def build(
         takeover_waits=script.options.get("takeover_waits") == "fence",
         recover_stopped=script.options.get("stopped") == "recover",
         migrates=script.options.get("migration") == "on",
+        replica_sync=script.number("sync", 1) if "sync" in script.options else None,
     )
     prios, votes = (numbers(script.options.get(key, "")) for key in ("prios", "votes"))
     cluster = Cluster(
@@ -117,7 +118,7 @@ def build(
         votes,
         nftables=nftables,
         replicas=script.number("replicas", 0),
-        hypervisors="replicas" in script.options,
+        hypervisors="replicas" in script.options and "sync" not in script.options,
         vm_mutation_flags=vm_mutation_flags,
     )
     cluster.power.timeout_us = script.number("watchdog", 0) * SECOND
@@ -148,6 +149,9 @@ def play(
     log += [f"in the end: {part}" for part in vms_of(cluster)]
     violations = cluster.checker.violations
     kept = "P1 P1b P2 P3 P4 P8" if cluster.hypervisors else "P1 P1b P3 P4 P8"
+    if cluster.database is not None:
+        log += [f"in the end: {part}" for part in cluster.database.summary()]
+        kept += " P9"
     log += [f"BROKEN {violation}" for violation in violations] or [f"promises kept: {kept}"]
     return violations, log
 

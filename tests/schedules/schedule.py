@@ -55,6 +55,8 @@ class Schedule(NamedTuple):
     watchdog_s: int = 0
     migrates: bool = False
     """Whether VMs move by live migration."""
+    replica_sync: int | None = None
+    """If set, the replicas have a database in place of VMs, and so many standbys have each commit."""
     lasting: tuple[tuple[int, str], ...] = ()
     """Faults that are not repaired in the end, as far as they leave a healthy majority (health.py)."""
 
@@ -63,6 +65,7 @@ class Schedule(NamedTuple):
         words = [head, *(["failback"] if self.failback else []), *([] if self.nftables else ["nftables=none"])]
         words += [f"replicas={self.replicas}"] if self.replicas else []
         words += [f"fencing={self.fencing.value} watchdog={self.watchdog_s}"] if self.fencing.value != "none" else []
+        words += [] if self.replica_sync is None else [f"sync={self.replica_sync}"]
         words += ["takeover_waits=fence"] if self.takeover_waits else []
         words += [f"shared_disk={','.join(map(str, self.shared_disk))}"] if self.shared_disk else []
         words += ["migration=on"] if self.migrates else []
@@ -117,7 +120,7 @@ def cluster_of(
         keep_events=keep_events,
         nftables=schedule.nftables,
         replicas=schedule.replicas,
-        hypervisors=schedule.replicas > 0,
+        hypervisors=schedule.replicas > 0 and schedule.replica_sync is None,
         vm_mutation_flags=vm_mutation_flags,
     )
     cluster.power.timeout_us = schedule.watchdog_s * SECOND
@@ -168,6 +171,7 @@ def settings_of(schedule: Schedule) -> Settings:
         takeover_waits=schedule.takeover_waits,
         recover_stopped=schedule.fencing is not Fencing.NONE,
         migrates=schedule.migrates,
+        replica_sync=schedule.replica_sync,
     )
 
 

@@ -13,6 +13,7 @@ from coroctl.decision.fast_path import can_take_fast_path, was_taken
 from coroctl.decision.lease import holder
 from coroctl.decision.state import StepContext
 from tests.schedules import fence_schedule, random_schedule, schedule
+from tests.schedules.database_schedule import draw_with_database
 
 if TYPE_CHECKING:
     from coroctl.decision.actions import Action
@@ -98,7 +99,7 @@ HALTED = [fence_schedule.draw_halted(seed) for seed in (7010, 7016)]
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("drawn", [*ORDINARY, *HALTED], ids=lambda drawn: str(drawn.seed))
+@pytest.mark.parametrize("drawn", [*ORDINARY, *HALTED, draw_with_database(5)], ids=lambda drawn: str(drawn.seed))
 def test_what_is_left_out_does_not_follow_from_what_was_heard(
     drawn: schedule.Schedule, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -8,7 +8,7 @@ from coroctl.decision import heartbeat
 from coroctl.decision.mutation_flags import NO_MUTATION
 from coroctl.decision.operator_requests import Verdict
 from coroctl.sim.clock import SECOND
-from tests.schedules import random_schedule, schedule
+from tests.schedules import database_faults, random_schedule, schedule
 from tests.schedules.mutations import BUDGET
 from tests.simulator.fault_types import Fault, Kind
 
@@ -76,6 +76,7 @@ def test_the_generator_draws_every_kind_of_fault() -> None:
     about_fences = {Kind.AGENT, Kind.ON, Kind.SHUTDOWN, Kind.HALT}
     # To the core a stopped guard or a hung systemd is much like a lost uplink; a further kind would change every seed.
     elsewhere = {Kind.SERVES, Kind.GUARD_STOPS, Kind.SYSTEMD_HANGS, Kind.CHECK, Kind.MOUNT_BUSY}
+    elsewhere |= database_faults.BEGIN.keys()
     assert drawn == set(Kind) - about_machines - about_fences - elsewhere
 
 

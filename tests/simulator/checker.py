@@ -235,6 +235,8 @@ class Checker:
             self.violated("liveness", f"term {self.leases[-1][1].term} after so few faults")
         self.nothing_lost(holders[0])
         self.vms.finally_good()
+        if cluster.database is not None:
+            cluster.database.finally_good()
 
     def put_off(self, moment: int, lease_id: LeaseId, gap_us: int) -> bool:
         """Return whether a lease moved when a hand-over put off by L13 was due: after 10 L, or 2, 4 or 8 times that."""

@@ -16,6 +16,7 @@ from coroctl.decision.lease_types import NOBODY, FormerHolders, Identity
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
 from coroctl.decision.operator_requests import ChangeKind, Edit, Request, Verdict
 from coroctl.decision.release_0_1 import from_release_0_1, to_release_0_1
+from coroctl.decision.replicas.types import NO_STATUS
 from coroctl.decision.settings import Member, Settings
 from coroctl.decision.vms.mutation_flags import NO_MUTATION as NO_VM_MUTATION
 from coroctl.decision.vms.mutation_flags import MutationFlags as VmMutationFlags
@@ -26,6 +27,7 @@ from coroctl.sim.world.cluster import EDIT_US, PULL_US, RELOAD_US, File
 from coroctl.sim.world.operators import surveyed
 from tests.simulator.checker import Checker
 from tests.simulator.corosync import Corosync, Mode
+from tests.simulator.database import Database
 from tests.simulator.network import Network
 from tests.simulator.node import Node
 from tests.simulator.power import Power
@@ -70,6 +72,8 @@ class Cluster(cluster.Cluster):
         self.daemon_first = 0.5
         """The probability that the daemon runs before the guard when a whole node thaws."""
         self.keep_events = keep_events
+        self.losses: set[str] = set()
+        """The ids of requests to accept a loss of data."""
         self.clones: list[Node] = []
         """Additional nodes that have the node ID of another one."""
         members = tuple(
@@ -87,6 +91,7 @@ class Cluster(cluster.Cluster):
         self.network = Network(self.timeline, self.random)
         self.corosync = Corosync(self)
         self.power = Power(self)
+        self.database = Database(self) if settings.replica_sync is not None else None
         self.checker = Checker(self)
         self.checker.versions[1] = first
 
@@ -199,6 +204,8 @@ class Cluster(cluster.Cluster):
     ) -> str:
         if verb is ChangeKind.ADOPT and self.sim_nodes[at].state is not None:
             self.checker.adoptions.add(request or f"r{self.asked + 1}")
+        if verb is ChangeKind.ACCEPT_DATA_LOSS:
+            self.losses.add(request or f"r{self.asked + 1}")
         return super().ask(at, verb, node, value, request, name=name)
 
     def request(self, sim_node: SimNode, edit: Edit, ident: str) -> Request:
@@ -217,6 +224,10 @@ class Cluster(cluster.Cluster):
         has_it = sim_node.state is not None and sim_node.loaded == sim_node.state.disk.wanted.decided.identity
         if has_it and answer.verdict is Verdict.OK and answer.id in self.checker.adoptions:
             self.checker.loaded.add(answer.id)
+        if answer.id in self.losses and self.database is not None:
+            self.database.loss_accepted |= answer.verdict is Verdict.OK
+            super().answer(sim_node, answer)
+            return
         self.checker.answered(answer)
         super().answer(sim_node, answer)
 
@@ -301,7 +312,9 @@ def through(advertised: AdvertisedState) -> AdvertisedState:
     """Return what arrives of an advertised state when two nodes use protocol version 2."""
     identity, _digest, _votes, staged, proposal = to_release_0_1(advertised)
     decided, accepted, proposed = from_release_0_1(identity, staged, proposal)
-    return advertised._replace(decided=decided, loaded=None, staged=accepted, proposal=proposed, former=FormerHolders())
+    return advertised._replace(
+        decided=decided, loaded=None, staged=accepted, proposal=proposed, former=FormerHolders(), replica=NO_STATUS
+    )
 
 
 def restored(settings: Settings, former: Settings) -> Settings | None:

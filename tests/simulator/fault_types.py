@@ -81,6 +81,11 @@ class Kind(Enum):
     AGENT = "agent"
     ON = "on"
     SHUTDOWN = "shutdown"
+    LAG = "lag"
+    POSITION_FAILS = "position-fails"
+    POSITION_SLOW = "position-slow"
+    DATA_LOST = "data-lost"
+    DATA_TERM = "data-term"
 
 
 class Fault(NamedTuple):

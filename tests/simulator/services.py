@@ -109,7 +109,13 @@ class Services(services.Services):
             self.runs += 1
             self.mounted = self.shared_disk
             super().run_service()
+            if self.sim_node.cluster.database is not None:
+                self.sim_node.cluster.database.open(self.sim_node)
             self.sim_node.cluster.checker.service_runs(self.sim_node)
+
+    def read_position(self, term: int) -> None:
+        assert self.sim_node.cluster.database is not None
+        self.sim_node.cluster.database.read_position(self.sim_node, term)
 
     def kill_slowly(self) -> None:
         """End every attempt to start the service now, and the service itself when the step's time is over."""

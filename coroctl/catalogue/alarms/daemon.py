@@ -10,6 +10,10 @@ from coroctl.catalogue.alarms.row import AlarmRow as Row
 NOT_ENDED = "check whether systemd or a process hangs; if it persists, reset the node, and another one takes over"
 STILL_MOUNTED = "end the processes that still use the file system (fuser -vm MOUNTPOINT)"
 UNREACHABLE = "check the master's firewall and routes; if the nodes are not meant to reach it, set service_probe: off"
+MISSING_DATA = (
+    "bring those nodes back, fix replica_position there, or let the one with the newest data be master;"
+    " if a node's data is gone for good: coroctl accept-data-loss NODE"
+)
 _STAYS = "the alarm ends when the node serves again, or when you restart its corolistener"
 _DISK = "check whether the file system of /var/lib/corolistener is full, read-only or damaged"
 _CONFIRM = "if that node is certainly powered off: coroctl confirm-dead NODE"
@@ -41,6 +45,7 @@ ROWS = (
         f"check journalctl -u corolistener and the journal of the service's unit; {_STAYS}"),
     Row("corolistener.takeover", CRITICAL, "the failover waits until a former master has stopped[: {nodes:nodes}]",
         _CONFIRM),
+    Row("corolistener.positions", CRITICAL, "the failover waits for the data of {nodes:nodes}", MISSING_DATA),
     Row("corolistener.service", CRITICAL, "the service has stopped or does not respond[: {detail}]",
         f"check the failed unit's journal, and run the service_check by hand if there is one; {_STAYS}"),
     Row("corolistener.not-ended", CRITICAL, "the service was killed, but its stop is not confirmed[: {detail}]",
@@ -55,6 +60,14 @@ ROWS = (
     Row("failover.bad-unit", LAST_SPARE, "the service cannot run here[: {detail}]",
         "install or fix the unit, then systemctl daemon-reload; coroctl conf lint checks it"),
     Row("failover.still-mounted", LAST_SPARE, "the service's disk is not released[: {detail}]", STILL_MOUNTED),
+    Row("failover.replica-not-following", LAST_SPARE, "the replica does not follow the master[: {detail}]",
+        "check the journal of the standby service, and run the replica_position program with the argument status"),
+    Row("failover.replica-no-copy", LAST_SPARE, "the node has no usable copy of the data[: {detail}]",
+        "the alarm ends when the rewind or copy is done; if none is running, check the journal of the standby service"),
+    Row("failover.replica-position", LAST_SPARE, "the position of the replica is unknown[: {detail}]",
+        "fix the replica_position program or the database on that node; corolistener keeps trying"),
+    Row("failover.replica-environment", LAST_SPARE, "replication.env cannot be written[: {detail}]",
+        "check whether /run is full; without that file the node can neither serve nor follow a new master"),
     Row("guard.unguarded", LAST_SPARE, "the service can outlive its lease[: {detail}]",
         "change that on every node; until then the service can run on two nodes at once"),
     Row("guard.starts-at-boot", LAST_SPARE, "the service can start without a lease[: {detail}]",

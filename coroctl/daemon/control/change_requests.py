@@ -9,13 +9,14 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from coroctl.changes import KEEP_THE_FILE
 from coroctl.control.preflight import PreflightResult, Seen
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.control.protocol import Refused
 from coroctl.daemon.event_log.entries import Level, Value
 from coroctl.daemon.peers.change_author import ChangeAuthor
 from coroctl.decision.events import Asked
-from coroctl.decision.operator_requests import ABOUT_VMS, Answer, ChangeKind, Edit, Request, Verdict
+from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
 from coroctl.preflight.inputs import Draft, Fit, LookedUp, Lookup, Plan
 from coroctl.preflight.preflight import makes_master, refusal, run_checks
 
@@ -117,7 +118,7 @@ class ChangeRequests:
         draft, fit, vm = Draft(), Fit("", "not asked"), Lookup()
         if edit.verb is ChangeKind.VM_ADOPT:
             vm = await daemon.vms.find(edit.node, edit.text)
-        elif edit.verb not in ABOUT_VMS:
+        elif edit.verb not in KEEP_THE_FILE:
             draft = await daemon.draft(edit._replace(request="asked"), wanted)
             if makes_master(self._state(), daemon.clock(), self._plan(edit, draft)):
                 fit = await daemon.fit(edit.node)

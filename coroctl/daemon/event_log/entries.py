@@ -132,9 +132,10 @@ def _level(action: Log) -> Level:
             | LogEvent.CONFIGURATION
             | LogEvent.COMMITTED
             | LogEvent.VOTES
+            | LogEvent.NEWEST_DATA
         ):
             return Level.NOTICE
-        case LogEvent.CLAIM_FAILED | LogEvent.STEP_FAILED | LogEvent.WITHDRAWN:
+        case LogEvent.CLAIM_FAILED | LogEvent.STEP_FAILED | LogEvent.WITHDRAWN | LogEvent.DATA_ABANDONED:
             return Level.WARNING
         case LogEvent.SUSPENDED:
             return Level.NOTICE if action.detail is Reason.SUSPENDED else Level.WARNING

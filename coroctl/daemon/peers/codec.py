@@ -124,6 +124,19 @@ class Sparse(Generic[T]):
         return self._codec.read(data, at) if another else (self._mostly, at)
 
 
+class Absent(Generic[T]):
+    """A field that an older protocol version lacks: nothing is written, and it is read as `default`."""
+
+    def __init__(self, default: T) -> None:
+        self._default = default
+
+    def write(self, value: T) -> bytes:  # noqa: ARG002
+        return b""
+
+    def read(self, data: bytes, at: int) -> tuple[T, int]:  # noqa: ARG002
+        return self._default, at
+
+
 class Recurring(Generic[T]):
     """A value that mostly equals the one written before, or one that was read lately.
 

@@ -23,6 +23,7 @@ from coroctl.daemon.peers.wire_format import (
     ALARMS_MAX,
     ANSWER,
     FOR_PEOPLE,
+    FOR_PEOPLE_3,
     NAME_MAX,
     REQUEST,
     ForPeople,
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
     from coroctl.decision.lease_types import Heartbeat
     from coroctl.decision.operator_requests import Answer, Request
     from coroctl.model import NodeId
+    from coroctl.status.replica_report import ReplicaReport
 
 STRANGERS_US = 20_000
 """Minimum microseconds between two answers to nodes that are not listed here."""
@@ -78,6 +80,8 @@ class Transport:
         self._own_alarms: tuple[tuple[str, str], ...] = ()
         self.alarms: dict[NodeId, tuple[tuple[str, str], ...]] = {}
         """The alarms that other nodes have reported. This dict is never changed, only replaced."""
+        self.replicas: dict[NodeId, ReplicaReport] = {}
+        """What each node has last reported about its copy of the service's data. This node's entry is sent."""
         self.skew_ms: dict[NodeId, int] = {}
         """By how many milliseconds each node's wall clock was ahead of ours when the node was last heard.
 
@@ -118,7 +122,7 @@ class Transport:
         self._spoken = heartbeat
         nodes = [node for node in self._targets if node not in left_out]
         others = [] if whole is None else [node for node in nodes if node not in whole]
-        for_people = ForPeople(self._own_alarms, self._reachability.lately(now_us()))
+        for_people = ForPeople(self._own_alarms, self._reachability.lately(now_us()), self.replicas.get(self._local))
         everybody = [node for node in nodes if node not in others]
         self._send(everybody, Type.HEARTBEAT, partial(stamped, heartbeat, for_people))
         for node in others:
@@ -229,6 +233,10 @@ class Transport:
         self.skew_ms[sender] = wall_ms - _wall_ms()
         self.key_fingerprints[sender] = opened.key_id.hex()
         self._reachability.take(sender, for_people.hears, now_us())
+        if for_people.replica is not None:
+            self.replicas[sender] = for_people.replica
+        else:
+            self.replicas.pop(sender, None)
         if for_people.alarms != self.alarms.get(sender, ()):
             self.alarms = {**self.alarms, sender: for_people.alarms}
 
@@ -257,7 +265,7 @@ def _decoded(opened: Opened) -> tuple[Event, tuple[int, ForPeople] | None]:
             if len(opened.body) < _WALL.size:
                 raise WireError("wall clock", "there is none")
             if opened.version > OLDEST:
-                for_people, at = FOR_PEOPLE.read(opened.body, _WALL.size)
+                for_people, at = (FOR_PEOPLE_3 if opened.version == 3 else FOR_PEOPLE).read(opened.body, _WALL.size)
             else:
                 for_people, at = ForPeople(hears=None), _WALL.size
             heartbeat = decode_heartbeat(opened.body[at:], opened.version)
@@ -275,7 +283,7 @@ def _decoded(opened: Opened) -> tuple[Event, tuple[int, ForPeople] | None]:
 
 def stamped(heartbeat: Heartbeat, for_people: ForPeople, version: int) -> bytes:
     """Return the body of a heartbeat's datagram: wall clock, information for people, and heartbeat."""
-    header = FOR_PEOPLE.write(for_people) if version > OLDEST else b""
+    header = (FOR_PEOPLE_3 if version == 3 else FOR_PEOPLE).write(for_people) if version > OLDEST else b""
     return _WALL.pack(_wall_ms()) + header + encode_heartbeat(heartbeat, version)
 
 

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 VERSION = 4
 """The newest protocol version that this daemon understands. Since 3, heartbeats name the decided configuration.
-Since 4, they can have more reasons."""
+Since 4, they have more reasons, and the positions of replicas."""
 OLDEST = 2
 """The oldest protocol version that this daemon uses: that of release 0.1, whose datagrams name no newest version."""
 

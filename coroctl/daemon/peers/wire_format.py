@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from coroctl.daemon.peers.codec import (
     FLAG,
+    Absent,
     Choice,
     Codec,
     Digest,
@@ -43,8 +44,10 @@ from coroctl.decision.lease_types import (
 )
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
 from coroctl.decision.release_0_1 import FormerProposal, FormerStaged, from_release_0_1, to_release_0_1
+from coroctl.decision.replicas.types import NO_STATUS, DataPosition, Reading, ReplicaStatus
 from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Seen, VmStatus, Wait, WaitsFor
 from coroctl.model import NodeId
+from coroctl.status.replica_report import ReplicaHealth, ReplicaReport
 
 NODES_MAX = 1024
 LISTS_MAX = 64
@@ -199,31 +202,41 @@ COMMON: dict[str, Codec[Any]] = {
     "handed_to": ANYBODY,
 }
 """The fields with which AdvertisedState begins in every protocol version."""
-ADVERTISED_STATE = Record(
-    AdvertisedState,
-    **COMMON,
-    identity=IDENTITY,
-    decided=ENTRY,
-    loaded=optional(ENTRY),
-    serving=FLAG,
-    stopping=FLAG,
-    staged=optional(ENTRY),
-    proposal=optional(PROPOSAL),
-    vm_status=VM_STATUS,
-    former=FORMER,
+SINCE_3: dict[str, Codec[Any]] = {
+    "identity": IDENTITY,
+    "decided": ENTRY,
+    "loaded": optional(ENTRY),
+    "serving": FLAG,
+    "stopping": FLAG,
+    "staged": optional(ENTRY),
+    "proposal": optional(PROPOSAL),
+    "vm_status": VM_STATUS,
+    "former": FORMER,
+}
+DATA_POSITION = optional(Numbers(DataPosition, data_term=COUNT, offset=COUNT))
+REPLICA_STATUS = Record(
+    ReplicaStatus,
+    asks=FLAG,
+    confirmed=FLAG,
+    waits_for=Several(NODE, NODES_MAX),
+    reading=optional(Record(Reading, term=COUNT, position=DATA_POSITION)),
+    able=FLAG,
+    caught_up=COUNT,
 )
 
 
 class CurrentFormat:
     """Codec for AdvertisedState in this release's format. If `staged` equals `decided`, a flag stands for it."""
 
+    _codec = Record(AdvertisedState, **COMMON, **SINCE_3, replica=Sparse(REPLICA_STATUS, NO_STATUS))
+
     def write(self, value: AdvertisedState) -> bytes:
         decided = value.staged == value.decided
-        return FLAG.write(decided) + ADVERTISED_STATE.write(value._replace(staged=None) if decided else value)
+        return FLAG.write(decided) + self._codec.write(value._replace(staged=None) if decided else value)
 
     def read(self, data: bytes, at: int) -> tuple[AdvertisedState, int]:
         decided, at = FLAG.read(data, at)
-        value, at = ADVERTISED_STATE.read(data, at)
+        value, at = self._codec.read(data, at)
         if value.staged is not None and (decided or value.staged == value.decided):
             raise WireError("staged", "it is written twice")
         return value._replace(staged=value.decided) if decided else value, at
@@ -237,6 +250,8 @@ def known_to_3(value: AdvertisedState) -> AdvertisedState:
 class Format3(CurrentFormat):
     """Codec for AdvertisedState in protocol version 3."""
 
+    _codec = Record(AdvertisedState, **COMMON, **SINCE_3, replica=Absent(NO_STATUS))
+
     def write(self, value: AdvertisedState) -> bytes:
         return super().write(known_to_3(value))
 
@@ -245,15 +260,21 @@ ALARMS: Several[tuple[str, str]] = Several(Record(tuple, code=Text(NAME_MAX), de
 
 
 class ForPeople(NamedTuple):
-    """Information for people that precedes each heartbeat since protocol version 3. No decision depends on it."""
+    """Information for people that precedes each heartbeat since protocol version 3. Safety never depends on it."""
 
     alarms: tuple[tuple[str, str], ...] = ()
     """Codes and details of what is wrong on the sender's node."""
     hears: tuple[NodeId, ...] | None = ()
     """The nodes that the sender has heard within the last second; None if the sender does not report them."""
+    replica: ReplicaReport | None = None
+    """Since protocol version 4. A standby measures its lag by the master's report; that can only delay a switchover."""
 
 
-FOR_PEOPLE = Recurring(Record(ForPeople, alarms=ALARMS, hears=NODES))
+REPLICA_REPORT = Record(
+    ReplicaReport, term=COUNT, health=Choice(*ReplicaHealth), position=DATA_POSITION, lag_bytes=optional(COUNT)
+)
+FOR_PEOPLE = Recurring(Record(ForPeople, alarms=ALARMS, hears=NODES, replica=optional(REPLICA_REPORT)))
+FOR_PEOPLE_3 = Recurring(Record(ForPeople, alarms=ALARMS, hears=NODES, replica=Absent(None)))
 
 
 class FormerFormat:
@@ -293,7 +314,7 @@ class FormerFormat:
         *common, identity, _digest, _votes, serving, stopping, staged, proposal, stock = row
         decided, accepted, proposed = from_release_0_1(identity, staged, proposal)
         return AdvertisedState._make(
-            (*common, identity, decided, None, serving, stopping, accepted, proposed, stock, FormerHolders())
+            (*common, identity, decided, None, serving, stopping, accepted, proposed, stock, FormerHolders(), NO_STATUS)
         ), at
 
 

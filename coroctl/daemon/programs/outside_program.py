@@ -44,6 +44,7 @@ async def run(
     description: str,
     *,
     unit: str = "",
+    arguments: tuple[str, ...] = (),
     given: bytes = b"",
     environment: Mapping[str, str] = {},
     quiet: bool = False,
@@ -60,7 +61,7 @@ async def run(
             file = (f"/proc/{os.getpid()}/fd/{exchange.fileno()}", run_program.inode_of(exchange.fileno()))
             command = (
                 *(_outside(timeout_s, description, unit, environment, quiet=quiet) if systemd else ()),
-                *(sys.executable, "-IS", run_program.__file__, str(timeout_s), str(program), *file),
+                *(sys.executable, "-IS", run_program.__file__, str(timeout_s), str(program), *file, *arguments),
             )
             complaints = await _to_its_end(command, environment, timeout_s + BEYOND_S)
             output = exchange.read()

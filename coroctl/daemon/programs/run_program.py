@@ -1,4 +1,4 @@
-"""Runs one fence agent or hook to its end: `python -IS run_program.py TIMEOUT_S PROGRAM FILE INODE`.
+"""Runs one outside program to its end: `python -IS run_program.py TIMEOUT_S PROGRAM FILE INODE [ARGUMENT...]`.
 
 Standard library only, and nothing of coroctl: systemd starts this script, outside the daemon's sandbox. FILE is a
 descriptor of the caller, below /proc, and holds the program's input. The script appends one line of JSON to it: `code`,
@@ -20,7 +20,7 @@ import sys
 TEXT_MAX = 2000
 
 
-def main(timeout_s: float, agent: str, file: str = "", inode: str = "") -> None:
+def main(timeout_s: float, agent: str, file: str = "", inode: str = "", *arguments: str) -> None:
     """Run the program, unless the caller has given up: its descriptor is closed then, or leads to another file."""
     if not file:
         sys.stdout.buffer.write(_run(timeout_s, agent, sys.stdin.buffer.read()))
@@ -32,7 +32,7 @@ def main(timeout_s: float, agent: str, file: str = "", inode: str = "") -> None:
     if inode_of(found) != inode:
         sys.exit(f"{agent} is not run: its caller no longer waits")
     with open(f"/proc/self/fd/{found}", "r+b") as exchange:  # noqa: PTH123 - pathlib costs each call 4 ms
-        exchange.write(_run(timeout_s, agent, exchange.read()))
+        exchange.write(_run(timeout_s, agent, exchange.read(), arguments))
 
 
 def inode_of(descriptor: int) -> str:
@@ -40,10 +40,10 @@ def inode_of(descriptor: int) -> str:
     return f"{status.st_dev}:{status.st_ino}"
 
 
-def _run(timeout_s: float, agent: str, given: bytes) -> bytes:
+def _run(timeout_s: float, agent: str, given: bytes, arguments: tuple[str, ...] = ()) -> bytes:
     try:
         process = subprocess.Popen(
-            [agent],
+            [agent, *arguments],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -69,4 +69,4 @@ def _report(code: int | None, text: str, *, begun: bool = True) -> bytes:
 
 
 if __name__ == "__main__":
-    main(float(sys.argv[1]), *sys.argv[2:5])
+    main(float(sys.argv[1]), *sys.argv[2:])

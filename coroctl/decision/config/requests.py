@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.changes import KEEP_THE_FILE
 from coroctl.decision.actions import ForwardToVms, Relay, Reply
 from coroctl.decision.config import rollout
 from coroctl.decision.lease import former_holders
@@ -15,6 +16,7 @@ from coroctl.decision.lease.eligibility import removed
 from coroctl.decision.lease.holder import holds
 from coroctl.decision.lease_types import LeaseState
 from coroctl.decision.operator_requests import ABOUT_VMS, Answer, ChangeKind, Request, Verdict
+from coroctl.decision.replicas import comparison
 from coroctl.decision.settings import SECOND
 
 if TYPE_CHECKING:
@@ -120,6 +122,9 @@ def handle(ctx: StepContext, request: Request) -> None:
         ctx.do(ForwardToVms(request))
     elif why:
         answer(ctx, request.origin, Answer(request.id, Verdict.REFUSED, why))
+    elif request.edit.verb is ChangeKind.ACCEPT_DATA_LOSS:
+        why = comparison.abandon(ctx, request.edit.node)
+        answer(ctx, request.origin, Answer(request.id, Verdict.REFUSED if why else Verdict.OK, why))
     else:
         edit = request.edit._replace(request=request.id)
         if edit.verb is ChangeKind.PROMOTE:
@@ -132,7 +137,7 @@ def objection(ctx: StepContext, request: Request) -> str:
     settings, lease_id = ctx.files.settings, ctx.claim.lease_id
     if lease_id is None or request.term != lease_id.term:
         return f"{MOVED_ON}: the term is another one"
-    if request.edit.verb in ABOUT_VMS:
+    if request.edit.verb in KEEP_THE_FILE:
         return ""
     if settings.read_only:
         return READ_ONLY

@@ -12,6 +12,7 @@ from coroctl.decision.lease import peers, quorum_return
 from coroctl.decision.lease.cleanup import begin
 from coroctl.decision.lease_types import CLAIMS, Eligibility, LeaseState, Reason, eligibility_of
 from coroctl.decision.log import log
+from coroctl.decision.replicas import own_copy
 from coroctl.decision.settings import SECOND
 from coroctl.model import Role
 
@@ -105,6 +106,7 @@ LEASE_CHECKS: Checks = (
 ADDRESS_CHECKS: Checks = (
     (Reason.SUSPENDED, suspended_by_operator),
     (Reason.PRIO_ZERO, without_priority),
+    (Reason.NO_REPLICATION, own_copy.is_missing),
     (Reason.UPLINK, lambda ctx: not ctx.environment.carrier),
     (Reason.PING, lambda ctx: not ctx.environment.ping),
     (Reason.NO_GUARD, lacks_guard),
@@ -113,6 +115,8 @@ ADDRESS_CHECKS: Checks = (
     # A master may stay in spite of these two, so they must not hide a reason that demotes it.
     (Reason.CHECK_FAILED, lambda ctx: ctx.environment.check is Reason.CHECK_FAILED),
     (Reason.NOT_SELECTED, lambda ctx: ctx.environment.check is Reason.NOT_SELECTED),
+    (Reason.NO_POSITION, lambda ctx: ctx.replica.failed_at > 0),
+    (Reason.BEHIND, own_copy.is_behind),  # It must not hide a reason that newer data would not end.
     (Reason.NO_SYSTEMD, lacks_systemd),  # The last one: it must not hide a reason that allows less.
 )
 """What bars only the address (lease_types.ONLY_COORDINATOR). Judged separately, since it binds a holder in any case."""

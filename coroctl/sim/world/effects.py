@@ -43,6 +43,8 @@ def perform(sim_node: SimNode, action: AnyAction) -> None:  # noqa: C901  (one l
             dead_man.commit(sim_node, action)
         case RunStep():
             begin_step(sim_node, action)
+        case actions.ReadPosition(term):
+            sim_node.services.read_position(term)
         case actions.EditFile():
             cluster.edit(sim_node, action)
         case actions.FetchFile():

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import RunStep, Step
-from coroctl.decision.events import Done, Failed, FileStaged, Stored
+from coroctl.decision.events import Done, Failed, FileStaged, PositionRead, Stored
 from coroctl.decision.lease_types import Entry, PersistentState
 from coroctl.sim.clock import MS
 
@@ -133,6 +133,10 @@ class Services:
             case _:
                 pass
         sim_node.cluster.address_changed(sim_node)
+
+    def read_position(self, term: int) -> None:
+        """Report that the service has no data. Only tests have a database."""
+        self.sim_node.later(0, PositionRead(term, None))
 
     def pause(self, *, on: bool) -> None:
         if on != self.paused:

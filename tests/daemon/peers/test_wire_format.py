@@ -37,8 +37,10 @@ from coroctl.decision.lease_types import (
     eligibility_of,
 )
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
+from coroctl.decision.replicas.types import DataPosition, Reading, ReplicaStatus
 from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Report, Seen, VmStatus, Wait, WaitsFor
 from coroctl.model import NodeId
+from coroctl.status.replica_report import ReplicaHealth, ReplicaReport
 from tests.examples import examples
 
 if TYPE_CHECKING:
@@ -84,6 +86,12 @@ stocks = st.builds(
     st.lists(st.builds(Wait, nodes, st.sampled_from(WaitsFor), counts, short), max_size=3).map(tuple),
     st.just(()),
 )
+readings = st.builds(Reading, counts, st.none() | st.builds(DataPosition, counts, counts))
+replicas = st.builds(
+    ReplicaStatus,
+    *(st.booleans(), st.booleans(), st.lists(nodes, max_size=3).map(tuple)),
+    *(st.none() | readings, st.booleans(), counts),
+)
 all_news = st.builds(
     AdvertisedState,
     lease_state=st.sampled_from(LeaseState),
@@ -107,6 +115,7 @@ all_news = st.builds(
     proposal=st.none() | st.builds(Proposal, entries, nodes),
     vm_status=st.just(EMPTY) | stocks,
     former=st.builds(FormerHolders, counts, st.lists(tenures, max_size=3).map(tuple)),
+    replica=st.just(ReplicaStatus()) | replicas,
 )
 decided = all_news.map(lambda one: one._replace(staged=one.decided))
 heartbeats = st.builds(Heartbeat, nodes, counts, counts, marks, marks, all_news | decided)
@@ -210,6 +219,19 @@ def test_protocol_3_gets_a_reason_that_it_knows_and_that_bars_the_same(reason: R
     found = decode_heartbeat(encode_heartbeat(heartbeat(3, reason=reason), 3), 3).advertised.reason
     assert found is (reason if reason in known_to_3 else Reason.PROMOTION_FAILED)
     assert eligibility_of(found) is eligibility_of(reason)
+
+
+def test_protocol_3_carries_nothing_about_replicas() -> None:
+    asking = heartbeat(3, replica=ReplicaStatus(asks=True, reading=Reading(9, DataPosition(8, 4096))))
+    assert encode_heartbeat(asking, 3) == encode_heartbeat(heartbeat(3), 4)[:-1]
+    assert decode_heartbeat(encode_heartbeat(asking, 3), 3) == heartbeat(3)
+    report = ReplicaReport(9, ReplicaHealth.FOLLOWING, DataPosition(9, 1), 0)
+    for_people = wire_format.ForPeople((("STORE", "full"),), (NodeId(2),), report)
+    assert decode(wire_format.FOR_PEOPLE, wire_format.FOR_PEOPLE.write(for_people)) == for_people
+    assert (
+        wire_format.FOR_PEOPLE_3.write(for_people)
+        == wire_format.FOR_PEOPLE.write(for_people._replace(replica=None))[:-1]
+    )
 
 
 def test_a_node_of_release_0_1_is_understood() -> None:

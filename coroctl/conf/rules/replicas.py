@@ -1,0 +1,40 @@
+"""Check `replica_position` and `replica_sync` against the nodes that have `replication: on`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from coroctl.conf.escape import quoted
+from coroctl.conf.lint_input import Remark, Subject, error, rule, warning
+
+POSITION, SYNC = "corolistener.replica_position", "corolistener.replica_sync"
+
+
+@rule("replica-position")
+def _position(subject: Subject) -> Iterator[Remark]:
+    """Report settings with which no node could serve, or which the operator would wrongly rely on."""
+    listener = subject.cluster.listener
+    if not listener.replica_position:
+        if subject.get(SYNC) is not None:
+            yield warning(subject.line(SYNC), "replica_sync has no effect without replica_position")
+        return
+    line, replicas = subject.line(POSITION), [node for node in subject.cluster.nodes if node.replication]
+    if not listener.service:
+        yield error(line, "replica_position needs a service", "service: the units that run the primary")
+    if not any(node.prio != 0 for node in replicas):
+        yield error(line, "no node that may be master has a copy of the data", "replication: on in the nodelist")
+        return
+    for node in replicas:
+        if node.prio == 0:
+            name = quoted(node.name or node.address)
+            yield warning(line, f"node {name} has a copy and prio 0: while its copy is the newest, no node may serve")
+
+
+@rule("replica-sync")
+def _sync(subject: Subject) -> Iterator[Remark]:
+    """Report more synchronous standbys than there are: no commit could be acknowledged."""
+    listener = subject.cluster.listener
+    standbys = sum(node.replication for node in subject.cluster.nodes) - 1
+    if listener.replica_position and 0 <= standbys < listener.replica_sync:
+        message = f"replica_sync {listener.replica_sync} needs {listener.replica_sync + 1} nodes with replication: on"
+        yield error(subject.line(SYNC) or subject.line(POSITION), message, f"replica_sync: {standbys}")

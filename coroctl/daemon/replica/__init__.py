@@ -1,0 +1,1 @@
+"""Runs the program of `replica_position`, and publishes the confirmed master for the service's units."""

@@ -1,0 +1,62 @@
+"""Writes replication.env, from which the service and the standby service learn who is master (docs/replication.md)."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from pathlib import Path
+
+    from coroctl.conf.cluster import Cluster, NodeConf
+    from coroctl.decision.replicas.types import ConfirmedMaster
+    from coroctl.model import NodeId
+
+
+def variables(cluster: Cluster, node: NodeId, master: ConfirmedMaster | None) -> dict[str, str]:
+    """Return the variables of the file. A master that the loaded configuration does not list counts as none."""
+    rows = {one.nodeid: one for one in cluster.nodes if one.nodeid is not None}
+    replicas = [one for one in rows.values() if one.replication]
+    values = {
+        "NODE": _name(rows[node]) if node in rows else "",
+        "NODEID": str(node),
+        "REPLICAS": " ".join(map(_name, replicas)),
+        "REPLICA_IDS": " ".join(str(one.nodeid) for one in replicas),
+        "REPLICA_ADDRESSES": " ".join(one.address for one in replicas),
+        "REPLICA_SYNC": str(cluster.listener.replica_sync),
+        **dict.fromkeys(("MASTER", "MASTER_ID", "MASTER_ADDRESS", "MASTER_STATE", "TERM"), ""),
+    }
+    if master is not None and master.node in rows:
+        values |= {
+            "MASTER": _name(rows[master.node]),
+            "MASTER_ID": str(master.node),
+            "MASTER_ADDRESS": rows[master.node].address,
+            "MASTER_STATE": "serving" if master.serving else "starting",
+            "TERM": str(master.term),
+        }
+    return {f"COROLISTENER_{name}": value for name, value in values.items()}
+
+
+def _name(row: NodeConf) -> str:
+    return row.name or row.address
+
+
+def publish(path: Path, values: Mapping[str, str]) -> None:
+    """Replace the file; without values, remove it. On OSError it is removed, too: it must not name a former master."""
+    if not values:
+        path.unlink(missing_ok=True)
+        return
+    beside = path.with_name(f"{path.name}.new")
+    try:
+        beside.write_text("".join(f"{name}={_quoted(value)}\n" for name, value in values.items()), errors="replace")
+        beside.chmod(0o644)
+        beside.replace(path)
+    except OSError:
+        path.unlink(missing_ok=True)
+        raise
+
+
+def _quoted(value: str) -> str:
+    """Quote a value so that systemd and a shell read the same text."""
+    return '"' + re.sub(r'(["\\$`])', r"\\\1", value) + '"'

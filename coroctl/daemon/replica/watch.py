@@ -1,0 +1,152 @@
+"""Connects the core with this node's copy of the service's data: positions at elections, and the lag in between."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from coroctl.daemon.clock import now_us
+from coroctl.daemon.event_log.entries import Level
+from coroctl.daemon.replica import environment, program
+from coroctl.decision.events import CaughtUp, PositionFailed, PositionRead
+from coroctl.status.replica_report import ReplicaHealth, ReplicaReport, lag_of
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from pathlib import Path
+
+    from coroctl.conf.cluster import Cluster
+    from coroctl.daemon.worker_thread import Tasks
+    from coroctl.decision.events import Event
+    from coroctl.decision.replicas.types import ConfirmedMaster
+    from coroctl.model import NodeId
+
+EVERY_S = 3.0
+SOON_S = 1.0
+"""The pause before the next `status` while a replica attaches to a new master."""
+ALARM_US = 15_000_000
+
+
+class ReplicaWatch:
+    def __init__(
+        self,
+        node: NodeId,
+        path: Path,
+        tasks: Tasks,
+        post_event: Callable[[Event], None],
+        note: Callable[..., None],
+        reports: Callable[[], dict[NodeId, ReplicaReport]],
+    ) -> None:
+        """`reports` returns all nodes' reports. Heartbeats send this node's entry, and fill in the others."""
+        self._node, self._path, self._tasks = node, path, tasks
+        self._post_event, self._note, self._reports = post_event, note, reports
+        self._cluster: Cluster | None = None
+        self._master: ConfirmedMaster | None = None
+        self._variables: dict[str, str] | None = None
+        self._changed = asyncio.Event()
+        self._watching = False
+        self._caught_up = 0
+        self._trouble_since = 0
+        self._status_trouble = self._position_trouble = self._file_trouble = ""
+        self._report: ReplicaReport | None = None
+
+    def follow(self, cluster: Cluster, master: ConfirmedMaster | None) -> None:
+        """Take in the loaded configuration and the confirmed master. Call it after every whole step of the core."""
+        if cluster is self._cluster and master == self._master and not self._file_trouble:
+            return
+        if master != self._master:
+            self._changed.set()
+        self._cluster, self._master = cluster, master
+        self._publish(environment.variables(cluster, self._node, master) if self._program() else {})
+        if master is not None or not self._program():
+            self._position_trouble = ""
+        if not self._is_watched():
+            self._set_report(None)
+        elif not self._watching:
+            self._watching = True
+            self._tasks.begin(self._watch())
+
+    def read_position(self, term: int) -> None:
+        self._tasks.begin(self._read_position(term))
+
+    def warnings(self) -> Iterator[tuple[str, str]]:
+        """Yield the code and the detail of each warning."""
+        if self._position_trouble:
+            yield "REPLICA_POSITION", self._position_trouble
+        if self._file_trouble:
+            yield "REPLICA_ENVIRONMENT", self._file_trouble
+        if self._report is not None and self._trouble_since and now_us() >= self._trouble_since + ALARM_US:
+            no_copy = self._report.health is ReplicaHealth.NO_COPY
+            yield "REPLICA_NO_COPY" if no_copy else "REPLICA_NOT_FOLLOWING", self._status_trouble
+
+    def _program(self) -> str:
+        return (self._cluster.listener.replica_position or "") if self._cluster is not None else ""
+
+    def _is_watched(self) -> bool:
+        """Return True if this node has a copy, and there is a master that serves."""
+        if self._cluster is None or self._master is None or not self._master.serving or not self._program():
+            return False
+        return any(one.nodeid == self._node and one.replication for one in self._cluster.nodes)
+
+    def _publish(self, variables: dict[str, str]) -> None:
+        if variables == self._variables and not self._file_trouble:
+            return
+        self._variables = variables
+        try:
+            environment.publish(self._path, variables)
+        except OSError as error:
+            self._file_trouble = f"{self._path}: {error.strerror}"
+        else:
+            self._file_trouble = ""
+
+    async def _read_position(self, term: int) -> None:
+        assert self._cluster is not None
+        timeout_s = self._cluster.listener.service_start_s
+        result = await program.position(self._program(), term, timeout_s, self._variables or {})
+        trouble = "" if result.no_copy else result.why
+        if trouble and trouble != self._position_trouble:
+            self._note(Level.WARNING, "position-failed", why=trouble)
+        self._position_trouble = trouble
+        self._post_event(PositionFailed() if trouble else PositionRead(term, result.position))
+
+    async def _watch(self) -> None:
+        while self._is_watched():
+            self._changed.clear()
+            await self._check()
+            attaching = not self._caught_up and now_us() < self._trouble_since + ALARM_US
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._changed.wait(), SOON_S if attaching else EVERY_S)
+        self._watching = False
+
+    async def _check(self) -> None:
+        """Call `status` once. The master's position is taken before, so that later writes do not count as lag."""
+        master = self._master
+        assert master is not None
+        theirs = self._reports().get(master.node)
+        result = await program.status(self._program(), self._variables or {})
+        if master != self._master or not self._is_watched():
+            return
+        self._status_trouble = result.why
+        if result.position is None:
+            health = ReplicaHealth.NO_COPY if result.no_copy else ReplicaHealth.NOT_FOLLOWING
+            self._set_report(ReplicaReport(master.term, health))
+        elif master.node == self._node:
+            self._set_report(ReplicaReport(master.term, ReplicaHealth.PRIMARY, result.position, 0))
+        else:
+            known = theirs.position if theirs is not None and theirs.term == master.term else None
+            lag = None if known is None else lag_of(result.position, known)
+            self._set_report(ReplicaReport(master.term, ReplicaHealth.FOLLOWING, result.position, lag))
+
+    def _set_report(self, report: ReplicaReport | None) -> None:
+        self._report = report
+        if report is None:
+            self._reports().pop(self._node, None)
+        else:
+            self._reports()[self._node] = report
+        troubled = report is not None and report.position is None
+        self._trouble_since = (self._trouble_since or now_us()) if troubled else 0
+        caught_up = report.term if report is not None and report.lag_bytes == 0 else 0
+        if caught_up != self._caught_up:
+            self._caught_up = caught_up
+            self._post_event(CaughtUp(caught_up))

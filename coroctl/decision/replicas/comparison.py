@@ -1,0 +1,140 @@
+"""Decide as a holder whether its copy of the data has every acknowledged commit (R3), and whom it waits for.
+
+A commit is on k + 1 of N copies, so any N - k copies include one that has it. If none of these is ahead of the holder,
+the holder has it, too. docs/replication.md has the whole argument.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.decision.actions import Alarm, LogEvent
+from coroctl.decision.lease_types import Reason
+from coroctl.decision.log import alarm, log, over
+from coroctl.decision.replicas.own_copy import STILL_ABLE, is_ahead
+from coroctl.decision.settings import SECOND
+
+if TYPE_CHECKING:
+    from coroctl.decision.replicas.types import DataPosition
+    from coroctl.decision.state import StepContext
+    from coroctl.model import NodeId
+
+    Positions = dict[NodeId, DataPosition | None]
+
+PATIENCE_US = 5 * SECOND
+"""How long a holder waits for a position that it would like to have (R5), and for the cluster's file (R8)."""
+ALARM_US = 3 * SECOND
+
+
+def own_term(ctx: StepContext) -> int:
+    assert ctx.claim.lease_id is not None
+    return ctx.claim.lease_id.term
+
+
+def positions(ctx: StepContext) -> Positions:
+    """Return the answers to this holder's question, its own included (R1)."""
+    readings = {node: advertised.replica.reading for node, advertised in ctx.heard.items()}
+    readings[ctx.instance.node] = ctx.replica.reading
+    return {
+        node: reading.position
+        for node in ctx.files.settings.replicas
+        if (reading := readings.get(node)) is not None and reading.term == own_term(ctx)
+    }
+
+
+def review(ctx: StepContext) -> None:
+    """As a holder that has not begun its promotion, note whom it waits for. Raise an alarm if the wait lasts."""
+    if ctx.files.settings.replica_sync is None or ctx.role_change.has_resources:
+        return
+    if not ctx.replica.asking_since:
+        ctx.replica = ctx.replica._replace(asking_since=ctx.now)
+    waits_for = awaited(ctx) if ctx.environment.unfit in STILL_ABLE else ()
+    if waits_for != ctx.replica.waits_for:
+        ctx.replica = ctx.replica._replace(waits_for=waits_for)
+        over(ctx, Alarm.POSITIONS)
+    if waits_for and ctx.is_due(ctx.replica.asking_since + ALARM_US):
+        alarm(ctx, Alarm.POSITIONS, " ".join(map(str, waits_for)))
+
+
+def awaited(ctx: StepContext) -> tuple[NodeId, ...]:
+    """Return the nodes that keep this holder from being confirmed; none if it has the newest data."""
+    settings, me, known = ctx.files.settings, ctx.instance.node, positions(ctx)
+    if me not in known:
+        return (me,)
+    not_ahead = {node for node, position in known.items() if not is_ahead(ctx, position, known[me])}
+    flags = ctx.instance.mutation_flags
+    copies = {node for node in not_ahead if known[node] is not None or not flags.only_usable_copies}
+    needed = len(settings.replicas) - settings.replica_sync if settings.replica_sync else 1
+    if len(copies) < needed and flags.enough_positions:
+        return tuple(node for node in settings.replicas if node not in not_ahead | ctx.replica.abandoned)
+    wanted = tuple(node for node in settings.replicas if node not in known and is_worth_waiting_for(ctx, node))
+    return () if not wanted or ctx.is_due(ctx.replica.asking_since + PATIENCE_US) else wanted
+
+
+def is_worth_waiting_for(ctx: StepContext, node: NodeId) -> bool:
+    """Return True if a node may have writes that R3 does not protect, and could get the role for them (R5)."""
+    advertised, given_up = ctx.heard.get(node), ctx.voter_state.given_up
+    if advertised is None or not advertised.replica.able or node in ctx.replica.abandoned:
+        return False
+    handed_over = ctx.claim.former_has_stopped and given_up is not None and given_up.node == node
+    # A former holder that has a reading was never master.
+    return (handed_over and advertised.replica.reading is None) or ctx.files.settings.replica_sync == 0
+
+
+def confirm(ctx: StepContext) -> bool:
+    """Return True if the promotion may begin now, and log the position with which it does."""
+    if ctx.files.settings.replica_sync is None:
+        return True
+    reading = ctx.replica.reading
+    if reading is None or awaited(ctx) or ctx.role_change.cleaning or lacks_file(ctx):
+        return False
+    log(ctx, LogEvent.NEWEST_DATA, str(reading.position or "none"), ctx.now - ctx.replica.asking_since)
+    return True
+
+
+def lacks_file(ctx: StepContext) -> bool:
+    """Return True if the cluster's file is, or may turn out to be, newer than the one that says N and k here (R8)."""
+    if ctx.files.settings.replica_sync is None or not ctx.instance.mutation_flags.copies_by_decided_file:
+        return False
+    change = ctx.operations.change
+    proposed = change.proposal.entry if change is not None and change.proposal is not None else ctx.decided
+    newest = max(ctx.decided.identity.version, proposed.identity.version)
+    return not ctx.operations.settled or ctx.files.loaded.identity.version < newest
+
+
+def is_file_overdue(ctx: StepContext) -> bool:
+    """Return True if this holder has waited for too long for the cluster's file, and for nothing else."""
+    waits = lacks_file(ctx) and not ctx.replica.waits_for
+    return waits and ctx.is_due(max(ctx.replica.asking_since, ctx.role_change.failed_at) + PATIENCE_US)
+
+
+def term_of_newer_data(ctx: StepContext) -> int:
+    """Return the highest data term that was reported, if it is above this holder's term (R7); else 0."""
+    if not ctx.replica.asking_since or not ctx.instance.mutation_flags.terms_above_data:
+        return 0
+    highest = max((position.data_term for position in positions(ctx).values() if position is not None), default=0)
+    return highest if highest > own_term(ctx) else 0
+
+
+def must_yield(ctx: StepContext) -> bool:
+    """Return True if this holder hands over at once to a newer copy (R5). An operator's change is answered first."""
+    change = ctx.operations.change
+    return ctx.environment.unfit is Reason.BEHIND and (change is None or not change.edit.request)
+
+
+def lags(ctx: StepContext, node: NodeId) -> bool:
+    """Return True if this master must not hand over to `node` yet, because that node has not caught up (R6)."""
+    if ctx.files.settings.replica_sync is None or not ctx.instance.mutation_flags.hand_over_when_caught_up:
+        return False
+    return ctx.heard[node].replica.caught_up != own_term(ctx)
+
+
+def abandon(ctx: StepContext, node: NodeId) -> str:
+    """Give up the data of a node that this holder waits for. Return why that is refused; empty if it is done."""
+    if node == ctx.instance.node:
+        return "that node holds the lease, and cannot serve without its own position"
+    if node not in ctx.replica.waits_for:
+        return "the holder of the lease does not wait for that node's data"
+    ctx.replica = ctx.replica._replace(abandoned=ctx.replica.abandoned | {node})
+    log(ctx, LogEvent.DATA_ABANDONED, node)
+    return ""

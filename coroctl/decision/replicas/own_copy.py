@@ -1,0 +1,145 @@
+"""Act as a node with a copy of the data: answer a holder (R2), and find out whether another copy is newer (R5).
+
+The module also decides which master the standby service may follow. comparison.py has the holder's part.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.decision.actions import Alarm, ReadPosition
+from coroctl.decision.lease.peers import LEAP
+from coroctl.decision.lease_types import LeaseState, Reason
+from coroctl.decision.log import over
+from coroctl.decision.replicas.types import NO_STATUS, ConfirmedMaster, Reading, ReplicaState, ReplicaStatus
+from coroctl.decision.settings import MS
+
+if TYPE_CHECKING:
+    from coroctl.decision.replicas.types import DataPosition
+    from coroctl.decision.state import StepContext
+
+RETRY_US = 500 * MS
+STILL_ABLE = frozenset({None, Reason.BEHIND, Reason.NO_SYSTEMD})
+"""These reasons do not keep a node with the newest data from becoming master."""
+_UNUSED = ReplicaState()
+
+
+def follow(ctx: StepContext) -> None:
+    """Answer the newest holder if it asks, or follow it if it is confirmed."""
+    in_use = ctx.files.settings.replica_sync is not None
+    if ctx.replica.asking_since and not (in_use and is_asking(ctx)):
+        ctx.replica = ctx.replica._replace(asking_since=0, waits_for=(), abandoned=frozenset())
+        over(ctx, Alarm.POSITIONS)
+    if not in_use:
+        ctx.replica = ReplicaState(running=True) if ctx.replica.running else _UNUSED
+        return
+    term, asks, master = newest_holder(ctx)
+    if term < ctx.replica.asked:
+        asks, master = False, None  # Its lease has ended, since a later one has begun.
+    if master != ctx.replica.master:
+        ctx.replica = ctx.replica._replace(master=master)
+    if master is not None:
+        if ctx.replica.reading is not None or ctx.replica.failed_at:
+            ctx.replica = ctx.replica._replace(reading=None, failed_at=0)
+    elif asks and has_copy(ctx):
+        answer(ctx, term)
+
+
+def newest_holder(ctx: StepContext) -> tuple[int, bool, ConfirmedMaster | None]:
+    """Return the term of the newest holder that this node is or hears, whether it asks, and it if it is confirmed."""
+    holders = [
+        (advertised.lease_id, advertised.replica.asks, advertised.replica.confirmed, advertised.serving)
+        for advertised in ctx.heard.values()
+        if advertised.lease_state is LeaseState.HOLDER and advertised.lease_id is not None
+    ]
+    if ctx.claim.lease_state is LeaseState.HOLDER and ctx.claim.lease_id is not None:
+        holders.append((ctx.claim.lease_id, is_asking(ctx), is_confirmed(ctx), ctx.role_change.serving))
+    if not holders:
+        return 0, False, None
+    lease_id, asks, confirmed, serving = max(holders)
+    follows = confirmed or not ctx.instance.mutation_flags.follow_only_confirmed
+    master = ConfirmedMaster(lease_id.node, lease_id.term, serving) if follows else None
+    return lease_id.term, asks, master
+
+
+def is_asking(ctx: StepContext) -> bool:
+    return ctx.claim.lease_state is LeaseState.HOLDER and not ctx.role_change.has_resources
+
+
+def is_confirmed(ctx: StepContext) -> bool:
+    """Return True from the beginning of a promotion to the end of the demotion: none begins before the comparison."""
+    return ctx.claim.lease_state is LeaseState.HOLDER and ctx.role_change.has_resources
+
+
+def answer(ctx: StepContext, term: int) -> None:
+    """Have the position read for `term`, unless that was done. The own service must have ended (R2)."""
+    replica, role_change = ctx.replica, ctx.role_change
+    if replica.running or (replica.reading is not None and replica.reading.term == term):
+        return
+    if (role_change.has_resources or role_change.cleaning) and ctx.instance.mutation_flags.position_after_service:
+        return
+    if term > replica.asked or not replica.failed_at or ctx.is_due(replica.failed_at + RETRY_US):
+        ctx.replica = replica._replace(asked=term, running=True)
+        ctx.do(ReadPosition(term))
+
+
+def read(ctx: StepContext, term: int, position: DataPosition | None) -> None:
+    """Keep the program's answer. A data term that no cluster can have reached counts as a failure."""
+    if position is not None and position.data_term > term + LEAP // 2:
+        failed(ctx)
+    else:
+        ctx.replica = ctx.replica._replace(running=False, reading=Reading(term, position), failed_at=0)
+
+
+def failed(ctx: StepContext) -> None:
+    ctx.replica = ctx.replica._replace(running=False, reading=None, failed_at=ctx.now)
+
+
+def has_copy(ctx: StepContext) -> bool:
+    return ctx.instance.node in ctx.files.settings.replicas
+
+
+def is_missing(ctx: StepContext) -> bool:
+    """Return True if the service needs a copy of the data, and this node has no `replication: on`."""
+    return ctx.files.settings.replica_sync is not None and not has_copy(ctx)
+
+
+def is_ahead(ctx: StepContext, one: DataPosition | None, other: DataPosition | None) -> bool:
+    """Return True if the copy at `one` is newer than that at `other` (R4). Any copy is newer than none."""
+    if one is None or other is None:
+        return one is not None
+    return one > other if ctx.instance.mutation_flags.data_term_first else one.offset > other.offset
+
+
+def is_behind(ctx: StepContext) -> bool:
+    """Return True if a node that could be master has reported newer data than this one (R5).
+
+    A voter also compares readings of different terms: no copy has changed in between, as no master was confirmed. So
+    it stays behind while the next holder asks again. A holder uses only the answers to its own question.
+    """
+    own, lease_id = ctx.replica.reading, ctx.claim.lease_id
+    if own is None or ctx.role_change.has_resources or not ctx.instance.mutation_flags.yield_to_newer:
+        return False
+    terms = {lease_id.term} if ctx.claim.lease_state is LeaseState.HOLDER and lease_id is not None else None
+    replicas = ctx.files.settings.replicas
+    others = (one.replica.reading for node, one in ctx.heard.items() if one.replica.able and node in replicas)
+    return any(
+        other is not None and is_ahead(ctx, other.position, own.position) and terms in (None, {own.term, other.term})
+        for other in others
+    )
+
+
+def status(ctx: StepContext) -> ReplicaStatus:
+    """Return what this node's heartbeats say about the data."""
+    if ctx.files.settings.replica_sync is None:
+        return NO_STATUS
+    replica, environment = ctx.replica, ctx.environment
+    able = environment.unfit in STILL_ABLE and environment.reason in (environment.unfit, Reason.HANDED_OVER)
+    return ReplicaStatus(
+        asks=is_asking(ctx),
+        confirmed=is_confirmed(ctx),
+        waits_for=replica.waits_for,
+        reading=replica.reading,
+        able=able and not ctx.instance.stopping,
+        caught_up=replica.caught_up,
+    )

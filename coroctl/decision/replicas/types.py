@@ -1,0 +1,74 @@
+"""Define positions of the service's data, and what a node knows and advertises about them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from coroctl.model import NodeId
+
+
+class DataPosition(NamedTuple):
+    """How far a copy of the data is. Positions compare as tuples (R4)."""
+
+    data_term: int
+    """The lease term of the newest master whose writes the copy contains."""
+    offset: int
+
+    def __str__(self) -> str:
+        return f"{self.data_term} {self.offset}"
+
+
+class Reading(NamedTuple):
+    """A node's answer to the holder of `term`. The copy accepts nothing from older masters any more (R2)."""
+
+    term: int
+    position: DataPosition | None
+    """None if the node has no usable copy."""
+
+
+class ReplicaStatus(NamedTuple):
+    """The part of a heartbeat that concerns the data. It changes with elections, not with writes."""
+
+    asks: bool = False
+    """The sender holds the lease, and asks all nodes for their positions (R1)."""
+    confirmed: bool = False
+    """The sender holds the lease, and has passed the comparison (R3)."""
+    waits_for: tuple[NodeId, ...] = ()
+    """The nodes that keep a holder from being confirmed: they have not answered, or are ahead."""
+    reading: Reading | None = None
+    able: bool = False
+    """The sender could be master if its data were the newest."""
+    caught_up: int = 0
+    """The term of the master that the sender's copy has caught up with (R6); 0 if it lags."""
+
+
+NO_STATUS = ReplicaStatus()
+
+
+class ConfirmedMaster(NamedTuple):
+    """The node that standbys may follow, and rewind to."""
+
+    node: NodeId
+    term: int
+    serving: bool
+
+
+class ReplicaState(NamedTuple):
+    """What the core keeps about the data. Nothing of it needs to survive a restart."""
+
+    asked: int = 0
+    """The highest term in which this node was asked for its position."""
+    running: bool = False
+    """True while the program reads the position."""
+    reading: Reading | None = None
+    """The newest answer since there last was a confirmed master."""
+    failed_at: int = 0
+    """When the program last failed; 0 if it has succeeded since, or a master was confirmed."""
+    master: ConfirmedMaster | None = None
+    caught_up: int = 0
+    asking_since: int = 0
+    """Since when this node, as a holder, has asked for positions; 0 if it does not ask."""
+    waits_for: tuple[NodeId, ...] = ()
+    abandoned: frozenset[NodeId] = frozenset()
+    """The nodes whose data an operator has given up, for this one comparison."""

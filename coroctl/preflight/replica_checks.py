@@ -1,0 +1,128 @@
+"""The checks of a preflight that concern the copies of the service's data (docs/replication.md). Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.catalogue.row import listed, size
+from coroctl.changes import Check, Effect, Verdict
+from coroctl.preflight.failover_forecast import STAYS, FailoverForecast, surveyed_holder
+from coroctl.status.replica_report import ReplicaHealth, current_report
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from coroctl.decision.replicas.types import Reading
+    from coroctl.decision.state import StepContext
+    from coroctl.model import NodeId
+    from coroctl.preflight.inputs import Subject
+
+
+def lag(subject: Subject) -> Iterator[Check]:
+    """Check that the replica of the node that gets the role from a serving master has caught up (R6)."""
+    gains, loses = subject.forecast.gains, subject.forecast.loses
+    if subject.ctx.files.settings.replica_sync is None or gains is None or loses is None:
+        return
+    problem, ends_by_itself = _problem(subject, gains)
+    if not problem:
+        yield Check("replica", Verdict.PASS, f"the replica on {subject.label(gains)} has caught up")
+    elif loses in subject.forecast.eligible:
+        verdict = Verdict.WARN if ends_by_itself else Verdict.FAIL
+        yield Check("replica", verdict, f"{problem}: the switchover waits until it has caught up")
+    else:
+        others = subject.forecast.eligible - {gains}
+        verdict = Verdict.FAIL if all(_problem(subject, node)[0] for node in others) else Verdict.WARN
+        yield Check("replica", verdict, f"{problem}: the role goes to the newest copy that can be master, if any")
+
+
+def _problem(subject: Subject, node: NodeId) -> tuple[str, bool]:
+    """Return why a node's copy is not known to be current, or nothing; and whether that should end by itself."""
+    report, name = current_report(subject.ctx, subject.facts.replicas, node), subject.label(node)
+    if report is not None and report.health is ReplicaHealth.NO_COPY:
+        return f"{name} has no usable copy", False
+    if report is not None and report.health is ReplicaHealth.NOT_FOLLOWING:
+        return f"the replica on {name} does not follow the master", False
+    if report is None or report.lag_bytes is None:
+        return f"the lag of the replica on {name} is unknown", True
+    return f"the replica on {name} is {size(report.lag_bytes)} behind" if report.lag_bytes else "", True
+
+
+def copies(subject: Subject) -> Iterator[Check]:
+    """Check a change of N or k: commits that were acknowledged before it must be on all copies that count after it."""
+    before, after = subject.ctx.files.settings, subject.plan.after
+    same = (set(before.replicas), before.replica_sync) == (set(after.replicas), after.replica_sync)
+    if before.replica_sync is None or same:
+        return
+    problems = [text for node in after.replicas if node in before.replicas and (text := _problem(subject, node)[0])]
+    here = {subject.ctx.instance.node, *subject.ctx.heard, *subject.ctx.environment.members}
+    if running := [subject.label(node) for node in before.replicas if node not in after.replicas and node in here]:
+        problems.append(f"{listed(running)} may still acknowledge commits: stop the standby service there first")
+    if after.replica_sync is None:
+        problems.append("without replica_position, a lagging replica can become master")
+    elif after.replica_sync > before.replica_sync:
+        problems.append(f"the database must already wait for {after.replica_sync} standbys")
+    if problems:
+        yield Check("copies", Verdict.FAIL, f"the next failover could lose commits: {'; '.join(problems)}")
+    else:
+        yield Check("copies", Verdict.PASS, "all remaining replicas have caught up")
+
+
+# accept-data-loss
+
+
+def awaited_by_holder(ctx: StepContext) -> tuple[NodeId, ...]:
+    """Return the other nodes whose data the holder of the lease waits for."""
+    holder = surveyed_holder(ctx)
+    if holder is None:
+        return ()
+    own = holder.node == ctx.instance.node
+    nodes = ctx.replica.waits_for if own else ctx.heard[holder.node].replica.waits_for
+    return tuple(node for node in nodes if node != holder.node)
+
+
+def forecast_loss(ctx: StepContext, node: NodeId) -> FailoverForecast:
+    """Return who becomes master when the data of `node` is given up."""
+    holder = surveyed_holder(ctx)
+    return STAYS._replace(gains=holder.node) if holder is not None and awaited_by_holder(ctx) == (node,) else STAYS
+
+
+def awaited(subject: Subject) -> Iterator[Check]:
+    """Check that the service waits for this node's data, and that the data cannot simply be had."""
+    ctx, name = subject.ctx, subject.name
+    if subject.node not in awaited_by_holder(ctx):
+        yield Check("awaited", Verdict.FAIL, f"the service does not wait for the data of {name}", safety=True)
+        return
+    yield Check("awaited", Verdict.PASS, f"the service waits for the data of {name}", safety=True)
+    if subject.node != ctx.instance.node and subject.node not in ctx.heard:
+        yield Check(
+            "unreachable", Verdict.PASS, f"{name} is unreachable; if it can come back, nothing needs to be lost"
+        )
+    elif _reading(ctx, subject.node) is None:
+        text = f"{name} is reachable, but reports no position: fix replica_position there, and nothing is lost"
+        yield Check("unreachable", Verdict.FAIL, text)
+    else:
+        text = f"{name} is reachable, and has newer data: let it become master, and nothing is lost"
+        yield Check("unreachable", Verdict.FAIL, text)
+
+
+def _reading(ctx: StepContext, node: NodeId) -> Reading | None:
+    return ctx.replica.reading if node == ctx.instance.node else ctx.heard[node].replica.reading
+
+
+def loss_effects(subject: Subject) -> Iterator[Effect]:
+    ctx, holder = subject.ctx, surveyed_holder(subject.ctx)
+    if holder is None or subject.node not in awaited_by_holder(ctx):
+        return
+    name, reading = subject.label(holder.node), _reading(ctx, holder.node)
+    if others := [subject.label(node) for node in awaited_by_holder(ctx) if node != subject.node]:
+        yield Effect("role", f"{name} still waits for the data of {listed(others)}")
+    elif reading is not None and reading.position is not None:
+        where = f"data term {reading.position.data_term}, offset {reading.position.offset}"
+        yield Effect("role", f"{name} starts the service with its own copy ({where})")
+    else:
+        yield Effect("role", f"{name} has no usable copy, and starts the service with an EMPTY database")
+    yield Effect(
+        "danger",
+        f"commits that {subject.name} has and {name} lacks are lost for good, although they were acknowledged;"
+        f" when {subject.name} returns, its copy is overwritten",
+    )

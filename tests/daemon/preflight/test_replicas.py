@@ -1,0 +1,105 @@
+"""The preflight shows a replica's lag, guards changes of N and k, and says what accept-data-loss gives up."""
+
+from __future__ import annotations
+
+from functools import cache
+from typing import TYPE_CHECKING
+
+import pytest
+
+from coroctl.changes import Verdict
+from coroctl.decision.operator_requests import ChangeKind, Edit
+from coroctl.decision.replicas.types import DataPosition
+from coroctl.model import NodeId
+from coroctl.preflight.inputs import Draft, Fit, LookedUp, Lookup, Plan
+from coroctl.preflight.preflight import refusal, run_checks
+from coroctl.sim.world.cluster import edited
+from coroctl.status.facts import Facts
+from coroctl.status.replica_report import ReplicaHealth, ReplicaReport
+from tests.schedules.scenario import build, parse
+
+if TYPE_CHECKING:
+    from coroctl.control.preflight import PreflightResult
+    from tests.simulator import Cluster
+
+HEALTHY = "end 6"
+THIRD_OFF = "5 off 3\nend 10"
+MASTER_AND_DISK_LOST = "5 off 1\n5.05 data-lost 3\nend 8"
+NEWEST_CANNOT_SERVE = "5 lag 2\n5 uplink 3 for=99\n6 off 1\nend 9"
+
+
+@cache
+def cluster_after(commands: str) -> Cluster:
+    script = parse(f"cluster nodes=3 lease=1000 replicas=3 sync=1\n{commands}")
+    cluster = build(script)
+    cluster.run(script.end)
+    return cluster
+
+
+def following(lag: int | None, term: int = 1) -> ReplicaReport:
+    return ReplicaReport(term, ReplicaHealth.FOLLOWING, DataPosition(1, 100), lag)
+
+
+def preflight(
+    commands: str, verb: ChangeKind, node: int, second: ReplicaReport | None = None, *, at: int = 2
+) -> PreflightResult:
+    """`second` is what node 2 reports."""
+    cluster = cluster_after(commands)
+    sim_node, edit = cluster.sim_nodes[NodeId(at)], Edit(verb, NodeId(node), 99)
+    assert sim_node.state is not None
+    settings = sim_node.state.files.settings
+    plan = Plan(edit, edit.node, edited(settings, edit) or settings, settings.identity)
+    reports = {NodeId(1): following(0), NodeId(3): following(0), **({NodeId(2): second} if second else {})}
+    now, looked_up = sim_node.clock.read(cluster.timeline.now), LookedUp(Draft(), Fit(""), Lookup())
+    return run_checks(sim_node.state, now, Facts("c", replicas=reports), plan, None, looked_up, None)
+
+
+def check(found: PreflightResult, name: str) -> tuple[Verdict, str]:
+    (one,) = (one for one in found.checks if one.name == name)
+    return one.verdict, one.reason
+
+
+@pytest.mark.parametrize(
+    ("report", "verdict", "text"),
+    [
+        (following(0), Verdict.PASS, "the replica on node 2 has caught up"),
+        (following(3 << 20), Verdict.WARN, "is 3.0 MiB behind: the switchover waits until it has caught up"),
+        (following(0, term=0), Verdict.WARN, "is unknown"),
+        (None, Verdict.WARN, "is unknown"),
+        (ReplicaReport(1, ReplicaHealth.NOT_FOLLOWING), Verdict.FAIL, "does not follow the master"),
+        (ReplicaReport(1, ReplicaHealth.NO_COPY), Verdict.FAIL, "has no usable copy"),
+    ],
+)
+def test_promote_shows_the_lag(report: ReplicaReport | None, verdict: Verdict, text: str) -> None:
+    found, reason = check(preflight(HEALTHY, ChangeKind.PROMOTE, 2, report), "replica")
+    assert found is verdict
+    assert text in reason
+
+
+def test_suspending_the_master_does_not_wait() -> None:
+    verdict, reason = check(preflight(HEALTHY, ChangeKind.SUSPEND, 1, following(900)), "replica")
+    assert verdict is Verdict.WARN
+    assert "900 B behind: the role goes to the newest copy" in reason
+
+
+def test_a_replica_is_removed_only_when_it_is_stopped_and_the_others_are_current() -> None:
+    assert "node 3 may still acknowledge" in refusal(preflight(HEALTHY, ChangeKind.NODE_REMOVE, 3, following(0)), ())
+    assert "node 2 is 5 B behind" in refusal(preflight(THIRD_OFF, ChangeKind.NODE_REMOVE, 3, following(5)), ())
+    assert check(preflight(THIRD_OFF, ChangeKind.NODE_REMOVE, 3, following(0)), "copies")[0] is Verdict.PASS
+
+
+@pytest.mark.parametrize("at", [2, 3])
+def test_only_the_data_that_is_waited_for_can_be_given_up(at: int) -> None:
+    found = preflight(MASTER_AND_DISK_LOST, ChangeKind.ACCEPT_DATA_LOSS, 1, at=at)
+    assert (refusal(found, ()), found.gains) == ("", 2)
+    assert [one.what for one in found.effects] == ["role", "danger"]
+    for commands, node in ((MASTER_AND_DISK_LOST, 2), (MASTER_AND_DISK_LOST, 3), (HEALTHY, 1)):
+        found = preflight(commands, ChangeKind.ACCEPT_DATA_LOSS, node, at=at)
+        assert "does not wait for the data" in refusal(found, ("awaited",))
+
+
+def test_giving_up_reachable_data_must_be_forced() -> None:
+    found = preflight(NEWEST_CANNOT_SERVE, ChangeKind.ACCEPT_DATA_LOSS, 3)
+    assert "is reachable, and has newer data" in refusal(found, ())
+    assert (refusal(found, ("unreachable",)), found.gains) == ("", None)
+    assert found.effects[0].text == "node 2 still waits for the data of node 1"

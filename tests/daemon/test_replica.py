@@ -1,0 +1,154 @@
+"""The program of `replica_position` as a real process, and the environment file as a shell reads it."""
+
+from __future__ import annotations
+
+import asyncio
+import subprocess
+from typing import TYPE_CHECKING
+
+import pytest
+
+from coroctl.daemon.node_config import parsed, settings_of
+from coroctl.daemon.programs import outside_program
+from coroctl.daemon.programs.outside_program import Said
+from coroctl.daemon.replica import environment, watch
+from coroctl.daemon.replica.program import Result, result_of
+from coroctl.daemon.worker_thread import Tasks
+from coroctl.decision.events import CaughtUp, Event, PositionFailed, PositionRead
+from coroctl.decision.replicas.types import ConfirmedMaster, DataPosition
+from coroctl.model import NodeId
+from coroctl.status.replica_report import ReplicaHealth, ReplicaReport, lag_of
+from tests.conf.samples import GOOD, with_keys
+from tests.daemon.test_hooks import put
+from tests.somebody import as_root
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+N7, N9 = NodeId(7), NodeId(9)
+MASTER = ConfirmedMaster(N7, 5, serving=True)
+WITH_COPIES = GOOD.replace(b"prio: 100\n", b"prio: 100\nreplication: on\n").replace(
+    b"prio: 40\n", b"prio: 40\nreplication: on\n"
+)
+
+
+class Standby:
+    """Node 9, with a program that the test writes."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder, self.file, self.tasks = folder, folder / "replication.env", Tasks()
+        self.events: asyncio.Queue[Event] = asyncio.Queue()
+        self.reports = {N7: ReplicaReport(5, ReplicaHealth.PRIMARY, DataPosition(5, 1000), 0)}
+        self.cluster = parsed(with_keys("corolistener", f"replica_position: {folder}/bin/p", data=WITH_COPIES)).cluster
+        self.watch = watch.ReplicaWatch(
+            N9, self.file, self.tasks, self.events.put_nowait, lambda *_, **__: None, lambda: self.reports
+        )
+        self.watch.follow(self.cluster, None)
+
+    def program(self, text: str, mode: int = 0o755) -> None:
+        put(self.folder / "bin", "next", text, mode).replace(self.folder / "bin" / "p")
+
+    async def event(self) -> Event:
+        return await asyncio.wait_for(self.events.get(), 100)
+
+
+@pytest.fixture
+def standby(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Standby:
+    monkeypatch.setattr(outside_program, "SYSTEMD", tmp_path / "no-systemd")
+    for name in ("EVERY_S", "SOON_S", "ALARM_US"):
+        monkeypatch.setattr(watch, name, 0)
+    return Standby(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("said", "result"),
+    [
+        (Said(0, "a notice\n7 4096"), Result(DataPosition(7, 4096))),
+        (Said(3, "being copied"), Result(no_copy=True, why="being copied")),
+        (Said(1, "7 4096"), Result(why="7 4096")),
+        (Said(2, ""), Result(why="exit code 2")),
+        (Said(None, "7 4096\nno end within 30 s"), Result(why="no end within 30 s")),
+    ],
+)
+def test_the_exit_code_decides_what_the_last_line_is(said: Said, result: Result) -> None:
+    assert result_of(said) == result
+
+
+@pytest.mark.parametrize("line", ["", "7", "7 -1", "7 0/3000060", "7 1 2", f"7 {2**63}", "7 " + "9" * 5000, "٧ 1"])
+def test_anything_but_two_numbers_is_a_failure(line: str) -> None:
+    result = result_of(Said(0, line))
+    assert (result.position, result.no_copy) == (None, False)
+    assert result.why.startswith("expected DATA_TERM OFFSET")
+
+
+def test_a_longer_log_of_an_older_term_lags() -> None:
+    master = DataPosition(5, 100)
+    assert [lag_of(DataPosition(*own), master) for own in ((5, 40), (5, 100), (5, 120), (4, 900))] == [60, 0, 0, 1]
+
+
+def test_replica_sync_counts_only_with_a_program() -> None:
+    assert settings_of(parsed(with_keys("corolistener", "replica_sync: 2"))).replica_sync is None
+    assert settings_of(parsed(with_keys("corolistener", "replica_position: /bin/p"))).replica_sync == 1
+
+
+def test_a_shell_reads_every_value_as_it_is(tmp_path: Path) -> None:
+    value = "a \"b\" $HOME `id` \\ 'c'"
+    environment.publish(tmp_path / "env", {"NAME": value})
+    read = subprocess.check_output(["/bin/sh", "-c", '. "$0"; printf %s "$NAME"', tmp_path / "env"], text=True)
+    assert read == value
+
+
+def test_the_file_names_only_a_confirmed_master(standby: Standby) -> None:
+    assert 'COROLISTENER_MASTER=""\n' in standby.file.read_text()
+    standby.watch.follow(standby.cluster, MASTER._replace(serving=False))
+    assert standby.file.read_text().replace("COROLISTENER_", "").splitlines() == [
+        *('NODE="n9"', 'NODEID="9"', 'REPLICAS="n7 n9"', 'REPLICA_IDS="7 9"', 'REPLICA_ADDRESSES="10.0.0.7 10.0.0.9"'),
+        *('REPLICA_SYNC="1"', 'MASTER="n7"', 'MASTER_ID="7"', 'MASTER_ADDRESS="10.0.0.7"', 'MASTER_STATE="starting"'),
+        'TERM="5"',
+    ]
+    assert standby.file.stat().st_mode & 0o777 == 0o644
+    standby.watch.follow(parsed(GOOD).cluster, None)
+    assert not standby.file.exists()
+
+
+def test_a_file_that_cannot_be_replaced_is_removed(standby: Standby) -> None:
+    (standby.folder / "replication.env.new").mkdir()
+    standby.watch.follow(standby.cluster, MASTER._replace(serving=False))
+    assert not standby.file.exists()
+    assert [code for code, _ in standby.watch.warnings()] == ["REPLICA_ENVIRONMENT"]
+    (standby.folder / "replication.env.new").rmdir()
+    standby.watch.follow(standby.cluster, MASTER._replace(serving=False))
+    assert 'COROLISTENER_TERM="5"' in standby.file.read_text()
+
+
+@as_root
+async def test_the_position_is_asked_with_the_term(standby: Standby) -> None:
+    for text, mode, event, warned in (
+        ('[ "$1" = position ] && echo "$2 $COROLISTENER_NODEID"', 0o755, PositionRead(6, DataPosition(6, 9)), ""),
+        ("echo not mounted; exit 1", 0o755, PositionFailed(), "not mounted"),
+        ("exit 3", 0o755, PositionRead(6, None), ""),
+        ("echo 1 1", 0o777, PositionFailed(), "replica_position cannot be run"),
+    ):
+        standby.program(text, mode)
+        standby.watch.read_position(6)
+        assert await standby.event() == event
+        assert [why.partition(":")[0] for _, why in standby.watch.warnings()] == ([warned] if warned else [])
+
+
+@as_root
+async def test_lag_and_a_replica_that_does_not_follow_are_reported(standby: Standby) -> None:
+    standby.program("echo 5 1000")
+    standby.watch.follow(standby.cluster, MASTER)
+    assert await standby.event() == CaughtUp(5)
+    standby.program("echo 5 400")
+    assert await standby.event() == CaughtUp(0)
+    assert standby.reports[N9] == ReplicaReport(5, ReplicaHealth.FOLLOWING, DataPosition(5, 400), 600)
+    standby.program("echo 5 1200")
+    assert await standby.event() == CaughtUp(5)
+    standby.program("echo the WAL is gone; exit 1")
+    assert await standby.event() == CaughtUp(0)
+    assert list(standby.watch.warnings()) == [("REPLICA_NOT_FOLLOWING", "the WAL is gone")]
+    standby.watch.follow(standby.cluster, None)
+    assert N9 not in standby.reports
+    assert not list(standby.watch.warnings())
+    await standby.tasks.close()

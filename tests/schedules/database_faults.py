@@ -1,0 +1,58 @@
+"""The faults of a replicated database (tests/simulator/database.py)."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.model import NodeId
+from coroctl.sim.clock import MS
+from tests.simulator.database import POSITION_US, Record
+from tests.simulator.fault_types import Fault, Kind
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from tests.simulator import Cluster
+    from tests.simulator.database import Copy
+
+FOR_GOOD = 1 << 60
+
+
+def copy_of(cluster: Cluster, fault: Fault) -> Copy:
+    assert cluster.database is not None
+    return cluster.database.copy(cluster.sim_nodes[NodeId(fault.node)])
+
+
+def lag(cluster: Cluster, fault: Fault) -> None:
+    """Let a standby receive nothing."""
+    copy_of(cluster, fault).lags_until = cluster.timeline.now + (fault.us or FOR_GOOD)
+
+
+def position_fails(cluster: Cluster, fault: Fault) -> None:
+    copy_of(cluster, fault).fails_until = cluster.timeline.now + (fault.us or FOR_GOOD)
+
+
+def position_slow(cluster: Cluster, fault: Fault) -> None:
+    """Let each call of `position` take `extra` milliseconds."""
+    copy = copy_of(cluster, fault)
+    copy.position_us = int(fault.extra[0]) * MS
+    cluster.timeline.after(fault.us or FOR_GOOD, setattr, copy, "position_us", POSITION_US)
+
+
+def data_lost(cluster: Cluster, fault: Fault) -> None:
+    """Destroy a node's copy, as the replacement of its disk does."""
+    copy_of(cluster, fault).log = None
+
+
+def data_term(cluster: Cluster, fault: Fault) -> None:
+    """Give a node data from an earlier installation, whose last term was `extra`."""
+    copy_of(cluster, fault).log = (Record(int(fault.extra[0]), 0),)
+
+
+BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
+    Kind.LAG: lag,
+    Kind.POSITION_FAILS: position_fails,
+    Kind.POSITION_SLOW: position_slow,
+    Kind.DATA_LOST: data_lost,
+    Kind.DATA_TERM: data_term,
+}

@@ -1,0 +1,183 @@
+"""A synchronously replicated database that keeps the contract of docs/replication.md, and a client that writes to it.
+
+A log is a tuple of records. The promise P9, that no acknowledged commit is lost, is checked whenever a node opens a
+term, and whenever a commit is acknowledged.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.decision.events import CaughtUp, PositionFailed, PositionRead
+from coroctl.decision.replicas.types import DataPosition
+from coroctl.sim.clock import MS
+
+if TYPE_CHECKING:
+    from coroctl.decision.replicas.types import ConfirmedMaster
+    from coroctl.model import NodeId
+    from tests.simulator.cluster import Cluster
+    from tests.simulator.node import Node
+
+BEAT_US = 100 * MS
+"""The client writes one record in this time, and standbys fetch what is new."""
+POSITION_US = 60 * MS
+REBUILD_US = 1500 * MS
+"""How long a rewind or a copy takes, during which the node has no usable copy."""
+
+
+class Record(NamedTuple):
+    term: int
+    number: int
+    """Unique in the whole run."""
+
+
+class Copy:
+    """One node's data, on its disk."""
+
+    def __init__(self) -> None:
+        self.log: tuple[Record, ...] | None = None
+        self.lowest_term = 0
+        """The copy accepts nothing from masters of lower terms."""
+        self.opened = 0
+        """The term that the running service writes in."""
+        self.follows: ConfirmedMaster | None = None
+        self.rebuilt_at = 0
+        self.lags_until = self.fails_until = 0
+        self.position_us = POSITION_US
+
+    def position(self) -> DataPosition | None:
+        return None if self.log is None else DataPosition(self.log[-1].term if self.log else 0, len(self.log))
+
+
+class Database:
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        self.copies: dict[NodeId, Copy] = {}
+        self.written = 0
+        self.acknowledged: set[Record] = set()
+        self.newest: tuple[int, frozenset[Record]] = (0, frozenset())
+        """The highest term that was opened, and the records with which it began."""
+        self.loss_accepted = False
+        cluster.timeline.after(BEAT_US, self.beat)
+
+    def copy(self, sim_node: Node) -> Copy:
+        return self.copies.setdefault(sim_node.node, Copy())
+
+    def read_position(self, sim_node: Node, term: int) -> None:
+        """Run `PROGRAM position TERM`."""
+        copy = self.copy(sim_node)
+        self.cluster.timeline.after(copy.position_us, self.position_read, sim_node, sim_node.incarnation, term)
+
+    def position_read(self, sim_node: Node, incarnation: int, term: int) -> None:
+        copy = self.copy(sim_node)
+        if not sim_node.powered:
+            return
+        if self.cluster.timeline.now < copy.fails_until:
+            sim_node.deliver_to(incarnation, PositionFailed())
+            return
+        if self.cluster.mutation_flags.position_stops_receiving:
+            copy.lowest_term = max(copy.lowest_term, term)
+        sim_node.note(f"position for term {term}: {copy.position() or 'no copy'}")
+        sim_node.deliver_to(incarnation, PositionRead(term, copy.position()))
+
+    def open(self, sim_node: Node) -> None:
+        """Start the service: open the term of the environment file in the data."""
+        copy = self.copy(sim_node)
+        master = self.published(sim_node)
+        if master is None or master.term < copy.lowest_term or master.node != sim_node.node:
+            copy.opened = 0  # It refuses to run as the primary.
+            return
+        copy.opened, copy.rebuilt_at, copy.log = master.term, 0, copy.log or ()
+        lost = self.acknowledged - set(copy.log)
+        if lost and (self.loss_accepted or not self.sync(sim_node)):
+            sim_node.note(f"{len(lost)} acknowledged commits are given up")
+            self.acknowledged -= lost
+        elif lost:
+            self.cluster.checker.violated("P9", f"{sim_node.node} serves without {len(lost)} acknowledged commits")
+        self.loss_accepted = False
+        self.write(copy)
+        self.newest = (master.term, frozenset(copy.log))
+
+    def published(self, sim_node: Node) -> ConfirmedMaster | None:
+        """Return the master that the node's environment file has named last: a standby goes on following that one."""
+        copy = self.copy(sim_node)
+        if sim_node.state is not None:
+            copy.follows = sim_node.state.replica.master or copy.follows
+        return copy.follows
+
+    def sync(self, sim_node: Node) -> int:
+        return self.cluster.files[sim_node.loaded].settings.replica_sync or 0
+
+    def write(self, copy: Copy) -> None:
+        self.written += 1
+        copy.log = (*(copy.log or ()), Record(copy.opened, self.written))
+
+    def beat(self) -> None:
+        self.cluster.timeline.after(BEAT_US, self.beat)
+        running = [one for one in self.cluster.sim_nodes.values() if one.powered and not one.all_frozen]
+        primaries = {one.node: one for one in running if one.service_runs and self.copy(one).opened}
+        flushed = dict.fromkeys(primaries, 0)
+        for primary in primaries.values():
+            self.write(self.copy(primary))
+        for standby in running:
+            master = self.published(standby)
+            if standby.service_runs or not self.has_copy(standby):
+                continue
+            follows = master is not None and self.replicate(standby, master, primaries.get(master.node))
+            if master is not None and follows:
+                flushed[master.node] += 1
+            term = master.term if master is not None and follows else 0
+            if standby.state is not None and standby.state.replica.caught_up != term and not standby.frozen:
+                standby.deliver(CaughtUp(term))
+        for node, primary in primaries.items():
+            if flushed[node] >= self.sync(primary):
+                self.acknowledge(primary)
+
+    def has_copy(self, sim_node: Node) -> bool:
+        return sim_node.node in self.cluster.files[sim_node.loaded].settings.replicas
+
+    def replicate(self, standby: Node, master: ConfirmedMaster, primary: Node | None) -> bool:
+        """Have a standby stream, rewind or copy. Return True if it has flushed all that the master has."""
+        cluster, copy = self.cluster, self.copy(standby)
+        source, now = self.copy(cluster.sim_nodes[master.node]), cluster.timeline.now
+        reached = cluster.sim_nodes[master.node].powered and cluster.network.hears(standby.node, master.node)
+        if master.node == standby.node or master.term < copy.lowest_term or now < copy.lags_until or not reached:
+            copy.rebuilt_at = 0
+            return False
+        if copy.log is not None and source.log is not None and source.log[: len(copy.log)] != copy.log:
+            if master.term <= copy.log[-1].term:
+                return False
+            standby.note("the copy is rewound")
+            copy.log = None
+        if primary is None:
+            copy.rebuilt_at = 0
+            return False
+        if copy.log is None:
+            copy.rebuilt_at = copy.rebuilt_at or now + REBUILD_US
+            if now < copy.rebuilt_at:
+                return False
+        copy.log, copy.rebuilt_at = source.log, 0
+        return True
+
+    def acknowledge(self, primary: Node) -> None:
+        copy, (term, began_with) = self.copy(primary), self.newest
+        assert copy.log is not None
+        if copy.opened >= term or copy.log[-1] in began_with:
+            self.acknowledged.add(copy.log[-1])
+        elif self.sync(primary):
+            self.cluster.checker.violated("P9", f"{primary.node} acknowledges a commit after term {term} has begun")
+
+    def finally_good(self) -> None:
+        """Check that every node with a copy follows the master in the end."""
+        master = self.cluster.holder()
+        for node, sim_node in self.cluster.sim_nodes.items():
+            if (
+                master is not None
+                and self.has_copy(sim_node)
+                and self.copy(sim_node).log != self.copies[master.node].log
+            ):
+                self.cluster.checker.violated("liveness", f"the copy of {node} does not follow the master")
+
+    def summary(self) -> list[str]:
+        copies = [f"copy of {node} at {copy.position() or 'nothing'}" for node, copy in sorted(self.copies.items())]
+        return [*copies, f"{len(self.acknowledged)} commits were acknowledged"]
