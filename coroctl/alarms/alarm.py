@@ -89,7 +89,7 @@ class Alarm(NamedTuple):
             return True
         about = (None, self.node, fields.get("here"), fields.get("other"), *fields.get("nodes", ()))
         is_listed = row is not None and other.finding.key in row.explains.split()
-        return is_listed and other.node in about and other.link in (None, self.link)
+        return is_listed and other.node in about and (self.link is None or other.link in (None, self.link))
 
 
 def worded(finding: Finding, snapshot: Snapshot, names: Names) -> Alarm:

@@ -28,6 +28,8 @@ SLOW_US: Final = 3000
 """... and at least this many microseconds: a lower latency harms nothing."""
 COMPARABLE: Final = 3
 """With fewer links than this, a median means nothing."""
+NARROW: Final = 0.8
+"""A link that carries less than this share of the usual packet size has a fault; a tunnel takes less off."""
 MANY_RETRANSMITS: Final = 60
 """A few retransmits now and then do no harm; this many in 10 minutes show that messages are lost."""
 
@@ -41,7 +43,7 @@ def links(snapshot: Snapshot) -> Iterator[Finding]:
         for link in node.links:
             yield from _link(node, link, usual)
     for node, link, mtu, most in _narrow(members):
-        if 2 * mtu < most:
+        if mtu < NARROW * most:
             yield found("link.mtu", node.nodeid, link=link.number, mtu=mtu, most=most)
 
 

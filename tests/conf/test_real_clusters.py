@@ -140,3 +140,8 @@ def test_a_link_local_address_is_found_on_its_device(zone: str, errors: int) -> 
     data = re.sub(rb"(ring0_addr: )10\.0\.0\.(\d+)", rb"\1fe80::\2" + zone.encode(), GOOD)
     here = HERE._replace(addresses=(*HERE.addresses, LocalAddress("eth0", "fe80::7", 64)))
     assert [finding.code for finding in lint(data, "f", here)] == ["own-address"] * errors
+
+
+def test_a_host_with_another_nodes_name_is_told_so():
+    [finding] = lint(GOOD, "f", HERE._replace(hostname="n9"))
+    assert "it has the address of 'n7', but the host name 'n9' of another node" in str(finding)

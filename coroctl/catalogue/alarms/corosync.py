@@ -88,8 +88,9 @@ ROWS = (
         "restore the previous file. To change an address or the transport, stop corosync on all nodes before you"
         " start it on any: a node that is restarted alone does not rejoin"),
 
-    Row("link/last", CRITICAL, f"{_LINK} is down, and no other link to it is up",
-        f"check cable and switch ports{_ENDS}; ip -s link shows errors", explains="flapping"),
+    Row("link/last", CRITICAL, "{node:node} is unreachable: link {link:int} is down, and no other link to it is up",
+        f"check that it is running, then cable and switch ports{_ENDS}",
+        explains="flapping daemon/unreachable margin/service"),
     Row("link", DEGRADED, f"{_LINK} is down; {{others:count other link}} still up",
         f"check cable and switch ports{_ENDS}; ip -s link shows errors", explains="flapping"),
     Row("link.mtu", DEGRADED, f"{_LINK} carries packets of {{mtu:int}} bytes only, {{most:int}} to other nodes",
@@ -115,7 +116,7 @@ ROWS = (
     Row("token.slow", DEGRADED, "a token rotation takes {ms:int} ms, and the token timeout is {timeout:int} ms",
         "check for slow links (coroctl links) and overloaded nodes before you raise totem.token"),
     Row("token.retransmits", DEGRADED, f"{_RETRANSMITS}: other nodes keep missing them",
-        "find the node that loses packets: run coroctl check on each, and ping -M do -s 1400 to each"),
+        "find the node that loses packets: ping -M do -s 1400 to each, and ip -s link on each"),
     Row("token.retransmits/mtu", DEGRADED, f"{_RETRANSMITS}: large packets do not reach {{nodes:nodes}}",
         "compare the MTU of both ends and of the switches between them (ip link; ping -M do -s 1400)",
         explains="link.mtu"),

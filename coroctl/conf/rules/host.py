@@ -69,7 +69,19 @@ def _own_address(subject: Subject) -> Iterator[Remark]:
             message = f"{quoted(link.value)} is {min(found)} on this host, where no other node reaches it"
             yield error(link.line, message, "correct it in /etc/hosts, or write the address here")
         elif found and found.isdisjoint(local):
-            yield error(link.line, f"this host does not have its address {quoted(link.value)}", "ip address shows all")
+            yield error(link.line, *_not_here(subject, link))
+
+
+def _not_here(subject: Subject, link: Link) -> tuple[str, str]:
+    """Return message and hint for an own address that is missing. The host may have taken another node's name."""
+    local, message = _local(subject.facts), f"this host does not have its address {quoted(link.value)}"
+    for node in subject.nodes:
+        is_here = any(not local.isdisjoint(_found(one, subject.facts)) for one in node.links)
+        if is_here and link not in node.links:
+            who = quoted(node.get("name") or node.links[0].value)
+            why = f"it has the address of {who}, but the host name {quoted(subject.facts.hostname)} of another node"
+            return f"{message}: {why}", "corosync finds its node by the host name: correct it with hostnamectl"
+    return message, "ip address shows all"
 
 
 @rule("unresolved")
