@@ -50,8 +50,8 @@ function _shtab_coroctl_using
   test "$_shtab_coroctl_cmdpath" = "$argv"
 end
 
-set -g _shtab_coroctl_commands check conf 'conf lint' 'conf diff' 'conf history' 'conf show' 'conf restore' 'conf adopt' confirm-dead console demo events explain fence 'fence test' fetch init inventory 'inventory status' 'inventory export' keygen lab 'lab up' 'lab down' 'lab status' 'lab kill' 'lab start' 'lab gc' 'lab exec' 'lab shell' 'lab console' 'lab boot-log' 'lab wait' 'lab freeze' 'lab thaw' 'lab kill-process' 'lab power-switch' 'lab cut' 'lab loss' 'lab heal' links log metrics node 'node add' 'node remove' priority promote resume status suspend vm 'vm adopt' 'vm forget' 'vm move' vms watch
-set -g _shtab_coroctl_opts_with_value --cloud-ip --cloud-ip-dev --cloud-mask --conf --context --exec --expect-off --failback --fencing --file --force --from --grep --heartbeat --heartbeat-ms --ignore --ihttpd-port --lease --lease-ms --listen --machines --manager-conf --name --network --networks --node --node-check --node-check-passes --nodeid --nodes --notice --one-way --ping-target --port --prio --recipe --seconds --service --since --standby-service --start-order --textfile --timeout --token --transport --webhook --without -C -n
+set -g _shtab_coroctl_commands accept-data-loss check conf 'conf lint' 'conf diff' 'conf history' 'conf show' 'conf restore' 'conf adopt' confirm-dead console demo events explain fence 'fence test' fetch init inventory 'inventory status' 'inventory export' keygen lab 'lab up' 'lab down' 'lab status' 'lab kill' 'lab start' 'lab gc' 'lab exec' 'lab shell' 'lab console' 'lab boot-log' 'lab wait' 'lab freeze' 'lab thaw' 'lab kill-process' 'lab power-switch' 'lab cut' 'lab loss' 'lab heal' links log metrics node 'node add' 'node remove' postgresql 'postgresql setup' 'postgresql status' 'postgresql rebuild' 'postgresql position' 'postgresql primary' 'postgresql standby' priority promote resume status suspend vm 'vm adopt' 'vm forget' 'vm move' vms watch
+set -g _shtab_coroctl_opts_with_value --cloud-ip --cloud-ip-dev --cloud-mask --cluster --conf --context --exec --expect-off --failback --fencing --file --force --from --grep --heartbeat --heartbeat-ms --ignore --ihttpd-port --lease --lease-ms --listen --machines --manager-conf --name --network --networks --node --node-check --node-check-passes --nodeid --nodes --notice --one-way --ping-target --port --prio --recipe --seconds --service --settings --since --standby-service --start-order --textfile --timeout --token --transport --webhook --without -C -n
 
 complete -c coroctl -e
 complete -c coroctl -f
@@ -60,6 +60,13 @@ complete -c coroctl -n _shtab_coroctl_using -s h -l help -d 'show this help mess
 complete -c coroctl -n _shtab_coroctl_using -s l -l list -d 'print the node list and exit'
 complete -c coroctl -n _shtab_coroctl_using -l read-only -d 'the console without its actions'
 complete -c coroctl -n _shtab_coroctl_using -l version -d 'show program'"'"'s version number and exit'
+complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a accept-data-loss -d 'start the service without the commits that only a node has'
+complete -c coroctl -n '_shtab_coroctl_using accept-data-loss' -s h -l help -d 'show this help message and exit'
+complete -c coroctl -n '_shtab_coroctl_using accept-data-loss' -l yes -d 'answer every question with yes'
+complete -c coroctl -n '_shtab_coroctl_using accept-data-loss' -l force -x -d 'go on although this check fails; not for checks of safety; may be given again'
+complete -c coroctl -n '_shtab_coroctl_using accept-data-loss' -l dry-run -d 'show the preflight, change nothing'
+complete -c coroctl -n '_shtab_coroctl_using accept-data-loss' -l json -d 'one JSON object instead of text (docs/actions.md)'
+complete -c coroctl -n '_shtab_coroctl_using accept-data-loss; and test $_shtab_coroctl_npos -eq 0' -ka "(sed -n 's/^[[:space:]]*name:[[:space:]]*//p' /etc/corosync/corosync.conf 2>/dev/null)" -d 'its name, else its nodeid'
 complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a check -d 'one line for a monitoring system: what is wrong, and numbers'
 complete -c coroctl -n '_shtab_coroctl_using check' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using check' -l ignore -x -d 'ignore alarms of this kind, or one alarm by its code (-v prints it); may be repeated. Kinds: blind, clock, configuration, corolistener, corosync, cut, daemon, dead-man, failover, flapping, guard, latency, lease, link, machines, manager, margin, master, node, pacemaker, proxmox, quorum, recovery, starved, token'
@@ -128,7 +135,7 @@ complete -c coroctl -n '_shtab_coroctl_using fetch' -s h -l help -d 'show this h
 complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a init -d 'make a corosync cluster one that corolistener serves: its section in corosync.conf'
 complete -c coroctl -n '_shtab_coroctl_using init' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using init' -l file -xka "(__fish_complete_path (commandline -ct))" -d 'default /etc/corosync/corosync.conf'
-complete -c coroctl -n '_shtab_coroctl_using init' -l recipe -xka "haproxy patroni" -d 'a tested set-up. haproxy: HAProxy on all nodes, and the virtual IP where it is healthy; patroni: PostgreSQL under Patroni and etcd, and the virtual IP on its primary'
+complete -c coroctl -n '_shtab_coroctl_using init' -l recipe -xka "haproxy patroni postgresql-replicated" -d 'a tested set-up. haproxy: HAProxy on all nodes, and the virtual IP where it is healthy; patroni: PostgreSQL under Patroni and etcd, and the virtual IP on its primary; postgresql-replicated: PostgreSQL with synchronous streaming replication; a failover loses no acknowledged commit'
 complete -c coroctl -n '_shtab_coroctl_using init' -l files-only -d 'only install the recipe'"'"'s files, on a node that has the new file'
 complete -c coroctl -n '_shtab_coroctl_using init' -l cloud-ip -x -d 'the cluster address that the master holds'
 complete -c coroctl -n '_shtab_coroctl_using init' -l cloud-ip-dev -x -d 'its device on every node; default vmbr0'
@@ -176,7 +183,7 @@ complete -c coroctl -n '_shtab_coroctl_using lab up' -l transport -xka "knet udp
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l networks -xka "1 2" -d networks
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l conf -xka "(__fish_complete_path (commandline -ct))" -d 'a corosync.conf; this lab'"'"'s addresses are put in'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l corolistener -d 'run corolistener on every node'
-complete -c coroctl -n '_shtab_coroctl_using lab up' -l service -xka "page mariadb mysql postgresql container haproxy patroni" -d 'the service (default: page): a database on a shared disk, with --fencing agent, or a recipe'
+complete -c coroctl -n '_shtab_coroctl_using lab up' -l service -xka "page mariadb mysql postgresql container haproxy patroni postgresql-replicated" -d 'the service (default: page): a database on a shared disk, with --fencing agent, or a recipe'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l pacemaker -d 'run Pacemaker on every node; it has a DC after 20 s'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l lease -x -d 'lease_ms of corolistener (default: its own)'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l heartbeat -x -d 'heartbeat_ms of corolistener (default: its own)'
@@ -290,6 +297,23 @@ complete -c coroctl -n '_shtab_coroctl_using node remove' -l force -x -d 'go on 
 complete -c coroctl -n '_shtab_coroctl_using node remove' -l dry-run -d 'show the preflight, change nothing'
 complete -c coroctl -n '_shtab_coroctl_using node remove' -l json -d 'one JSON object instead of text (docs/actions.md)'
 complete -c coroctl -n '_shtab_coroctl_using node remove; and test $_shtab_coroctl_npos -eq 0' -ka "(sed -n 's/^[[:space:]]*name:[[:space:]]*//p' /etc/corosync/corosync.conf 2>/dev/null)" -d 'its name, else its nodeid'
+complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a postgresql -d 'the recipe postgresql-replicated: set a node up, show its replica'"'"'s state, or rebuild it'
+complete -c coroctl -n '_shtab_coroctl_using postgresql' -s h -l help -d 'show this help message and exit'
+complete -c coroctl -n '_shtab_coroctl_using postgresql' -l settings -xka "(__fish_complete_path (commandline -ct))" -d 'default: /etc/corolistener/postgresql.json'
+complete -c coroctl -n '_shtab_coroctl_using postgresql; and test $_shtab_coroctl_npos -eq 0' -a setup -d 'hand this node'"'"'s PostgreSQL over to the recipe; this stops it'
+complete -c coroctl -n '_shtab_coroctl_using postgresql setup' -s h -l help -d 'show this help message and exit'
+complete -c coroctl -n '_shtab_coroctl_using postgresql setup' -l first -d 'this node'"'"'s database becomes the cluster'"'"'s'
+complete -c coroctl -n '_shtab_coroctl_using postgresql setup' -l cluster -x -d 'as in pg_lsclusters; default: the only one'
+complete -c coroctl -n '_shtab_coroctl_using postgresql; and test $_shtab_coroctl_npos -eq 0' -a status -d 'print the term and end of this node'"'"'s WAL, or why it does not follow the master'
+complete -c coroctl -n '_shtab_coroctl_using postgresql status' -s h -l help -d 'show this help message and exit'
+complete -c coroctl -n '_shtab_coroctl_using postgresql; and test $_shtab_coroctl_npos -eq 0' -a rebuild -d 'replace this standby'"'"'s database by a new copy of the master'"'"'s; the former data is kept'
+complete -c coroctl -n '_shtab_coroctl_using postgresql rebuild' -s h -l help -d 'show this help message and exit'
+complete -c coroctl -n '_shtab_coroctl_using postgresql; and test $_shtab_coroctl_npos -eq 0' -a position -d 'for corolistener: stop receiving from terms below TERM for good, and print the position'
+complete -c coroctl -n '_shtab_coroctl_using postgresql position' -s h -l help -d 'show this help message and exit'
+complete -c coroctl -n '_shtab_coroctl_using postgresql; and test $_shtab_coroctl_npos -eq 0' -a primary -d 'for coroctl-postgresql.service: promote the database, and run it'
+complete -c coroctl -n '_shtab_coroctl_using postgresql primary' -s h -l help -d 'show this help message and exit'
+complete -c coroctl -n '_shtab_coroctl_using postgresql; and test $_shtab_coroctl_npos -eq 0' -a standby -d 'for coroctl-postgresql-standby.service: run the database as a standby of the master'
+complete -c coroctl -n '_shtab_coroctl_using postgresql standby' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a priority -d 'set a node'"'"'s priority: the largest is master'
 complete -c coroctl -n '_shtab_coroctl_using priority' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using priority' -l yes -d 'answer every question with yes'
