@@ -110,6 +110,27 @@ class Cause(NamedTuple):
     fields: Mapping[str, str | float] = {}
 
 
+class ReplicaHealth(Enum):
+    """The state of a node's copy of the service's data. Heartbeats carry its position here: add new ones at the end."""
+
+    PRIMARY = "primary"
+    FOLLOWING = "following"
+    NO_COPY = "no-copy"
+    NOT_FOLLOWING = "not-following"
+    UNKNOWN = "unknown"
+
+
+class Replica(NamedTuple):
+    """A node's copy of the service's data, as `replica_position` reports it."""
+
+    state: ReplicaHealth
+    data_term: int | None = None
+    offset: int | None = None
+    lag_bytes: int | None = None
+    awaited: bool = False
+    """Whether no node serves because the holder of the lease waits for this copy."""
+
+
 class Node(NamedTuple):
     """One configured node, or a member that the configuration does not name."""
 
@@ -161,6 +182,8 @@ class Node(NamedTuple):
     """How often the node has left the membership since this node's corosync started; None if not known."""
     recent_departures: int = 0
     """How often it has left in the last 10 minutes."""
+    replica: Replica | None = None
+    """None without `replica_position`, and for a node without `replication: on`."""
 
 
 FROM_COROSYNC = (
@@ -302,6 +325,8 @@ class Mastership(NamedTuple):
     longest_stall_ms: int = 0
     dropped: Annotated[tuple[tuple[str, int], ...], dict] = ()
     """The number of discarded datagrams, by reason."""
+    replica_sync: int | None = None
+    """How many standbys have each acknowledged commit; None without `replica_position`."""
 
 
 class Wait(NamedTuple):

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.alarms.alarm import Finding, found
 from coroctl.catalogue.alarms import reported_fields, reported_row
 from coroctl.catalogue.alarms.row import Impact
-from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, label
+from coroctl.model import Mastership, Node, NodeId, NodeStatus, ReplicaHealth, Role, Snapshot, label
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -97,6 +97,9 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
         return found("master.not-ended/mounted", holder.nodeid, detail=mounted.fields["detail"])
     if (holder.nodeid, "corolistener.not-ended") in reports:
         return found("master.not-ended", holder.nodeid)
+    awaited = [node.nodeid for node in snapshot.nodes if node.replica and node.replica.awaited]
+    if awaited and (holder.nodeid, "corolistener.positions") in reports:
+        return found("master.data-awaited", holder.nodeid, nodes=awaited)
     if holder.eligible is not False:
         return found("manager", holder.nodeid, reason=holder.reason, service=mastership.service)
     online = [node for node in snapshot.nodes if node.status is NodeStatus.JOINED]
@@ -128,6 +131,19 @@ def _failover(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
     if others and not any(node.eligible for node in others):
         yield found("failover.no-successor", reasons=_reasons(others))
     yield from (found("node.suspended", node.nodeid) for node in others if is_suspended(node))
+    if mastership.replica_sync and snapshot.can_lose != 0:
+        yield from _copies(others, mastership.replica_sync)
+
+
+def _copies(standbys: list[Node], replica_sync: int) -> Iterator[Finding]:
+    """Yield an alarm if a failover would have a quorum, but not the N - k copies that it needs."""
+    missing = [
+        node.nodeid
+        for node in standbys
+        if node.replica is not None and (node.role is None or node.replica.state is ReplicaHealth.NO_COPY)
+    ]
+    if len(missing) >= replica_sync:
+        yield found("failover.too-few-copies", nodes=missing)
 
 
 def _voters(snapshot: Snapshot, raised: Iterable[Finding]) -> Iterator[Finding]:

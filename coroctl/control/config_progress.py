@@ -220,6 +220,8 @@ class ConfigProgress:
 
     def _reason(self, node: NodeId) -> str:
         row = self._row(node)
+        if row and row.get("replica") and row["replica"]["lag_bytes"] != 0 and row["office"] != "holding":
+            return " (the switchover follows when its replica has caught up)"
         return f" ({row['reason']})" if row and row["reason"] else ""
 
 

@@ -6,13 +6,13 @@ from typing import TYPE_CHECKING
 
 from coroctl.catalogue.row import listed, size
 from coroctl.changes import Check, Effect, Verdict
+from coroctl.model import ReplicaHealth
 from coroctl.preflight.failover_forecast import STAYS, FailoverForecast, surveyed_holder
-from coroctl.status.replica_report import ReplicaHealth, current_report
+from coroctl.status.replica_report import awaited_by_holder, current_report, reading_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from coroctl.decision.replicas.types import Reading
     from coroctl.decision.state import StepContext
     from coroctl.model import NodeId
     from coroctl.preflight.inputs import Subject
@@ -70,16 +70,6 @@ def copies(subject: Subject) -> Iterator[Check]:
 # accept-data-loss
 
 
-def awaited_by_holder(ctx: StepContext) -> tuple[NodeId, ...]:
-    """Return the other nodes whose data the holder of the lease waits for."""
-    holder = surveyed_holder(ctx)
-    if holder is None:
-        return ()
-    own = holder.node == ctx.instance.node
-    nodes = ctx.replica.waits_for if own else ctx.heard[holder.node].replica.waits_for
-    return tuple(node for node in nodes if node != holder.node)
-
-
 def forecast_loss(ctx: StepContext, node: NodeId) -> FailoverForecast:
     """Return who becomes master when the data of `node` is given up."""
     holder = surveyed_holder(ctx)
@@ -97,7 +87,7 @@ def awaited(subject: Subject) -> Iterator[Check]:
         yield Check(
             "unreachable", Verdict.PASS, f"{name} is unreachable; if it can come back, nothing needs to be lost"
         )
-    elif _reading(ctx, subject.node) is None:
+    elif reading_of(ctx, subject.node) is None:
         text = f"{name} is reachable, but reports no position: fix replica_position there, and nothing is lost"
         yield Check("unreachable", Verdict.FAIL, text)
     else:
@@ -105,15 +95,11 @@ def awaited(subject: Subject) -> Iterator[Check]:
         yield Check("unreachable", Verdict.FAIL, text)
 
 
-def _reading(ctx: StepContext, node: NodeId) -> Reading | None:
-    return ctx.replica.reading if node == ctx.instance.node else ctx.heard[node].replica.reading
-
-
 def loss_effects(subject: Subject) -> Iterator[Effect]:
     ctx, holder = subject.ctx, surveyed_holder(subject.ctx)
     if holder is None or subject.node not in awaited_by_holder(ctx):
         return
-    name, reading = subject.label(holder.node), _reading(ctx, holder.node)
+    name, reading = subject.label(holder.node), reading_of(ctx, holder.node)
     if others := [subject.label(node) for node in awaited_by_holder(ctx) if node != subject.node]:
         yield Effect("role", f"{name} still waits for the data of {listed(others)}")
     elif reading is not None and reading.position is not None:

@@ -2,24 +2,17 @@
 
 from __future__ import annotations
 
-from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.decision.lease_types import LeaseState
+from coroctl.model import Replica, ReplicaHealth
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from coroctl.decision.replicas.types import DataPosition
+    from coroctl.decision.replicas.types import DataPosition, Reading
     from coroctl.decision.state import StepContext
     from coroctl.model import NodeId
-
-
-class ReplicaHealth(Enum):
-    """Heartbeats carry a member as its position in this list, so add new ones at the end."""
-
-    PRIMARY = "primary"
-    FOLLOWING = "following"
-    NO_COPY = "no-copy"
-    NOT_FOLLOWING = "not-following"
 
 
 class ReplicaReport(NamedTuple):
@@ -46,3 +39,30 @@ def current_report(ctx: StepContext, reports: Mapping[NodeId, ReplicaReport], no
     report, master = reports.get(node), ctx.replica.master
     reachable = node == ctx.instance.node or node in ctx.heard
     return report if reachable and report is not None and master is not None and report.term == master.term else None
+
+
+def awaited_by_holder(ctx: StepContext) -> tuple[NodeId, ...]:
+    """Return the other nodes whose data the holder of the lease waits for."""
+    waits = {node: one.replica.waits_for for node, one in ctx.heard.items() if one.lease_state is LeaseState.HOLDER}
+    waits[ctx.instance.node] = ctx.replica.waits_for
+    return tuple(sorted({node for holder, nodes in waits.items() for node in nodes if node != holder}))
+
+
+def replica_of(ctx: StepContext, reports: Mapping[NodeId, ReplicaReport], node: NodeId) -> Replica | None:
+    """Return a node's copy as the snapshot shows it. During an election that is its answer to the holder."""
+    settings = ctx.files.settings
+    if settings.replica_sync is None or node not in settings.replicas:
+        return None
+    if (report := current_report(ctx, reports, node)) is not None:
+        data_term, offset = report.position or (None, None)
+        return Replica(report.health, data_term, offset, report.lag_bytes)
+    reading = reading_of(ctx, node)
+    data_term, offset = (reading and reading.position) or (None, None)
+    state = ReplicaHealth.NO_COPY if reading is not None and reading.position is None else ReplicaHealth.UNKNOWN
+    return Replica(state, data_term, offset, awaited=node in awaited_by_holder(ctx))
+
+
+def reading_of(ctx: StepContext, node: NodeId) -> Reading | None:
+    if node == ctx.instance.node:
+        return ctx.replica.reading
+    return ctx.heard[node].replica.reading if node in ctx.heard else None

@@ -16,6 +16,7 @@ from coroctl.decision.state import State, StepContext
 from coroctl.model import Cause, Lease, Mastership, Node, NodeId, NodeStatus, Reachability
 from coroctl.status import fenced_nodes
 from coroctl.status.node_roles import Holder, holder_of, role, why_not_master
+from coroctl.status.replica_report import replica_of
 from coroctl.typed_json import Json, plain
 
 if TYPE_CHECKING:
@@ -35,7 +36,7 @@ def status(state: State, now: int, facts: Facts) -> Json:
     peers.find_heard(ctx)
     holder = holder_of(ctx)
     nodes = [_node_row(ctx, facts, _node(ctx, facts, node, holder)) for node in _known(ctx, facts)]
-    mastership = plain(_mastership(facts, holder))
+    mastership = plain(_mastership(facts, holder)._replace(replica_sync=state.files.settings.replica_sync))
     pre_vote = ctx.heartbeat.advertised.pre_vote if ctx.heartbeat.advertised else NOBODY
     return {
         "schema": SCHEMA,
@@ -88,6 +89,7 @@ def visible(state: State) -> tuple[object, ...]:
         ),
         (files.settings.identity, files.staged, state.disk.wanted.decided),
         (state.operations.change, state.operations.pending_requests, state.voter_state.term, state.alarms),
+        state.replica,
         tuple((node, peer.incarnation, peer.advertised) for node, peer in state.peers.items()),
     )
 
@@ -121,6 +123,7 @@ def _node(ctx: StepContext, facts: Facts, node: NodeId, holder: Holder | None) -
         key=known.key if heard else "",
         hears=_hears(ctx, facts, node),
         fenced_at=None if heard else _fenced_at(ctx, facts, node),
+        replica=replica_of(ctx, facts.replicas, node),
     )
 
 

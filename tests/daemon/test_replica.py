@@ -16,8 +16,8 @@ from coroctl.daemon.replica.program import Result, result_of
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.events import CaughtUp, Event, PositionFailed, PositionRead
 from coroctl.decision.replicas.types import ConfirmedMaster, DataPosition
-from coroctl.model import NodeId
-from coroctl.status.replica_report import ReplicaHealth, ReplicaReport, lag_of
+from coroctl.model import NodeId, ReplicaHealth
+from coroctl.status.replica_report import ReplicaReport, lag_of
 from tests.conf.samples import GOOD, with_keys
 from tests.daemon.test_hooks import put
 from tests.somebody import as_root

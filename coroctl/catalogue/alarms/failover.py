@@ -1,6 +1,6 @@
 """Alarms that follow from what corolistener reports: master, lease, successors, and the recovery of VMs."""
 
-from coroctl.catalogue.alarms.daemon import NOT_ENDED, STILL_MOUNTED, UNREACHABLE
+from coroctl.catalogue.alarms.daemon import MISSING_DATA, NOT_ENDED, STILL_MOUNTED, UNREACHABLE
 from coroctl.catalogue.alarms.row import CRITICAL, DEGRADED, IMPAIRED, LAST_SPARE, MINOR, OUTAGE, UNDER_WAY
 from coroctl.catalogue.alarms.row import AlarmRow as Row
 
@@ -16,6 +16,9 @@ ROWS = (
         f"{_NOBODY}the failover waits until {{nodes:nodes}} has confirmed its stop or is fenced",
         "if {former:node} is certainly powered off: coroctl confirm-dead {former:node};"
         " if it is running, check why it cannot stop the service or unmount"),
+    Row("master.data-awaited", OUTAGE,
+        f"{_NOBODY}{{node:node}} may lack commits, and waits for the data of {{nodes:nodes}}",
+        MISSING_DATA, explains="corolistener.positions"),
     Row("master.not-ended", OUTAGE,
         f"{_NOBODY}no node may start the service until {{node:node}} has confirmed its stop",
         f"on {{node:node}}: {NOT_ENDED}", explains="corolistener.not-ended"),
@@ -52,6 +55,8 @@ ROWS = (
         "bring nodes back online, or add a node with priority 0 as a witness"),
     Row("failover.no-successor", LAST_SPARE, "no other node can take over ({reasons})",
         "fix one of these causes; coroctl resume ends a suspension, coroctl priority changes a priority of 0"),
+    Row("failover.too-few-copies", LAST_SPARE, "a failover would have to wait: no usable copy on {nodes:nodes}",
+        "bring those nodes back, or wait until their copies are rebuilt"),
     Row("lease", DEGRADED, "{node:node} last renewed its lease {age_ms:int} ms ago; it lasts {lease_ms:int} ms",
         "check the network between the nodes, and the load of {node:node}"),
     Row("daemon", DEGRADED, "{reason}",

@@ -10,6 +10,7 @@ from coroctl.alarms import alarms, all_alarms, folded, judge, under_way
 from coroctl.alarms import to_json as alarms_to_json
 from coroctl.alarms.cluster import described
 from coroctl.alarms.verdict import to_json as verdict_to_json
+from coroctl.catalogue.replicas import lag
 from coroctl.cli import snapshot_output
 from coroctl.cli.node_list import role_word
 from coroctl.cli.text import moment, optional, plain, plural, table
@@ -114,6 +115,8 @@ def _key(snapshot: Snapshot) -> str:
 def _nodes(snapshot: Snapshot) -> list[str]:
     ours, why, manager = snapshot.is_for_corolistener, snapshot.mastership is not None, snapshot.manager
     header = ("ID", "NAME", "ADDRESS", "STATUS", *(("M/S", "PRIO") if ours else ()), "VOTES", "LINKS", "CONFIG")
+    lags = any(node.replica for node in snapshot.nodes)
+    header += ("LAG",) if lags else ()
     rows = [
         (
             str(node.nodeid),
@@ -124,6 +127,7 @@ def _nodes(snapshot: Snapshot) -> list[str]:
             optional(node.votes),
             links_up(node),
             _config(node),
+            *((lag(node.replica) if node.replica else "-",) if lags else ()),
             *((plain(manager.state_of(node.nodeid)) or "-",) if manager else ()),
             *((plain(node.reason) or "-",) if why else ()),
         )

@@ -46,8 +46,8 @@ from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request
 from coroctl.decision.release_0_1 import FormerProposal, FormerStaged, from_release_0_1, to_release_0_1
 from coroctl.decision.replicas.types import NO_STATUS, DataPosition, Reading, ReplicaStatus
 from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Seen, VmStatus, Wait, WaitsFor
-from coroctl.model import NodeId
-from coroctl.status.replica_report import ReplicaHealth, ReplicaReport
+from coroctl.model import NodeId, ReplicaHealth
+from coroctl.status.replica_report import ReplicaReport
 
 NODES_MAX = 1024
 LISTS_MAX = 64

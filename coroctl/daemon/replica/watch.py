@@ -10,7 +10,8 @@ from coroctl.daemon.clock import now_us
 from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.replica import environment, program
 from coroctl.decision.events import CaughtUp, PositionFailed, PositionRead
-from coroctl.status.replica_report import ReplicaHealth, ReplicaReport, lag_of
+from coroctl.model import ReplicaHealth
+from coroctl.status.replica_report import ReplicaReport, lag_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -26,6 +27,11 @@ EVERY_S = 3.0
 SOON_S = 1.0
 """The pause before the next `status` while a replica attaches to a new master."""
 ALARM_US = 15_000_000
+WARNINGS = {
+    ReplicaHealth.NO_COPY: "REPLICA_NO_COPY",
+    ReplicaHealth.NOT_FOLLOWING: "REPLICA_NOT_FOLLOWING",
+    ReplicaHealth.UNKNOWN: "REPLICA_POSITION",
+}
 
 
 class ReplicaWatch:
@@ -77,8 +83,7 @@ class ReplicaWatch:
         if self._file_trouble:
             yield "REPLICA_ENVIRONMENT", self._file_trouble
         if self._report is not None and self._trouble_since and now_us() >= self._trouble_since + ALARM_US:
-            no_copy = self._report.health is ReplicaHealth.NO_COPY
-            yield "REPLICA_NO_COPY" if no_copy else "REPLICA_NOT_FOLLOWING", self._status_trouble
+            yield WARNINGS[self._report.health], self._status_trouble
 
     def _program(self) -> str:
         return (self._cluster.listener.replica_position or "") if self._cluster is not None else ""
@@ -128,7 +133,9 @@ class ReplicaWatch:
         if master != self._master or not self._is_watched():
             return
         self._status_trouble = result.why
-        if result.position is None:
+        if result.position is None and master.node == self._node:
+            self._set_report(ReplicaReport(master.term, ReplicaHealth.UNKNOWN))
+        elif result.position is None:
             health = ReplicaHealth.NO_COPY if result.no_copy else ReplicaHealth.NOT_FOLLOWING
             self._set_report(ReplicaReport(master.term, health))
         elif master.node == self._node:

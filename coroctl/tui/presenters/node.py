@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 
 from coroctl.alarms.alarm import serves
 from coroctl.alarms.cluster import described
-from coroctl.model import NodeStatus, Role, label
+from coroctl.model import NodeStatus, ReplicaHealth, Role, label
+from coroctl.tui.presenters.overview import replica_lag
 from coroctl.tui.presenters.times import clock, lasting
 from coroctl_widgets import Note, Tone, spark
 
@@ -45,6 +46,8 @@ def standing(snapshot: Snapshot, node: Node) -> Note:
     if node.role is Role.SUSPENDED:
         return Note(f"{name} is suspended: it takes over nothing, and its VMs pause", Tone.WARN)
     if node.eligible:
+        if node.replica is not None and node.replica.lag_bytes != 0:
+            return Note(f"{name} stands by, but its replica is not known to be current", Tone.WARN)
         # With no reserve, whoever is left after a failure has no majority.
         how = "can be promoted" if snapshot.can_lose == 0 else "could take over at once"
         return Note(f"{name} stands by, and {how}", Tone.STRONG)
@@ -59,6 +62,11 @@ def facts(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:
         found += _of_this_corosync(snapshot)
     if snapshot.mastership is not None:
         found.append(_daemon(snapshot, node))
+    if (replica := node.replica) is not None:
+        cell = replica_lag(node)
+        behind = " behind" if replica.state is ReplicaHealth.FOLLOWING and replica.lag_bytes is not None else ""
+        where = "" if replica.offset is None else f"; data term {replica.data_term}, offset {replica.offset}"
+        found.append(line("replica", f"{cell.text}{behind}{where}", cell.tone))
     if snapshot.manager and (state := snapshot.manager.state_of(node.nodeid)):
         found.append(line(snapshot.manager.name, state))
     return (*found, *_failures(snapshot, node))

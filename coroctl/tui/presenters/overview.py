@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.alarms import Severity
 from coroctl.alarms.cluster import current_version
-from coroctl.model import Availability, NodeStatus, Role, label
+from coroctl.catalogue.replicas import lag
+from coroctl.model import Availability, NodeStatus, ReplicaHealth, Role, label
 from coroctl.tui.presenters import history, links
 from coroctl.tui.presenters.times import lasting, moment
 from coroctl_widgets import Align, Cell, Column, Dot, Note, Row, Tone
@@ -58,6 +59,7 @@ def columns(snapshot: Snapshot | None) -> tuple[Column, ...]:
         Column("name", "Name", min(names, 24), Align.NAME, grow=1, most=names),
         Column("role", manager.name, 11) if manager else Column("role", "Role", role),
         Column("status", "State", 11),
+        Column("lag", "Lag", 8 if any(node.replica for node in nodes) else 0, Align.RIGHT, drop=1),
         Column("vms", "VMs", 4, Align.RIGHT, drop=5),
         Column("prio", "Prio", 4, Align.RIGHT, drop=2),
         Column("links", "Links", 5, Align.RIGHT, drop=3),
@@ -111,6 +113,7 @@ def _cells(node: Node, view: View, current: int | None, vms: Mapping[NodeId, int
         Cell(label(node), Tone.STRONG if node.role is Role.MASTER else Tone.NORMAL),
         _role(node, _manager(snapshot)),
         Cell("‖ suspended", Tone.WARN) if suspended and node.status is NodeStatus.JOINED else node_state(node),
+        replica_lag(node),
         Cell(str(vms.get(node.nodeid, 0)) if vms and node.status is NodeStatus.JOINED else "-"),
         Cell("-", Tone.DIM) if node.prio is None else Cell(str(node.prio)),
         _links(node),
@@ -129,6 +132,17 @@ def node_state(node: Node) -> Cell:
 def _role(node: Node, manager: Manager | None) -> Cell:
     state = manager.state_of(node.nodeid) if manager else ""
     return Cell(state, Tone.NORMAL if state in _WORKS else Tone.WARN) if state else _ROLE[node.role]
+
+
+def replica_lag(node: Node) -> Cell:
+    replica = node.replica
+    if replica is None:
+        return Cell("")
+    if replica.awaited or replica.state in (ReplicaHealth.NO_COPY, ReplicaHealth.NOT_FOLLOWING):
+        return Cell(lag(replica), Tone.BAD, rank=float("inf"))
+    if replica.state is ReplicaHealth.PRIMARY or replica.lag_bytes is None:
+        return Cell(lag(replica), Tone.DIM, rank=-1)
+    return Cell(lag(replica), Tone.WARN if replica.lag_bytes else Tone.NORMAL, rank=replica.lag_bytes)
 
 
 def _links(node: Node) -> Cell:
@@ -169,6 +183,8 @@ def _why(node: Node, view: View) -> str:
     if node.role is Role.MASTER and told is not None and told.since is not None:
         return f"since {moment(told.since, view.now)}"
     if node.eligible and view.snapshot.master not in (None, node.nodeid):
+        if node.replica is not None and node.replica.lag_bytes != 0:
+            return "lag unknown" if node.replica.state is ReplicaHealth.UNKNOWN else "not caught up"
         return "can be promoted" if view.snapshot.can_lose == 0 else "ready to take over"
     return "by an operator" if node.cause and node.cause.code == "suspended" else node.reason
 

@@ -285,6 +285,8 @@ def _makes_sense(action: ChangeKind, node: Node) -> bool:
             return node.role is not Role.SUSPENDED
         case ChangeKind.RESUME:
             return node.role is Role.SUSPENDED or node.role is None
+        case ChangeKind.ACCEPT_DATA_LOSS:
+            return node.replica is not None and node.replica.awaited
         case ChangeKind.CONFIRM_DEAD:
             return node.status is not NodeStatus.JOINED
         case _:

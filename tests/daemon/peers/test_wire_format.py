@@ -39,8 +39,8 @@ from coroctl.decision.lease_types import (
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
 from coroctl.decision.replicas.types import DataPosition, Reading, ReplicaStatus
 from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Report, Seen, VmStatus, Wait, WaitsFor
-from coroctl.model import NodeId
-from coroctl.status.replica_report import ReplicaHealth, ReplicaReport
+from coroctl.model import NodeId, ReplicaHealth
+from coroctl.status.replica_report import ReplicaReport
 from tests.examples import examples
 
 if TYPE_CHECKING:

@@ -10,12 +10,12 @@ import pytest
 from coroctl.changes import Verdict
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.decision.replicas.types import DataPosition
-from coroctl.model import NodeId
+from coroctl.model import NodeId, ReplicaHealth
 from coroctl.preflight.inputs import Draft, Fit, LookedUp, Lookup, Plan
 from coroctl.preflight.preflight import refusal, run_checks
 from coroctl.sim.world.cluster import edited
 from coroctl.status.facts import Facts
-from coroctl.status.replica_report import ReplicaHealth, ReplicaReport
+from coroctl.status.replica_report import ReplicaReport
 from tests.schedules.scenario import build, parse
 
 if TYPE_CHECKING:

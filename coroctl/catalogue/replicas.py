@@ -1,0 +1,19 @@
+"""The words for a node's copy of the service's data, in tables."""
+
+from __future__ import annotations
+
+from coroctl.catalogue.row import size
+from coroctl.model import Replica, ReplicaHealth
+
+_WORDS = {
+    ReplicaHealth.PRIMARY: "primary",
+    ReplicaHealth.NO_COPY: "no copy",
+    ReplicaHealth.NOT_FOLLOWING: "stalled",
+}
+
+
+def lag(replica: Replica) -> str:
+    """Return a replica's lag, or in its place why it has none."""
+    if replica.awaited:
+        return "awaited"
+    return _WORDS.get(replica.state) or ("?" if replica.lag_bytes is None else size(replica.lag_bytes))

@@ -1,0 +1,85 @@
+"""What the status, the node table and the alarms say about the copies of the service's data."""
+
+from __future__ import annotations
+
+import json
+from typing import TYPE_CHECKING
+
+import pytest
+
+from coroctl.alarms import alarms
+from coroctl.catalogue.row import size
+from coroctl.cli.commands import status as status_command
+from coroctl.decision.actions import Alarm
+from coroctl.decision.replicas.types import DataPosition
+from coroctl.model import Node, NodeId, NodeStatus, ReplicaHealth
+from coroctl.sources.corolistener.snapshot import snapshot_of
+from coroctl.status.facts import Facts, Votes
+from coroctl.status.replica_report import ReplicaReport
+from coroctl.status.report import status
+from coroctl.tui.presenters.overview import replica_lag
+from tests.daemon.preflight.test_replicas import HEALTHY, MASTER_AND_DISK_LOST, THIRD_OFF, cluster_after, following
+
+if TYPE_CHECKING:
+    from coroctl.model import Snapshot
+
+PRIMARY = ReplicaReport(1, ReplicaHealth.PRIMARY, DataPosition(1, 100), 0)
+
+
+def snapshot(commands: str, *reports: ReplicaReport, at: int = 2) -> Snapshot:
+    """Return what a client of node `at` reads. `reports` are those of the nodes 1, 2 and so on."""
+    cluster = cluster_after(commands)
+    sim_node = cluster.sim_nodes[NodeId(at)]
+    assert sim_node.state is not None
+    waiting = (node for node, one in cluster.sim_nodes.items() if one.state and Alarm.POSITIONS in one.state.alarms)
+    facts = Facts(
+        "c",
+        nodes={node: Node(node, f"n{node}", "", NodeStatus.UNKNOWN) for node in cluster.sim_nodes},
+        votes=Votes(len(sim_node.state.environment.members), 2, 3),
+        alarms=dict.fromkeys(waiting, (("POSITIONS", "1"),)),
+        replicas={NodeId(node): report for node, report in enumerate(reports, 1)},
+    )
+    return snapshot_of(json.loads(json.dumps(status(sim_node.state, sim_node.clock.read(cluster.timeline.now), facts))))
+
+
+def lags(shown: Snapshot) -> list[str]:
+    return [replica_lag(node).text for node in shown.nodes]
+
+
+def test_every_replica_has_its_lag() -> None:
+    shown = snapshot(HEALTHY, PRIMARY, following(0), following(5000))
+    assert lags(shown) == ["primary", "0 B", "4.9 KiB"]
+    (row,) = (line for line in status_command.lines(shown) if " n3 " in line and "joined" in line)
+    assert "4.9 KiB" in row
+    assert status_command.as_json(shown)["nodes"][2]["replica"] == {
+        "state": "following",
+        "data_term": 1,
+        "offset": 100,
+        "lag_bytes": 5000,
+        "awaited": False,
+    }
+
+
+def test_the_report_of_an_unreachable_node_is_not_shown() -> None:
+    stalled = ReplicaReport(1, ReplicaHealth.NOT_FOLLOWING)
+    assert lags(snapshot(THIRD_OFF, PRIMARY, stalled, following(0))) == ["primary", "stalled", "?"]
+
+
+def test_a_missing_copy_would_block_a_failover() -> None:
+    assert not [one for one in alarms(snapshot(HEALTHY, PRIMARY, following(0), following(9)), 0) if "cop" in one.code]
+    shown = snapshot(HEALTHY, PRIMARY, following(0), ReplicaReport(1, ReplicaHealth.NO_COPY))
+    assert "a failover would have to wait: no usable copy on n3" in [one.text for one in alarms(shown, 0)]
+
+
+def test_the_outage_names_the_node_whose_data_is_awaited() -> None:
+    shown = snapshot(MASTER_AND_DISK_LOST.replace("end 8", "end 11"), at=3)
+    assert lags(shown) == ["awaited", "?", "no copy"]
+    first, *others = alarms(shown, 0)
+    assert first.text.endswith("n2 may lack commits, and waits for the data of n1")
+    assert "coroctl accept-data-loss" in first.todo
+    assert "corolistener.positions" not in [one.code for one in others]
+
+
+@pytest.mark.parametrize(("count", "text"), [(0, "0 B"), (1023, "1023 B"), (1024, "1.0 KiB"), (25 << 30, "25 GiB")])
+def test_sizes(count: int, text: str) -> None:
+    assert size(count) == text
