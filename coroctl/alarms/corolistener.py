@@ -68,7 +68,7 @@ def _reported(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
             which = trouble.code.lower().replace("_", "-")
             yield found("corolistener", node, detail=trouble.text, which=which, reported=True)
             continue
-        fields = reported_fields(trouble.about if row.impact <= Impact.CRITICAL else trouble.what)
+        fields = reported_fields(trouble.about or (trouble.what if row.impact > Impact.CRITICAL else ""))
         if row.key != "corolistener.not-staged" or not offline.issuperset(fields["nodes"] or (node,)):
             yield found(row.key, node, **fields, reported=True)
 

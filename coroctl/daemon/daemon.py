@@ -344,7 +344,7 @@ class Daemon:
         self._shared_alarms, self._share_at = dict(self.recent_history.alarms), clock.now_us() + WARNINGS_US
         alarms = ((alarm.name, detail) for alarm, (_, detail) in self._shared_alarms.items())
         # One warning of each code is enough: a heartbeat should fit into one packet.
-        warnings = {one.code: one.text for one in warnings_of(self)}
+        warnings = {one.code: one.about or one.what for one in warnings_of(self)}
         self.peer_network.transport.set_alarms((*alarms, *warnings.items(), *fenced_nodes.as_alarms(fenced_by(self))))
 
     async def _answer(self, question: Question) -> Reply:

@@ -6,8 +6,9 @@ from enum import Enum
 from typing import TYPE_CHECKING, Protocol
 
 from coroctl import __version__
+from coroctl.catalogue.alarms import reported
 from coroctl.daemon.service.unit_checks import Fault
-from coroctl.decision.lease_types import Reason
+from coroctl.decision.lease_types import NOBODY, Reason
 from coroctl.model import Mastership, Node, NodeId, NodeStatus, Trouble
 from coroctl.status import fenced_nodes
 from coroctl.status.facts import NO_SYSTEMD, Facts, Votes
@@ -30,6 +31,9 @@ if TYPE_CHECKING:
     from coroctl.daemon.service.supervisors import GuardLink
     from coroctl.daemon.startup_checks import Ready
     from coroctl.status.recent_history import RecentHistory
+
+STRANGER_US = 5_000_000
+"""How long the last heartbeat from a host that is not in the nodelist is reported."""
 
 
 class DeadMan(Enum):
@@ -122,14 +126,17 @@ def fenced_by(daemon: Observed) -> dict[NodeId, int]:
     return fenced_nodes.still_off(daemon.vm_service.fencing.fenced, heard_at)
 
 
-def warning(code: str, text: str) -> Trouble:
-    return Trouble(text, code=code)
+def warning(code: str, detail: str = "") -> Trouble:
+    """Return the warning whose row in catalogue/alarms/daemon.py has this code."""
+    return Trouble(reported(code), detail, code=code)
 
 
 def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:
     """Return this node's warnings, for its own status and for its heartbeats."""
     resources = daemon.master.resources
     found = [warning("NETWORK", text) for text in daemon.peer_network.troubles()]
+    if NOBODY in daemon.peer_network.transport.drops.senders("stranger", STRANGER_US):
+        found.append(warning("UNKNOWN_NODE"))
     found += _about_service(daemon)
     found += [warning(code, text) for code, text in daemon.replica.warnings()]
     if resources.vip is not None and (macs := resources.vip.conflict.others):
@@ -137,7 +144,7 @@ def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:
             warning("ADDRESS_CONFLICT", f"another host answers for {resources.config.address}: {', '.join(macs)}")
         )
     if (state := daemon.core_loop.state) is not None and not state.environment.systemd_answers:
-        found.append(warning(NO_SYSTEMD, "systemd does not answer: the service can be neither started nor stopped"))
+        found.append(warning(NO_SYSTEMD))
     found += [warning(code, text) for code, text in daemon.vm_service.fencing.warnings.items()]
     return (*found, *safety_warnings(dead_man_of(resources), guard=daemon.guard.is_there()))
 
@@ -151,13 +158,13 @@ def _about_service(daemon: Observed) -> Iterator[Trouble]:
             yield warning(fault.name, text)
     if (watch := resources.service_watch) is not None:
         found = (warning(Fault.UNGUARDED.name, watch.unguarded), warning("SERVICE_CHECK", watch.problem))
-        yield from (one for one in found if one.text)
+        yield from (one for one in found if one.about)
     if daemon.master.standby.problem:
-        yield warning("STANDBY_SERVICE", f"standby_service: {daemon.master.standby.problem}")
+        yield warning("STANDBY_SERVICE", daemon.master.standby.problem)
     if state is not None and (error := daemon.node_check.error):
         is_normal = state.environment.check is Reason.NOT_SELECTED and not state.role_change.serving
         if not is_witness and not is_normal:
-            yield warning("NODE_CHECK", f"node_check fails: {error}")
+            yield warning("NODE_CHECK", error)
     if daemon.master.keeps_former_service:
         yield warning("FORMER_SERVICE", f"the master still runs {resources.config.service}, not the configured service")
     if daemon.client_probe.problem:
@@ -167,10 +174,9 @@ def _about_service(daemon: Observed) -> Iterator[Trouble]:
 def safety_warnings(dead_man: DeadMan, *, guard: bool) -> Iterator[Trouble]:
     """Yield what would not protect the cluster if this process froze."""
     if dead_man is DeadMan.LIFETIME:
-        text = "not safe against a frozen process: nftables is not usable, only the address's lifetime serves"
-        yield warning("NO_DEAD_MAN", text)
+        yield warning("NO_DEAD_MAN")
     if not guard:
-        yield warning("NO_GUARD", "no guard: the service cannot be started, and a running one could outlive its lease")
+        yield warning("NO_GUARD")
 
 
 def dead_man_of(resources: MasterResources) -> DeadMan:

@@ -92,6 +92,8 @@ ROWS = (
         "free the device or set another watchdog_device, then restart corolistener"),
     Row("corolistener.network", DEGRADED, "network problem[: {detail}]",
         "check the link's address, the names in corosync.conf, and which process has the port (ss -tuap)"),
+    Row("corolistener.unknown-node", DEGRADED, "a host that is not in the nodelist sends heartbeats",
+        "coroctl events has its address; if it is a removed node, stop and disable corosync and corolistener on it"),
     Row("configuration.former-service", MINOR, "the new service is not in use yet[: {detail}]",
         "switch over to put the new service into use: coroctl promote NODE"),
 )
