@@ -23,7 +23,6 @@ from coroctl.daemon.control.server import Sockets
 from coroctl.daemon.core_loop import Adapters, CoreLoop
 from coroctl.daemon.corosync_events import Corosync, CorosyncEvent, Gone, Links, Reloaded, View
 from coroctl.daemon.event_log.cluster_events import ClusterEvents
-from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.facts import facts_of, fenced_by, warnings_of
 from coroctl.daemon.file_in_force import FileInForce
 from coroctl.daemon.inventory.vm_service import VmService
@@ -99,7 +98,7 @@ class Daemon:
         note = self.reporter.note
         self._systemd = Systemd()
         self._systemd_probe = SystemdProbe()
-        self._realtime = Realtime(DAEMON_PRIORITY, lambda: note(Level.INFO, "realtime-paused"))
+        self._realtime = Realtime(DAEMON_PRIORITY, lambda: note("realtime-paused"))
 
         # corosync, its file, and the other nodes
         self._corosync = Corosync(self.loop, self._heard_corosync)
@@ -114,7 +113,7 @@ class Daemon:
             post_event,
             file.settings_of,
             self.peer_network.pull,
-            lambda text: note(Level.WARNING, "configuration-file", text=text),
+            lambda text: note("configuration-file", text=text),
             lambda identity, author: self._change_requests.changed(identity, author),
         )
 
@@ -187,7 +186,7 @@ class Daemon:
             await asyncio.wait_for(self._first_report.wait(), COROSYNC_S)
         for problem in ("" if self._is_new else known.why, staged.problem, *self.ready.warnings):
             if problem:
-                self.reporter.note(Level.WARNING, "start", text=problem)
+                self.reporter.note("start", text=problem)
         self.node_check.configure(Wanted.of(self.file.now.cluster.listener))
         self.core_loop.begin(
             Start(
@@ -225,9 +224,9 @@ class Daemon:
         self._tasks.begin(self.node_info.loads.ask_on())
         await self._sockets.start()
         for group in self._sockets.missing_groups:
-            self.reporter.note(Level.WARNING, "no-group", group=group, text="only root can use its socket")
+            self.reporter.note("no-group", group=group, text="only root can use its socket")
         if why := self._realtime.start():
-            self.reporter.note(Level.NOTICE, "no-realtime", why=why)
+            self.reporter.note("no-realtime", why=why)
         NFTABLES.begin(threading.get_native_id, self._realtime.add)  # That thread renews the dead-man switch.
         self._systemd.ready()
         self.vm_service.core_loop.reach()
@@ -274,7 +273,7 @@ class Daemon:
                 self.core_loop.post_event(events.Membership(event.members, event.quorate))
             case Gone(why):
                 if self.view is not None:
-                    self.reporter.note(Level.WARNING, "corosync-lost", why=why)
+                    self.reporter.note("corosync-lost", why=why)
                 self.view = None
                 self.core_loop.post_event(events.CorosyncGone())
             case Reloaded():
@@ -323,7 +322,7 @@ class Daemon:
             self.core_loop.post_event(events.Guard(runs))
         answers = self.master.resources.service is None or self._systemd_probe.answers()
         if answers != state.environment.systemd_answers:
-            self.reporter.note(*((Level.NOTICE, "systemd-back") if answers else (Level.WARNING, "systemd-silent")))
+            self.reporter.note("systemd-back" if answers else "systemd-silent")
             self._share_at = 0
             self.core_loop.post_event(events.Systemd(answers))
 
@@ -333,11 +332,11 @@ class Daemon:
     def _probed(self, problem: str) -> None:
         self._share_at = 0
         if problem:
-            self.reporter.note(Level.WARNING, "unreachable", why=problem)
+            self.reporter.note("unreachable", why=problem)
 
     def _checked(self, error: str) -> None:
         self._share_at = 0
-        self.reporter.note(Level.NOTICE, "node-check-fails" if error else "node-check-passes", why=error)
+        self.reporter.note("node-check-fails" if error else "node-check-passes", why=error)
 
     def _share_alarms(self) -> None:
         """Have the next heartbeats tell the other nodes this node's alarms and warnings."""
@@ -382,7 +381,7 @@ class Daemon:
         """Log a lack of descriptors or memory: it passes, and the failed call is retried. Any other error is a bug."""
         error = context.get("exception")
         if isinstance(error, OSError) and error.errno in SHORT_OF:
-            self.reporter.note(Level.ALERT, "short-of-resources", why=error.strerror or "", of=str(context["message"]))
+            self.reporter.note("short-of-resources", why=error.strerror or "", of=str(context["message"]))
             return
         self.core_loop.fail(error or RuntimeError(str(context.get("message"))))
 

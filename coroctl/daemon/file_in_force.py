@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from coroctl.conf import proxmox
 from coroctl.daemon.corosync_events import READ_AGAIN_S, Reloaded
-from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.node_config import Loaded, overridden, parsed, read, settings_of
 from coroctl.decision.events import ConfigurationLoaded
 from coroctl.errors import ConfigError
@@ -17,7 +16,8 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from coroctl.daemon.core_loop import CoreLoop
-    from coroctl.daemon.master_resources import MasterResources, Note
+    from coroctl.daemon.event_log.entries import Note
+    from coroctl.daemon.master_resources import MasterResources
     from coroctl.daemon.startup_checks import Ready
     from coroctl.decision.lease_types import Identity
     from coroctl.decision.settings import Settings
@@ -71,17 +71,17 @@ class FileInForce:
         try:
             found = await asyncio.to_thread(read, self._conf)
         except ConfigError as error:
-            self._note(Level.WARNING, "configuration-unreadable", why=str(error))
+            self._note("configuration-unreadable", why=str(error))
             return
         version, state = found.identity.version, self._core_loop.state
         if version != reloaded.version:
             # A reload from another node can reach corosync before the new file is here; it soon reads the file again.
             await asyncio.sleep(READ_AGAIN_S)
             if reloaded is self._reloaded:
-                self._note(Level.WARNING, "configuration-not-loaded", loaded=reloaded.version, file=version)
+                self._note("configuration-not-loaded", loaded=reloaded.version, file=version)
             return
         if state is not None and state.files.loading is None and found.identity != state.files.settings.identity:
             self._parsed[found.identity] = found
             self._core_loop.post_event(ConfigurationLoaded(self.settings(found)))
         for key, value, written in overridden(found, reloaded.overridden):
-            self._note(Level.ALERT, "cmap-differs", key=key, cmap=value, file=written)
+            self._note("cmap-differs", key=key, cmap=value, file=written)

@@ -6,9 +6,8 @@ They report what they find (a removed address, missing dead-man rules, an addres
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple, Protocol
+from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.daemon.event_log.entries import Level, Value
 from coroctl.daemon.service.service_watch import ServiceWatch
 from coroctl.daemon.vip.address import Address, AddressWatch
 from coroctl.daemon.vip.arp import Announcer, ConflictWatch
@@ -20,13 +19,10 @@ from coroctl.errors import CoroctlError
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from coroctl.daemon.event_log.entries import Note
     from coroctl.daemon.node_config import MasterConfig
     from coroctl.daemon.service.service_set import ServiceSet
     from coroctl.daemon.state.runtime_file import GuardFacts
-
-
-class Note(Protocol):
-    def __call__(self, level: Level, name: str, **details: Value) -> None: ...
 
 
 class AddressResources(NamedTuple):
@@ -62,13 +58,13 @@ def make(
 def _address_resources(config: MasterConfig, post_event: Callable[[Event], None], note: Note) -> AddressResources:
     def device_back() -> None:
         """Handle a new device with the configured name: the dead-man's chain went with the old device."""
-        note(Level.WARNING, "device-back", device=config.device)
+        note("device-back", device=config.device)
         # As if the rules had been deleted: the core then restores them, and lets the address speak in the usual way.
         post_event(DeadManGone())
 
     def conflict(mac: str) -> None:
         text = "somebody else answers for the address"
-        note(Level.ALERT, "address-conflict", address=config.address, mac=mac, text=text)
+        note("address-conflict", address=config.address, mac=mac, text=text)
         announcer.start()  # the clients that have learnt the other host's address come back
 
     dead_man = install_dead_man(config, note)
@@ -92,7 +88,7 @@ def install_dead_man(config: MasterConfig, note: Note) -> DeadManTables | None:
         dead_man = DeadManTables(config.address, config.device)
         dead_man.install()
     except DeadManError as error:
-        note(Level.ALERT, "no-dead-man", why=str(error), text="not safe against a frozen process")
+        note("no-dead-man", why=str(error), text="not safe against a frozen process")
         return None
     return dead_man
 
@@ -104,7 +100,7 @@ async def clear_former(former: GuardFacts, config: MasterConfig, note: Note) -> 
         if former.address and place != (config.address, config.prefix, config.device):
             await Address(*place).remove()
     except CoroctlError as error:
-        note(Level.WARNING, "leftovers", why=str(error))
+        note("leftovers", why=str(error))
 
 
 async def start(resources: MasterResources) -> None:

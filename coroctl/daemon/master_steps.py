@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 
 from coroctl.daemon import master_resources
 from coroctl.daemon.clock import TooLate, now_us
-from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.netlink.kernel_threads import NFTABLES
 from coroctl.daemon.service import lock_files, service_watch
 from coroctl.daemon.service.service_set import Limits, ServiceSet
@@ -29,7 +28,8 @@ from coroctl.decision.events import Killed, MountBusy, SharedDisk
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from coroctl.daemon.master_resources import AddressResources, MasterResources, Note
+    from coroctl.daemon.event_log.entries import Note
+    from coroctl.daemon.master_resources import AddressResources, MasterResources
     from coroctl.daemon.node_config import MasterConfig
     from coroctl.daemon.vip.dead_man import DeadManTables
     from coroctl.decision.events import Event
@@ -70,9 +70,9 @@ class Master:
         self.resources = self._make(config, self._service(config.service, self._former) if config.service else None)
         self.keeper = UnitKeeper(
             lambda: (self.resources.service, self.resources.config.service_stop_s),
-            lambda text: note(Level.WARNING, "manager", text=text),
+            lambda text: note("manager", text=text),
         )
-        self.standby = Standby(tasks, lambda text: note(Level.WARNING, "manager", text=text))
+        self.standby = Standby(tasks, lambda text: note("manager", text=text))
         self._next: MasterConfig | None = None
         """The configuration to switch to as soon as no resource of the present one is in use."""
         self._tasks = tasks
@@ -114,7 +114,7 @@ class Master:
         try:
             await self._service("", self._former).kill(Limits(config.service_kill_ms / 1000, ANSWER_S), lambda: None)
         except ServiceError as error:
-            self._note(Level.WARNING, "leftovers", why=str(error))
+            self._note("leftovers", why=str(error))
 
     def _service(self, name: str, former: GuardFacts) -> ServiceSet:
         """Return a service that also ends the units of the previous run, be they members or not."""
@@ -195,7 +195,7 @@ class Master:
         self._write_run_again()
 
     def stuck(self, why: str) -> None:
-        self._note(Level.WARNING, "manager", text=why)
+        self._note("manager", text=why)
         self._post_event(MountBusy())
 
     def _write_run_again(self) -> None:
@@ -231,7 +231,7 @@ class Master:
         NFTABLES.catch_up()
 
     def _not_refreshed(self, error: CoroctlError) -> None:
-        self._note(Level.WARNING, "address-lifetime", why=str(error))
+        self._note("address-lifetime", why=str(error))
 
     def write_run(self, run: RuntimeState) -> None:
         """Write the run file, then notify the guard. The guard reads the file; it needs notice only of a new lease."""
@@ -247,7 +247,7 @@ class Master:
             self._run_file.write(run, facts)
         except RunFileError as error:
             self.guarded = False
-            self._note(Level.ALERT, "run-file", why=str(error))
+            self._note("run-file", why=str(error))
             return
         if not run.guard_until:
             self.guarded = False
@@ -262,7 +262,7 @@ class Master:
         except GuardMissing as error:
             self.guarded = False
             if was or not self._missed:
-                self._note(Level.ALERT, "guard-missing", why=str(error))
+                self._note("guard-missing", why=str(error))
             self._missed = True
         else:
             self.guarded, self._missed = True, False
@@ -282,7 +282,7 @@ class Master:
             await self._run_vm_step(step)
         if work is not None:
             for stranger in await LOCKS(work, lock_dir):
-                self._note(Level.ALERT, "lock-file", found=str(stranger), text="a stranger's; it was removed")
+                self._note("lock-file", found=str(stranger), text="a stranger's; it was removed")
         elif vip is not None and step in ABOUT_ADDRESS:
             await self._to_address(vip, step, before)
         elif service is not None and step not in ABOUT_ADDRESS | STEPS_ABOUT_VMS:
@@ -327,7 +327,7 @@ class Master:
         if remaining <= 0:
             raise TooLate("the lease has ended")
         for stray in await vip.address.add(remaining):
-            self._note(Level.WARNING, "address-elsewhere", found=stray, text="it was removed from there")
+            self._note("address-elsewhere", found=stray, text="it was removed from there")
         vip.announcer.start()
         vip.conflict.start()
 

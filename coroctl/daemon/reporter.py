@@ -9,12 +9,11 @@ import asyncio
 import time
 from typing import TYPE_CHECKING
 
-from coroctl.catalogue import reasons
 from coroctl.daemon.clock import now_us
-from coroctl.daemon.event_log.entries import Entry, Level, Value, alarm_name, describe
 from coroctl.daemon.programs.hooks import Hook, Hooks
 from coroctl.decision.actions import Log, RaiseAlarm, Step
 from coroctl.decision.vms import actions as vms
+from coroctl.status.event_details import Details, Logged, Value, describe
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -55,45 +54,47 @@ class Reporter:
 
     def logged(self, action: Log) -> None:
         self._recent_history.logged(action, time.time())
-        entry = describe(action)
+        event, details = describe(action)
         if action.detail is Step.ADD_ADDRESS and (silent := self._recent_history.silent_us(now_us())) is not None:
-            entry.details["silent_ms"] = round(silent / 1000, 1)
-        self._event_log.enter(entry)
+            details["silent_ms"] = round(silent / 1000, 1)
+        self._event_log.event(event, action.term, **details)  # type: ignore[arg-type]
 
     def alarm_raised(self, action: RaiseAlarm) -> None:
         self._recent_history.alarm_raised(action, time.time())
-        self._event_log.enter(describe(action, self._term))
-        self.hooks.fire(Hook.ALARM, alarm=alarm_name(action.alarm), text=action.alarm.value, detail=action.detail)
+        said = self._record(action)
+        self.hooks.fire(Hook.ALARM, alarm=said["what"], text=said["text"], detail=action.detail)
 
     def vm_logged(self, action: vms.Log) -> None:
         if action.event is vms.LogEvent.RECOVERED:
             self.hooks.fire(Hook.RECOVERED, machine=action.name)
-        facts: dict[str, str | int] = {"machine": action.name, "of": action.node, "text": action.detail}
-        self.note(Level.NOTICE, action.event.value, **{key: value for key, value in facts.items() if value})
+        self._record(action)
 
     def vm_alarm_raised(self, action: vms.RaiseAlarm) -> None:
-        text, about = action.alarm.value, action.about
-        why = reasons.sentence(action.detail) if action.alarm is vms.Alarm.NOT_RECOVERED else action.detail
-        self.note(Level.ALERT, "alarm", text=text, about=about, why=why)
-        detail = f"{about} {why}".strip()
-        self.hooks.fire(Hook.ALARM, alarm=alarm_name(action.alarm), text=text, detail=detail)
+        said = self._record(action)
+        detail = f"{action.about} {said['why']}".strip()
+        self.hooks.fire(Hook.ALARM, alarm=said["what"], text=said["text"], detail=detail)
 
     def vm_alarm_ended(self, action: vms.EndAlarm) -> None:
-        self.note(Level.NOTICE, "alarm-over", text=action.alarm.value, about=action.about)
+        self._record(action)
+
+    def _record(self, action: Logged) -> Details:
+        event, details = describe(action)
+        self.note(event, **details)
+        return details
 
     def failed(self, step: Step, why: str) -> None:
         """Log why a step has failed; the core's own log line does not include that."""
-        self.note(Level.WARNING, "step-error", step=step.value, why=why)
+        self.note("step-error", step=step.value, why=why)
 
     def file_failed(self, why: str) -> None:
         """Log why a file operation failed. A repeated reason is logged once, as the core retries twice a second."""
         if why != self._file_trouble:
-            self.note(Level.WARNING, "file-failed", why=why)
+            self.note("file-failed", why=why)
         self._file_trouble = why
 
-    def note(self, level: Level, name: str, **details: Value) -> None:
-        """Log an event that does not come from the core."""
-        self._event_log.enter(Entry(level, name, self._term, details))
+    def note(self, event: str, /, **details: Value) -> None:
+        """Record an event of catalogue/events/recorded.py."""
+        self._event_log.event(event, self._term, **details)  # type: ignore[arg-type]
 
     def answered(self, answer: Answer) -> None:
         future = self._waiting.get(answer.id)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from coroctl.model import Snapshot
-    from coroctl.sources.snapshot_diff import Change
+    from coroctl.sources.snapshot_diff import Observation
 
 
 class Update(NamedTuple):
@@ -16,7 +16,7 @@ class Update(NamedTuple):
     snapshot: Snapshot
     at: float
     """When the source last answered, as time.monotonic() seconds. The age of the data counts from here."""
-    notes: tuple[Change, ...] = ()
+    notes: tuple[Observation, ...] = ()
     """Events that the source itself reports, in addition to those found by comparing two snapshots."""
 
 

@@ -13,6 +13,7 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.catalogue.row import Severity
 from coroctl.control.change import Report, Step
 from coroctl.control.config_progress import NodeReport
 from coroctl.decision.lease_types import Identity
@@ -29,7 +30,7 @@ from coroctl.sim.world.hypervisor import sim_vm
 from coroctl.sources.corolistener.snapshot import snapshot_of
 from coroctl.sources.corolistener.vms import VmList, from_json
 from coroctl.sources.feed import Update
-from coroctl.sources.snapshot_diff import Change, Level
+from coroctl.sources.snapshot_diff import Observation
 from coroctl.status.facts import Facts, Votes
 from coroctl.status.recent_history import RecentHistory
 from coroctl.status.report import status
@@ -64,15 +65,15 @@ SETTLE_S = 30.0
 
 MASTERSHIP = Mastership(address="10.0.0.100/32", device="eth0", service="vmmgr.service")
 _SENTENCES = (
-    (r"the address is silent", Level.WARNING, "{node} gives the address up"),
-    (r"the address answers", Level.GOOD, "{node} answers at the address"),
-    (r"the manager runs", Level.INFO, "the service runs on {node}"),
-    (r"fenced node (\d+) (.*)", Level.WARNING, "node{0} was switched off by its fence agent, in {1}"),
-    (r"recovered (\S+)", Level.GOOD, "{0} runs again, on {node}"),
-    (r"machine-paused (\S+)", Level.WARNING, "{0} is paused on {node}"),
+    (r"the address is silent", Severity.WARNING, "{node} gives the address up"),
+    (r"the address answers", Severity.OK, "{node} answers at the address"),
+    (r"the manager runs", Severity.INFO, "the service runs on {node}"),
+    (r"fenced node (\d+) (.*)", Severity.WARNING, "node{0} was switched off by its fence agent, in {1}"),
+    (r"recovered (\S+)", Severity.OK, "{0} runs again, on {node}"),
+    (r"machine-paused (\S+)", Severity.WARNING, "{0} is paused on {node}"),
     (
         r"machine-granted (\S+) node (\d+) an operator moves it",
-        Level.INFO,
+        Severity.INFO,
         "{0} moves to node{1}: an operator moves it",
     ),
 )
@@ -279,7 +280,7 @@ def show(cluster: Cluster, is_told: Callable[[], bool] = lambda: True) -> Iterat
                 yield Update(snapshot(cluster, histories), time.monotonic(), notes)
             if act.text and is_told():
                 act.happens(cluster)
-                yield Update(snapshot(cluster, histories), time.monotonic(), (Change(Level.WARNING, act.text),))
+                yield Update(snapshot(cluster, histories), time.monotonic(), (Observation(Severity.WARNING, act.text),))
 
 
 def still() -> Snapshot:
@@ -287,11 +288,11 @@ def still() -> Snapshot:
     return next(show(populated())).snapshot
 
 
-def _change(line: Line) -> Change | None:
+def _change(line: Line) -> Observation | None:
     """Return a line of the log as a sentence; None if nobody needs it."""
     for pattern, level, sentence in _SENTENCES:
         if found := re.fullmatch(pattern, line.text):
-            return Change(level, sentence.format(*found.groups(), node=f"node{line.node}"))
+            return Observation(level, sentence.format(*found.groups(), node=f"node{line.node}"))
     return None
 
 

@@ -2,171 +2,155 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from enum import Enum
+from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from coroctl.model import Availability, Link, Node, NodeStatus, Role, Snapshot, Wait, label, named
+from coroctl.catalogue import events
+from coroctl.catalogue.alarms import reported, reported_row
+from coroctl.catalogue.row import Severity, fill
+from coroctl.model import Availability, Node, NodeStatus, Snapshot, Trouble, label
 
 GAPS = frozenset({"roles", "corolistener"})
 """What is missing in a snapshot if corolistener does not answer."""
+ALARMS = frozenset({"raised", "raised/warning", "resolved"})
+"""The events of which an alarm in `coroctl.alarms` says the same."""
+
+Found = Iterator[tuple[str, Mapping[str, object]]]
+"""Codes of catalogue/events/observed.py with their fields."""
 
 
-class Level(Enum):
-    INFO = "info"
-    GOOD = "good"
-    WARNING = "warning"
-    BAD = "bad"
+class Observation(NamedTuple):
+    """An event that this process has seen itself."""
 
-
-class Change(NamedTuple):
-    """One event, described in a short sentence."""
-
-    level: Level
+    severity: Severity
     text: str
     recorded: bool = False
     """Whether corolisteners record this, too (see `history.values.Happening`)."""
-    alarm: bool = False
-    """Whether an alarm in `coroctl.alarms` says the same."""
+    code: str = ""
 
 
-def changes(before: Snapshot | None, after: Snapshot) -> list[Change]:
+def changes(before: Snapshot | None, after: Snapshot) -> list[Observation]:
     """Return the events between two snapshots, the most important kind first; for a first snapshot, its problems."""
-    if before is None:
-        return list(_first(after))
-    found = [*_availability(before, after), *_mastership(before, after)]
-    if Availability.ANSWERED in (before.availability, after.availability):
-        members = [*_quorum(before, after), *_nodes(before, after)]
-        found += [change._replace(recorded=True) for change in members]
-        found += [change for node in after.nodes for change in _links(before.node(node.nodeid), node)]
-        found += _configuration(before, after)
-    return [*found, *_vms(before, after)]
+    names = {node.nodeid: label(node) for node in (*(before.nodes if before else ()), *after.nodes)}
+    found = ((events.ROWS[code], fields) for code, fields in (_between(before, after) if before else _first(after)))
+    return [
+        Observation(row.severity, fill(row.sentence, fields, names), bool(fields.get("recorded")), row.code)
+        for row, fields in found
+    ]
 
 
-def _first(snapshot: Snapshot) -> Iterator[Change]:
+def _first(snapshot: Snapshot) -> Found:
     if snapshot.availability is not Availability.ANSWERED:
-        yield Change(Level.BAD, snapshot.reason)
+        yield "source-lost", {"why": snapshot.reason}
         return
-    yield Change(Level.INFO, f"watching {snapshot.cluster_name or 'the cluster'} through {snapshot.source.value}")
+    yield "watching", {"cluster": snapshot.cluster_name or "the cluster", "source": snapshot.source.value}
     if not snapshot.quorate:
-        yield Change(Level.BAD, "not quorate")
-    for node in snapshot.nodes:
-        if node.status is not NodeStatus.JOINED:
-            status = "lost" if node.status is NodeStatus.LEFT else node.status.value
-            yield Change(Level.WARNING, f"{label(node)} is {status}", recorded=True)
+        yield "no-quorum", {}
+    offline = (node.nodeid for node in snapshot.nodes if node.status in (NodeStatus.LEFT, NodeStatus.ABSENT))
+    yield from (("is-offline", {"node": node, "recorded": True}) for node in offline)
     if snapshot.mastership is not None:
-        yield from (Change(Level.BAD, f"ALARM: {trouble.text}", alarm=True) for trouble in snapshot.mastership.alarms)
+        yield from (("raised", {"alarm": _alarm(snapshot, trouble)}) for trouble in snapshot.mastership.alarms)
     if snapshot.vm_summary is not None:
-        yield from (_waits(snapshot, wait) for wait in snapshot.vm_summary.recovery)
+        yield from (("recovery/waits", wait._asdict()) for wait in snapshot.vm_summary.recovery)
 
 
-def _availability(before: Snapshot, after: Snapshot) -> Iterator[Change]:
-    if before.availability is after.availability:
-        return
-    if after.availability is Availability.ANSWERED:
-        yield Change(Level.GOOD, f"corosync answers again (it was {before.availability.value})")
-    else:
-        yield Change(Level.BAD, after.reason)
+def _between(before: Snapshot, after: Snapshot) -> Found:
+    if before.availability is not after.availability:
+        if after.availability is Availability.ANSWERED:
+            yield "source-back", {"program": "corosync", "state": before.availability.value}
+        else:
+            yield "source-lost", {"why": after.reason}
+    yield from _mastership(before, after)
+    if Availability.ANSWERED in (before.availability, after.availability):
+        for code, fields in (*_quorum(before, after), *_nodes(before, after)):
+            yield code, {**fields, "recorded": True}
+        for node in after.nodes:
+            yield from _links(before.node(node.nodeid), node)
+        old, new = before.configuration, after.configuration
+        if old and new and new.version is not None and (old.version, old.sha256) != (new.version, new.sha256):
+            yield "file-changed", {"file": new.file, "version": new.version, "digest": new.sha256[:12]}
+    yield from _vms(before, after)
 
 
-def _quorum(before: Snapshot, after: Snapshot) -> Iterator[Change]:
-    if before.quorate != after.quorate and after.quorate is not None:
-        votes = f": {after.quorum.present} of {after.quorum.expected} votes" if after.quorum else ""
-        lost = "QUORUM LOST" if before.quorate else "not quorate"
-        yield Change(Level.GOOD, f"quorate{votes}") if after.quorate else Change(Level.BAD, f"{lost}{votes}")
+def _quorum(before: Snapshot, after: Snapshot) -> Found:
     old, new = before.quorum, after.quorum
+    if before.quorate != after.quorate and after.quorate is not None:
+        yield (
+            "quorum" if after.quorate else "quorum/lost" if before.quorate else "no-quorum",
+            new._asdict() if new else {},
+        )
     if old and new and old.ring_id != new.ring_id and new.ring_id:
-        yield Change(Level.INFO, f"new ring {new.ring_id}")
+        yield "ring", {"ring": new.ring_id}
     if old and new and old.expected != new.expected:
-        yield Change(Level.WARNING, f"expected votes {old.expected} -> {new.expected}")
+        yield "expected-votes", {"before": old.expected, "expected": new.expected}
 
 
-def _nodes(before: Snapshot, after: Snapshot) -> Iterator[Change]:
+def _nodes(before: Snapshot, after: Snapshot) -> Found:
     known = {node.nodeid: node for node in before.nodes}
     roles_known = any(node.role for node in before.nodes)
     for node in after.nodes:
         old = known.pop(node.nodeid, None)
         if old is None:
-            yield Change(Level.INFO, f"{label(node)} is new in the configuration: {node.status.value}")
+            yield "node-added", {"node": node.nodeid}
         else:
             yield from _node(old, node, roles_known=roles_known)
-    for node in known.values():
-        yield Change(Level.INFO, f"{label(node)} is no longer in the configuration")
+    yield from (("node-removed", {"node": node}) for node in known)
 
 
-def _node(old: Node, new: Node, *, roles_known: bool) -> Iterator[Change]:
+def _node(old: Node, new: Node, *, roles_known: bool) -> Found:
     """Yield the changes of one node. If no role was known before, a role that is known now is no change."""
-    if old.status is not new.status and NodeStatus.UNKNOWN not in (old.status, new.status):
-        level = Level.GOOD if new.status is NodeStatus.JOINED else Level.WARNING
-        yield Change(level, f"{label(new)} {'has ' if new.status is NodeStatus.LEFT else ''}{new.status.value}")
+    node, statuses = new.nodeid, {old.status, new.status}
+    if len(statuses) > 1 and NodeStatus.JOINED in statuses and NodeStatus.UNKNOWN not in statuses:
+        yield "online" if new.status is NodeStatus.JOINED else "offline", {"nodes": [node]}
     if old.role is not new.role and new.role is not None and roles_known:
-        level = Level.WARNING if new.role is Role.SUSPENDED else Level.INFO
-        now = "stands by" if new.role is Role.SLAVE else f"is {new.role.value}"
-        yield Change(level, f"{label(new)} {now} now")
+        yield f"role/{new.role.value}", {"node": node}
     if old.prio != new.prio:
-        yield Change(Level.INFO, f"{label(new)} has priority {_number(new.prio)} (it was {_number(old.prio)})")
+        before, priority = ("none" if one.prio is None else one.prio for one in (old, new))
+        yield "priority", {"node": node, "before": before, "priority": priority}
     if old.config_version is not None and new.config_version not in (None, old.config_version):
-        yield Change(Level.INFO, f"{label(new)} has loaded configuration {new.config_version}")
+        yield "loaded", {"node": node, "version": new.config_version}
 
 
-def _links(old: Node | None, new: Node) -> Iterator[Change]:
-    """Yield link changes of a node that stayed in the cluster: if a node leaves, its links say nothing new."""
+def _links(old: Node | None, new: Node) -> Found:
+    """Yield link changes of a node that stayed online: the links of a node that goes offline say nothing new."""
     if old is None or not old.status is new.status is NodeStatus.JOINED:
         return
-    before: dict[int, Link] = {link.number: link for link in old.links}
+    before = {link.number: link.connected for link in old.links}
     for link in new.links:
-        was = before.get(link.number)
-        if was and was.connected != link.connected:
-            state = Change(Level.GOOD, "is up") if link.connected else Change(Level.BAD, "is DOWN")
-            yield Change(state.level, f"link {link.number} to {label(new)} {state.text}")
+        if before.get(link.number, link.connected) != link.connected:
+            yield "link/up" if link.connected else "link/down", {"link": link.number, "node": new.nodeid}
 
 
-def _mastership(before: Snapshot, after: Snapshot) -> Iterator[Change]:
+def _mastership(before: Snapshot, after: Snapshot) -> Found:
     """Yield changes of what only corolistener reports. If it stops reporting, that is a single event."""
     old, new = before.mastership, after.mastership
     if new is None:
-        if old is not None:
-            lost = (gap.reason for gap in after.gaps if gap.what in GAPS)
-            yield from (Change(Level.BAD, reason) for reason in lost)
+        yield from (("source-lost", {"why": gap.reason}) for gap in after.gaps if old and gap.what in GAPS)
         return
     if old is None and any(gap.what in GAPS for gap in before.gaps):  # else it was not asked yet, or has just started
-        yield Change(Level.GOOD, "corolistener answers")
+        yield "source-back", {"program": "corolistener"}
     alarms, warnings = (old.alarms, old.warnings) if old else ((), ())
-    begun = [one for one in new.alarms if one not in alarms]
-    yield from (Change(Level.BAD, f"ALARM: {one.text}", recorded=True, alarm=True) for one in begun)
-    yield from (Change(Level.GOOD, f"over: {one.text}", alarm=True) for one in alarms if one not in new.alarms)
+    yield from (("raised", {"alarm": _alarm(after, one), "recorded": True}) for one in new.alarms if one not in alarms)
+    yield from (("resolved", {"alarm": _alarm(after, one)}) for one in alarms if one not in new.alarms)
     for one in new.warnings:
         if one not in warnings:
-            yield Change(Level.WARNING, one.text, recorded=one.code == "UNREACHABLE", alarm=True)
+            yield "raised/warning", {"alarm": one.text, "recorded": one.code == "UNREACHABLE"}
 
 
-def _vms(before: Snapshot, after: Snapshot) -> Iterator[Change]:
-    """Yield nodes that were found dead, and changes in what the recovery of lost nodes' VMs waits for."""
+def _alarm(snapshot: Snapshot, alarm: Trouble) -> str:
+    names = {node.nodeid: node.name for node in snapshot.nodes}
+    return reported(alarm.code, alarm.about, names) if reported_row(alarm.code) else alarm.text
+
+
+def _vms(before: Snapshot, after: Snapshot) -> Found:
+    """Yield nodes that were found dead, and changes in what the recovery of offline nodes' VMs waits for."""
     old, new = before.vm_summary, after.vm_summary
     if new is None:
         return
     failures, waits = (old.failures, old.recovery) if old else (new.failures, ())
     fresh = [one for one in new.failures if one not in failures]
-    for failure in fresh:
-        text = f"{named(after, failure.node)} has failed: {failure.why}; {failure.machines} VM"
-        yield Change(Level.BAD, f"{text}{'' if failure.machines == 1 else 's'} to be started elsewhere")
-    known = {(wait.node, wait.waits_for, wait.why) for wait in waits}
-    yield from (_waits(after, one) for one in new.recovery if (one.node, one.waits_for, one.why) not in known)
+    yield from (("recovery", {"node": one.node, "why": one.why, "vms": one.machines}) for one in fresh)
+    known = {wait._replace(until=None) for wait in waits}
+    yield from (("recovery/waits", one._asdict()) for one in new.recovery if one._replace(until=None) not in known)
     left = {one.node for one in new.recovery} | {one.node for one in fresh}
-    for node in dict.fromkeys(one.node for one in waits if one.node not in left):
-        yield Change(Level.GOOD, f"the VMs of {named(after, node)} no longer wait for recovery")
-
-
-def _waits(snapshot: Snapshot, wait: Wait) -> Change:
-    why = f" ({wait.why})" if wait.why else ""
-    return Change(Level.WARNING, f"VMs of {named(snapshot, wait.node)} wait for {wait.waits_for}{why}")
-
-
-def _configuration(before: Snapshot, after: Snapshot) -> Iterator[Change]:
-    old, new = before.configuration, after.configuration
-    if old and new and new.version is not None and (old.version, old.sha256) != (new.version, new.sha256):
-        yield Change(Level.INFO, f"{new.file} is version {new.version} now ({new.sha256[:12]})")
-
-
-def _number(value: int | None) -> str:
-    return "none" if value is None else str(value)
+    yield from (("recovery/cancelled", {"node": one.node}) for one in waits if one.node not in left)

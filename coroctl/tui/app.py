@@ -14,10 +14,11 @@ from textual import on
 from textual.app import SuspendNotSupported
 from textual.screen import ModalScreen
 
+from coroctl.catalogue.row import Severity
 from coroctl.changes import IN_CONSOLE, ON_VMS
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, label, named
-from coroctl.sources.snapshot_diff import Change, Level
+from coroctl.sources.snapshot_diff import Observation
 from coroctl.tui.bell import Bell
 from coroctl.tui.messages import ActionEnded, Opened, ShellWanted, Stepped, Wanted
 from coroctl.tui.presenters.overview import node_state
@@ -77,8 +78,8 @@ class Console(TerminalApp):
         self._acts = not read_only
         self._bell = Bell()
         self._waiting: deque[Update] = deque(maxlen=WAITING)
-        told = (*((Level.WARNING, one) for one in profile.problems), *((Level.INFO, one) for one in notices))
-        notes = [Change(level, text) for level, text in told]
+        told = (*((Severity.WARNING, one) for one in profile.problems), *((Severity.INFO, one) for one in notices))
+        notes = [Observation(severity, text) for severity, text in told]
         self._current = Current(clock, (profile.name, profile.colour), notes)
         self._overview = Overview(cluster, self._current.history, clock(), actions=self._acts)
         self._ended, self._changed = threading.Event(), threading.Event()

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from coroctl.model import Snapshot
     from coroctl.sources.feed import Update
     from coroctl.sources.history.values import Story
-    from coroctl.sources.snapshot_diff import Change
+    from coroctl.sources.snapshot_diff import Observation
 
 KEPT = 1000
 """The number of events that this console remembers having seen."""
@@ -43,7 +43,7 @@ class View(NamedTuple):
 class Current:
     """Keeps the last view, the samples of the links over time, and the history."""
 
-    def __init__(self, clock: Callable[[], float], label: tuple[str, str], notices: Iterable[Change] = ()) -> None:
+    def __init__(self, clock: Callable[[], float], label: tuple[str, str], notices: Iterable[Observation] = ()) -> None:
         """`clock` returns the time in seconds since 1970. `label`: of each view. The history begins with `notices`."""
         self.history = History()
         self.clock = clock
@@ -68,8 +68,8 @@ class Current:
         if self.view is not None:
             self.view = self.view._replace(history=self.history)
 
-    def _see(self, found: Iterable[Change]) -> None:
-        if fresh := tuple(Happening(self.clock(), one.level, one.text, recorded=one.recorded) for one in found):
+    def _see(self, found: Iterable[Observation]) -> None:
+        if fresh := tuple(Happening(self.clock(), one.severity, one.text, (), one.recorded, one.code) for one in found):
             self.history = self.history._replace(seen=(*self.history.seen, *fresh)[-KEPT:])
 
 

@@ -137,7 +137,7 @@ def _one_leaves(console: OnAPty, quorum: Quorum) -> float:
                 if isinstance(event, NodelistNotification):
                     answer |= {int(node): time.monotonic() for node in event.left if node not in answer}
     console.drain(2)
-    return max(console.first_shown(f"node{node} has left") - answer[node] for node in answer)
+    return max(console.first_shown(f"node{node} went offline") - answer[node] for node in answer)
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from coroctl.cli.main import main
-from coroctl.daemon.event_log.entries import Level, as_json
+from coroctl.daemon.event_log.entries import as_json
 from tests.daemon.control.control_sockets import DEADLINE_S, Daemon, serving
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ async def printed(daemon: Daemon, *words: str) -> list[str]:
 async def test_the_last_ones(tmp_path: Path) -> None:
     async with serving(tmp_path) as daemon:
         for number in range(60):
-            daemon.event_log.event(Level.INFO, "step", 4, number=number)
+            daemon.event_log.event("step", 4, number=number)
         lines = await printed(daemon, "events", "--log")
         assert len(lines) == 50
         assert lines[-1].endswith("info node1 4 step number=59")
@@ -48,14 +48,14 @@ async def test_the_last_ones(tmp_path: Path) -> None:
 
 async def test_since_an_id_all_pages(tmp_path: Path) -> None:
     async with serving(tmp_path) as daemon:
-        ids = [daemon.event_log.event(Level.INFO, "step", 4).id for _ in range(450)]
+        ids = [daemon.event_log.event("step", 4).id for _ in range(450)]
         found = [json.loads(line) for line in await printed(daemon, "events", "--json", "--since", str(ids[9]))]
         assert [event["id"] for event in found] == ids[10:]
 
 
 async def test_since_a_time(tmp_path: Path) -> None:
     async with serving(tmp_path) as daemon:
-        events = [daemon.event_log.event(Level.INFO, "step", 4) for _ in range(40)]
+        events = [daemon.event_log.event("step", 4) for _ in range(40)]
         cut = events[25].time_us
         stamp = datetime.fromtimestamp(cut / 1e6, UTC).isoformat(timespec="microseconds")
         found = [json.loads(line) for line in await printed(daemon, "events", "--json", "--since", stamp)]
@@ -72,15 +72,15 @@ async def test_what_has_happened_on_all_nodes(tmp_path: Path) -> None:
         names = {"node1": True, "node2": True, "node3": False}
         nodes = [{"nodeid": number, "name": name, "heard": names[name]} for number, name in enumerate(names, 1)]
         daemon.shown = {"nodes": nodes}
-        row = daemon.event_log.event(Level.ALERT, "lease-lost", 4, why="quorum \x1b[2Jlost")
+        row = daemon.event_log.event("lease-lost", 4, why="quorum \x1b[2Jlost")
         lines = [[row.time_us / 1e6, json.dumps(as_json(row))], [None, "no event"]]
         daemon.node_info.pieces[0] = json.dumps({"lines": lines}).encode()
         process = await command(daemon, "events")
         out, err = await asyncio.wait_for(process.communicate(), DEADLINE_S)
         assert [line.split("  ", 2)[1:] for line in out.decode().splitlines()] == [
-            ["warning", f"{name} gave up serving: quorum \\x1b[2Jlost"] for name in ("node1", "node2")
+            ["critical", f"{name} lost the lease: quorum \\x1b[2Jlost"] for name in ("node1", "node2")
         ]
-        assert err == b"coroctl: the records of node3 are missing: it is not heard\n"
+        assert err == b"coroctl: the events of node3 are missing: it is unreachable\n"
         assert {(node, wanted.name.value) for node, wanted in daemon.node_info.wanted} == {(1, "events"), (2, "events")}
 
 
@@ -92,11 +92,11 @@ def test_what_is_no_time(capsys: pytest.CaptureFixture[str]) -> None:
 
 async def test_following(tmp_path: Path) -> None:
     async with serving(tmp_path) as daemon:
-        daemon.event_log.event(Level.INFO, "before", 1)
+        daemon.event_log.event("before", 1)
         process = await command(daemon, "events", "-f")
         assert process.stdout is not None
         seen = [await asyncio.wait_for(process.stdout.readline(), DEADLINE_S)]
-        daemon.event_log.event(Level.ALERT, "alarm", 2, text="line\nbreak \x1b[2J")
+        daemon.event_log.event("alarm", 2, text="line\nbreak \x1b[2J")
         seen.append(await asyncio.wait_for(process.stdout.readline(), DEADLINE_S))
         assert seen[0].endswith(b"info node1 1 before\n")
         assert b"alert node1 2 alarm" in seen[1]

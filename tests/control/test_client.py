@@ -19,7 +19,6 @@ from coroctl.control import client as module
 from coroctl.control.client import Client, Denied, NoDaemon, Outcome, ProtocolError, Rejected, Silent
 from coroctl.control.preflight import Seen
 from coroctl.daemon.control import protocol, server
-from coroctl.daemon.event_log.entries import Level
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.model import NodeId
 from tests.daemon.control.control_sockets import DEADLINE_S, Daemon, serving
@@ -69,21 +68,21 @@ async def test_a_snapshot_of_a_megabyte(tmp_path: Path) -> None:
 
 async def test_events(tmp_path: Path) -> None:
     async with serving(tmp_path) as daemon:
-        ids = [daemon.event_log.event(Level.INFO, f"e{number}", 1).id for number in range(5)]
+        ids = [daemon.event_log.event(f"e{number}", 1).id for number in range(5)]
         assert [event["id"] for event in await asked(daemon, lambda client: client.events(ids[2]))] == ids[3:]
         assert [event["id"] for event in await asked(daemon, lambda client: client.events(limit=1))] == ids[4:]
 
 
 async def test_events_are_followed(tmp_path: Path) -> None:
     async with serving(tmp_path) as daemon:
-        daemon.event_log.event(Level.INFO, "first", 1)
+        daemon.event_log.event("first", 1)
 
         def follow(client: Client) -> list[str]:
             names: list[str] = []
             with client.follow(0) as stream:
                 for page in stream:
                     names += [event["event"] for event in page["events"]]
-                    loop.call_soon_threadsafe(daemon.event_log.event, Level.INFO, "next", 1)
+                    loop.call_soon_threadsafe(daemon.event_log.event, "next", 1)
                     if len(names) >= 3:
                         return names
             raise AssertionError

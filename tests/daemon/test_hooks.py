@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.daemon.event_log.entries import Level
+from coroctl.catalogue.events import level_of
+from coroctl.catalogue.events.recorded import LogLevel
 from coroctl.daemon.event_log.event_log import EventLog
 from coroctl.daemon.programs import hooks, outside_program, run_program
 from coroctl.daemon.programs.hooks import Hook, Hooks, programs
@@ -22,7 +23,7 @@ from coroctl.status.recent_history import RecentHistory
 from tests.somebody import as_root
 
 if TYPE_CHECKING:
-    from coroctl.daemon.event_log.entries import Value
+    from coroctl.status.event_details import Value
 
 pytestmark = as_root
 
@@ -31,11 +32,11 @@ class Noted:
     """The log."""
 
     def __init__(self) -> None:
-        self.lines: list[tuple[Level, str, dict[str, Value]]] = []
+        self.lines: list[tuple[LogLevel, str, dict[str, Value]]] = []
         self._changed = asyncio.Event()
 
-    def __call__(self, level: Level, name: str, **details: Value) -> None:
-        self.lines.append((level, name, details))
+    def __call__(self, name: str, /, **details: Value) -> None:
+        self.lines.append((level_of(name, details), name, details))
         self._changed.set()
 
     async def wait(self, count: int) -> None:
@@ -70,7 +71,7 @@ async def test_programs_run_in_order_and_know_what_happened(tmp_path: Path) -> N
     await told.close()
     assert out.read_text() == "1 promote two lines\n2 promote n7 8\n"
     first = noted.lines[0]
-    assert (first[0], first[1]) == (Level.INFO, "hook")
+    assert (first[0], first[1]) == (LogLevel.INFO, "hook")
     assert {key: first[2][key] for key in ("hook", "program", "code", "text")} == {
         "hook": "promote",
         "program": "10-first",
@@ -98,9 +99,9 @@ async def test_one_that_fails_and_one_that_hangs_stop_nobody(tmp_path: Path, mon
     await noted.wait(3)
     await told.close()
     assert [(line[0], line[2]["code"]) for line in noted.lines] == [
-        (Level.WARNING, 3),
-        (Level.WARNING, "unknown"),
-        (Level.INFO, 0),
+        (LogLevel.WARNING, 3),
+        (LogLevel.WARNING, "unknown"),
+        (LogLevel.INFO, 0),
     ]
     assert noted.lines[0][2]["text"] == "no"
     assert "no end within 0.3 s" in str(noted.lines[1][2]["text"])

@@ -22,15 +22,15 @@ from coroctl.decision.state import RoleChange
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from coroctl.daemon.event_log.entries import Level, Value
     from coroctl.decision.events import Event
+    from coroctl.status.event_details import Value
 
 DEADLINE_S = 100
 MANY = 64
 """More than the loop has threads."""
 
 
-def unheard(level: Level, name: str, **details: Value) -> None:
+def unheard(name: str, /, **details: Value) -> None:
     """Nobody reads it."""
 
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
 
-from coroctl.daemon.event_log.entries import SAMPLE, Level
+from coroctl.daemon.event_log.entries import SAMPLE
 from coroctl.daemon.event_log.event_log import EventLog
 from coroctl.daemon.event_log.log_query import ArgumentError, LogName, LogWanted, as_row, log_wanted
 from coroctl.daemon.node_config import parsed
@@ -250,8 +250,8 @@ async def test_the_events_of_another_node_are_told_like_a_log(tmp_path: Path) ->
     wanted = LogWanted(LogName.EVENTS)
     async with paired(tmp_path) as pair:
         assert await log_lines(pair, wanted) == []
-        rows = [pair.journal.event(Level.NOTICE, "step", 4, number=number) for number in range(450)]
-        rows.append(pair.journal.event(Level.INFO, SAMPLE, latency_us=90))
+        rows = [pair.journal.event("step", 4, number=number) for number in range(450)]
+        rows.append(pair.journal.event(SAMPLE, latency_us=90))
         lines = await log_lines(pair, wanted)
         assert [moment for moment, _ in lines] == [row.time_us / 1e6 for row in rows]
         assert json.loads(lines[-1][1])["details"] == {"latency_us": 90}

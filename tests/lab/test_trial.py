@@ -244,7 +244,7 @@ def test_the_morning_after(console: OperatorConsole) -> None:
     begin = time.monotonic()
     until(lambda: time.monotonic() - begin >= LATER_S, 2 * LATER_S, "a minute to pass")
     console.open(verdict="AT RISK")
-    console.see("told", "node1 was lost", "node2 took over from node1")
+    console.see("told", "node1 went offline", "failover from node1 to node2")
     console.quit()
 
 

@@ -6,28 +6,29 @@ import time
 
 import pytest
 
-from coroctl.daemon.event_log.entries import Level, Row, line
+from coroctl.catalogue.events.recorded import LogLevel
+from coroctl.daemon.event_log.entries import StoredEvent, line
 from coroctl_widgets.logfile.levels import Weight, weigh
 
 WORDS = {"why": "Failed to start m.service: timeout, error 5"}
 WEIGHTS = {
-    Level.INFO: Weight.NORMAL,
-    Level.NOTICE: Weight.NORMAL,
-    Level.WARNING: Weight.WARN,
-    Level.ALERT: Weight.BAD,
+    LogLevel.INFO: Weight.NORMAL,
+    LogLevel.NOTICE: Weight.NORMAL,
+    LogLevel.WARNING: Weight.WARN,
+    LogLevel.ALERT: Weight.BAD,
 }
 
 
 @pytest.mark.parametrize("label", ["", "node2  | "])
 @pytest.mark.parametrize("zone", ["UTC", "America/St_Johns"])
-@pytest.mark.parametrize("level", Level)
+@pytest.mark.parametrize("level", LogLevel)
 def test_a_line_of_corolistener_states_its_level(
-    level: Level, zone: str, label: str, monkeypatch: pytest.MonkeyPatch
+    level: LogLevel, zone: str, label: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("TZ", zone)
     time.tzset()
     try:
-        output = line(Row(1, 1_700_000_000_123_456, 1, "n1", 4, level, "manager", dict(WORDS)))
+        output = line(StoredEvent(1, 1_700_000_000_123_456, 1, "n1", 4, level, "manager", dict(WORDS)))
         assert weigh(label + output) is WEIGHTS[level]
     finally:
         monkeypatch.undo()

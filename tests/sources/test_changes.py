@@ -1,7 +1,8 @@
-"""What people are told has happened, from one snapshot to the next."""
+"""The events between two snapshots."""
 
 from __future__ import annotations
 
+from coroctl.catalogue.row import Severity
 from coroctl.model import (
     Availability,
     Configuration,
@@ -21,7 +22,7 @@ from coroctl.model import (
     Wait,
 )
 from coroctl.sources.live import silenced
-from coroctl.sources.snapshot_diff import Level, changes
+from coroctl.sources.snapshot_diff import changes
 
 LINK = Link(0, "a", "b", True, True, 1446, 100, 1, 0)
 ONE = Node(NodeId(1), "n1", "10.0.0.1", NodeStatus.JOINED, Role.MASTER, 100, config_version=7)
@@ -30,8 +31,8 @@ QUORUM = Quorum(2, 2, 2, 2, ("Quorate",), "1.a")
 WELL = Snapshot(Source.COROSYNC, Availability.ANSWERED, "c", (ONE, TWO), True, quorum=QUORUM)
 
 
-def events_between(before: Snapshot | None, after: Snapshot) -> list[tuple[Level, str]]:
-    return [(change.level, change.text) for change in changes(before, after)]
+def events_between(before: Snapshot | None, after: Snapshot) -> list[tuple[Severity, str]]:
+    return [(change.severity, change.text) for change in changes(before, after)]
 
 
 def with_two(**known: object) -> Snapshot:
@@ -44,27 +45,30 @@ def test_nothing_happened() -> None:
 
 
 def test_the_first_snapshot_tells_what_is_wrong_in_it() -> None:
-    assert events_between(None, WELL) == [(Level.INFO, "watching c through corosync")]
+    assert events_between(None, WELL) == [(Severity.INFO, "watching c through corosync")]
     damaged = with_two(status=NodeStatus.LEFT)._replace(quorate=False)
-    assert events_between(None, damaged)[1:] == [(Level.BAD, "not quorate"), (Level.WARNING, "n2 is lost")]
+    assert events_between(None, damaged)[1:] == [(Severity.CRITICAL, "no quorum"), (Severity.WARNING, "n2 is offline")]
 
 
 def test_a_node_dies_and_returns() -> None:
     dead = with_two(status=NodeStatus.LEFT, role=None, links=(LINK._replace(connected=False),))
-    assert events_between(WELL, dead) == [(Level.WARNING, "n2 has left")]
-    assert events_between(dead, WELL) == [(Level.GOOD, "n2 joined"), (Level.INFO, "n2 stands by now")]
+    assert events_between(WELL, dead) == [(Severity.WARNING, "n2 went offline")]
+    assert events_between(dead, WELL) == [(Severity.OK, "n2 came online"), (Severity.INFO, "n2 is now standby")]
 
 
 def test_quorum_is_lost_and_back() -> None:
     lost = WELL._replace(quorate=False, quorum=QUORUM._replace(present=1, ring_id="1.b"))
-    assert events_between(WELL, lost) == [(Level.BAD, "QUORUM LOST: 1 of 2 votes"), (Level.INFO, "new ring 1.b")]
-    assert events_between(lost, WELL)[0] == (Level.GOOD, "quorate: 2 of 2 votes")
+    assert events_between(WELL, lost) == [
+        (Severity.CRITICAL, "quorum lost: 1 of 2 votes"),
+        (Severity.INFO, "new ring 1.b"),
+    ]
+    assert events_between(lost, WELL)[0] == (Severity.OK, "the cluster has quorum: 2 of 2 votes")
 
 
 def test_a_link_of_a_living_node() -> None:
     cut = with_two(links=(LINK._replace(connected=False),))
-    assert events_between(WELL, cut) == [(Level.BAD, "link 0 to n2 is DOWN")]
-    assert events_between(cut, WELL) == [(Level.GOOD, "link 0 to n2 is up")]
+    assert events_between(WELL, cut) == [(Severity.WARNING, "link 0 to n2 is down")]
+    assert events_between(cut, WELL) == [(Severity.OK, "link 0 to n2 is up")]
 
 
 def test_roles_priorities_and_configuration() -> None:
@@ -74,10 +78,10 @@ def test_roles_priorities_and_configuration() -> None:
         configuration=conf._replace(version=8, sha256="b" * 64)
     )
     assert events_between(before, after) == [
-        (Level.INFO, "n2 is master now"),
-        (Level.INFO, "n2 has priority 101 (it was 40)"),
-        (Level.INFO, "n2 has loaded configuration 8"),
-        (Level.INFO, "/f is version 8 now (bbbbbbbbbbbb)"),
+        (Severity.INFO, "n2 is now master"),
+        (Severity.INFO, "the priority of n2 changed from 40 to 101"),
+        (Severity.INFO, "n2 loaded configuration 8"),
+        (Severity.INFO, "/f is now version 8 (bbbbbbbbbbbb)"),
     ]
 
 
@@ -87,22 +91,24 @@ def test_a_role_that_becomes_known_is_no_failover() -> None:
 
 
 def test_nodes_added_and_removed() -> None:
-    assert events_between(WELL, WELL._replace(nodes=(ONE,))) == [(Level.INFO, "n2 is no longer in the configuration")]
-    assert events_between(WELL._replace(nodes=(ONE,)), WELL) == [(Level.INFO, "n2 is new in the configuration: joined")]
+    assert events_between(WELL, WELL._replace(nodes=(ONE,))) == [
+        (Severity.INFO, "n2 was removed from the configuration")
+    ]
+    assert events_between(WELL._replace(nodes=(ONE,)), WELL) == [(Severity.INFO, "n2 was added to the configuration")]
 
 
 def test_a_frozen_corosync_is_one_event_and_not_the_end_of_every_node() -> None:
     silent = silenced(WELL, "corosync does not answer")
-    assert events_between(WELL, silent) == [(Level.BAD, "corosync does not answer")]
+    assert events_between(WELL, silent) == [(Severity.CRITICAL, "corosync does not answer")]
     assert events_between(silent, WELL) == [
-        (Level.GOOD, "corosync answers again (it was not answering)"),
-        (Level.GOOD, "quorate: 2 of 2 votes"),
+        (Severity.OK, "corosync is responding again (it was not answering)"),
+        (Severity.OK, "the cluster has quorum: 2 of 2 votes"),
     ]
 
 
 def test_a_corosync_that_comes_back_without_quorum_has_not_lost_it() -> None:
     silent = silenced(WELL, "gone")
-    assert (Level.BAD, "not quorate: 2 of 2 votes") in events_between(silent, WELL._replace(quorate=False))
+    assert (Severity.CRITICAL, "no quorum: 2 of 2 votes") in events_between(silent, WELL._replace(quorate=False))
 
 
 TOLD = Mastership(NodeId(1), None, None, "", "", "", "none", (), (), "", (), 0, 0, ())
@@ -114,19 +120,26 @@ def with_told(**known: object) -> Snapshot:
 
 def test_alarms_come_and_go() -> None:
     damaged = with_told(alarms=(Trouble("state lost"),), warnings=(Trouble("no guard"),))
-    assert events_between(with_told(), damaged) == [(Level.BAD, "ALARM: state lost"), (Level.WARNING, "no guard")]
+    assert events_between(with_told(), damaged) == [(Severity.CRITICAL, "state lost"), (Severity.WARNING, "no guard")]
     assert events_between(damaged, damaged) == []
-    assert events_between(damaged, with_told()) == [(Level.GOOD, "over: state lost")]
-    assert (Level.BAD, "ALARM: state lost") in events_between(None, damaged)
+    assert events_between(damaged, with_told()) == [(Severity.OK, "resolved: state lost")]
+    assert (Severity.CRITICAL, "state lost") in events_between(None, damaged)
+
+
+def test_an_alarm_ends_with_the_names_of_its_nodes() -> None:
+    raised = with_told(alarms=(Trouble("a member did not store the new configuration", "1", code="NOT_STAGED"),))
+    assert events_between(raised, with_told()) == [
+        (Severity.OK, "resolved: a node did not store the new configuration: n1")
+    ]
 
 
 def test_corolistener_goes_and_comes() -> None:
     gone = WELL._replace(gaps=(MissingData("corolistener", "corolistener does not answer"),))
-    assert events_between(with_told(), gone) == [(Level.BAD, "corolistener does not answer")]
+    assert events_between(with_told(), gone) == [(Severity.CRITICAL, "corolistener does not answer")]
     back = with_told(alarms=(Trouble("a"),))
     assert events_between(gone, back) == [
-        (Level.GOOD, "corolistener answers"),
-        (Level.BAD, "ALARM: a"),
+        (Severity.OK, "corolistener is responding again"),
+        (Severity.CRITICAL, "a"),
     ]
 
 
@@ -135,22 +148,22 @@ def with_vm_summary(*waits: Wait, failures: tuple[Failure, ...] = ()) -> Snapsho
 
 
 def test_a_nodes_machines_wait_and_are_recovered() -> None:
-    wait = Wait(NodeId(2), "its watchdog, until that must have fired", 1012.0, "")
+    wait = Wait(NodeId(2), "its watchdog to expire", 1012.0, "")
     waits = with_vm_summary(wait)
-    text = "VMs of n2 wait for its watchdog, until that must have fired"
-    assert events_between(with_vm_summary(), waits) == [(Level.WARNING, text)]
-    assert (Level.WARNING, text) in events_between(None, waits)
+    text = "the VMs of n2 wait for its watchdog to expire"
+    assert events_between(with_vm_summary(), waits) == [(Severity.WARNING, text)]
+    assert (Severity.WARNING, text) in events_between(None, waits)
     assert events_between(waits, with_vm_summary(wait._replace(until=1013.0))) == []
     assert events_between(waits, with_vm_summary(wait._replace(why="no route"))) == [
-        (Level.WARNING, f"{text} (no route)")
+        (Severity.WARNING, f"{text} (no route)")
     ]
     failed = with_vm_summary(failures=(Failure(NodeId(2), "its watchdog (10 s) must have fired", 1012.0, 3),))
     assert events_between(waits, failed) == [
-        (Level.BAD, "n2 has failed: its watchdog (10 s) must have fired; 3 VMs to be started elsewhere")
+        (Severity.WARNING, "n2 failed (its watchdog (10 s) must have fired); 3 VMs will be restarted on other nodes")
     ]
-    assert events_between(waits, with_vm_summary()) == [(Level.GOOD, "the VMs of n2 no longer wait for recovery")]
+    assert events_between(waits, with_vm_summary()) == [(Severity.OK, "the VMs of n2 no longer wait for recovery")]
     assert events_between(WELL, failed) == []
 
 
 def test_a_silent_corosync_is_one_event_and_not_two() -> None:
-    assert events_between(with_told(), silenced(with_told(), "frozen")) == [(Level.BAD, "frozen")]
+    assert events_between(with_told(), silenced(with_told(), "frozen")) == [(Severity.CRITICAL, "frozen")]

@@ -18,17 +18,25 @@ WHEN = 1797864984.339
         (
             f'{AT} notice node3 0 members nodes="1 2 3" quorate=yes ring=1.d',
             "node3",
-            "sees node1, node2 and node3; quorate: yes",
+            "membership is node1, node2 and node3; quorate: yes",
         ),
-        (f"{AT} info node3 1 staged configuration=2:7c64f7c0", "node3", "has stored configuration 2"),
-        (f"{AT} notice node1 1 hand-over to=2", "node1", "hands over to node2"),
+        (f"{AT} info node3 1 staged configuration=2:7c64f7c0", "node3", "stored configuration 2"),
+        (f"{AT} notice node1 1 hand-over to=2", "node1", "hands over the master role to node2"),
         (
             f'{AT} info node2 2 step step="add address" took_ms=12.7 silent_ms=82.2',
             "node2",
-            "add address: done after 12.7 ms",
+            "add the virtual IP: done in 12.7 ms",
         ),
-        (f'{AT} alert node3 0 alarm what=state-lost text="the state file is lost"', "node3", "the state file is lost"),
-        (f'{AT} alert node2 2 lease-lost why="not renewed"', "node2", "gave up serving: not renewed"),
+        (
+            f'{AT} alert node3 0 alarm what=state-lost text="the state file is lost"',
+            "node3",
+            "the state file is missing or damaged",
+        ),
+        (
+            f'{AT} alert node2 2 lease-lost why="not renewed"',
+            "node2",
+            "lost the lease: a majority did not renew it in time",
+        ),
         (
             f'{AT} notice node3 1 changed what="promote of node 2 to 101" request=d9 actor="uid 0 (pid 9) at node3"',
             "node3",
@@ -37,9 +45,15 @@ WHEN = 1797864984.339
         (
             f'{AT} warning node3 5 suspended reason="corosync is not quorate there"',
             "node3",
-            "is out of service: corosync is not quorate there",
+            "is out of service: no quorum",
         ),
-        (f'{AT} notice node1 1 never-heard-of text="a \\"word\\"" request=9', "node1", 'never heard of: a "word"'),
+        (
+            f'{AT} notice node1 1 never-heard-of text="a \\"word\\"" request=9',
+            "node1",
+            'never heard of: text=a "word" request=9',
+        ),
+        (f'{AT} notice node1 1 hand-over to="to nobody in particular"', "node1", "hands over the master role"),
+        (f"{AT} notice node1 1 asked verb=adopt node=0 value=0", "node1", "received a request: conf adopt"),
         (f"node2  | {AT} notice node2 2 master", "node2", "is master"),
         (
             "Dec 21 14:56:24.339 [812] node1 corosync notice  [TOTEM ] Token has not been received in 9 ms",

@@ -13,7 +13,7 @@ from coroctl.control.client import Client
 from coroctl.model import NodeId
 from coroctl.sources.access import Log
 from coroctl.sources.feed import Update
-from coroctl.sources.history.read import DAY_S, read_story, tell
+from coroctl.sources.history.read import DAY_S, read_story, summarised
 from coroctl.sources.history.values import Past, Record
 from coroctl.sources.local import LocalCluster
 from coroctl.sources.logs.known_logs import open_log
@@ -48,7 +48,7 @@ def remembered(_known: Story | None = None) -> Story:
         for number, one in enumerate(records)
     )
     names = {NodeId(number): f"n{number}" for number in (1, 2, 3)}
-    return tell(Past(moved, names, NOW - 86_400, NOW))
+    return summarised(Past(moved, names, NOW - 86_400, NOW))
 
 
 def recorded() -> list[Snapshot]:

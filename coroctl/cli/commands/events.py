@@ -19,7 +19,7 @@ PAGE = 200
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
-    since = f"only events after the one with that id (--json tells ids), or from a time on: {times.FORMS}"
+    since = f"only events after the one with that id (--json shows ids), or from a time on: {times.FORMS}"
     parser.add_argument("--since", type=_since, metavar="ID|TIME", help=since)
     parser.add_argument("-n", type=_count, default=50, metavar="N", help="without --since: the last N (default: 50)")
     parser.add_argument("--log", action="store_true", help="this node's events, as its log has them")
@@ -33,12 +33,14 @@ def run(args: argparse.Namespace) -> int:
     try:
         return _run(args, Client())
     except NoDaemon as error:
-        raise CoroctlError(f"{error}, which records events; what corosync has said: coroctl log journal") from None
+        raise CoroctlError(
+            f"{error}, which records events; for corosync's messages, run: coroctl log journal"
+        ) from None
 
 
 def _run(args: argparse.Namespace, client: Client) -> int:
     if not (args.log or args.follow or args.json or isinstance(args.since, int)):
-        _tell(client, args.since, args.n)
+        _print_history(client, args.since, args.n)
         return 0
     since = _before(client, args.since) if isinstance(args.since, float) else args.since
     for page in _followed(client, since, args.n) if args.follow else _pages(client, since, args.n):
@@ -47,12 +49,12 @@ def _run(args: argparse.Namespace, client: Client) -> int:
     return 0
 
 
-def _tell(client: Client, since: float | None, count: int) -> None:
+def _print_history(client: Client, since: float | None, count: int) -> None:
     story = read_story(DAY_S if since is None else max(time.time() - since, 0.0), client=client)
     for missing in story.past.silent:
         print(f"coroctl: {plain(missing)}", file=sys.stderr)
     for one in story.happenings[0 if since is not None else -count :]:
-        print(f"{moment(one.at)}  {one.level.value:<7}  {plain(one.text)}")
+        print(f"{moment(one.at)}  {one.severity.value:<8}  {plain(one.text)}")
 
 
 def _pages(client: Client, since: int | None, count: int) -> Iterator[list[Json]]:

@@ -25,16 +25,18 @@ from urllib.request import HTTPRedirectHandler, Request, build_opener
 
 from coroctl.alarms import all_alarms
 from coroctl.alarms.samples import Standing, StandingAlarms
+from coroctl.catalogue import events
+from coroctl.catalogue.row import Severity
 from coroctl.cli.output import escape_unencodable
 from coroctl.cli.text import plain
-from coroctl.daemon.event_log.entries import Level, Value
 from coroctl.daemon.programs.hooks import Hook, Hooks, objection, programs
 from coroctl.errors import CoroctlError
-from coroctl.sources.snapshot_diff import changes
+from coroctl.sources.snapshot_diff import ALARMS, changes
 
 if TYPE_CHECKING:
     from coroctl.model import Snapshot
     from coroctl.sources.feed import Feed, Update
+    from coroctl.status.event_details import Value
 
 LOOK_S = 1.0
 OLD_LOOKS = 5
@@ -112,11 +114,11 @@ async def report(feed: Feed, program: Path | None, webhook: str | None) -> None:
         feed.stop()
 
 
-def _complain(level: Level, name: str, **details: Value) -> None:
+def _complain(event: str, /, **details: Value) -> None:
     """Print what a program has done, if it has failed."""
-    if level is not Level.INFO:
-        said = " ".join(f"{key}={value}" for key, value in details.items())
-        print(f"coroctl: {plain(f'{name} {said}')}", file=sys.stderr, flush=True)
+    row = events.row_of(event, details)
+    if row.severity is not Severity.INFO:
+        print(f"coroctl: {plain(events.sentence(row, details, {}))}", file=sys.stderr, flush=True)
 
 
 class Event(NamedTuple):
@@ -146,7 +148,9 @@ class News:
         snapshot, before = update.snapshot, self._before
         self._looks, self._before, self.cluster = self._looks + 1, snapshot, snapshot.cluster_name or self.cluster
         yield from (
-            Event(one.text, Hook.CHANGE, {"text": one.text}) for one in changes(before, snapshot) if not one.alarm
+            Event(one.text, Hook.CHANGE, {"text": one.text})
+            for one in changes(before, snapshot)
+            if one.code not in ALARMS
         )
         begun, over = self.alarms.take(snapshot, all_alarms(snapshot, now), now)
         for one in begun:

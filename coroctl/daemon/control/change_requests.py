@@ -9,11 +9,11 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from coroctl.catalogue.events.former import change_of
 from coroctl.changes import KEEP_THE_FILE
 from coroctl.control.preflight import PreflightResult, Seen
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.control.protocol import Refused
-from coroctl.daemon.event_log.entries import Level, Value
 from coroctl.daemon.peers.change_author import ChangeAuthor
 from coroctl.decision.events import Asked
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from coroctl.decision.lease_types import Identity
     from coroctl.decision.state import State
     from coroctl.model import NodeId
+    from coroctl.status.event_details import Value
     from coroctl.status.facts import Facts
 
 FAILBACK = "failback"
@@ -71,7 +72,6 @@ class ChangeRequests:
         daemon, edit = self._daemon, request.edit
         author = self._author(actor)
         self._note(
-            Level.NOTICE,
             "asked",
             author,
             request=request.id,
@@ -91,8 +91,7 @@ class ChangeRequests:
             signed = edit._replace(actor=author.text)
             daemon.core.post_event(Asked(request._replace(edit=signed, despite_failback=FAILBACK in forced)))
             answer = await asyncio.shield(waiting)
-        level = Level.NOTICE if answer.verdict is Verdict.OK else Level.WARNING
-        self._note(level, "answered", author, request=answer.id, verdict=answer.verdict.value, why=answer.why)
+        self._note("answered", author, request=answer.id, verdict=answer.verdict.value, why=answer.why)
         return answer
 
     def denied(self, verb: str, actor: Actor) -> None:
@@ -100,13 +99,13 @@ class ChangeRequests:
         now = self._daemon.clock()
         if now - self._denied.get(actor.uid, -DENIED_EVERY_US) >= DENIED_EVERY_US:
             self._denied[actor.uid] = now
-            self._note(Level.WARNING, "denied", self._author(actor), verb=verb)
+            self._note("denied", self._author(actor), verb=verb)
 
     def changed(self, identity: Identity, author: ChangeAuthor) -> None:
-        details: dict[str, Value] = {"what": author.what, "configuration": str(identity)}
+        details: dict[str, Value] = {"what": author.what, "configuration": str(identity), **change_of(author.what)}
         if author.request:
             details["request"] = author.request
-        self._note(Level.NOTICE, "changed", author, **details)
+        self._note("changed", author, **details)
 
     # Internals
 
@@ -164,9 +163,7 @@ class ChangeRequests:
     def _author(self, actor: Actor) -> ChangeAuthor:
         return ChangeAuthor(who=f"{actor} at {self._daemon.name}", origin=str(actor.stated))
 
-    def _note(self, level: Level, name: str, author: ChangeAuthor, **details: Value) -> None:
+    def _note(self, name: str, author: ChangeAuthor, **details: Value) -> None:
         state = self._daemon.core.state
         term = state.voter_state.term if state is not None else 0
-        self._daemon.event_log.event(
-            level, name, term, actor=author.who or None, origin=author.origin or None, **details
-        )
+        self._daemon.event_log.event(name, term, actor=author.who or None, origin=author.origin or None, **details)

@@ -12,7 +12,7 @@ from contextlib import aclosing
 from typing import TYPE_CHECKING, Any
 
 from coroctl.daemon.control import protocol
-from coroctl.daemon.event_log.entries import Row, as_json
+from coroctl.daemon.event_log.entries import StoredEvent, as_json
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Sequence
@@ -143,7 +143,7 @@ class Events:
             await asyncio.sleep(self._limits.watch_s)
         return rows[-1].id if rows else last
 
-    async def _page(self, since: int | None, limit: int) -> Sequence[Row]:
+    async def _page(self, since: int | None, limit: int) -> Sequence[StoredEvent]:
         """Return events after the id `since`; None: the newest ones."""
         async with self._reads:
             if since is None:
@@ -159,5 +159,5 @@ async def send_log(connection: Connection, request: str, pieces: AsyncGenerator[
             connection.send(protocol.answer_with(request, piece))
 
 
-def _as_json(rows: Sequence[Row], *, last: bool) -> dict[str, Any]:
+def _as_json(rows: Sequence[StoredEvent], *, last: bool) -> dict[str, Any]:
     return {"events": [as_json(row) for row in rows], "last": last}

@@ -9,13 +9,14 @@ import time
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.corosync_events import CorosyncEvent, Gone, Links, Reloaded, View
-from coroctl.daemon.event_log.entries import SAMPLE, Details, Level, Value
+from coroctl.daemon.event_log.entries import SAMPLE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from coroctl.daemon.master_resources import Note
+    from coroctl.daemon.event_log.entries import Note
     from coroctl.model import NodeId
+    from coroctl.status.event_details import Details, Value
 
 SAMPLE_S = 900.0
 
@@ -45,7 +46,7 @@ class ClusterEvents:
         match told:
             case View():
                 if self._view is None or self._view[:2] != told[:2]:
-                    self._note(Level.NOTICE, "members", **_membership(told))
+                    self._note("members", **_membership(told))
                 self._view = told
             case Links(latencies):
                 self._take_links({link: us for link, us in latencies.items() if link[0] != self._node})
@@ -59,16 +60,16 @@ class ClusterEvents:
         # Nothing is known of the links of a node that has left: they stay as they were.
         up = (self._told - down) & latencies.keys()
         for node, number in sorted(up):
-            self._note(Level.NOTICE, "link-up", of=node, link=number)
+            self._note("link-up", of=node, link=number)
         # A link that has just been set up may take a moment.
         lasting = down & self._down
         for node, number in sorted(lasting - self._told):
-            self._note(Level.WARNING, "link-down", of=node, link=number)
+            self._note("link-down", of=node, link=number)
         self._down, self._told = down, self._told - up | lasting
         self._slowest = max([self._slowest, *(us for us in latencies.values() if us is not None)])
         if self._view is not None and self._clock() >= self._sampled_at + SAMPLE_S:
             latency = {"latency_us": self._slowest} if latencies else {}
-            self._note(Level.INFO, SAMPLE, **_membership(self._view), **latency, **self._state())
+            self._note(SAMPLE, **_membership(self._view), **latency, **self._state())
             self._sampled_at, self._slowest = self._clock(), 0
 
 

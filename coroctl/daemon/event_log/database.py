@@ -12,7 +12,8 @@ import time
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.event_log.entries import Level, Row
+from coroctl.catalogue.events.recorded import LogLevel
+from coroctl.daemon.event_log.entries import StoredEvent
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -79,7 +80,7 @@ class EventDatabase:
             raise
         self._connection = connection
 
-    def insert(self, rows: Sequence[Row]) -> None:
+    def insert(self, rows: Sequence[StoredEvent]) -> None:
         """Insert all rows or none. If ids are taken, the rows get ids after the newest one. Raises sqlite3.Error."""
         self.open()
         assert self._connection is not None
@@ -138,12 +139,12 @@ class EventDatabase:
             self._unpruned = 0
 
 
-def read_since(path: Path, after: int, limit: int) -> list[Row]:
+def read_since(path: Path, after: int, limit: int) -> list[StoredEvent]:
     """Return at most `limit` rows with ids above `after`, oldest first. Raises sqlite3.Error."""
     return _read(path, "id > ? ORDER BY id", after, limit)
 
 
-def read_newest(path: Path, since_us: float, limit: int) -> list[Row]:
+def read_newest(path: Path, since_us: float, limit: int) -> list[StoredEvent]:
     """Return the newest `limit` rows from that moment on, oldest first. Raises sqlite3.Error.
 
     The search ends at the newest row that is older. Rows before it are none of these, whatever a wrong clock gave them.
@@ -152,7 +153,7 @@ def read_newest(path: Path, since_us: float, limit: int) -> list[Row]:
     return _read(path, f"id > coalesce(({last_older}), -1) ORDER BY id DESC", since_us, limit)[::-1]
 
 
-def _read(path: Path, which: str, number: float, limit: int) -> list[Row]:
+def _read(path: Path, which: str, number: float, limit: int) -> list[StoredEvent]:
     with closing(sqlite3.connect(f"{path.absolute().as_uri()}?mode=ro", uri=True, timeout=BUSY_S)) as connection:
         found = connection.execute(f"SELECT {COLUMNS} FROM events WHERE {which} LIMIT ?", (number, limit))  # noqa: S608
         return [_row(values) for values in found]
@@ -187,7 +188,7 @@ def _newest(connection: sqlite3.Connection) -> int:
     return newest or 0
 
 
-def _values(row: Row, number: int) -> tuple[str | int | None, ...]:
+def _values(row: StoredEvent, number: int) -> tuple[str | int | None, ...]:
     details = json.dumps(row.details)
     return (
         number,
@@ -203,6 +204,6 @@ def _values(row: Row, number: int) -> tuple[str | int | None, ...]:
     )
 
 
-def _row(values: tuple[int, int, int, str, int, int, str, str, str | None, str | None]) -> Row:
+def _row(values: tuple[int, int, int, str, int, int, str, str, str | None, str | None]) -> StoredEvent:
     number, time_us, boot_us, node, term, level, event, details, actor, origin = values
-    return Row(number, time_us, boot_us, node, term, Level(level), event, json.loads(details), actor, origin)
+    return StoredEvent(number, time_us, boot_us, node, term, LogLevel(level), event, json.loads(details), actor, origin)

@@ -17,9 +17,10 @@ from functools import partial
 from threading import Lock
 from typing import TYPE_CHECKING
 
+from coroctl.catalogue.events import level_of
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.event_log.database import EventDatabase, is_damage, read_newest, read_since
-from coroctl.daemon.event_log.entries import SAMPLE, Entry, Level, Row, Value, as_json, bounded, line
+from coroctl.daemon.event_log.entries import SAMPLE, StoredEvent, as_json, bounded, line
 from coroctl.daemon.event_log.log_file import LogFile
 from coroctl.daemon.worker_thread import on_loop
 
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from coroctl.daemon.event_log.log_query import LogWanted
+    from coroctl.status.event_details import Value
 
 BATCH = 500
 MOST = 5000
@@ -51,7 +53,7 @@ class Sink:
     def __init__(
         self,
         place: str,
-        write: Callable[[Sequence[Row]], None],
+        write: Callable[[Sequence[StoredEvent]], None],
         turned: Callable[[str, str, int], None],
         most: int = MOST,
     ) -> None:
@@ -60,18 +62,18 @@ class Sink:
         self._turned = turned
         self._most = most
         self._lock = Lock()
-        self._rows: deque[Row] = deque()
-        self._taken: list[Row] = []
+        self._rows: deque[StoredEvent] = deque()
+        self._taken: list[StoredEvent] = []
         self._lost = 0
         self.failing = False
 
-    def put(self, row: Row) -> None:
+    def put(self, row: StoredEvent) -> None:
         """Queue a row. Never waits for the place."""
         with self._lock:
             self._rows.append(row)
             self._trim()
 
-    def waiting(self) -> list[Row]:
+    def waiting(self) -> list[StoredEvent]:
         with self._lock:
             return [*self._taken, *self._rows]
 
@@ -85,12 +87,12 @@ class Sink:
                 return
             self._succeeded()
 
-    def _take(self) -> list[Row]:
+    def _take(self) -> list[StoredEvent]:
         with self._lock:
             self._taken = [self._rows.popleft() for _ in range(min(BATCH, len(self._rows)))]
             return self._taken
 
-    def _failed(self, rows: Sequence[Row], error: Exception) -> None:
+    def _failed(self, rows: Sequence[StoredEvent], error: Exception) -> None:
         with self._lock:
             self._rows.extendleft(reversed(rows))
             self._taken = []
@@ -120,7 +122,7 @@ class EventLog:
         database: Path,
         log: Path,
         node: str,
-        echo: Callable[[Sequence[Row]], None] | None = None,
+        echo: Callable[[Sequence[StoredEvent]], None] | None = None,
         retry_s: float = RETRY_S,
     ) -> None:
         self._path = database
@@ -129,8 +131,8 @@ class EventLog:
         self._loop = asyncio.get_running_loop()
         self._database = EventDatabase(database)
         self._log = LogFile(log)
-        self._tail: deque[Row] = deque(maxlen=TAIL)
-        self._listeners: list[Callable[[Row], None]] = []
+        self._tail: deque[StoredEvent] = deque(maxlen=TAIL)
+        self._listeners: list[Callable[[StoredEvent], None]] = []
         self._next = 0
         self._numbered = asyncio.Event()
         self._stored = Sink("database", self._insert, self._turned)
@@ -158,52 +160,40 @@ class EventLog:
     # On the loop
 
     def event(
-        self,
-        level: Level,
-        name: str,
-        term: int = 0,
-        /,
-        *,
-        actor: str | None = None,
-        origin: str | None = None,
-        **details: Value,
-    ) -> Row:
-        """Record an event that happens now. Never waits and never fails."""
-        return self.enter(Entry(level, name, term, details), actor, origin)
-
-    def enter(self, entry: Entry, actor: str | None = None, origin: str | None = None) -> Row:
-        """Record an entry, such as `entries.describe` returns, as an event that happens now."""
-        row = Row(
+        self, name: str, term: int = 0, /, *, actor: str | None = None, origin: str | None = None, **details: Value
+    ) -> StoredEvent:
+        """Record an event that happens now, at the level that the catalogue gives it. Never waits and never fails."""
+        row = StoredEvent(
             self._next,
             time.time_ns() // 1000,
             now_us(),
             self.node,
-            min(entry.term, MOST_TERM),
-            entry.level,
-            entry.name,
-            {key: bounded(value) if isinstance(value, str) else value for key, value in entry.details.items()},
+            min(term, MOST_TERM),
+            level_of(name, details),
+            name,
+            {key: bounded(value) if isinstance(value, str) else value for key, value in details.items()},
             actor and bounded(actor),
             origin and bounded(origin),
         )
         self._next += 1
         self._tail.append(row)
-        for sink in self._sinks if entry.name != SAMPLE else (self._stored,):
+        for sink in self._sinks if name != SAMPLE else (self._stored,):
             sink.put(row)
         self._wake.set()
         for listener in self._listeners:
             self._loop.call_soon(listener, row)
         return row
 
-    def tail(self) -> tuple[Row, ...]:
+    def tail(self) -> tuple[StoredEvent, ...]:
         """Return the newest 200 events since the daemon's start, oldest first."""
         return tuple(self._tail)
 
-    def subscribe(self, listener: Callable[[Row], None]) -> Callable[[], None]:
+    def subscribe(self, listener: Callable[[StoredEvent], None]) -> Callable[[], None]:
         """Call `listener` on the loop with each new row. Return a function that ends the subscription."""
         self._listeners.append(listener)
         return partial(self._listeners.remove, listener)
 
-    async def since(self, after: int, limit: int) -> list[Row]:
+    async def since(self, after: int, limit: int) -> list[StoredEvent]:
         """Return at most `limit` rows with ids above `after`, oldest first; from memory if the database lacks them."""
         recent = {row.id: row for row in (*self._tail, *self._stored.waiting())}
         try:
@@ -213,7 +203,7 @@ class EventLog:
         last = rows[-1].id if rows else after
         return (rows + [recent[number] for number in sorted(recent) if number > last])[:limit]
 
-    async def newest(self, since_us: float, limit: int) -> list[Row]:
+    async def newest(self, since_us: float, limit: int) -> list[StoredEvent]:
         """Return the newest `limit` rows from that moment on, oldest first; from memory if the database lacks them."""
         recent = {row.id: row for row in (*self._tail, *self._stored.waiting()) if row.time_us >= since_us}
         try:
@@ -245,9 +235,9 @@ class EventLog:
     def _note_turned(self, place: str, why: str, lost: int) -> None:
         """Record that a place for rows has begun to fail, or works again. The other places get that event, too."""
         if why:
-            self.event(Level.ALERT, "record-fails", 0, place=place, why=why)
+            self.event("record-fails", 0, place=place, why=why)
         else:
-            self.event(Level.WARNING if lost else Level.NOTICE, "record-works", 0, place=place, lost=lost)
+            self.event("record-works", 0, place=place, lost=lost, cause="lost" if lost else "complete")
 
     # On the thread
 
@@ -299,9 +289,9 @@ class EventLog:
         if not is_damage(error):
             raise error
         to = str(self._database.move_aside())
-        return partial(self.event, Level.ALERT, "database-damaged", 0, why=str(error), moved_to=to)
+        return partial(self.event, "database-damaged", 0, why=str(error), moved_to=to)
 
-    def _insert(self, rows: Sequence[Row]) -> None:
+    def _insert(self, rows: Sequence[StoredEvent]) -> None:
         moved = self._open()
         try:
             self._database.insert(rows)
@@ -314,7 +304,7 @@ class EventLog:
         if self._database.newest > rows[-1].id:
             on_loop(self._loop, self._number_from, self._database.newest + 1)
 
-    def _write_log(self, rows: Sequence[Row]) -> None:
+    def _write_log(self, rows: Sequence[StoredEvent]) -> None:
         self._log.append([line(row) for row in rows])
 
     def _turned(self, place: str, why: str, lost: int) -> None:

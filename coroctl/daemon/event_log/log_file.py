@@ -13,7 +13,7 @@ import stat
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.event_log.entries import Row, brief, line
+from coroctl.daemon.event_log.entries import StoredEvent, brief, line
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -96,11 +96,11 @@ def _append(fd: int, data: bytes) -> None:
         raise
 
 
-def echo(fd: int = STDERR) -> Callable[[Sequence[Row]], None]:
+def echo(fd: int = STDERR) -> Callable[[Sequence[StoredEvent]], None]:
     """Return a function that writes rows to `fd`. It blocks until they are read; OSError if there is no reader."""
     render = journald_line if _is_journald(fd) else line
 
-    def write(rows: Sequence[Row]) -> None:
+    def write(rows: Sequence[StoredEvent]) -> None:
         rest = memoryview("".join(f"{render(row)}\n" for row in rows).encode("utf-8"))
         while rest:
             rest = rest[os.write(fd, rest) :]
@@ -108,7 +108,7 @@ def echo(fd: int = STDERR) -> Callable[[Sequence[Row]], None]:
     return write
 
 
-def journald_line(row: Row) -> str:
+def journald_line(row: StoredEvent) -> str:
     """Return the line with its level in front, as journald expects it, and without the time, which journald adds."""
     return f"<{row.level.value}>{brief(row)}"
 

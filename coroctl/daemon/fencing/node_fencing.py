@@ -12,7 +12,6 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.fencing.fence_conf import Outcome, Power, fence, load_fences, refusal
 from coroctl.daemon.fencing.watchdog import Watchdog, WatchdogError
 from coroctl.daemon.worker_thread import Tasks
@@ -23,7 +22,7 @@ from coroctl.status.fenced_nodes import FencedAt
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
-    from coroctl.daemon.master_resources import Note
+    from coroctl.daemon.event_log.entries import Note
     from coroctl.decision.vms.actions import Fence
     from coroctl.model import NodeId
 
@@ -68,7 +67,7 @@ class NodeFencing:
         """Arm the watchdog, if there is one, as soon as it may be fed. A failure is a warning, and no error."""
         if not device:
             return
-        self._watchdog = Watchdog(device, timeout_s, lambda why: self._note(Level.ALERT, "watchdog-not-fed", why=why))
+        self._watchdog = Watchdog(device, timeout_s, lambda why: self._note("watchdog-not-fed", why=why))
         if self._may_feed():
             await self._arm(self._watchdog)
         else:
@@ -97,16 +96,16 @@ class NodeFencing:
                 if not self._watchdog.timeout_us:
                     return
                 if self._nowayout:
-                    self._note(Level.ALERT, "watchdog-left-armed", text=NOWAYOUT)
+                    self._note("watchdog-left-armed", text=NOWAYOUT)
                     return
                 self._post_event(events.Disarm())
                 await self._disarmed.wait()
         if not self._opened.is_set():
             self._watchdog = None
             text = "no quorum: if an earlier run has left the watchdog armed, this node will be reset"
-            self._note(Level.WARNING, "watchdog-not-opened", text=text)
+            self._note("watchdog-not-opened", text=text)
         elif not self._disarmed.is_set():
-            self._note(Level.ALERT, "watchdog-left-armed", text="no majority could be told: this node will be reset")
+            self._note("watchdog-left-armed", text="no majority could be told: this node will be reset")
 
     async def close(self) -> None:
         """Stop feeding, and following agents: one that goes on does no harm, and its result is not reported.
@@ -144,7 +143,7 @@ class NodeFencing:
                 self.warnings.pop("FENCE_AGENT", None)
             elif problem != self.warnings.get("FENCE_AGENT"):
                 self.warnings["FENCE_AGENT"] = problem
-                self._note(Level.WARNING, "fence-agent-unusable", why=problem)
+                self._note("fence-agent-unusable", why=problem)
             await asyncio.sleep(REVIEW_S)
 
     async def _first_problem(self) -> str:
@@ -170,15 +169,15 @@ class NodeFencing:
             armed = await watchdog.arm()
         except WatchdogError as error:
             self.warnings["WATCHDOG"] = f"the watchdog is not armed: {error}"
-            self._note(Level.ALERT, "watchdog-not-armed", why=str(error))
+            self._note("watchdog-not-armed", why=str(error))
             return
         finally:
             self._opened.set()
         self._nowayout = armed.nowayout
         facts = {"timeout_ms": armed.timeout_us // 1000, "resets_within_ms": armed.resets_within_us // 1000}
-        self._note(Level.NOTICE, "watchdog-armed", device=watchdog.path, driver=armed.name, **facts)
+        self._note("watchdog-armed", device=watchdog.path, driver=armed.name, **facts)
         if armed.nowayout:
-            self._note(Level.WARNING, "watchdog-nowayout", text=NOWAYOUT)
+            self._note("watchdog-nowayout", text=NOWAYOUT)
         self._post_event(events.Watchdog(armed.resets_within_us))
         self._feed(watchdog)
 
@@ -194,7 +193,7 @@ class NodeFencing:
         try:
             await watchdog.disarm()
         except WatchdogError as error:
-            self._note(Level.ALERT, "watchdog-left-armed", why=str(error))
+            self._note("watchdog-left-armed", why=str(error))
         else:
-            self._note(Level.NOTICE, "watchdog-disarmed")
+            self._note("watchdog-disarmed")
         self._disarmed.set()

@@ -13,7 +13,6 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.hypervisor import libvirt_metadata, state_files
 from coroctl.daemon.hypervisor.definition import SNAPSHOT, Definition, Record, StateCopy, from_text
 from coroctl.daemon.hypervisor.interface import HypervisorError, HypervisorUnknown
@@ -25,9 +24,9 @@ from coroctl.daemon.worker_thread import on_thread
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable
 
+    from coroctl.daemon.event_log.entries import Note
     from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
     from coroctl.daemon.hypervisor.libvirt_metadata import Metadata
-    from coroctl.daemon.master_resources import Note
     from coroctl.decision.vms.types import ManagedVm
 
 T = TypeVar("T")
@@ -149,10 +148,10 @@ class DefinitionStore:
             if found is not None:
                 here, known = (await self._complete(vm.name, found, vm)).definition, from_text(vm.xml)
                 if not here.configured_like(known):
-                    await self._keep(vm.name, here, Level.WARNING, DEFINITION_KEPT)
+                    await self._keep(vm.name, here, DEFINITION_KEPT)
                 elif here.records or not _same_content(here.state, known.state):
                     # A next owner of an earlier release would not take the records.
-                    await self._keep(vm.name, here, Level.INFO, STATE_KEPT)
+                    await self._keep(vm.name, here, STATE_KEPT)
                 for copy in here.state:
                     self._copies.pop(Path(copy.path), None)
             await self._driver.undefine(vm.name)
@@ -209,7 +208,7 @@ class DefinitionStore:
                 continue
             former = await on_disk(partial(state_files.read, where))
             if isinstance(former, StateCopy) and former.files != copy.files:
-                await self._keep(name, Definition(wanted.xml, state=(former,)), Level.INFO, STATE_KEPT)
+                await self._keep(name, Definition(wanted.xml, state=(former,)), STATE_KEPT)
             await on_disk(partial(state_files.write, where, copy))
 
     async def _keep_missing_state(self, name: str, stored: Definition) -> None:
@@ -218,11 +217,11 @@ class DefinitionStore:
         for where in state_files.paths_of(stored.xml):
             copy = copies.get(str(where.path))
             if copy is not None and not await self._on_disk(str(where.path), where.files):
-                await self._keep(name, Definition(stored.xml, state=(copy,)), Level.WARNING, STATE_KEPT)
+                await self._keep(name, Definition(stored.xml, state=(copy,)), STATE_KEPT, cause="missing")
 
-    async def _keep(self, name: str, definition: Definition, level: Level, event: str) -> None:
+    async def _keep(self, name: str, definition: Definition, event: str, **details: str) -> None:
         path = await self._on_disk(name, partial(self._files.keep, name, definition))
-        self._note(level, event, machine=name, file=str(path))
+        self._note(event, machine=name, file=str(path), **details)
 
 
 async def _beside_the_loop(work: Callable[[], T]) -> T:

@@ -10,7 +10,6 @@ import asyncio
 import contextlib
 from typing import TYPE_CHECKING, assert_never
 
-from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.hypervisor.definition_store import DefinitionStore
 from coroctl.daemon.hypervisor.interface import (
     DomainList,
@@ -34,8 +33,8 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
     from pathlib import Path
 
+    from coroctl.daemon.event_log.entries import Note
     from coroctl.daemon.hypervisor import interface as hypervisor
-    from coroctl.daemon.master_resources import Note
     from coroctl.model import NodeId
 
 AGAIN_S = 1.0
@@ -162,12 +161,11 @@ class NodeHypervisor:
         match what:
             case Gone(why):
                 # A node that only keeps a replica needs no hypervisor; one that had it, and lost it, has a problem.
-                level = Level.WARNING if isinstance(before, DomainList) else Level.NOTICE
-                self._note(level, "no-hypervisor", why=why)
+                self._note("no-hypervisor", why=why, cause="lost" if isinstance(before, DomainList) else "absent")
             case DomainList(domains, free_mib):
                 if not isinstance(before, DomainList):
                     self._switching = {name: task for name, task in self._switching.items() if not task.done()}
-                    self._note(Level.NOTICE, "hypervisor", machines=len(domains), free_mib=free_mib)
+                    self._note("hypervisor", machines=len(domains), free_mib=free_mib)
                 self._switch_autostart_off()
         self._tell()
 
@@ -206,9 +204,9 @@ class NodeHypervisor:
             await self._driver.autostart_off(name)
         except (HypervisorError, HypervisorUnknown) as error:
             text = f"libvirtd starts it when this node boots: virsh autostart --disable {name}"
-            self._note(Level.WARNING, "machine-autostart", machine=name, text=text, why=str(error))
+            self._note("machine-autostart", machine=name, text=text, why=str(error))
         else:
-            self._note(Level.NOTICE, "machine-autostart-off", machine=name)
+            self._note("machine-autostart-off", machine=name)
             del self._switching[name]
 
     # Commands

@@ -8,7 +8,6 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.fencing.node_fencing import NodeFencing
 from coroctl.daemon.hypervisor.interface import HypervisorError, Route
 from coroctl.daemon.hypervisor.node_hypervisor import NodeHypervisor
@@ -80,7 +79,7 @@ class VmService:
         """Load what the former incarnation has stored. `lost`: this node's disk was replaced, or its state damaged."""
         kept = await asyncio.to_thread(self._storage.load)
         if kept.remembered_problem:
-            self._note(Level.WARNING, "machines", text=kept.remembered_problem)
+            self._note("machines", text=kept.remembered_problem)
         replica_lost = lost and kept.inventory.position == NOTHING
         self.core_loop.begin(kept, state, lost=replica_lost or bool(kept.problem))
         listener = self._loaded().cluster.listener
@@ -93,7 +92,7 @@ class VmService:
 
     def node_leaves(self) -> None:
         """Tell the VM core that the whole node is shutting down, not this daemon alone (C3 of docs/vms.md)."""
-        self._note(Level.NOTICE, "node-leaving")
+        self._note("node-leaving")
         self.core_loop.post_event(Leaving())
 
     async def leave(self) -> None:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
-from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.node_config import Loaded, numeric, parsed
 from coroctl.daemon.peers.cluster_keys import Key, KeyFileError, load_keys, make_key, write
 from coroctl.daemon.peers.datagrams import Transport
@@ -24,7 +23,7 @@ from coroctl.decision.lease_types import NOBODY
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Mapping
 
-    from coroctl.daemon.master_resources import Note
+    from coroctl.daemon.event_log.entries import Note
     from coroctl.daemon.startup_checks import Ready
     from coroctl.decision.events import Event
     from coroctl.model import NodeId
@@ -123,12 +122,12 @@ class PeerNetwork:
         try:
             keys = await asyncio.to_thread(load_keys, self._keyfile)
         except KeyFileError as error:
-            self._note(Level.WARNING, "keys-unusable", why=str(error))
+            self._note("keys-unusable", why=str(error))
             return
         self._change_keys(keys)
         if self.keys_changed is not None:
             await self.keys_changed()
-        self._note(Level.NOTICE, "keys", file=self._keyfile, fingerprints=" ".join(self._fingerprints()))
+        self._note("keys", file=self._keyfile, fingerprints=" ".join(self._fingerprints()))
 
     async def _exchange_keys(self, new: NewKeys | None) -> dict[str, Any]:
         """Install the keys in `new` if this node has those that they replace. Return the fingerprints."""
@@ -224,7 +223,7 @@ class PeerNetwork:
             if not names or looking is not self._looking:
                 return
             if names != warned:
-                self._note(Level.WARNING, "names-unknown", names=" ".join(sorted(names)))
+                self._note("names-unknown", names=" ".join(sorted(names)))
             warned = names
             await asyncio.sleep(LOOK_AGAIN_S)
 
@@ -278,7 +277,7 @@ class PeerNetwork:
                 await server.start([one for one in own if one], self._port)
             except PullError as error:
                 if not self._not_listening:
-                    self._note(Level.WARNING, "pull", why=str(error))
+                    self._note("pull", why=str(error))
                 self._not_listening = str(error)
             else:
                 self._not_listening = ""
@@ -288,7 +287,7 @@ class PeerNetwork:
 
     def _warn_of_node(self, node: NodeId, text: str) -> None:
         who = "this node" if node == self._node else "a stranger" if node == NOBODY else f"node {node}"
-        self._note(Level.WARNING, "datagrams", of=who, text=text)
+        self._note("datagrams", of=who, text=text)
 
 
 def _ring_addresses(loaded: Loaded) -> dict[NodeId, tuple[str, ...]]:

@@ -15,7 +15,7 @@ from enum import Enum
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.event_log.entries import MOST_TEXT, Level, Value
+from coroctl.daemon.event_log.entries import MOST_TEXT
 from coroctl.daemon.fencing.fence_conf import check_agent
 from coroctl.daemon.programs.outside_program import Said, run
 from coroctl.model import Role
@@ -23,7 +23,8 @@ from coroctl.model import Role
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from coroctl.daemon.master_resources import Note
+    from coroctl.daemon.event_log.entries import Note
+    from coroctl.status.event_details import Value
 
 FOLDER = Path("/etc/corolistener/hooks.d")
 TIMEOUT_S = 30
@@ -72,7 +73,7 @@ class Hooks:
         if self._waiting.qsize() >= WAITING_MAX:
             dropped, _ = self._waiting.get_nowait()
             self._waiting.task_done()
-            self._note(Level.WARNING, "hook-dropped", hook=dropped.value, text=f"{WAITING_MAX} events wait")
+            self._note("hook-dropped", hook=dropped.value, text=f"{WAITING_MAX} events wait")
         self._waiting.put_nowait((hook, {name.upper(): str(value) for name, value in details.items()}))
         if self._task is None:
             self._task = asyncio.create_task(self._work())
@@ -116,13 +117,13 @@ class Hooks:
         what = {"hook": hook.value, "program": program.name}
         began = time.monotonic()
         if problem := await asyncio.to_thread(objection, program):
-            self._note(Level.WARNING, "hook-refused", **what, why=problem)
+            self._note("hook-refused", **what, why=problem)
             return
         environment = {"NODE": self._node, "EVENT": hook.value, **details}
         code, text, _ = await call_program(program, environment, f"Hook {program.name}")
         ended: Value = "unknown" if code is None else code
         took = round((time.monotonic() - began) * 1000)
-        self._note(Level.WARNING if code != 0 else Level.INFO, "hook", **what, code=ended, took_ms=took, text=text)
+        self._note("hook", **what, code=ended, took_ms=took, text=text, cause="failed" if code != 0 else "ok")
 
 
 def programs(where: Path) -> tuple[Path, ...]:

@@ -7,7 +7,6 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.clock import now_us
-from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.replica import environment, program
 from coroctl.decision.events import CaughtUp, PositionFailed, PositionRead
 from coroctl.model import ReplicaHealth
@@ -111,7 +110,7 @@ class ReplicaWatch:
         result = await program.position(self._program(), term, timeout_s, self._variables or {})
         trouble = "" if result.no_copy else result.why
         if trouble and trouble != self._position_trouble:
-            self._note(Level.WARNING, "position-failed", why=trouble)
+            self._note("position-failed", why=trouble)
         self._position_trouble = trouble
         self._post_event(PositionFailed() if trouble else PositionRead(term, result.position))
 

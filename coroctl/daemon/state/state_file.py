@@ -45,7 +45,7 @@ def load(path: Path, node: NodeId, clusters: Collection[str]) -> Loaded:
     try:
         _, owner, record, cluster = newest(read(path))
     except FileNotFoundError:
-        return Loaded(None, f"{path} does not exist: this node asks its peers before it votes")
+        return Loaded(None, f"{path} is missing; this node asks its peers before it votes")
     except OSError as error:
         return Loaded(None, f"{path} cannot be read: {error.strerror}")
     except ValueError as error:

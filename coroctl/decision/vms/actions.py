@@ -9,6 +9,8 @@ from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from coroctl.decision import operator_requests
     from coroctl.decision.actions import Step
     from coroctl.decision.vms.inventory import Inventory
@@ -141,7 +143,7 @@ class PublishStatus(NamedTuple):
 
 
 class LogEvent(Enum):
-    """What is worth a line in the log."""
+    """An event that gets a line in the log; catalogue/events/recorded.py has the sentences."""
 
     INVENTORY = "inventory"
     """An epoch of the inventory was opened, at a position."""
@@ -183,6 +185,8 @@ class Log(NamedTuple):
     """The name of a VM."""
     node: int = 0
     detail: str = ""
+    fields: Mapping[str, str | float] = {}
+    """Further details, for the event's row in the catalogue."""
 
 
 class Alarm(Enum):

@@ -261,8 +261,8 @@ class VmStepContext(StepContextBase[Action]):
         """The newest inventory that this node knows."""
         return self.replica.inventory
 
-    def log(self, event: LogEvent, name: str = "", node: int = 0, detail: str = "") -> None:
-        self.do(Log(event, name, node, detail))
+    def log(self, event: LogEvent, name: str = "", node: int = 0, detail: str = "", **fields: str | float) -> None:
+        self.do(Log(event, name, node, detail, fields))
 
     def alarm(self, what: Alarm, about: str = "", detail: str = "") -> None:
         """Raise an alarm, unless it is raised already."""

@@ -1,27 +1,29 @@
-"""Tell which node served when, and how long the cluster address was silent between two nodes. Pure."""
+"""Work out which node was master when, and how long the virtual IP was down in between. Pure."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
+from coroctl.catalogue.events import reason_of
 from coroctl.model import NodeId
 from coroctl.sources.history.members import Membership
-from coroctl.sources.history.values import Happening, Past, Period, Record, State, lasting
-from coroctl.sources.snapshot_diff import Level
+from coroctl.sources.history.values import Happening, Past, Period, Record, State
 
 NOTICED_S = 0.1
 """A shorter silence is a planned one, which no connection notices."""
 SAMPLE_COUNTS_S = 60.0
-"""A sample may still tell of the former master for this long."""
+"""A sample may still name the former master for this long."""
 STEPS = frozenset(
     {"claimed", "lease", "hand-over", "lease-lost", "given-up", "step", "step-failed", "slave", "suspended"}
 )
-ON_PURPOSE = frozenset({"", "suspended by an operator", "its daemon is stopping", "corolistener is stopping"})
-"""Reasons for a hand-over that are no faults; without one, an operator prefers the other node."""
+ON_PURPOSE = frozenset({"suspended", "stopping"})
+"""The causes of a planned switchover. A hand-over without any reason is planned, too: another node is preferred."""
+ADD, BLOCK = "add address", "disarm"
+"""The stored names of the steps after which the virtual IP answers, and no longer does."""
 
 
 class Address:
-    """Follows the address through the records. The results are in `periods` and `happenings`."""
+    """Follows the virtual IP through the records. The results are in `periods` and `happenings`."""
 
     def __init__(self, past: Past, rings: Sequence[Membership]) -> None:
         self.periods: list[Period] = []
@@ -33,8 +35,8 @@ class Address:
         """Since when it has, or nobody does; None: that is not known."""
         self._master: NodeId | None = None
         """The last node that became master."""
-        self._told = {record.node for record in past.records}
-        """The nodes whose records are known; those of a lost node are not."""
+        self._recorded = {record.node for record in past.records}
+        """The nodes whose records are known; those of an offline node are not."""
         self._steps: list[Record] = []
         """What has happened since then."""
         self._follow(rings)
@@ -56,7 +58,7 @@ class Address:
         if record.event in STEPS:
             self._steps.append(record)
         step = record.text("step") if record.event == "step" else ""
-        if step == "add address":
+        if step == ADD:
             self._answers(record.node, record.at, _silence(record))
         elif self._holder is not None and _silences(record, self._holder):
             self._silenced(record.at)
@@ -70,7 +72,7 @@ class Address:
             self._promoted(record)
 
     def _sampled(self, sample: Record) -> None:
-        """Learn who is master where no event tells it: at the beginning, or if the records of a node are missing."""
+        """Learn who is master where no event says so: at the start, or if the records of a node are missing."""
         if self._since is not None and sample.at - self._since <= SAMPLE_COUNTS_S:
             return
         master = next((node for node in self._past.names if node == sample.number("master")), None)
@@ -85,7 +87,7 @@ class Address:
         """Learn from the votes of others that a node was master, if its own records are missing."""
         node = record.text("tenure").partition("/")[2]  # a lease is written as TERM/NODE
         self._master = next(
-            (one for one in self._past.names if str(one) == node and one not in self._told), self._master
+            (one for one in self._past.names if str(one) == node and one not in self._recorded), self._master
         )
 
     def _answers(self, node: NodeId, at: float, silent_s: float | None) -> None:
@@ -104,35 +106,31 @@ class Address:
         self._holder, self._since = None, at
 
     def _promoted(self, record: Record) -> None:
-        """Tell who took over from whom, unless only a daemon was restarted."""
+        """Add the failover or switchover, unless only a daemon was restarted."""
         node, former = record.node, self._master
         steps, self._steps, self._master = self._steps, [], node
-        added = [one for one in steps if one.node == node and one.text("step") == "add address"]
+        added = [one for one in steps if one.node == node and one.text("step") == ADD]
         if node == former and not added:
             return
         handed_over = any(one.event == "hand-over" and one.node == former for one in steps)
-        reason = next((one.text("reason") for one in steps if one.node == former and one.text("reason")), "")
-        planned = handed_over and reason in ON_PURPOSE
-        silent_s = _silence(added[-1]) if added else None
-        notes = [reason or "planned"] if handed_over else []
-        notes += [] if silent_s is None else [f"silent for {lasting(silent_s)}"]
-        name = self._past.name(node)
+        said = (one for one in steps if handed_over and one.node == former and one.text("reason"))
+        why = next((one.details for one in said), {})
+        planned = handed_over and (not why or str(why.get("cause")) in ON_PURPOSE)
         if former is None:
-            what, notes = f"{name} serves", []
+            code = "first-master"
         elif former == node:
-            what = f"{name} serves again"
+            code = "master-again/planned" if planned else "master-again"
         else:
-            what = f"{name} took over from {self._past.name(former)}"
-        level = Level.INFO if planned or former is None else Level.WARNING
-        text = f"{what}: {', '.join(notes)}" if notes else what
-        self.happenings.append(Happening(record.at, level, text, (*steps, record)))
+            code = "switchover" if planned else "failover"
+        fields = {"former": former, "reason": reason_of(why), "silent_s": _silence(added[-1]) if added else None}
+        self.happenings.append(self._past.derived(record.at, code, (*steps, record), node=node, **fields))
 
 
 def _silences(record: Record, holder: NodeId) -> bool:
     """Whether the address does not answer on the holder any more. Nobody gets a lease before that is so."""
     if record.node != holder:
         return record.event == "lease"
-    return record.event == "lease-lost" or record.text("step") == "disarm"
+    return record.event == "lease-lost" or record.text("step") == BLOCK
 
 
 def _silence(record: Record) -> float | None:

@@ -1,12 +1,11 @@
-"""Tell which links failed, and when they were slow. Pure. Each node records the links from its own side."""
+"""Work out when links were down or slow. Pure. Each node records the links from its own side."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
 from coroctl.model import NodeId
-from coroctl.sources.history.values import Happening, Latency, Past, Period, Record, State, lasting
-from coroctl.sources.snapshot_diff import Level
+from coroctl.sources.history.values import Happening, Latency, Past, Period, Record, State
 
 TOGETHER_S = 90.0
 """Both ends of a link notice its failure within this time."""
@@ -58,16 +57,15 @@ def _failures(past: Past) -> list[_Failure]:
     return found
 
 
-def tell_links(past: Past) -> tuple[list[Happening], list[Period]]:
+def link_events(past: Past) -> tuple[list[Happening], list[Period]]:
     """Return a sentence for each failure, and when each concerned node had trouble with its links."""
     happenings, periods = [], []
     for one in _failures(past):
         nodes = [node for node in past.names if node in one.ends]
-        where = f"to {past.name(nodes[0])}" if len(nodes) == 1 else f"between {past.list(nodes) or 'several nodes'}"
         ended = one.over if one.over is not None and not one.down else None
-        how = "is down" if ended is None else f"was down for {lasting(ended - one.begin)}"
-        text = f"link {one.link} {where} {how}"
-        happenings.append(Happening(one.begin, Level.WARNING, text, tuple(one.records)))
+        ends = {"node": nodes[0]} if len(nodes) == 1 else {"nodes": sorted(nodes)}
+        code, seconds = ("link/down", None) if ended is None else ("link/was-down", ended - one.begin)
+        happenings.append(past.derived(one.begin, code, one.records, link=one.link, seconds=seconds, **ends))
         periods += [Period(one.begin, ended or past.until, State.TROUBLE, node) for node in nodes]
     return happenings, periods
 
@@ -82,7 +80,7 @@ def latencies(past: Past) -> Iterator[Latency]:
             before[record.node] = record.at
 
 
-def tell_latencies(past: Past) -> Iterator[Happening]:
+def latency_events(past: Past) -> Iterator[Happening]:
     """Yield a sentence for each time in which links were slow."""
     slow = [one for one in latencies(past) if one.latency_us >= SLOW_US]
     while slow:
@@ -90,5 +88,4 @@ def tell_latencies(past: Past) -> Iterator[Happening]:
         while slow and slow[0].begin <= end:
             _, until, latency = slow.pop(0)
             end, most = max(end, until), max(most, latency)
-        text = f"latency of links up to {most / 1000:.0f} ms, for {lasting(end - begin)}"
-        yield Happening(begin, Level.WARNING, text)
+        yield past.derived(begin, "link/slow", ms=round(most / 1000), seconds=end - begin)

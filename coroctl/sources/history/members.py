@@ -1,4 +1,4 @@
-"""Tell which nodes were lost, came back, or were suspended. Pure.
+"""Work out when nodes were online, offline or suspended. Pure.
 
 Every node records each membership of corosync with its ring ID, so that the same one can be recognised.
 """
@@ -11,7 +11,6 @@ from typing import NamedTuple
 
 from coroctl.model import NodeId
 from coroctl.sources.history.values import Happening, Past, Period, Record, State
-from coroctl.sources.snapshot_diff import Level
 
 SPLIT_S = 10.0
 """Both parts of a cluster that breaks in two form their memberships within this time."""
@@ -32,7 +31,7 @@ class Membership(NamedTuple):
 def memberships(past: Past) -> list[Membership]:
     """Return each membership of the cluster once, by time.
 
-    A part without a majority is left out while another part goes on: what it has lost is not lost to the cluster.
+    In a network partition, the side without quorum is left out if the other side has it.
     """
     found: dict[str, Membership] = {}
     for record in past.records:
@@ -55,33 +54,22 @@ def _went_on_without(one: Membership, other: Membership) -> bool:
     return other.quorate and not other.nodes & one.nodes and abs(other.at - one.at) < SPLIT_S
 
 
-def tell_members(past: Past, rings: Sequence[Membership]) -> Iterator[Happening]:
-    """Yield who was lost and who has joined, and when there was no quorum."""
+def member_events(past: Past, rings: Sequence[Membership]) -> Iterator[Happening]:
+    """Yield which nodes went offline and came online, and when quorum was lost and regained."""
     leaving = [record for record in past.records if record.event == "node-leaving"]
-    seen = rings[0].nodes if rings else frozenset()
     for before, now in pairwise(rings):
         if lost := before.nodes - now.nodes:
             off = [one for one in leaving if one.node in lost and 0 <= now.at - one.at < LEAVING_S]
-            planned = {one.node for one in off} == lost
-            level, how = (Level.INFO, "shut down") if planned else (Level.WARNING, "lost")
-            text = f"{past.list(lost)} {'was' if len(lost) == 1 else 'were'} {how}"
-            yield Happening(now.at, level, text, (*off, *now.records))
-        if back := (now.nodes - before.nodes) & seen:
-            text = f"{past.list(back)} {'is' if len(back) == 1 else 'are'} back"
-            yield Happening(now.at, Level.GOOD, text, now.records)
-        if new := now.nodes - seen:
-            text = f"{past.list(new)} {'has' if len(new) == 1 else 'have'} joined"
-            yield Happening(now.at, Level.GOOD, text, now.records)
-        if before.quorate and not now.quorate:
-            text = f"the cluster has no quorum: only {past.list(now.nodes)} can be reached"
-            yield Happening(now.at, Level.BAD, text, now.records)
-        elif now.quorate and not before.quorate:
-            yield Happening(now.at, Level.GOOD, "the cluster is quorate", now.records)
-        seen |= now.nodes
+            code = "shut-down" if {one.node for one in off} == lost else "offline"
+            yield past.derived(now.at, code, (*off, *now.records), nodes=sorted(lost))
+        if new := now.nodes - before.nodes:
+            yield past.derived(now.at, "online", now.records, nodes=sorted(new))
+        if before.quorate != now.quorate:
+            yield past.derived(now.at, "quorum" if now.quorate else "quorum/lost", now.records, nodes=sorted(now.nodes))
 
 
 def member_periods(past: Past, rings: Sequence[Membership]) -> Iterator[Period]:
-    """Yield when each node was a member and when it was lost, and when it was suspended."""
+    """Yield when each node was a member and when it was offline, and when it was suspended."""
     # Nodes that boot are alone at first: that does not mean that the others were lost before.
     rings = rings[next((place for place, ring in enumerate(rings) if ring.quorate), 0) :]
     for node in past.names:

@@ -8,22 +8,23 @@ import time
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import ExitStack
 
+from coroctl.catalogue.events.former import upgraded
 from coroctl.control.client import Client, Stream
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
 from coroctl.sources.history.address import Address
-from coroctl.sources.history.links import latencies, tell_latencies, tell_links
-from coroctl.sources.history.members import member_periods, memberships, tell_members
-from coroctl.sources.history.others import tell_others
+from coroctl.sources.history.links import latencies, latency_events, link_events
+from coroctl.sources.history.members import member_events, member_periods, memberships
+from coroctl.sources.history.others import single_events
 from coroctl.sources.history.values import Past, Record, Story
 
 DAY_S = 86_400.0
 EARLIER_S = 1200.0
-"""A sample of the state is recorded every 15 minutes: so much earlier there is one that tells how the period began."""
+"""A sample of the state is recorded every 15 minutes: so much earlier there is one that shows how the period began."""
 OVERLAP_S = 60.0
 """A clock may have been set back: events that are this much older than the node's last one may still be new."""
 MOST = 2000
-"""Events that each node tells at most."""
+"""The maximum number of events from one node."""
 AT_ONCE = 24
 """Nodes that are asked at the same time; corolistener allows each user 32 connections."""
 PATIENCE_S = 6.0
@@ -31,7 +32,7 @@ PATIENCE_S = 6.0
 
 def read_story(period_s: float, known: Story | None = None, client: Client | None = None) -> Story:
     """Return what has happened in the last `period_s` seconds; see `read_past`."""
-    return tell(read_past(period_s, known.past if known is not None else None, client))
+    return summarised(read_past(period_s, known.past if known is not None else None, client))
 
 
 def read_past(period_s: float, known: Past | None = None, client: Client | None = None) -> Past:
@@ -45,7 +46,7 @@ def read_past(period_s: float, known: Past | None = None, client: Client | None 
     told = client.snapshot()
     names = {NodeId(row["nodeid"]): str(row["name"] or f"node {row['nodeid']}") for row in told["nodes"]}
     heard = [NodeId(row["nodeid"]) for row in told["nodes"] if row["heard"]]
-    missing = {node: "it is not heard" for node in names if node not in heard}
+    missing = {node: "it is unreachable" for node in names if node not in heard}
     # Each node's own clock counts: it may be far behind this one's.
     last = {one.node: one.at for one in (known.records if known else ())}
     wanted = {node: max(since, min(last.get(node, since), until) - OVERLAP_S) for node in heard}
@@ -55,15 +56,15 @@ def read_past(period_s: float, known: Past | None = None, client: Client | None 
         found |= {(one.node, one.id): one for one in fetched}
         missing |= silent
     records = sorted((one for one in found.values() if one.at >= since), key=lambda one: one.at)
-    sentences = tuple(f"the records of {names[node]} are missing: {why}" for node, why in sorted(missing.items()))
+    sentences = tuple(f"the events of {names[node]} are missing: {why}" for node, why in sorted(missing.items()))
     names = {**(known.names if known else {}), **names}
     return Past(tuple(records), names, until - period_s, until, sentences)
 
 
 def _fetch(client: Client, wanted: Mapping[NodeId, float]) -> tuple[list[Record], dict[NodeId, str]]:
-    """Return the events of some nodes, and why the others have not told theirs. `wanted`: from when on, for each."""
+    """Return the events of some nodes, and why the others have not sent theirs. `wanted`: from when on, for each."""
     records: list[Record] = []
-    missing = dict.fromkeys(wanted, "it does not answer")
+    missing = dict.fromkeys(wanted, "it is not responding")
     end = time.monotonic() + PATIENCE_S
     with ExitStack() as stack:
         streams: dict[int, tuple[NodeId, Stream]] = {}
@@ -90,7 +91,7 @@ def _fetch(client: Client, wanted: Mapping[NodeId, float]) -> tuple[list[Record]
 
 
 def _records(node: NodeId, lines: Iterable[tuple[float | None, str | None]]) -> Iterator[Record]:
-    """Yield the events of a node; what is none is left out, since it comes from elsewhere."""
+    """Yield the events that a node has sent, and skip malformed lines."""
     for _, text in lines:
         try:
             told = json.loads(text or "")
@@ -109,12 +110,16 @@ def _records(node: NodeId, lines: Iterable[tuple[float | None, str | None]]) -> 
             continue
 
 
-def tell(past: Past) -> Story:
-    """Return the story of a past. Events that several nodes have recorded are told once."""
+def summarised(past: Past) -> Story:
+    """Summarise the recorded events as sentences and time lines. What several nodes have recorded appears once."""
+    records = (
+        one._replace(details=upgraded(one.event, one.level, one.details, one.actor, one.origin)) for one in past.records
+    )
+    past = past._replace(records=tuple(records))
     rings = memberships(past)
     address = Address(past, rings)
-    links, troubles = tell_links(past)
-    found = [*tell_members(past, rings), *address.happenings, *links, *tell_latencies(past), *tell_others(past)]
+    links, troubles = link_events(past)
+    found = [*member_events(past, rings), *address.happenings, *links, *latency_events(past), *single_events(past)]
     happenings = sorted((one for one in found if one.at >= past.since), key=lambda one: one.at)
     nodes = (*member_periods(past, rings), *troubles)
     return Story(past, tuple(happenings), tuple(address.periods), nodes, tuple(latencies(past)))

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Iterable, Mapping
 from enum import Enum
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from coroctl.catalogue import events
+from coroctl.catalogue.row import Severity, fill
+
 if TYPE_CHECKING:
     from coroctl.model import NodeId
-    from coroctl.sources.snapshot_diff import Level
 
 
 STARTS_S = 10.0
@@ -44,36 +46,40 @@ class Past(NamedTuple):
     """What the nodes have recorded between two moments."""
 
     records: tuple[Record, ...]
-    """By time. Of events that are merged here, several nodes may have a record."""
+    """Sorted by time. Several nodes may have recorded the same event."""
     names: Mapping[NodeId, str]
     since: float
     until: float
     silent: tuple[str, ...] = ()
     """Sentences that name the nodes whose records are missing, and say why."""
 
-    def name(self, node: object) -> str:
-        """Return the name of a node, given by its ID as a number or as text."""
-        return next((name for one, name in self.names.items() if str(one) == str(node)), f"node {node}")
+    def name(self, node: NodeId) -> str:
+        return self.names.get(node, f"node {node}")
 
     def starts(self, record: Record) -> bool:
         """Return whether the node's corolistener was just starting: no node is quorate at once."""
         starts = (one.at for one in self.records if one.event == "incarnation" and one.node == record.node)
         return any(abs(at - record.at) < STARTS_S for at in starts)
 
-    def list(self, nodes: Collection[NodeId]) -> str:
-        """Return the names of some nodes as part of a sentence."""
-        return listed([self.name(node) for node in sorted(nodes)])
+    def derived(self, at: float, code: str, records: Iterable[Record] = (), **fields: object) -> Happening:
+        """Return an event of catalogue/events/observed.py, which follows from `records`."""
+        row = events.ROWS[code]
+        return Happening(at, row.severity, fill(row.sentence, fields, self.names), tuple(records), code=code)
 
 
 class Happening(NamedTuple):
+    """A line of the history."""
+
     at: float
     """Seconds since 1970."""
-    level: Level
+    severity: Severity
     text: str
     records: tuple[Record, ...] = ()
     """What the sentence was made from; empty if this console has seen it itself."""
     recorded: bool = False
     """Whether corolisteners record this, too: their records replace what this console has seen, once they are read."""
+    code: str = ""
+    """Its row in the catalogue of events."""
 
 
 class State(Enum):
@@ -106,6 +112,8 @@ class Latency(NamedTuple):
 
 
 class Story(NamedTuple):
+    """The records of a period, summarised as sentences and time lines."""
+
     past: Past
     happenings: tuple[Happening, ...] = ()
     address: tuple[Period, ...] = ()
@@ -130,17 +138,3 @@ class History(NamedTuple):
         until = self.story.past.until
         own = (one for one in self.seen if not one.recorded or one.at > until)
         return sorted([*self.story.happenings, *own], key=lambda one: one.at)
-
-
-def listed(words: list[str]) -> str:
-    """Join words to "a, b and c"."""
-    return " and ".join(filter(None, (", ".join(words[:-1]), *words[-1:])))
-
-
-def lasting(seconds: float) -> str:
-    """Return a duration in words, as exact as people need it."""
-    if seconds < 9.95:
-        return f"{seconds:.2g} s" if seconds < 0.995 else f"{seconds:.1f} s"
-    if seconds < 99.5:
-        return f"{seconds:.0f} s"
-    return f"{seconds / 60:.0f} min" if seconds < 5970 else f"{seconds / 3600:.0f} h"

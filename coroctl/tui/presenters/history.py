@@ -9,8 +9,8 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
+from coroctl.catalogue.row import Severity
 from coroctl.sources.history.values import State
-from coroctl.sources.snapshot_diff import Level
 from coroctl.tui.presenters.times import moment
 from coroctl_widgets import Cell, Column, Note, Row, Timeline, Tone
 from coroctl_widgets.time_lines import Lane, Mark, Period, Sample
@@ -18,6 +18,7 @@ from coroctl_widgets.time_lines import Lane, Mark, Period, Sample
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from coroctl.model import NodeId
     from coroctl.sources.history.values import Happening, History, Record, Story
 
 DAY_S = 86_400.0
@@ -26,7 +27,7 @@ MOST_NODES = 8
 LEAST_TOP_US = 5000
 """A full bar stands for this latency at least, so that an ordinary one looks flat."""
 WARNING, ALARM = Cell("WARN", Tone.WARN, badge=True), Cell("ALARM", Tone.BAD, badge=True)
-_BADGES = {Level.WARNING: WARNING, Level.BAD: ALARM}
+_BADGES = {Severity.WARNING: WARNING, Severity.CRITICAL: ALARM}
 _MARKS = {
     State.SERVES: Mark.HELD,
     State.SILENT: Mark.SILENT,
@@ -59,7 +60,7 @@ def _lanes(story: Story) -> Sequence[Lane]:
     return [*lanes, Lane("latency", samples=samples, top=top)] if samples else lanes
 
 
-def _served_by(story: Story, node: object) -> str:
+def _served_by(story: Story, node: NodeId | None) -> str:
     return "" if node is None else story.past.name(node)
 
 
@@ -75,7 +76,7 @@ def rows(happenings: Sequence[Happening]) -> list[Row]:
 
 def _rows(happenings: Sequence[Happening], when: Callable[[float], str]) -> list[Row]:
     return [
-        Row(str(number), (Cell(when(one.at), Tone.DIM, one.at), _BADGES.get(one.level, Cell("")), Cell(one.text)))
+        Row(str(number), (Cell(when(one.at), Tone.DIM, one.at), _BADGES.get(one.severity, Cell("")), Cell(one.text)))
         for number, one in enumerate(happenings)
     ]
 
@@ -84,7 +85,7 @@ def details(one: Happening) -> tuple[Note, ...]:
     """Return when something happened, and what the nodes have recorded of it."""
     when = time.strftime("%A, %B %d, %H:%M:%S", time.localtime(one.at))
     head = (
-        Note(one.text, _BADGES[one.level].tone if one.level in _BADGES else Tone.STRONG),
+        Note(one.text, _BADGES[one.severity].tone if one.severity in _BADGES else Tone.STRONG),
         Note(when, Tone.DIM),
         Note(""),
     )

@@ -20,7 +20,6 @@ import pytest
 from coroctl.daemon.control import server, subscriptions
 from coroctl.daemon.control.rate_limits import Limits
 from coroctl.daemon.control.subscriptions import Rendered
-from coroctl.daemon.event_log.entries import Level
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.operator_requests import COLD, ChangeKind, Edit
 from coroctl.model import NodeId
@@ -99,7 +98,7 @@ async def test_one_stream_a_connection(tmp_path: Path) -> None:
 
 async def test_events_since_and_the_newest(tmp_path: Path) -> None:
     async with serving(tmp_path) as daemon, connected(daemon) as peer:
-        ids = [daemon.event_log.event(Level.INFO, "step", 1, step=f"s{number}").id for number in range(5)]
+        ids = [daemon.event_log.event("step", 1, step=f"s{number}").id for number in range(5)]
         answer = await peer.ask(verb="events", since=ids[1])
         assert [event["details"]["step"] for event in answer["result"]["events"]] == ["s2", "s3", "s4"]
         assert answer["result"]["last"] is True
@@ -112,18 +111,18 @@ async def test_events_since_and_the_newest(tmp_path: Path) -> None:
 
 async def test_events_are_followed_across_pages(tmp_path: Path) -> None:
     async with serving(tmp_path, BRISK) as daemon, connected(daemon) as peer:
-        first = daemon.event_log.event(Level.INFO, "before", 1).id
+        first = daemon.event_log.event("before", 1).id
         received = [
             event["event"] for event in (await peer.ask(verb="events", since=0, follow=True))["result"]["events"]
         ]
         assert received == ["before"]
-        wanted = [daemon.event_log.event(Level.INFO, f"e{number}", 1).id for number in range(500)]
+        wanted = [daemon.event_log.event(f"e{number}", 1).id for number in range(500)]
         found: list[int] = []
         while len(found) < 500:
             found += [event["id"] for event in (await peer.hear())["result"]["events"]]
         assert found == wanted
         assert found[0] > first
-        daemon.event_log.event(Level.INFO, "later", 1)
+        daemon.event_log.event("later", 1)
         assert [event["event"] for event in (await peer.hear())["result"]["events"]] == ["later"]
 
 

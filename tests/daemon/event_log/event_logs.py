@@ -6,8 +6,9 @@ import asyncio
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
+from coroctl.catalogue.events.recorded import LogLevel
 from coroctl.daemon.event_log.database import read_since
-from coroctl.daemon.event_log.entries import Level, Row
+from coroctl.daemon.event_log.entries import StoredEvent
 from coroctl.daemon.event_log.event_log import EventLog
 
 if TYPE_CHECKING:
@@ -15,9 +16,9 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-def row(number: int, name: str = "x", **details: str | int) -> Row:
+def row(number: int, name: str = "x", **details: str | int) -> StoredEvent:
     """One of no particular time."""
-    return Row(number, 10**15 + number, number, "n7", 12, Level.INFO, name, {**details})
+    return StoredEvent(number, 10**15 + number, number, "n7", 12, LogLevel.INFO, name, {**details})
 
 
 @asynccontextmanager
@@ -28,7 +29,7 @@ async def event_log_in(folder: Path) -> AsyncIterator[EventLog]:
     assert await event_log.close()
 
 
-def rows_in(folder: Path, limit: int = 100_000) -> list[Row]:
+def rows_in(folder: Path, limit: int = 100_000) -> list[StoredEvent]:
     """The database."""
     return read_since(folder / "events.db", 0, limit)
 
@@ -38,9 +39,9 @@ def lines_in(folder: Path) -> list[str]:
     return (folder / "log").read_text().splitlines()
 
 
-async def named(event_log: EventLog, name: str, place: str = "") -> Row:
+async def named(event_log: EventLog, name: str, place: str = "") -> StoredEvent:
     """Wait for an event of that name, which may have come already."""
-    seen: asyncio.Queue[Row] = asyncio.Queue()
+    seen: asyncio.Queue[StoredEvent] = asyncio.Queue()
     end = event_log.subscribe(seen.put_nowait)
     for one in event_log.tail():
         seen.put_nowait(one)

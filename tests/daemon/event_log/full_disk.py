@@ -9,11 +9,11 @@ import asyncio
 import sys
 from pathlib import Path
 
-from coroctl.daemon.event_log.entries import Level, Row, brief
+from coroctl.daemon.event_log.entries import StoredEvent, brief
 from coroctl.daemon.event_log.event_log import EventLog
 
 
-def show(row: Row) -> None:
+def show(row: StoredEvent) -> None:
     """Tell the test."""
     print(brief(row), flush=True)
 
@@ -26,7 +26,7 @@ async def main(folder: Path, log: Path) -> None:
     reader = asyncio.StreamReader()
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)
     while line := await reader.readline():
-        event_log.event(Level.INFO, line.decode().strip())
+        event_log.event(line.decode().strip())
     await event_log.close()
 
 

@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING
 
 from coroctl.daemon.corosync_events import Gone, Links, View
 from coroctl.daemon.event_log.cluster_events import SAMPLE_S, ClusterEvents
-from coroctl.daemon.event_log.entries import SAMPLE, Level
+from coroctl.daemon.event_log.entries import SAMPLE
 from coroctl.model import NodeId
 
 if TYPE_CHECKING:
-    from coroctl.daemon.event_log.entries import Value
+    from coroctl.status.event_details import Value
 
 ONE, TWO, THREE = NodeId(1), NodeId(2), NodeId(3)
 ALL = View(frozenset({ONE, TWO, THREE}), quorate=True, ring_id="1.8")
@@ -24,8 +24,7 @@ class Recorded:
         self.lines: list[str] = []
         self.events = ClusterEvents(ONE, self.note, lambda: {"role": "slave", "master": 2}, lambda: self.now)
 
-    def note(self, level: Level, name: str, **details: Value) -> None:
-        assert isinstance(level, Level)
+    def note(self, name: str, /, **details: Value) -> None:
         self.lines.append(" ".join([name, *(f"{key}={value}" for key, value in details.items())]))
 
     def take(self) -> list[str]:

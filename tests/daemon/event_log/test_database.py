@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from coroctl.catalogue.events.recorded import LogLevel
 from coroctl.daemon.event_log.database import EventDatabase, is_damage
-from coroctl.daemon.event_log.entries import Level
 from tests.daemon.event_log.event_logs import event_log_in, lines_in, named, row, rows_in
 
 
@@ -38,13 +38,13 @@ def test_a_number_that_is_taken_is_moved_behind(tmp_path: Path) -> None:
 
 async def test_a_removed_database_is_begun_anew(tmp_path: Path) -> None:
     async with event_log_in(tmp_path) as event_log:
-        event_log.event(Level.INFO, "before")
+        event_log.event("before")
         async with asyncio.timeout(100):
             while not (tmp_path / "events.db").exists() or not rows_in(tmp_path):
                 await asyncio.sleep(0)
         for path in tmp_path.glob("events.db*"):
             path.unlink()
-        event_log.event(Level.INFO, "after")
+        event_log.event("after")
     assert [(one.id, one.event) for one in rows_in(tmp_path)] == [(2, "after")]
     assert len(lines_in(tmp_path)) == 2
 
@@ -72,7 +72,7 @@ async def test_a_damaged_database_is_moved_aside_and_nothing_stops(tmp_path: Pat
         folder.mkdir()
         (folder / "events.db").write_bytes(content)
         async with event_log_in(folder) as event_log:
-            event_log.event(Level.INFO, "after")
+            event_log.event("after")
         rows = rows_in(folder)
         assert "after" in [one.event for one in rows[-2:]]
         asides = [path for path in folder.iterdir() if ".damaged-" in path.name]
@@ -80,7 +80,7 @@ async def test_a_damaged_database_is_moved_aside_and_nothing_stops(tmp_path: Pat
             moved += 1
             assert [path.read_bytes() for path in asides if not path.name.endswith(("wal", "shm"))] == [content]
             [alarm] = [one for one in rows if one.event == "database-damaged"]
-            assert alarm.level is Level.ALERT
+            assert alarm.level is LogLevel.ALERT
             assert alarm.details["moved_to"] == str(min(asides))
             # Numbers go on above whatever was there.
             assert rows[0].id > 10**12
@@ -102,7 +102,7 @@ def test_another_schema_is_not_written_into(tmp_path: Path) -> None:
 async def test_damage_that_shows_while_running(tmp_path: Path) -> None:
     async with event_log_in(tmp_path) as event_log:
         for _ in range(200):
-            event_log.event(Level.INFO, "before", text="z" * 100)
+            event_log.event("before", text="z" * 100)
         async with asyncio.timeout(100):
             while len(rows_in(tmp_path)) < 200:
                 await asyncio.sleep(0)
@@ -116,7 +116,7 @@ async def test_damage_that_shows_while_running(tmp_path: Path) -> None:
         # SQLite reads the pages again when somebody else has written.
         with closing(sqlite3.connect(tmp_path / "events.db")) as connection:
             connection.execute("PRAGMA application_id = 5")
-        event_log.event(Level.INFO, "after")
+        event_log.event("after")
         moved = await named(event_log, "database-damaged")
     assert Path(str(moved.details["moved_to"])).exists()
     assert [one.event for one in rows_in(tmp_path)] == ["after", "database-damaged"]

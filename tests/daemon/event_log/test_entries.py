@@ -11,10 +11,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coroctl.daemon.event_log.entries import MOST_TEXT, Entry, Level, Row, bounded, brief, describe, line, token
+from coroctl.catalogue.events import level_of
+from coroctl.catalogue.events.recorded import LogLevel
+from coroctl.daemon.event_log.entries import MOST_TEXT, StoredEvent, bounded, brief, line, token
 from coroctl.decision.actions import Alarm, Log, LogEvent, RaiseAlarm, Step
 from coroctl.decision.lease_types import Identity, LeaseId, LeaseLoss, Reason
 from coroctl.model import NodeId
+from coroctl.status.event_details import describe
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -25,8 +28,8 @@ MOMENT = 1_795_354_245_123_987
 WORD = re.compile(r'((?:[^\s"=]+=)?)("(?:[^"\\]|\\.)*"|\S+)(?: |$)')
 
 
-def row(name: str = "lease", details: dict[str, str | int | float] | None = None, node: str = "n7") -> Row:
-    return Row(1, MOMENT, 5, node, 12, Level.NOTICE, name, details or {})
+def row(name: str = "lease", details: dict[str, str | int | float] | None = None, node: str = "n7") -> StoredEvent:
+    return StoredEvent(1, MOMENT, 5, node, 12, LogLevel.NOTICE, name, details or {})
 
 
 def words(text: str) -> list[tuple[str, str]]:
@@ -84,27 +87,22 @@ def berlin() -> Iterator[None]:
         (Log(LogEvent.VOTES, 12, "1:1 2:1"), 'notice n7 12 votes detail="1:1 2:1"'),
         (
             RaiseAlarm(Alarm.STORE, "disk full"),
-            'alert n7 12 alarm what=store text="the state cannot be stored" detail="disk full"',
+            'alert n7 12 alarm what=store text="the state file cannot be written" detail="disk full"',
         ),
     ],
 )
 def test_lines_of_the_core(berlin: None, action: Log | RaiseAlarm, text: str) -> None:
-    entry = describe(action, 12)
-    made = Row(1, MOMENT, 5, "n7", entry.term, entry.level, entry.name, entry.details)
+    event, details = describe(action)
+    made = StoredEvent(1, MOMENT, 5, "n7", 12, level_of(event, details), event, details)
     assert line(made) == f"2026-11-22T14:30:45.123+01:00 {text}"
 
 
-@pytest.mark.parametrize("event", list(LogEvent))
-def test_every_event_has_a_level_and_its_name(event: LogEvent) -> None:
-    assert describe(Log(event, 5)) == Entry(describe(Log(event, 5)).level, event.value, 5, {})
-
-
 @pytest.mark.parametrize("alarm", list(Alarm))
-def test_every_alarm_is_an_alert_with_its_text(alarm: Alarm) -> None:
-    entry = describe(RaiseAlarm(alarm), 5)
-    assert entry.level is Level.ALERT
-    assert entry.details["text"] == alarm.value
-    assert token(str(entry.details["what"])) == entry.details["what"]
+def test_every_alarm_is_an_alert_with_its_code_and_a_sentence(alarm: Alarm) -> None:
+    event, details = describe(RaiseAlarm(alarm))
+    assert level_of(event, details) is LogLevel.ALERT
+    assert " " in str(details["text"])
+    assert token(str(details["what"])) == details["what"]
 
 
 nasty = st.text() | st.text(st.characters(categories=["Cc", "Cf", "Cs", "Zl", "Zp", "Zs"]) | st.sampled_from('"\\= m['))

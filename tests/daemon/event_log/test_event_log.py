@@ -13,12 +13,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from coroctl.daemon.event_log.database import read_since
-from coroctl.daemon.event_log.entries import Level, Row, describe, line
+from coroctl.daemon.event_log.entries import StoredEvent, line
 from coroctl.daemon.event_log.event_log import TAIL, EventLog, Sink
 from coroctl.daemon.event_log.log_file import LogFile
-from coroctl.decision.actions import Log, LogEvent
-from coroctl.decision.lease_types import LeaseId
-from coroctl.model import NodeId
 from tests.daemon.event_log.event_logs import event_log_in, lines_in, row, rows_in
 from tests.daemon.state.disk import SmallDisk, needs_root, small_disk
 
@@ -30,17 +27,17 @@ __all__ = ["small_disk"]
 
 
 async def test_an_event_reaches_all_places(tmp_path: Path) -> None:
-    heard: asyncio.Queue[Row] = asyncio.Queue()
+    heard: asyncio.Queue[StoredEvent] = asyncio.Queue()
     async with event_log_in(tmp_path) as event_log:
         end = event_log.subscribe(heard.put_nowait)
-        event_log.event(Level.NOTICE, "priority", 12, actor="root", origin="ssh", node="n9", value=40)
-        event_log.enter(describe(Log(LogEvent.LEASE, 12, LeaseId(12, NodeId(7), 1, 2), 3140)))
+        event_log.event("priority", 12, actor="root", origin="ssh", node="n9", value=40)
+        event_log.event("lease", 12, tenure="12/7", took_ms=3.1)
         kept = event_log.tail()
         # Not within the call: a listener must not come in between two actions of one step.
         assert heard.empty()
         assert (await heard.get(), await heard.get()) == kept
         end()
-        event_log.event(Level.INFO, "unheard", 12)
+        event_log.event("unheard", 12)
     assert heard.empty()
     rows = rows_in(tmp_path)
     assert rows[:2] == list(kept)
@@ -54,14 +51,14 @@ async def test_numbers_go_on_in_the_next_life(tmp_path: Path) -> None:
     for incarnation in range(3):
         async with event_log_in(tmp_path) as event_log:
             assert event_log.tail() == ()
-            assert [event_log.event(Level.INFO, "x").id for _ in range(2)] == [incarnation * 2 + 1, incarnation * 2 + 2]
+            assert [event_log.event("x").id for _ in range(2)] == [incarnation * 2 + 1, incarnation * 2 + 2]
     assert [one.id for one in rows_in(tmp_path)] == [1, 2, 3, 4, 5, 6]
 
 
 async def test_since_goes_on_from_a_number(tmp_path: Path) -> None:
     async with event_log_in(tmp_path) as event_log:
         for _ in range(1000):
-            event_log.event(Level.INFO, "x")
+            event_log.event("x")
         assert [one.id for one in await event_log.since(990, 5)] == [991, 992, 993, 994, 995]
         # Whether they are in the database yet or not.
         assert [one.id for one in await event_log.since(990, 100)] == list(range(991, 1001))
@@ -80,7 +77,7 @@ async def test_since_goes_on_from_a_number(tmp_path: Path) -> None:
 
 async def test_odd_texts_are_kept_and_stay_one_line(tmp_path: Path) -> None:
     async with event_log_in(tmp_path) as event_log:
-        event_log.event(Level.INFO, "x", 1 << 70, actor="a\udcff", text="\x1b[31m\n\0\udc80", long="y" * 9999)
+        event_log.event("x", 1 << 70, actor="a\udcff", text="\x1b[31m\n\0\udc80", long="y" * 9999)
     [kept] = rows_in(tmp_path)
     assert kept.details["text"] == "\x1b[31m\n\0\\udc80"
     assert len(str(kept.details["long"])) == 512
@@ -88,11 +85,11 @@ async def test_odd_texts_are_kept_and_stay_one_line(tmp_path: Path) -> None:
 
 
 def test_a_place_that_fails_loses_the_oldest_and_says_how_many() -> None:
-    written: list[Row] = []
+    written: list[StoredEvent] = []
     received: list[tuple[str, str, int]] = []
     full = True
 
-    def write(rows: Sequence[Row]) -> None:
+    def write(rows: Sequence[StoredEvent]) -> None:
         if full:
             raise OSError(28, "No space left on device")
         written.extend(rows)
@@ -177,7 +174,7 @@ async def test_a_hanging_disk_holds_up_neither_the_loop_nor_the_end(small_disk: 
     event_log = await EventLog(small_disk.inside.parent / "events.db", small_disk.path / "log", "n7").opened()
     with small_disk.frozen():
         for number in range(20_000):
-            event_log.event(Level.INFO, "x", number)
+            event_log.event("x", number)
         assert not await event_log.close(within_s=0.05)
         assert (small_disk.path / "log").read_text() == "x\n"
     assert await event_log.close(20)
@@ -192,19 +189,18 @@ async def test_a_hanging_disk_holds_up_neither_the_loop_nor_the_end(small_disk: 
         if one.event == "record-works":
             lost[one.details["place"]] += int(one.details["lost"])
     assert lost["database"] == 20_000 - len(noted)
-    assert lost["log"] == 20_000 - sum(" info n7 " in one for one in lines_in(small_disk.path))
+    assert lost["log"] == 20_000 - sum(one.endswith(" x") for one in lines_in(small_disk.path))
 
 
 WRITER = """
 import asyncio, sys
 from pathlib import Path
 from coroctl.daemon.event_log.event_log import EventLog
-from coroctl.daemon.event_log.entries import Level
 async def main():
     folder = Path(sys.argv[1])
     journal = await EventLog(folder / "events.db", folder / "log", "n7").opened()
     while True:
-        print(journal.event(Level.INFO, "x", text="y" * 80).id, flush=True)
+        print(journal.event("x", text="y" * 80).id, flush=True)
         await asyncio.sleep(0)
 asyncio.run(main())
 """

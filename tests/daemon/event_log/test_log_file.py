@@ -6,7 +6,8 @@ import asyncio
 import os
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.event_log.entries import Level, line
+from coroctl.catalogue.events.recorded import LogLevel
+from coroctl.daemon.event_log.entries import line
 from coroctl.daemon.event_log.event_log import EventLog
 from coroctl.daemon.event_log.log_file import LogFile, echo
 from tests.daemon.event_log.event_logs import event_log_in, named, row, rows_in
@@ -59,7 +60,7 @@ async def test_what_somebody_put_in_place_of_the_log_is_not_followed(tmp_path: P
     (tmp_path / "victim").write_text("precious")
     (tmp_path / "log").symlink_to("victim")
     async with event_log_in(tmp_path) as event_log:
-        event_log.event(Level.INFO, "first")
+        event_log.event("first")
         fails = await named(event_log, "record-fails", "log")
         assert "Too many levels of symbolic links" in str(fails.details["why"])
         (tmp_path / "log").unlink()
@@ -67,7 +68,7 @@ async def test_what_somebody_put_in_place_of_the_log_is_not_followed(tmp_path: P
         assert works.details["lost"] == 0
         os.mkfifo(tmp_path / "fifo")
         (tmp_path / "fifo").rename(tmp_path / "log")
-        event_log.event(Level.INFO, "second")
+        event_log.event("second")
         async with asyncio.timeout(100):
             while [one.event for one in event_log.tail()].count("record-fails") < 2:
                 await asyncio.sleep(0)
@@ -82,7 +83,7 @@ async def test_standard_error_gets_what_the_log_gets(tmp_path: Path) -> None:
     read, write = os.pipe()
     with os.fdopen(read) as reader, os.fdopen(write, "wb") as writer:
         event_log = await EventLog(tmp_path / "events.db", tmp_path / "log", "n7", echo(writer.fileno())).opened()
-        made = event_log.event(Level.ALERT, "x", 5, why="two words")
+        made = event_log.event("x", 5, why="two words")
         assert await event_log.close()
         assert reader.readline() == f"{line(made)}\n"
 
@@ -92,7 +93,7 @@ def test_journald_gets_levels_and_no_second_clock(monkeypatch: pytest.MonkeyPatc
     with os.fdopen(read) as reader, os.fdopen(write, "wb") as writer:
         status = os.fstat(write)
         monkeypatch.setenv("JOURNAL_STREAM", f"{status.st_dev}:{status.st_ino}")
-        echo(writer.fileno())([row(1)._replace(level=Level.ALERT), row(2, "y", text="two words")])
+        echo(writer.fileno())([row(1)._replace(level=LogLevel.ALERT), row(2, "y", text="two words")])
         assert reader.readline() == "<1>n7 12 x\n"
         assert reader.readline() == '<6>n7 12 y text="two words"\n'
 
@@ -101,7 +102,7 @@ async def test_nobody_at_standard_error_is_said_in_the_log(tmp_path: Path) -> No
     read, write = os.pipe()
     os.close(read)
     event_log = await EventLog(tmp_path / "events.db", tmp_path / "log", "n7", echo(write)).opened()
-    event_log.event(Level.INFO, "x")
+    event_log.event("x")
     fails = await named(event_log, "record-fails", "stderr")
     assert "Broken pipe" in str(fails.details["why"])
     assert await event_log.close()

@@ -32,7 +32,7 @@ async def test_ids_may_have_gaps(tmp_path: Path) -> None:
     database.insert([row(number) for number in ids])
     database.close()
     async with event_log_in(tmp_path) as event_log:
-        ids.append(event_log.event(row(0).level, "started").id)
+        ids.append(event_log.event("started").id)
         assert await told(event_log) == (ids, False)
         assert await told(event_log, lines=MANY + 60) == (ids[-MANY - 60 :], True)
         assert await told(event_log, since=row(10**9).time_us / 1e6) == (ids[-51:], False)
@@ -45,5 +45,5 @@ async def test_a_clock_that_was_ahead_once_hides_no_limit(tmp_path: Path) -> Non
     database.insert([*ahead, *(row(number) for number in (*range(5, 20), 10**9))])
     database.close()
     async with event_log_in(tmp_path) as event_log:
-        started = event_log.event(row(0).level, "started").id
+        started = event_log.event("started").id
         assert await told(event_log, since=row(10**9).time_us / 1e6) == ([10**9, started], False)

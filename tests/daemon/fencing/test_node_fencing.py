@@ -6,6 +6,7 @@ import asyncio
 import os
 from typing import TYPE_CHECKING, Any
 
+from coroctl.catalogue.events import level_of
 from coroctl.daemon.fencing import node_fencing, watchdog
 from coroctl.daemon.fencing.node_fencing import NodeFencing
 from coroctl.daemon.fencing.watchdog import FEED, MAGIC, Armed
@@ -20,7 +21,7 @@ if TYPE_CHECKING:
 
     import pytest
 
-    from coroctl.daemon.event_log.entries import Level
+    from coroctl.catalogue.events.recorded import LogLevel
     from coroctl.decision.vms.events import Event
 
 
@@ -30,7 +31,7 @@ class FakeVmCore:
     def __init__(self, folder: Path, *, answers: bool = True) -> None:
         self.told: list[Event] = []
         self.notes: list[str] = []
-        self.details: list[tuple[Level, dict[str, Any]]] = []
+        self.details: list[tuple[LogLevel, dict[str, Any]]] = []
         self.may_feed = True
         self.answers = answers
         self.fifo = folder / "watchdog"
@@ -45,9 +46,9 @@ class FakeVmCore:
         if isinstance(event, Disarm) and self.answers:
             self.side.disarm()
 
-    def note(self, level: Level, name: str, **details: Any) -> None:
+    def note(self, name: str, /, **details: Any) -> None:
         self.notes.append(name)
-        self.details.append((level, details))
+        self.details.append((level_of(name, details), details))
 
     def read(self) -> bytes | None:
         """None: closed at the other end."""

@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 
     import pytest
 
-    from coroctl.daemon.event_log.entries import Level, Value
     from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
+    from coroctl.status.event_details import Value
 
 VM = ManagedVm("vm1", "00000000-0000-0000-0000-000000000001", "", NodeId(1), to=NodeId(2))
 
@@ -64,7 +64,7 @@ class CutOff:
             self.state = state
 
 
-def unheard(level: Level, name: str, **details: Value) -> None:
+def unheard(name: str, /, **details: Value) -> None:
     """Nobody reads it."""
 
 

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, TypeVar
 
 import pytest
 
-from coroctl.daemon.event_log.entries import Level
 from coroctl.daemon.hypervisor import libvirt_driver, libvirt_metadata, libvirt_session, state_files
 from coroctl.daemon.hypervisor.definition import Definition, StateCopy, from_text, packed
 from coroctl.daemon.hypervisor.interface import HypervisorError, Route
@@ -28,7 +27,7 @@ from coroctl.model import NodeId
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 
-    from coroctl.daemon.event_log.entries import Value
+    from coroctl.status.event_details import Value
 
 libvirt = pytest.importorskip("libvirt", reason="libvirt-python is not installed (scripts/debian-packages libvirt)")
 
@@ -55,8 +54,7 @@ class Received:
         self.events.append(event)
         self.changed.set()
 
-    def note(self, level: Level, name: str, **details: Value) -> None:
-        assert isinstance(level, Level)
+    def note(self, name: str, /, **details: Value) -> None:
         self.notes.append(" ".join((name, *(f"{key}={value}" for key, value in details.items()))))
         self.changed.set()
 

@@ -25,9 +25,9 @@ from tests.daemon.vip.namespaces import in_namespace
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
-    from coroctl.daemon.event_log.entries import Level, Value
     from coroctl.daemon.node_config import Loaded
     from coroctl.daemon.peers.tcp_protocol import Question
+    from coroctl.status.event_details import Value
 
 NODES = tuple(map(NodeId, (1, 2, 3)))
 CHANGES = 9
@@ -73,9 +73,9 @@ class Cluster:
     async def answer(self, question: Question) -> None:
         raise AssertionError(question)
 
-    def note(self, level: Level, name: str, **details: Value) -> None:
+    def note(self, name: str, /, **details: Value) -> None:
         """A node has new keys: everybody must still open what anybody seals."""
-        assert name == "keys", (level, details)
+        assert name == "keys", details
         self.changes += 1
         if self.checks:
             for one in self.there.values():

@@ -16,9 +16,9 @@ from tests.daemon.vip.namespaces import in_namespace
 if TYPE_CHECKING:
     import pytest
 
-    from coroctl.daemon.event_log.entries import Level, Value
     from coroctl.daemon.node_config import Loaded
     from coroctl.daemon.peers.tcp_protocol import Question
+    from coroctl.status.event_details import Value
 
 DEADLINE_S = 100
 
@@ -33,7 +33,7 @@ def of_version(version: int, *others: int) -> Loaded:
     return parsed(text.encode())
 
 
-def unheard(level: Level, name: str, **details: Value) -> None:
+def unheard(name: str, /, **details: Value) -> None:
     """Nobody reads it."""
 
 
@@ -63,7 +63,7 @@ async def test_names_are_looked_up_until_they_are_known(monkeypatch: pytest.Monk
     server, loaded = NameServer(monkeypatch), named("two.example")
     received: list[tuple[str, dict[str, Value]]] = []
 
-    def note(level: Level, name: str, **details: Value) -> None:
+    def note(name: str, /, **details: Value) -> None:
         received.append((name, details))
 
     them = PeerNetwork(Ready(loaded, NodeId(1), "node1", (make_key(b"x" * 32),), ()), lambda _event: None, note)

@@ -162,7 +162,7 @@ def test_what_is_wrong_is_said(tmp_path: Path, content: bytes, why: str) -> None
 
 def test_missing_and_foreign_are_told_apart_from_damaged(tmp_path: Path) -> None:
     path = tmp_path / "state.json"
-    assert load(path, NODE) == (None, f"{path} does not exist: this node asks its peers before it votes")
+    assert load(path, NODE) == (None, f"{path} is missing; this node asks its peers before it votes")
     write(path, RECORD, NodeId(9))
     loaded = load(path, NODE)
     assert loaded.record is None

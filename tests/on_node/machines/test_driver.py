@@ -32,9 +32,9 @@ from tests.on_node.machines import qemu_processes
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
 
-    from coroctl.daemon.event_log.entries import Level, Value
     from coroctl.daemon.hypervisor.interface import HypervisorEvent
     from coroctl.decision.vms.types import Domain
+    from coroctl.status.event_details import Value
 
 NAME = "vm1"
 UUID = str(uuid.uuid5(uuid.NAMESPACE_DNS, NAME))
@@ -209,7 +209,7 @@ async def test_a_machine_is_undefined_with_all_that_was_saved() -> None:
         await node.hypervisor.start(NAME)
 
 
-def unheard(level: Level, name: str, **details: Value) -> None:
+def unheard(name: str, /, **details: Value) -> None:
     """Nobody reads it."""
 
 

@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Any, cast
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from coroctl.catalogue.row import Severity, lasting, listed
 from coroctl.model import NodeId
-from coroctl.sources.history.read import read_past, tell
-from coroctl.sources.history.values import Happening, History, Past, Record, State, lasting, listed
-from coroctl.sources.snapshot_diff import Level
+from coroctl.sources.history.read import read_past, summarised
+from coroctl.sources.history.values import Happening, History, Past, Record, State
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -44,7 +44,7 @@ def past(*records: Record, since: float = 0.0) -> Past:
 
 
 def told(*records: Record, since: float = 0.0) -> list[str]:
-    return [one.text for one in tell(past(*records, since=since)).happenings]
+    return [one.text for one in summarised(past(*records, since=since)).happenings]
 
 
 def periods(story: Story, node: NodeId) -> list[tuple[float, float, State]]:
@@ -67,8 +67,12 @@ def test_a_node_is_lost_and_another_takes_over() -> None:
         record(TWO, 102, "master"),
         *everywhere(500, "1.10", "1 2 3"),
     )
-    assert told(*records) == ["node1 was lost", "node2 took over from node1: silent for 2.1 s", "node1 is back"]
-    story = tell(past(*records))
+    assert told(*records) == [
+        "node1 went offline",
+        "failover from node1 to node2; virtual IP down for 2.1 s",
+        "node1 came online",
+    ]
+    story = summarised(past(*records))
     assert [(one.state, one.node) for one in story.address] == [
         (State.SERVES, ONE),
         (State.SILENT, None),
@@ -92,21 +96,21 @@ def test_who_was_master_is_known_from_votes_if_that_node_cannot_tell() -> None:
         record(TWO, 101, "step", step="add address", silent_ms=2104.2),
         record(TWO, 102, "master"),
     )
-    assert told(*records) == ["node2 took over from node1: silent for 2.1 s"]
+    assert told(*records) == ["failover from node1 to node2; virtual IP down for 2.1 s"]
     failed = (record(ONE, 4, "claimed"), record(ONE, 6, "claim-failed"), *records)
-    assert told(*failed) == ["node2 serves"], "node1 has told that it never was master"
+    assert told(*failed) == ["node2 became master"], "node1 has told that it never was master"
 
 
 def test_a_new_node_is_no_alarm() -> None:
     missing = record(ONE, 5, "start", "warning", text="state.json does not exist: this node asks its peers")
     damaged = record(ONE, 5, "start", "warning", text="state.json is damaged")
     alarm = record(ONE, 6, "alarm", "alert", what="state-lost", text="the state file is lost or damaged")
-    [said] = tell(past(missing, alarm)).happenings
-    assert (said.level, said.text) == (
-        Level.INFO,
+    [said] = summarised(past(missing, alarm)).happenings
+    assert (said.severity, said.text) == (
+        Severity.INFO,
         "node1 started without a state file: it is new, or the file was removed",
     )
-    assert tell(past(damaged, alarm)).happenings[-1].level is Level.BAD
+    assert summarised(past(damaged, alarm)).happenings[-1].severity is Severity.CRITICAL
 
 
 def test_a_planned_hand_over() -> None:
@@ -118,15 +122,22 @@ def test_a_planned_hand_over() -> None:
         record(THREE, 101, "master"),
         record(ONE, 101, "slave"),
     )
-    [happening] = tell(past(*records)).happenings
-    assert (happening.level, happening.text) == (Level.INFO, "node3 took over from node1: planned, silent for 0.031 s")
+    [happening] = summarised(past(*records)).happenings
+    assert (happening.severity, happening.text) == (
+        Severity.INFO,
+        "switchover from node1 to node3; virtual IP down for 0.031 s",
+    )
     assert [one.event for one in happening.records] == ["hand-over", "step", "step", "master"]
-    assert [one.state for one in tell(past(*records)).address] == [State.SERVES, State.SERVES], "nobody has noticed"
+    assert [one.state for one in summarised(past(*records)).address] == [State.SERVES, State.SERVES], (
+        "nobody has noticed"
+    )
 
 
 def test_nobody_serves_under_the_lease_of_another_node() -> None:
     """node1's corolistener was killed, so it has recorded nothing of it; node2 may not have the address."""
-    story = tell(past(*START, record(TWO, 100, "claimed"), record(TWO, 101, "lease"), record(TWO, 102, "coordinator")))
+    story = summarised(
+        past(*START, record(TWO, 100, "claimed"), record(TWO, 101, "lease"), record(TWO, 102, "coordinator"))
+    )
     assert [(one.begin, one.end, one.state) for one in story.address] == [
         (5, 101, State.SERVES),
         (101, END, State.SILENT),
@@ -134,14 +145,14 @@ def test_nobody_serves_under_the_lease_of_another_node() -> None:
 
 
 def test_a_sample_without_a_master_ends_the_service_of_one_that_told_nothing() -> None:
-    story = tell(past(*START, members(TWO, 900, "1.8", "1 2 3", role="slave")))
+    story = summarised(past(*START, members(TWO, 900, "1.8", "1 2 3", role="slave")))
     assert [(one.end, one.state) for one in story.address] == [(900, State.SERVES), (END, State.SILENT)]
-    cut_off = tell(past(*START, members(TWO, 900, "1.8", "1 2 3", "no", role="suspended")))
+    cut_off = summarised(past(*START, members(TWO, 900, "1.8", "1 2 3", "no", role="suspended")))
     assert [(one.end, one.state) for one in cut_off.address] == [(END, State.SERVES)]
 
 
 def test_what_is_so_for_days_is_known_without_any_event() -> None:
-    story = tell(past(*START, since=1000))
+    story = summarised(past(*START, since=1000))
     assert story.happenings == ()
     assert [(one.begin, one.end, one.node) for one in story.address] == [(5, END, ONE)]
     assert [one.latency_us for one in story.latencies] == [90]
@@ -150,10 +161,10 @@ def test_what_is_so_for_days_is_known_without_any_event() -> None:
 def test_the_part_without_a_majority_does_not_tell_that_the_others_are_lost() -> None:
     alone = members(ONE, 100, "1.c", "1", "no")
     assert told(*START, alone, *everywhere(100.2, "2.c", "2 3"), *everywhere(300, "1.14", "1 2 3")) == [
-        "node1 was lost",
-        "node1 is back",
+        "node1 went offline",
+        "node1 came online",
     ]
-    assert told(*START, alone) == ["node2 and node3 were lost", "the cluster has no quorum: only node1 can be reached"]
+    assert told(*START, alone) == ["node2 and node3 went offline", "quorum lost: only node1 online"]
 
 
 def test_nodes_that_boot_are_alone_at_first() -> None:
@@ -161,18 +172,18 @@ def test_nodes_that_boot_are_alone_at_first() -> None:
     booted = [record(node, 2, "incarnation") for node in NAMES]
     told_too = [record(node, 2, "suspended", "warning", reason="corosync is not quorate there") for node in NAMES]
     assert told(*alone, *booted, *told_too, *everywhere(3, "1.9", "1 2 3")) == [
-        "corolistener was started on node1",
-        "corolistener was started on node2",
-        "corolistener was started on node3",
-        "node2 and node3 have joined",
-        "the cluster is quorate",
+        "corolistener started on node1",
+        "corolistener started on node2",
+        "corolistener started on node3",
+        "node2 and node3 came online",
+        "the cluster has quorum",
     ]
-    story = tell(past(*alone, *everywhere(3, "1.9", "1 2 3")))
+    story = summarised(past(*alone, *everywhere(3, "1.9", "1 2 3")))
     assert {one.state for one in story.nodes} == {State.JOINED}
 
 
 def test_who_shuts_a_node_down_does_not_lose_it() -> None:
-    assert told(*START, record(ONE, 90, "node-leaving"), *everywhere(100, "2.c", "2 3")) == ["node1 was shut down"]
+    assert told(*START, record(ONE, 90, "node-leaving"), *everywhere(100, "2.c", "2 3")) == ["node1 shut down"]
 
 
 def test_a_change_is_told_once_with_its_author() -> None:
@@ -184,7 +195,7 @@ def test_a_change_is_told_once_with_its_author() -> None:
     by_hand = record(ONE, 70, "changed", what="", configuration="10:ef")
     assert told(*changed, later, by_hand) == [
         "node3 was suspended by root from 10.1.1.7",
-        "node2 was given priority 101 by uid 1000",
+        "the priority of node2 was set to 101 by uid 1000",
         "corosync.conf was changed to version 10",
     ]
 
@@ -196,25 +207,31 @@ def test_a_link_that_fails_is_told_once_by_both_ends() -> None:
     assert told(*down) == ["link 1 to node3 is down"]
     assert told(*down, *up) == ["link 1 to node3 was down for 5 min"]
     assert told(down[0]) == ["link 1 between node1 and node3 is down"]
-    assert [one.node for one in tell(past(*down)).nodes] == [THREE]
+    assert [one.node for one in summarised(past(*down)).nodes] == [THREE]
 
 
 def test_slow_links() -> None:
     slow = [members(ONE, at, "1.8", "1 2 3", latency_us=latency) for at, latency in ((900, 40_000), (1800, 20_000))]
-    assert told(*slow, members(ONE, 2700, "1.8", "1 2 3", latency_us=90)) == [
-        "latency of links up to 40 ms, for 30 min"
-    ]
+    assert told(*slow, members(ONE, 2700, "1.8", "1 2 3", latency_us=90)) == ["link latency of up to 40 ms for 30 min"]
 
 
-def test_a_warning_without_a_sentence_is_told_as_it_is() -> None:
+def test_a_warning_of_a_later_release_is_shown_with_its_details() -> None:
     alarm = record(TWO, 10, "alarm", "alert", what="store", text="the state cannot be stored", detail="disk full")
-    other = record(
-        ONE, 11, "address-conflict", "alert", address="10.0.0.9", text="somebody else answers for the address"
-    )
+    other = record(ONE, 11, "fan-failed", "alert", fan=2, text="it stands still")
     assert told(alarm, other, record(ONE, 12, "granted", "info")) == [
-        "node2: the state cannot be stored: disk full",
-        "node1: address conflict: somebody else answers for the address",
+        "node2: the state file cannot be written: disk full",
+        "node1: fan failed: fan=2 text=it stands still",
     ]
+
+
+def test_an_alarm_names_one_node_as_it_names_several() -> None:
+    alarms = [record(ONE, 10, "alarm", "alert", what="takeover", detail=nodes) for nodes in ("2", "2 3")]
+    assert [text.rpartition(": ")[2] for text in told(*alarms)] == ["node2", "node2 and node3"]
+
+
+def test_a_priority_of_zero() -> None:
+    changed = record(ONE, 60, "changed", what="priority of node 2 to 0", configuration="9:cd")
+    assert told(changed) == ["the priority of node2 was set to 0"]
 
 
 def test_vms_that_move_together() -> None:
@@ -222,21 +239,21 @@ def test_vms_that_move_together() -> None:
     granted = [
         record(TWO, 10 + n, "machine-granted", machine=name, of=3, text="recovered") for n, name in enumerate(names)
     ]
-    assert told(*granted) == ["db, mail and web1 belong to node3 now: recovered"]
+    assert told(*granted) == ["db, mail and web1 assigned to node3: recovered"]
 
 
 def test_a_start_that_fails_is_told_with_its_reason() -> None:
     granted = [record(TWO, at, "machine-granted", machine="db", of=2, text="recovered") for at in (10, 12)]
     failed = record(TWO, 11, "machine-command-failed", machine="db", text="start: no disk")
     assert told(granted[0], failed, granted[1]) == [
-        "db belongs to node2 now: recovered",
+        "db assigned to node2: recovered",
         "libvirt on node2 failed for db: start: no disk",
     ]
 
 
 def test_what_the_console_has_seen_counts_until_the_records_are_read() -> None:
     seen = tuple(
-        Happening(at, Level.INFO, text, recorded=recorded)
+        Happening(at, Severity.INFO, text, recorded=recorded)
         for at, text, recorded in (
             (10, "node1 has left", True),
             (11, "corosync answers again", False),
@@ -244,9 +261,9 @@ def test_what_the_console_has_seen_counts_until_the_records_are_read() -> None:
         )
     )
     assert [one.text for one in History(None, "no corolistener", seen).happenings] == [one.text for one in seen]
-    story = tell(past(*START, *everywhere(10, "2.c", "2 3")))
+    story = summarised(past(*START, *everywhere(10, "2.c", "2 3")))
     assert [one.text for one in History(story, "", seen).happenings] == [
-        "node1 was lost",
+        "node1 went offline",
         "corosync answers again",
         "new",
     ]
@@ -303,9 +320,9 @@ RECORDS = st.lists(
 
 @settings(max_examples=150)
 @given(records=RECORDS, since=st.floats(0, END))
-def test_whatever_the_nodes_tell(records: list[Record], since: float) -> None:
+def test_whatever_the_nodes_send(records: list[Record], since: float) -> None:
     """Other nodes' records may be damaged, incomplete, or by a clock that is wrong."""
-    story = tell(past(*records, since=since))
+    story = summarised(past(*records, since=since))
     times = [one.at for one in story.happenings]
     assert times == sorted(times)
     assert all(since <= at <= END for at in times)
@@ -330,16 +347,16 @@ def test_a_real_failover() -> None:
     lines = (Path(__file__).parents[2] / "data/history.jsonl").read_text().splitlines()
     records = [Record(NodeId(node), *rest) for node, *rest in map(json.loads, lines)]
     serves = next(one for one in records if one.event == "master")
-    story = tell(Past(tuple(records), NAMES, serves.at + 1, records[-1].at))
+    story = summarised(Past(tuple(records), NAMES, serves.at + 1, records[-1].at))
     assert [one.text for one in story.happenings] == [
-        "node2 took over from node1: the device of the cluster address is down, silent for 1.3 s",
-        "node2: a member did not store the new configuration: node1",
-        "node2 was given priority 101",
-        "node1 was lost",
-        "node1 is back",
-        "corolistener was started on node1",
+        "failover from node1 to node2; virtual IP down for 1.3 s (the virtual IP's interface is down)",
+        "node2: a node did not store the new configuration: node1",
+        "the priority of node2 was set to 101",
+        "node1 went offline",
+        "node1 came online",
+        "corolistener started on node1",
         "node3 was promoted by root",
-        "node3 took over from node2: planned, silent for 0.11 s",
+        "switchover from node2 to node3; virtual IP down for 0.11 s",
         "node2 was suspended by root",
         "node2 was resumed by root",
     ]
@@ -397,7 +414,7 @@ def test_a_node_that_was_cut_off_tells_later_what_happened_there(monkeypatch: py
     cluster.records[THREE] = [record(THREE, END + 10, "lease-lost", why="not renewed")]
     now = END + 300
     known = read_past(1000, known, client)
-    assert known.silent == ("the records of node3 are missing: it is not heard",)
+    assert known.silent == ("the events of node3 are missing: it is unreachable",)
     cluster.heard.add(THREE)
     now = END + 600
     known = read_past(1000, known, client)

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from coroctl.sources.history.values import Story
 
-FAILOVER = "n2 took over from n1: the device of the cluster address is down, silent for 1.3 s"
+FAILOVER = "failover from n1 to n2; virtual IP down for 1.3 s (the virtual IP's interface is down)"
 
 
 async def wait_until(pilot: Pilot[None], text: str) -> list[str]:
@@ -43,7 +43,7 @@ async def test_a_failover_before_the_console_was_opened_is_told_in_a_sentence() 
         await pilot.press("h")
         lines = console.screen.query_one(TimeLines)
         assert [lane.name for lane in lines.value.lanes] == ["address", "n1", "n2", "n3"]
-        await pilot.press("slash", *"device", "enter", "enter")
+        await pilot.press("slash", *"interface", "enter", "enter")
         await pilot.pause()
         assert isinstance(console.screen, Details)
         notes = [one.text for one in console.screen.query_one("#details", Notes).value]
@@ -68,9 +68,9 @@ async def test_nodes_that_take_long_to_tell_hold_nothing_up(monkeypatch: pytest.
             await pilot.pause()
         feed.say(WELL)
         feed.say(changed(THREE, WELL, status=NodeStatus.LEFT))
-        assert "n3 has left" in await wait_until(pilot, "n3 has left")
+        assert "n3 went offline" in await wait_until(pilot, "n3 went offline")
         may.set()
-        assert "n3 has left" not in await wait_until(pilot, FAILOVER), "the nodes' own records replace it"
+        assert "n3 went offline" not in await wait_until(pilot, FAILOVER), "the nodes' own records replace it"
         while not asked.acquire(blocking=False):  # something has changed, so they are asked again
             await pilot.pause()
 

@@ -158,7 +158,7 @@ def lost(ctx: VmStepContext, node: NodeId) -> None:
     # A master that dies while it is being stopped has announced its stop, and may still have the address.
     released = node not in ctx.facts.unreleased
     if released and stopped_clean(ctx, node):
-        failed(ctx, node, "it was shut down cleanly, with no VM running")
+        failed(ctx, node, "shutdown", "it was shut down cleanly, with no VM running")
     elif released and was_stopped_cleanly(ctx, node):
         wait(ctx, node, WaitsFor.STOPPED)
     else:
@@ -173,17 +173,22 @@ def lost(ctx: VmStepContext, node: NodeId) -> None:
                 wait(ctx, node, WaitsFor.CONFIRM)
 
 
-def failed(ctx: VmStepContext, node: NodeId, why: str, actor: str = "") -> None:
-    """Free the VMs of a node that surely runs nothing (C1 to C4) for other nodes, and stop waiting for its fencing."""
-    took = f"{(ctx.now - ctx.fences.lost.get(node, ctx.now)) / SECOND:.1f} s after it was lost"
+def failed(ctx: VmStepContext, node: NodeId, cause: str, why: str, actor: str = "") -> None:
+    """Free the VMs of a node that surely runs nothing (C1 to C4) for other nodes, and stop waiting for its fencing.
+
+    `cause` selects the row of the event. `why` says the same in words, since the inventory stores it as text.
+    """
+    after_s = round((ctx.now - ctx.fences.lost.get(node, ctx.now)) / SECOND, 1)
+    took = f"{after_s} s after it was lost"
     if is_missing(ctx, node):
+        after_s = 0  # not known
         took = f"missing since before quorum returned, {(ctx.now - ctx.facts.quorum_since) / SECOND:.0f} s ago"
     if replication.leads(ctx):
         replication.make(ctx, NodeFailed(node, incarnation_of(ctx, node), why), actor)
     if node in ctx.facts.unreleased:
         ctx.facts = ctx.facts._replace(unreleased=ctx.facts.unreleased - {node})
         ctx.do(Silenced(node))
-    ctx.log(LogEvent.NODE_FAILED, node=node, detail=f"{why}; {took}")
+    ctx.log(LogEvent.NODE_FAILED, node=node, detail=f"{why}; {took}", cause=cause, after_s=after_s)
     back(ctx, node)
 
 
@@ -254,7 +259,7 @@ def fenced(ctx: VmStepContext, event: Fenced) -> None:
     if off and signed_at(ctx, node) < event.asked_at:
         took_s = (ctx.now - call.begun) / SECOND
         ctx.log(LogEvent.FENCED, node=node, detail=f"{took_s:.1f} s")
-        failed(ctx, node, f"fenced by its agent in {took_s:.1f} s")
+        failed(ctx, node, "fenced", f"fenced by its agent in {took_s:.1f} s")
         return
     why = event.why or "it gave a sign of life after it was said to be off"
     back_off = min(RETRY_US << min(call.failures, 10), RETRY_MAX_US)
@@ -279,7 +284,7 @@ def count_down(ctx: VmStepContext, node: NodeId) -> None:
         began = ctx.facts.nodes[node].heard_at if node in ctx.facts.nodes else 0
     fires_at = began + timeout_us + grace_us
     if ctx.now >= fires_at:
-        failed(ctx, node, f"its watchdog ({timeout_us / SECOND:g} s) must have fired")
+        failed(ctx, node, "watchdog", f"its watchdog ({timeout_us / SECOND:g} s) must have fired")
     else:
         wait(ctx, node, WaitsFor.WATCHDOG, fires_at)
 
@@ -307,7 +312,7 @@ def confirm(ctx: VmStepContext, request: VmRequest) -> None:
     elif ctx.now < signed_at(ctx, node) + ctx.facts.promise_us and node in message_ids_of(ctx):
         requests.refuse(ctx, request, "it is alive: another node has heard it just now")
     else:
-        failed(ctx, node, "confirmed dead by an operator", request.actor)
+        failed(ctx, node, "confirmed", "confirmed dead by an operator", request.actor)
         if replication.leads(ctx):
             requests.wait(ctx, request, ctx.inventory.position)
         else:

@@ -1,0 +1,50 @@
+"""The events that coroctl derives: from the records of several nodes, or from the difference between two snapshots."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from coroctl.catalogue.events.recorded import CRITICAL, INFO, OK, WARNING
+from coroctl.catalogue.row import Row
+
+_DOWNTIME: Final = "[; virtual IP down for {silent_s:seconds}][ ({reason})]"
+_VOTES: Final = "[: {present} of {expected} votes]"
+_ENDS: Final = "[ to {node:node}][ between {nodes:nodes}]"
+
+OBSERVED: Final = (
+    Row("first-master", INFO, "{node:node} became master"),
+    Row("failover", WARNING, f"failover from {{former:node}} to {{node:node}}{_DOWNTIME}"),
+    Row("switchover", INFO, f"switchover from {{former:node}} to {{node:node}}{_DOWNTIME}"),
+    Row("master-again", WARNING, f"{{node:node}} is master again{_DOWNTIME}"),
+    Row("master-again/planned", INFO, f"{{node:node}} is master again{_DOWNTIME}"),
+    Row("role/master", INFO, "{node:node} is now master"),
+    Row("role/slave", INFO, "{node:node} is now standby"),
+    Row("role/suspended", WARNING, "{node:node} is now suspended"),
+    Row("is-offline", WARNING, "{node:node} is offline"),
+    Row("offline", WARNING, "{nodes:nodes} went offline"),
+    Row("shut-down", INFO, "{nodes:nodes} shut down"),
+    Row("online", OK, "{nodes:nodes} came online"),
+    Row("no-quorum", CRITICAL, f"no quorum{_VOTES}"),
+    Row("quorum/lost", CRITICAL, f"quorum lost{_VOTES}[: only {{nodes:nodes}} online]"),
+    Row("quorum", OK, f"the cluster has quorum{_VOTES}"),
+    Row("ring", INFO, "new ring {ring}"),
+    Row("expected-votes", WARNING, "expected votes changed from {before} to {expected}"),
+    Row("link/down", WARNING, f"link {{link}}{_ENDS} is down"),
+    Row("link/was-down", WARNING, f"link {{link}}{_ENDS} was down for {{seconds:seconds}}"),
+    Row("link/up", OK, "link {link} to {node:node} is up"),
+    Row("link/slow", WARNING, "link latency of up to {ms:int} ms for {seconds:seconds}"),
+    Row("node-added", INFO, "{node:node} was added to the configuration"),
+    Row("node-removed", INFO, "{node:node} was removed from the configuration"),
+    Row("priority", INFO, "the priority of {node:node} changed from {before} to {priority}"),
+    Row("loaded", INFO, "{node:node} loaded configuration {version}"),
+    Row("file-changed", INFO, "{file} is now version {version} ({digest})"),
+    Row("watching", INFO, "watching {cluster} through {source}"),
+    Row("source-lost", CRITICAL, "{why}"),
+    Row("source-back", OK, "{program} is responding again[ (it was {state})]"),
+    Row("raised", CRITICAL, "{alarm}"),
+    Row("raised/warning", WARNING, "{alarm}"),
+    Row("resolved", OK, "resolved: {alarm}"),
+    Row("recovery", WARNING, "{node:node} failed ({why}); {vms:count VM} will be restarted on other nodes"),
+    Row("recovery/waits", WARNING, "the VMs of {node:node} wait for {waits_for}[ ({why})]"),
+    Row("recovery/cancelled", OK, "the VMs of {node:node} no longer wait for recovery"),
+)

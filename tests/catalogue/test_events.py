@@ -1,0 +1,153 @@
+"""Every event has a row, every row makes a sentence, and the events of former releases are still shown."""
+
+from __future__ import annotations
+
+import ast
+import gzip
+import json
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+import coroctl
+from coroctl.catalogue import events
+from coroctl.catalogue.events.former import change_of, upgraded
+from coroctl.catalogue.events.observed import OBSERVED
+from coroctl.catalogue.events.recorded import IN_HISTORY, ONLY_IN_LOG
+from coroctl.catalogue.row import fields_of, fill
+from coroctl.changes import ChangeKind
+from coroctl.daemon.config_files.worker import _actor
+from coroctl.daemon.event_log.entries import SAMPLE
+from coroctl.daemon.hypervisor.definition_store import DEFINITION_KEPT, STATE_KEPT
+from coroctl.daemon.peers import change_author
+from coroctl.decision.actions import LogEvent
+from coroctl.decision.operator_requests import Edit
+from coroctl.decision.vms import actions as vms
+from coroctl.model import NodeId, Role
+from coroctl.sources.history.read import summarised
+from coroctl.sources.history.values import Past, Record
+from tests.catalogue.test_reasons import VALUES
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+PACKAGE = Path(coroctl.__file__).parent
+RELEASES = Path(__file__).parents[1] / "compat/releases"
+NAMES = {NodeId(number): f"node{number}" for number in (1, 2, 3)}
+RECORDED = [row for table in (IN_HISTORY, ONLY_IN_LOG) for rows in table.values() for row in rows]
+
+
+def constants(node: ast.AST) -> set[str]:
+    """Return the strings that an expression can be: itself, or each branch of a conditional."""
+    if isinstance(node, ast.IfExp):
+        return constants(node.body) | constants(node.orelse)
+    return {node.value} if isinstance(node, ast.Constant) and isinstance(node.value, str) else set()
+
+
+def syntax(*patterns: str) -> Iterator[ast.AST]:
+    for pattern in patterns:
+        for path in PACKAGE.glob(pattern):
+            yield from ast.walk(ast.parse(path.read_text()))
+
+
+@pytest.fixture(scope="module")
+def notes() -> list[tuple[str, ast.Call]]:
+    """Return the daemon's calls that record an event, with its code."""
+    found = []
+    for node in syntax("daemon/**/*.py"):
+        if isinstance(node, ast.Call) and node.args:
+            function, *arguments = node.args if ast.unparse(node.func) == "partial" else (node.func, *node.args)
+            if arguments and ast.unparse(function).rpartition(".")[2] in ("note", "_note", "event"):
+                found += [(code, node) for code in constants(arguments[0])]
+    return found
+
+
+def test_the_rows_are_exactly_the_events_that_the_daemon_records(notes: list[tuple[str, ast.Call]]) -> None:
+    emitted = {event.value for event in (*LogEvent, *vms.LogEvent)} | {code for code, _ in notes}
+    emitted |= {"alarm", "alarm-over", SAMPLE, DEFINITION_KEPT, STATE_KEPT}
+    assert emitted == {row.code for row in RECORDED if "/" not in row.code}
+    assert {row.code.partition("/")[0] for row in RECORDED} == emitted
+
+
+def test_each_call_gives_the_fields_of_its_row(notes: list[tuple[str, ast.Call]]) -> None:
+    for code, call in notes:
+        details = {keyword.arg: "2" for keyword in call.keywords if keyword.arg}
+        if len(details) == len(call.keywords):
+            assert "?" not in events.sentence(events.ROWS[code], details, NAMES), code
+
+
+def test_the_rows_are_exactly_the_events_that_coroctl_derives() -> None:
+    emitted = {f"role/{role.value}" for role in Role}
+    for node in syntax("sources/history/*.py", "sources/snapshot_diff.py"):
+        if isinstance(node, ast.Call) and ast.unparse(node.func).endswith(".derived"):
+            emitted |= constants(node.args[1])
+        elif isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "code":
+            emitted |= constants(node.value)
+        elif isinstance(node, ast.Tuple) and len(node.elts) == 2 and not isinstance(node.elts[1], ast.Constant):
+            emitted |= constants(node.elts[0])
+    assert emitted == {row.code for row in OBSERVED}
+
+
+def test_no_code_has_two_rows() -> None:
+    assert len(events.ROWS) == len(RECORDED) + len(OBSERVED)
+
+
+@pytest.mark.parametrize("code", events.ROWS)
+def test_every_row_makes_a_sentence(code: str) -> None:
+    template = events.ROWS[code].sentence
+    sentence = fill(template, {name: VALUES[kind] for name, kind in fields_of(template).items()}, NAMES)
+    assert sentence
+    assert not set(sentence) & set("{}[]?")
+    assert "node 2" not in sentence
+
+
+def stored(release: str) -> list[tuple[NodeId, dict[str, Any]]]:
+    """Return the events that the three nodes of a release have stored."""
+    return [
+        (node, json.loads(line.removeprefix("event ")))
+        for node, name in NAMES.items()
+        for line in gzip.decompress((RELEASES / release / f"{name}.facts.gz").read_bytes()).decode().splitlines()
+        if line.startswith("event ")
+    ]
+
+
+@pytest.mark.parametrize("release", ["8f3fd1bf", "ace2a5d7"])
+def test_every_event_of_a_former_release_has_its_row_and_its_fields(release: str) -> None:
+    for _, one in stored(release):
+        details = upgraded(one["event"], one["level"], one["details"], one["actor"] or "", one["origin"] or "")
+        row = events.row_of(one["event"], details)
+        assert row.code in events.ROWS
+        assert "?" not in events.sentence(row, details, NAMES, one["node"])
+        assert details.items() >= one["details"].items()
+        assert "reason" not in details or "cause" in details
+        if details.get("cause") != "no-state":
+            assert events.level_of(one["event"], details).name.lower() == one["level"]
+
+
+@pytest.mark.parametrize("release", ["8f3fd1bf", "ace2a5d7"])
+def test_the_history_of_a_former_release(release: str) -> None:
+    records = [
+        Record(node, one["id"], one["time_us"] / 1e6, one["event"], one["level"], one["details"], one["actor"] or "")
+        for node, one in stored(release)
+    ]
+    records.sort(key=lambda one: one.at)
+    found = summarised(Past(tuple(records), NAMES, 0, records[-1].at)).happenings
+    texts = [one.text for one in found]
+    assert {
+        "the priority of node3 was set to 20 by root",
+        "node3 was suspended by root",
+        "vm1 on node1 is now managed",
+        "node2: the VMs of an offline node are not recovered yet: node1 (waiting for the fence agent to finish)",
+        "vm2 assigned to node1: live-migrated by an operator",
+    } <= set(texts)
+    assert sum(text.startswith("failover from node1 to node2") for text in texts) == 1
+    assert sum(text.startswith("node1 was fenced, ") for text in texts) == 1
+
+
+@pytest.mark.parametrize(
+    "kind", [kind for kind in ChangeKind if f"changed/{kind.value}".replace(" ", "-") in events.ROWS]
+)
+def test_a_change_is_read_as_the_daemon_writes_it(kind: ChangeKind) -> None:
+    what = change_author.read(_actor(Edit(kind, NodeId(2), 7), NodeId(1))).what
+    assert change_of(what).items() >= {"verb": kind.value, "node": 2}.items()
