@@ -6,8 +6,8 @@ docs/recipes/.
 
 from __future__ import annotations
 
-from coroctl.recipes import haproxy, patroni
+from coroctl.recipes import haproxy, patroni, postgresql_replicated
 
-_ALL = (haproxy.RECIPE, patroni.RECIPE)
+_ALL = (haproxy.RECIPE, patroni.RECIPE, postgresql_replicated.RECIPE)
 
 RECIPES = {recipe.name: recipe for recipe in _ALL}

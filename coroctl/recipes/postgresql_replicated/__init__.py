@@ -13,8 +13,8 @@ version=$(ls /usr/lib/postgresql | sort -n | tail -n 1); cluster=/etc/postgresql
 chown postgres: /etc/postgresql /var/lib/postgresql
 pg_createcluster --port 5432 --pgoption wal_keep_size=128MB --pgoption shared_buffers=32MB $version main -- --no-sync
 echo 'host lab lab all scram-sha-256' >> $cluster/pg_hba.conf
-[ "$(uname -n)" = @NODE_NAME@ ] || exit 0
 sql() { runuser -u postgres -- /usr/lib/postgresql/$version/bin/postgres --single -D $cluster -c exit_on_error=on $1; }
+if [ "$(uname -n)" = @NODE_NAME@ ]; then
 sql postgres <<'END'
 CREATE USER lab PASSWORD 'lab'
 CREATE DATABASE lab OWNER lab
@@ -24,6 +24,7 @@ CREATE TABLE numbers (number integer PRIMARY KEY)
 ALTER TABLE numbers OWNER TO lab
 CREATE FUNCTION node() RETURNS text SECURITY DEFINER RETURN rtrim(pg_read_file('/proc/sys/kernel/hostname'), chr(10))
 END
+fi
 """
 
 RECIPE = Recipe(

@@ -1,0 +1,207 @@
+"""The faults that a replicated database must survive. Each function causes one; `Database.repair` ends it."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from threading import Event
+from typing import TYPE_CHECKING
+
+from coroctl.lab.host.run import until
+from tests.checker.recorder import now_us
+
+if TYPE_CHECKING:
+    from random import Random
+
+    from tests.lab.corolistener.replicated.writers import Writers
+    from tests.lab.lab import Lab
+
+WAIT_S = 180
+DATA = "var/lib/postgresql/*/main"
+_DROP_WAL = (
+    "add table inet lag; add chain inet lag input { type filter hook input priority 0; }; "
+    "add rule inet lag input iifname eth0 tcp sport 5432 drop"
+)
+
+
+class Database:
+    """A lab with the recipe postgresql-replicated, and its clients."""
+
+    def __init__(self, lab: Lab, writers: Writers, random: Random) -> None:
+        self.lab, self.writers, self.random = lab, writers, random
+        self.master = ""
+        self.all_follow = False
+        self.downtimes_s: list[float] = []
+        self._frozen: list[tuple[str, str]] = []
+
+    @property
+    def standbys(self) -> list[str]:
+        """By priority."""
+        return [name for name in self.lab.names if name != self.master]
+
+    def files(self, name: str, pattern: str) -> list[Path]:
+        return list(Path(f"/proc/{self.lab.init_pid(name)}/root").glob(pattern))
+
+    def is_confirmed(self, name: str) -> bool:
+        texts = [path.read_text() for path in self.files(name, "run/corolistener/replication.env")]
+        return any(f"COROLISTENER_MASTER={name}\n" in text.replace('"', "").replace("'", "") for text in texts)
+
+    def let_time_pass(self, longest_s: float) -> None:
+        """Choose the moment of the next step. Nothing is awaited: any moment must be safe."""
+        Event().wait(self.random.uniform(0, longest_s))
+
+    def freeze(self, name: str, what: str = "all") -> None:
+        self.lab.freeze(name, what)
+        self._frozen.append((name, what))
+
+    def wait_failover(self) -> None:
+        """One fault in a healthy cluster must not need a repair. After an earlier one, waiting may be right."""
+        if self.all_follow:
+            since_us = now_us()
+            self.downtimes_s.append((self.writers.wait_rows(not_on=self.master).acknowledged_us - since_us) / 1e6)
+        else:
+            self.let_time_pass(8)
+
+    def wait_commits(self) -> None:
+        self.master = self.writers.wait_rows().node
+
+    def wait_all_follow(self) -> None:
+        for name in self.lab.names:
+            self.lab.until(lambda name=name: self._follows(name), WAIT_S, f"{name} to follow")
+        self.wait_commits()
+        self.all_follow = True
+
+    def repair(self) -> None:
+        self.all_follow = False
+        self.lab.heal()
+        while self._frozen:
+            self.lab.thaw(*self._frozen.pop())
+        for name in self.random.sample(self.lab.names, len(self.lab.names)):
+            if not self.lab.is_on(name):
+                self.lab.start(name)
+        self.wait_commits()
+
+    def _follows(self, name: str) -> bool:
+        if self.lab.ask(name, "coroctl", "postgresql", "status").returncode == 0:
+            return True
+        Event().wait(0.5)  # each question costs processor time that the nodes need
+        return False
+
+
+def power_of_the_master(database: Database) -> None:
+    database.lab.kill(database.master)
+    database.wait_failover()
+
+
+def power_of_a_standby(database: Database) -> None:
+    database.lab.kill(database.random.choice(database.standbys))
+    if database.all_follow:
+        database.wait_commits()
+
+
+def power_of_all(database: Database) -> None:
+    for name in database.random.sample(database.lab.names, len(database.lab.names)):
+        database.lab.kill(name)
+
+
+def network_of_the_master(database: Database) -> None:
+    database.random.choice([database.lab.isolate, database.lab.unplug])(database.master)
+    database.wait_failover()
+
+
+def partition_in_which_clients_reach_all(database: Database) -> None:
+    database.lab.part([database.master], database.standbys)
+    database.wait_failover()
+
+
+def frozen_master(database: Database) -> None:
+    database.freeze(database.master)
+    database.wait_failover()
+
+
+def frozen_daemon_and_guard(database: Database) -> None:
+    """Nothing stops the primary, and its replicas reach it. Only their term limit keeps it from acknowledging."""
+    database.freeze(database.master, "corolistener-guard")
+    database.freeze(database.master, "corolistener")
+    database.wait_failover()
+    database.let_time_pass(2)
+
+
+def frozen_standby_and_power_of_the_master(database: Database) -> None:
+    database.freeze(database.random.choice(database.standbys))
+    if database.all_follow:
+        database.wait_commits()
+    database.lab.kill(database.master)
+    database.let_time_pass(3)
+
+
+def lagging_successor(database: Database) -> None:
+    """The node with the best priority lacks acknowledged commits when the master fails."""
+    database.wait_all_follow()
+    lagging = database.standbys[0]
+    database.lab.run(lagging, "nft", _DROP_WAL)
+    database.writers.wait_rows(count=20)
+    database.lab.kill(database.master)
+    database.lab.run(lagging, "nft", "delete table inet lag")
+    database.wait_failover()
+
+
+def second_failure_during_the_promotion(database: Database) -> None:
+    database.wait_all_follow()
+    lab, random = database.lab, database.random
+    lab.kill(database.master)
+    confirmed = until(lambda: next(filter(database.is_confirmed, database.standbys), None), WAIT_S, "a successor")
+    database.let_time_pass(1.5)
+    lab.kill(confirmed if random.random() < 0.75 else next(name for name in database.standbys if name != confirmed))
+    # The two nodes that run now decide without the one that may have opened a timeline.
+    lab.start(database.master)
+    database.wait_commits()
+
+
+def second_failure_during_the_rewind(database: Database) -> None:
+    database.wait_all_follow()
+    former = database.master
+    database.lab.part([former], database.standbys)
+    database.wait_failover()
+    database.wait_commits()
+    database.lab.heal()
+
+    def rebuilding() -> bool:
+        notes = [path.read_text() for path in database.files(former, "run/postgresql/coroctl/note")]
+        return any(note.startswith("rebuilding") or f"following {database.master}" in note for note in notes)
+
+    until(rebuilding, WAIT_S, f"{former} to rejoin")
+    database.let_time_pass(1.5)
+    database.lab.kill(database.random.choice([former, database.master]))
+
+
+def killed_primary(database: Database) -> None:
+    database.wait_all_follow()
+    database.lab.kill_processes(database.master, "coroctl-postgresql")
+
+
+def switchover(database: Database) -> None:
+    database.wait_all_follow()
+    successor = database.random.choice(database.standbys)
+
+    def promoted() -> bool:
+        """An earlier fault can bar the node for a while."""
+        return database.lab.ask(successor, "coroctl", "promote", successor, "--yes", timeout_s=WAIT_S).returncode == 0
+
+    until(promoted, WAIT_S, f"{successor} to be promoted", every_s=2)
+
+
+FAULTS = (
+    power_of_the_master,
+    power_of_a_standby,
+    power_of_all,
+    network_of_the_master,
+    partition_in_which_clients_reach_all,
+    frozen_master,
+    frozen_daemon_and_guard,
+    frozen_standby_and_power_of_the_master,
+    lagging_successor,
+    second_failure_during_the_promotion,
+    second_failure_during_the_rewind,
+    killed_primary,
+    switchover,
+)
