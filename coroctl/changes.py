@@ -19,10 +19,10 @@ class Risk(Enum):
     """The worst effect that a change can have on the service."""
 
     NONE = "interrupts nothing"
-    MAY_MOVE = "may move the address and the service"
-    MOVES = "moves the address and the service"
+    MAY_MOVE = "may move the virtual IP and the service"
+    MOVES = "moves the virtual IP and the service"
     STOPS_VM = "stops a VM and starts it elsewhere"
-    RUNS_TWICE = "lets VMs run twice, if the node is not dead"
+    RUNS_TWICE = "lets VMs run twice if the node is still running"
     LOSES_DATA = "may lose acknowledged commits"
 
 
@@ -45,29 +45,29 @@ class ChangeKind(Enum):
 
     # fmt: off
     PRIORITY = ("priority", "priority", "set-priority", {"node", "value"}, "p", Risk.MAY_MOVE,
-                "set a node's priority: the largest is master")
+                "set a node's priority: the highest becomes master")
     PROMOTE = ("promote", "promote", "promote", {"node"}, "P", Risk.MOVES,
-               "make a node the master, with the largest priority")
+               "make a node master by giving it the highest priority")
     SUSPEND = ("suspend", "suspend", "suspend", {"node"}, "s", Risk.MAY_MOVE,
-               "take a node out of service; its VMs pause")
+               "take a node out of service, and pause its VMs")
     RESUME = ("resume", "resume", "resume", {"node"}, "r", Risk.MAY_MOVE,
-              "end a node's suspension")
+              "return a suspended node to service")
     NODE_ADD = ("node add", "node add", "node-add", {"node", "value", "name", "addresses"}, "", Risk.NONE,
-                "make every node know another one, and say what to run there")
+                "add a node to corosync.conf on all nodes")
     NODE_REMOVE = ("node remove", "node remove", "node-remove", {"node"}, "", Risk.MAY_MOVE,
-                   "make every node forget one")
+                   "remove a node from corosync.conf on all nodes")
     RESTORE = ("restore", "conf restore", "conf-restore", {"former"}, "", Risk.MAY_MOVE,
-               "make a former file the next version, on every node")
+               "restore an earlier corosync.conf on all nodes")
     ADOPT = ("adopt", "conf adopt", "conf-adopt", (), "", Risk.MAY_MOVE,
-             "let this node take the cluster's file over its own")
+             "replace this node's corosync.conf with the cluster's")
     VM_ADOPT = ("machine adopt", "vm adopt", "machine-adopt", {"machine", "node"}, "", Risk.NONE,
-                     "let corolistener manage a VM of a node's hypervisor")
+                     "let corolistener manage an existing VM")
     VM_FORGET = ("machine forget", "vm forget", "machine-forget", {"machine"}, "F", Risk.NONE,
-                      "manage a VM no more; it stays as it is")
+                      "stop managing a VM, and leave it as it is")
     VM_MOVE = ("machine move", "vm move", "machine-move", {"machine", "node", "cold"}, "M",
-                    Risk.STOPS_VM, "move a VM: live if that is set up, else stopped and started")
+                    Risk.STOPS_VM, "move a VM to another node, live if possible")
     CONFIRM_DEAD = ("confirm-dead", "confirm-dead", "confirm-dead", {"node"}, "D", Risk.RUNS_TWICE,
-                    "a lost node has no power: recover its VMs")
+                    "confirm that a node is powered off, to recover its VMs")
     ACCEPT_DATA_LOSS = ("accept-data-loss", "accept-data-loss", "accept-data-loss", {"node"}, "A", Risk.LOSES_DATA,
                         "start the service without the commits that only a node has")
     # fmt: on

@@ -15,7 +15,7 @@ from coroctl.changes import LARGEST_PRIO, ChangeKind, Check, Verdict
 from coroctl.cli.text import plain, table
 from coroctl.control.change import ChangeClient, Report, Step
 from coroctl.control.client import CONTROL, GROUPS, Client, Denied, Json, Rejected
-from coroctl.control.operations import OperationRequest, command_line, to_type
+from coroctl.control.operations import OperationRequest, command_line, role_name, to_type, topic
 
 if TYPE_CHECKING:
     from coroctl.control.preflight import PreflightResult
@@ -24,24 +24,24 @@ EXIT_OK = 0
 EXIT_FAILED = 1
 EXIT_REFUSED = 4
 EXIT_UNKNOWN = 5
-EXIT_CODES = "exit codes: 0 done, 4 refused (nothing is changed), 5 unknown (look before you ask again), 1 failed"
+EXIT_CODES = "exit codes: 0 done, 4 refused (nothing is changed), 5 unknown (check before you retry), 1 failed"
 _EXITS = {"ok": EXIT_OK, "refused": EXIT_REFUSED, "withdrawn": EXIT_REFUSED, "failed": EXIT_FAILED}
 _MARKS = {Verdict.PASS: "ok", Verdict.WARN: "WARN", Verdict.FAIL: "FAIL"}
 
 
 def configure_options(parser: argparse.ArgumentParser, action: ChangeKind) -> None:
-    parser.add_argument("--yes", action="store_true", help="answer every question with yes")
+    parser.add_argument("--yes", action="store_true", help="do not ask for confirmation")
     parser.add_argument(
         "--force",
         metavar="CHECK",
         action="append",
         default=[],
-        help="go on although this check fails; not for checks of safety; may be given again",
+        help="override this failed check (not a safety check); repeatable",
     )
-    parser.add_argument("--dry-run", action="store_true", help="show the preflight, change nothing")
+    parser.add_argument("--dry-run", action="store_true", help="run the checks and show the effects; change nothing")
     parser.add_argument("--json", action="store_true", help="one JSON object instead of text (docs/actions.md)")
     parser.set_defaults(asks_for=action)
-    parser.epilog = f"At worst it {action.risk.value}. It takes root, or group {GROUPS[CONTROL]}. {EXIT_CODES}."
+    parser.epilog = f"At worst it {action.risk.value}. Requires root or the group {GROUPS[CONTROL]}. {EXIT_CODES}."
 
 
 def perform(
@@ -97,7 +97,7 @@ def _carry_out(
     try:
         report = ChangeClient(client).carry_out(operation, preflight_result, lambda step: _progress(args, step))
     except KeyboardInterrupt:
-        text = "UNKNOWN: the change goes on without you; coroctl status and coroctl events show it"
+        text = "UNKNOWN: the change continues in the background; check coroctl status and coroctl events"
         print(f"\ncoroctl: {text}", file=sys.stderr)
         return EXIT_UNKNOWN
     if args.json:
@@ -114,10 +114,10 @@ def _carry_out(
 
 def _questions(operation: OperationRequest, preflight_result: PreflightResult) -> int | None:
     if not sys.stdin.isatty():
-        return refuse("nobody can be asked, since standard input is no terminal: look with --dry-run, then give --yes")
+        return refuse("standard input is not a terminal: preview with --dry-run, then confirm with --yes")
     what, wanted = to_type(operation, preflight_result)
     try:
-        said = input(f"{operation.action.label}: type the {what}, {plain(wanted)}, to go on: ").strip()
+        said = input(f"{operation.action.label}: type the {what}, {plain(wanted)}, to confirm: ").strip()
     except EOFError:
         said = ""
     if said == wanted or (operation.node and not operation.vm and said == str(operation.node)):
@@ -144,9 +144,9 @@ def preflight_lines(operation: OperationRequest, preflight_result: PreflightResu
         (_mark(check, operation.force), check.name, f"{plain(check.reason)}{_forceable(check, operation.force)}")
         for check in preflight_result.checks
     ]
-    effects = [(effect.what, plain(effect.text)) for effect in preflight_result.effects]
+    effects = [(topic(effect.what), plain(effect.text)) for effect in preflight_result.effects]
     difference = [
-        "What differs in corosync.conf:",
+        "Changes to corosync.conf:",
         *(f"  {plain(line)}".rstrip() for line in preflight_result.difference),
     ]
     return [
@@ -166,7 +166,12 @@ def preflight_lines(operation: OperationRequest, preflight_result: PreflightResu
 def report_lines(report: Report) -> list[str]:
     """Return what each node has loaded and, if the change is done, its result."""
     rows = [
-        (plain(node.name), node.loaded or "not heard", "" if node.current or not node.loaded else "old", node.role)
+        (
+            plain(node.name),
+            node.loaded or "unreachable",
+            "" if node.current or not node.loaded else "old",
+            role_name(node.role),
+        )
         for node in report.nodes
     ]
     return [*([plain(report.sentence)] if report.done else []), *_indented(rows)]
@@ -180,7 +185,7 @@ def _mark(check: Check, force: frozenset[str]) -> str:
 def _forceable(check: Check, force: frozenset[str]) -> str:
     if check.verdict is not Verdict.FAIL or check.safety or check.name in force:
         return ""
-    return f" (--force {check.name} goes on all the same)"
+    return f" (--force {check.name} overrides this)"
 
 
 def _indented(rows: Sequence[Sequence[str]]) -> list[str]:

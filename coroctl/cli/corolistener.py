@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 EPILOG = f"""\
-Without an option it runs in the foreground, as systemd wants it (systemctl start corolistener).
+Without options it runs in the foreground, as systemd expects (systemctl start corolistener).
 
 {EXIT_CODES} (of -l)
 """
@@ -41,13 +41,15 @@ def parser() -> argparse.ArgumentParser:
 
     made = Parser(
         prog="corolistener",
-        description="Decides on this node who is master of the cluster, and acts as it.",
+        description="The failover daemon: elects a master, which runs the virtual IP and the service.",
         epilog=EPILOG,
         formatter_class=RawDescriptionHelpFormatter,
     )
     what = made.add_mutually_exclusive_group()
     what.add_argument("-l", "--list", action="store_true", help="print the node list and exit")
-    what.add_argument("--check-config", action="store_true", help="say whether the daemon would start here, and exit")
+    what.add_argument(
+        "--check-config", action="store_true", help="check whether the daemon can start on this node, and exit"
+    )
     what.add_argument(
         "--no-wait", action="store_true", help="exit with 78 instead of waiting until a start is possible"
     )
@@ -71,7 +73,7 @@ def _check(conf: Path) -> int:
     if manager := manager_of(Document.parse(ready.loaded.data)):
         _complain((manager.advice(str(conf), failback=ready.loaded.cluster.listener.failback),))
     keys = ", ".join(key.fingerprint for key in ready.keys)
-    print(f"{conf}: in order; this is node {ready.name} ({ready.node}), key {keys}")
+    print(f"{conf}: ok; this is node {ready.name} ({ready.node}), key {keys}")
     return 0
 
 

@@ -34,7 +34,7 @@ class FileManager(NamedTuple):
         return [
             "Make the change there, as root:",
             *(f"  {command}" for command in commands),
-            "Without failback: on, corolistener itself edits the file after each takeover."
+            "Without failback: on, corolistener itself edits the file after each failover."
             if self.needs_failback
             else "corolistener never edits the file here, so failback is always on.",
         ]
@@ -50,7 +50,7 @@ class FileManager(NamedTuple):
 _PLACE = "install -m 0644 {copy} /etc/corosync/corosync.conf"
 PROXMOX: Final = FileManager(
     "Proxmox VE",
-    "it keeps /etc/pve/corosync.conf, and writes that to every node, but never over a file with a higher version",
+    "it copies /etc/pve/corosync.conf to every node, unless the node's file has a higher version",
     ("cp {copy} /etc/pve/corosync.conf.new", "mv /etc/pve/corosync.conf.new /etc/pve/corosync.conf"),
     needs_failback=False,
 )

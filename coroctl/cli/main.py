@@ -17,30 +17,48 @@ if TYPE_CHECKING:
     import argparse
     from collections.abc import Sequence
 
-COMMANDS = {
-    "check": "one line for a monitoring system: what is wrong, and numbers",
-    "console": "the live console: what coroctl alone opens on a terminal",
-    "conf": "check and compare corosync.conf files; former ones, and what to do about another one",
-    "demo": "a real three-node cluster on this host, watched live",
-    "events": "what has happened in the cluster, and who did it",
-    "explain": "what a line of a log means, and what to do next",
-    "fetch": "before corosync starts: take the cluster's current corosync.conf from the other nodes",
-    "fence": "ask the fence agents whether nodes are on; nothing is switched",
-    "keygen": "make the key that the nodes' corolisteners share, show its fingerprint, or replace it everywhere",
-    "lab": "real corosync clusters on this host, to try things on and to break",
-    "init": "make a corosync cluster one that corolistener serves: its section in corosync.conf",
-    "inventory": "how old the inventory of VMs is, and where its replicas are",
-    "links": "every link from this node, with its latency",
-    "log": "a log's end, or what matches in all of it, and what comes from now on",
-    "metrics": "metrics for Prometheus: printed, written to a file, or served",
-    "node": "add a node to the cluster, or remove one",
-    "postgresql": "the recipe postgresql-replicated: set a node up, show its replica's state, or rebuild it",
-    "status": "all that this node knows of its cluster",
-    "vm": "adopt a VM, forget it, or move it to another node",
-    "vms": "the managed VMs: where each belongs, and what it does",
-    "watch": "changes and alarms as they come, also to programs and to a webhook",
+GROUPS = {
+    "Monitor": {
+        "console": "open the live console (the default on a terminal)",
+        "status": "show the state of the cluster, its nodes and its alarms",
+        "check": "print one line and an exit code for Nagios or Icinga",
+        "links": "list this node's corosync links and their latency",
+        "vms": "list the managed VMs with their node and state",
+        "watch": "print changes and alarms as they occur, or send them on",
+        "metrics": "print, write or serve Prometheus metrics",
+    },
+    "Troubleshoot": {
+        "events": "show what happened in the cluster, and who did it",
+        "log": "show, search or follow the log of any node",
+        "explain": "explain an alarm code or a log line, and what to do",
+        "fence": "test the fence agents; no node is powered off",
+        "inventory": "show or export the VM inventory and its replicas",
+    },
+    "Change the cluster": {
+        "vm": "adopt, forget or move a VM",
+        "node": "add or remove a node",
+        "conf": "check, compare or restore corosync.conf",
+    },
+    "Set up": {
+        "init": "add a virtual IP and a service to a corosync cluster",
+        "postgresql": "set up, inspect or rebuild a PostgreSQL replica",
+        "keygen": "create, show or rotate the cluster key",
+        "fetch": "get corosync.conf from other nodes before corosync starts",
+    },
+    "Try it out": {
+        "demo": "start a three-node cluster on this host and watch it",
+        "lab": "run test clusters on this host, and inject faults",
+    },
 }
-"""Each command with a module of its own name (_ instead of -), and its text in ``--help``."""
+"""Each command with a module of its own name (_ instead of -) and its text, as ``--help`` groups them."""
+COMMANDS = {name: text for group in GROUPS.values() for name, text in group.items()}
+EXAMPLES = """\
+examples:
+  $ coroctl demo --simulated         try the console without a cluster
+  $ coroctl -l                       list the nodes and their roles
+  $ coroctl promote node2 --dry-run  preview a switchover to node2
+  $ coroctl suspend node1            take node1 out of service for maintenance
+  $ coroctl log --all-nodes -f       follow the logs of all nodes"""
 ALIASES = {"machine": "vm", "machines": "vms"}
 """Former names of commands, which still work."""
 
@@ -72,6 +90,8 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _dispatch(words: list[str]) -> int:
     if words != ["-l"]:  # `coroctl -l` runs in prompts and checks: import neither argparse nor the table of changes
+        if words[:1] == ["help"]:
+            words = [*(word for word in words[1:] if word != "help"), "--help"]
         name = ALIASES.get(words[0], words[0]) if words else ""
         if name in commands():
             return _run_command(name, words[1:])
@@ -79,7 +99,7 @@ def _dispatch(words: list[str]) -> int:
             return _run_command("console", words)
         made = parser()
         if not words[0].startswith("-"):
-            made.error(f"there is no command {words[0]!r}{_meant(words[0])}; coroctl --help lists them")
+            made.error(f"unknown command {words[0]!r}{_meant(words[0])}; see coroctl help")
         made.parse_args(words)
     # This process lives for 50 ms, and garbage collection, now and at the end, would take a tenth of that.
     gc.disable()
@@ -125,15 +145,21 @@ def parser() -> argparse.ArgumentParser:
     from coroctl import __version__
     from coroctl.cli.parser import Parser
 
-    listed = "\n".join(f"  {name:<12}  {text}" for name, text in commands().items())
+    of_nodes = {name: text for name, text in commands().items() if name not in COMMANDS}
+    groups = {**GROUPS, "Change the cluster": of_nodes | GROUPS["Change the cluster"]}
+    listed = "".join(
+        f"\n{title}:\n" + "".join(f"  {name:<16}  {text}\n" for name, text in group.items())
+        for title, group in groups.items()
+    )
     made = Parser(
         prog="coroctl",
-        description="The console of a corosync cluster: live on a terminal, a plain node list with -l or elsewhere.",
+        description="Monitor and manage a corosync high-availability cluster.\n"
+        "Without a command, open the console or, without a terminal, list the nodes.",
         formatter_class=argparse.RawDescriptionHelpFormatter,
-        epilog=f"commands (coroctl COMMAND --help says more):\n{listed}\n\n{EXIT_CODES}",
+        epilog=f"commands (see coroctl help COMMAND):\n{listed}\n{EXAMPLES}\n\n{EXIT_CODES}",
         usage="coroctl [-l] [--read-only] [--version] | coroctl COMMAND ...",
     )
     made.add_argument("-l", "--list", action="store_true", help="print the node list and exit")
-    made.add_argument("--read-only", action="store_true", help="the console without its actions")
+    made.add_argument("--read-only", action="store_true", help="open the console without actions")
     made.add_argument("--version", action="version", version=f"coroctl {__version__}")
     return made

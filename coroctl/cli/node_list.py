@@ -15,7 +15,7 @@ EXIT_ERROR = 1
 EXIT_NOT_QUORATE = 2
 EXIT_DOWN = 3
 
-EXIT_CODES = "exit codes: 0 quorate, 2 not quorate, 1 error or no answer, 3 corosync not running"
+EXIT_CODES = "exit codes: 0 quorate, 1 error, 2 not quorate, 3 corosync not running"
 """Of the node list, status and links. Every other command uses 0 and 1 in the same way."""
 
 _WIDTHS = (11, 17, 10, 14, 10)

@@ -59,7 +59,7 @@ def load(file: Path) -> Preferences:
     try:
         values, lines = read_toml(file)
     except ConfigError as error:
-        return Preferences(read_only=True, problems=(f"{error}; the console is read-only until that is mended",))
+        return Preferences(read_only=True, problems=(f"{error}; the console is read-only until that is fixed",))
     good: dict[str, Any] = {}
     keys: dict[str, str] = {}
     key_lines: dict[str, int] = {}
@@ -138,7 +138,7 @@ def _wrong(key: str, value: object) -> str:
         case "keys":
             return 'keys must be a table such as [keys], with lines such as links = "L"'
         case _:
-            return f"unknown key {key[:60]}; known are {', '.join(_SETTINGS[:-1])}, and key bindings below [keys]"
+            return f"unknown key {key[:60]}; valid keys are {', '.join(_SETTINGS[:-1])}, and key bindings below [keys]"
 
 
 def problem(file: Path, line: int, reason: str) -> str:

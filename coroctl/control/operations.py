@@ -93,3 +93,12 @@ def find_node(snapshot: Snapshot, word: str) -> NodeId:
         names = ", ".join(node.name or str(node.nodeid) for node in snapshot.nodes)
         raise ActionError(f"no node is called {word!r}; there are {names or 'none'}")
     return found[0]
+
+
+def topic(what: str) -> str:
+    """Return an effect's `what`, which is a fixed value in JSON, in the words that people read."""
+    return {"address": "virtual IP", "manager": "service", "machine": "VM", "machines": "VMs"}.get(what, what)
+
+
+def role_name(role: str) -> str:
+    return "standby" if role == "slave" else role

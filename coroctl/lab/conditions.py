@@ -107,7 +107,7 @@ def parse(plan: Plan, word: str) -> Callable[[], bool]:
             return lambda: _has_status(plan, observers, watched, state)
         case _:
             forms = f"NODE={'|'.join(_STATES)}, master=NODE, quorate, inquorate, each with or without @NODE; formed"
-            raise LabError(f"{word!r} is no condition: {forms}")
+            raise LabError(f"{word!r} is not a condition: {forms}")
 
 
 def _running(plan: Plan) -> list[NodePlan]:

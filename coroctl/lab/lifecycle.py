@@ -78,7 +78,7 @@ class Wanted:
 def check_host() -> None:
     """Raise LabError unless this user can run a lab on this host."""
     if os.geteuid() != 0:
-        raise LabError("a lab needs root: it makes bridges and boots machines (sudo coroctl lab ...)")
+        raise LabError("a lab needs root: it creates bridges and boots containers (sudo coroctl lab ...)")
     missing = {program: package for program, package in PROGRAMS.items() if shutil.which(program) is None}
     if missing:
         raise LabError(
@@ -133,17 +133,17 @@ def up(wanted: Wanted, *, owner: Owner | None = None, timeout_s: float | None = 
 def _check(wanted: Wanted) -> None:
     """Raise LabError if the wishes contradict each other, or the host lacks something for them."""
     if (wanted.lease_ms or wanted.heartbeat_ms) and (wanted.conf or not wanted.listener):
-        raise LabError("lease and heartbeat are for the default file with corolistener; a file of yours says its own")
+        raise LabError("--lease and --heartbeat need --corolistener; with --conf, set them in the file")
     if wanted.fencing and wanted.service not in catalog.SERVICES and (wanted.conf or not wanted.listener):
-        raise LabError("fencing is for the default file with corolistener; a file of yours says its own")
+        raise LabError("--fencing needs --corolistener; with --conf, set it in the file")
     if wanted.pacemaker and wanted.listener:
-        raise LabError("Pacemaker and corolistener would both keep the service: choose one")
+        raise LabError("Pacemaker and corolistener would both manage the service: choose one")
     if wanted.service not in catalog.NAMES:
         raise LabError(f"a lab has no service {wanted.service!r} (it has {', '.join(catalog.NAMES)})")
     if wanted.pacemaker and wanted.service != catalog.PAGE:
         raise LabError(f"a lab has either Pacemaker or {wanted.service}: choose one")
     if (wanted.disks or wanted.adopt) and not wanted.vms:
-        raise LabError("--disks and --adopt are about VMs: add --machines M")
+        raise LabError("--disks and --adopt need VMs: add --machines M")
     if wanted.adopt and not wanted.listener:
         raise LabError("only corolistener can adopt VMs: add --corolistener")
     if wanted.vms:
@@ -259,7 +259,7 @@ def _kill_strays(known: set[int]) -> list[str]:
     """Kill the nodes of labs that have no plan any more, and wait until their processes have ended."""
     strays = _stray_nspawns(known)
     processes.send(strays, signal.SIGKILL)
-    until(lambda: not _stray_nspawns(known), 30, "stray machines to end")
+    until(lambda: not _stray_nspawns(known), 30, "stray containers to exit")
     return [f"process {pid}" for pid in strays]
 
 

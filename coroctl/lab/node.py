@@ -66,7 +66,7 @@ def wait_booted(plan: Plan, node: NodePlan) -> None:
 
     def up() -> bool:
         if power(plan, node) is Power.OFF:
-            raise LabError(f"{node.name} went off while booting")
+            raise LabError(f"{node.name} powered off while booting")
         return booted.exists() and init_pid(plan, node) is not None
 
     try:
@@ -98,7 +98,7 @@ def switch_off(plan: Plan, node: NodePlan) -> None:
     with processes.frozen(plan.cgroup(node)):
         network.remove_cables(plan, node)
         dark()
-    until(dark, 30, f"{node.name} to go off", every_s=0.005)
+    until(dark, 30, f"{node.name} to power off", every_s=0.005)
     network.remove_cables(plan, node)
     (plan.node_folder(node) / "nspawn").unlink(missing_ok=True)
     processes.remove_group(plan.cgroup(node))
@@ -149,7 +149,7 @@ def freeze(plan: Plan, node: NodePlan, what: str) -> None:
         processes.send(moving, signal.SIGSTOP)
         return not moving
 
-    until(stand_still, 10, f"{what} on {node.name} to stand still", every_s=0.001)
+    until(stand_still, 10, f"{what} on {node.name} to stop", every_s=0.001)
 
 
 def thaw(plan: Plan, node: NodePlan, what: str) -> None:

@@ -115,12 +115,12 @@ class Plan:
 def make_plan(wanted: Wanted, index: int, nodes: tuple[tuple[str, int], ...], owner: Owner) -> Plan:
     """Return the plan of a lab with ``nodes``: (name, node ID), in the order of their addresses."""
     if not _LAB_NAME.fullmatch(wanted.name):
-        raise LabError(f"{wanted.name!r} cannot name a lab: a-z, 0-9 and '-', at most 20, a letter first")
+        raise LabError(f"{wanted.name!r} is not a valid lab name: a-z, 0-9 and '-', at most 20, a letter first")
     if not 1 <= len(nodes) <= MAX_NODES:
         raise LabError(f"a lab has 1 to {MAX_NODES} nodes, not {len(nodes)}")
     for node, _ in nodes:
         if not _NODE_NAME.fullmatch(node):
-            raise LabError(f"{node!r} cannot name a node: it must do as a host name")
+            raise LabError(f"{node!r} is not a valid host name")
     if len({node for node, _ in nodes}) < len(nodes):
         raise LabError("two nodes have the same name")
     prefixes = [f"10.77.{2 * index + k}" for k in range(wanted.networks)]
@@ -157,7 +157,7 @@ def load(name: str) -> Plan:
     except FileNotFoundError:
         raise LabError(f"there is no lab {name!r} (coroctl lab up --name {name})") from None
     except PermissionError:
-        raise LabError("labs belong to root (sudo coroctl lab ...)") from None
+        raise LabError("labs require root (sudo coroctl lab ...)") from None
     return Plan(
         name=stored["name"],
         index=stored["index"],

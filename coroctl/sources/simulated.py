@@ -65,11 +65,11 @@ SETTLE_S = 30.0
 
 MASTERSHIP = Mastership(address="10.0.0.100/32", device="eth0", service="vmmgr.service")
 _SENTENCES = (
-    (r"the address is silent", Severity.WARNING, "{node} gives the address up"),
-    (r"the address answers", Severity.OK, "{node} answers at the address"),
+    (r"the address is silent", Severity.WARNING, "{node} releases the virtual IP"),
+    (r"the address answers", Severity.OK, "{node} has the virtual IP"),
     (r"the manager runs", Severity.INFO, "the service runs on {node}"),
-    (r"fenced node (\d+) (.*)", Severity.WARNING, "node{0} was switched off by its fence agent, in {1}"),
-    (r"recovered (\S+)", Severity.OK, "{0} runs again, on {node}"),
+    (r"fenced node (\d+) (.*)", Severity.WARNING, "node{0} was fenced in {1}"),
+    (r"recovered (\S+)", Severity.OK, "{0} was restarted on {node}"),
     (r"machine-paused (\S+)", Severity.WARNING, "{0} is paused on {node}"),
     (
         r"machine-granted (\S+) node (\d+) an operator moves it",
@@ -127,12 +127,12 @@ def move(cluster: Cluster) -> None:
 
 
 STORY = (
-    Act(15, "(story) the master's power fails", power_off),
-    Act(35, "(story) its power is back", repair),
-    Act(55, "(story) the master is cut off from the others", isolate),
-    Act(75, "(story) the cut heals", repair),
-    Act(90, "(story) an operator promotes node3", promote),
-    Act(100, f"(story) an operator moves {MOVED} back to node1", move),
+    Act(15, "(demo) the master loses power", power_off),
+    Act(35, "(demo) power is restored", repair),
+    Act(55, "(demo) a partition isolates the master", isolate),
+    Act(75, "(demo) the partition ends", repair),
+    Act(90, "(demo) an operator promotes node3", promote),
+    Act(100, f"(demo) an operator moves {MOVED} back to node1", move),
 )
 ENCORE_S = 115
 

@@ -19,9 +19,9 @@ from coroctl.changes import IN_CONSOLE, ON_VMS
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, label, named
 from coroctl.sources.snapshot_diff import Observation
+from coroctl.standing import standing
 from coroctl.tui.bell import Bell
 from coroctl.tui.messages import ActionEnded, Opened, ShellWanted, Stepped, Wanted
-from coroctl.tui.presenters.overview import node_state
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import Choice, ChoiceScreen
 from coroctl.tui.screens.overview import Overview
@@ -50,14 +50,14 @@ SAMPLES_S = 900.0
 RECORDED_S = 2.0
 """After a change, the nodes need about this long until they have recorded what follows from it."""
 PLACES = {
-    "history": ("History", "what has happened, on all nodes"),
-    "links": ("Links", "who hears whom, and every link from this node"),
-    "machines": ("VMs", "where each VM is, and what recovery waits for"),
-    "log": ("Log", "a log of any size: search, filter, go to a time"),
-    "alarms": ("Alarms", "what is wrong, and what to do about it"),
-    "configuration": ("Config", "the file, lint, and what each node has loaded"),
+    "history": ("History", "events on all nodes"),
+    "links": ("Links", "connectivity between nodes, and this node's links"),
+    "machines": ("VMs", "each VM's node and state, and pending recovery"),
+    "log": ("Log", "search and follow the logs"),
+    "alarms": ("Alarms", "active alarms, and what to do"),
+    "configuration": ("Config", "corosync.conf, and the version on each node"),
 }
-"""For each screen above the overview its name, and what it shows."""
+"""The name and description of each screen other than the overview."""
 
 
 class Console(TerminalApp):
@@ -78,12 +78,12 @@ class Console(TerminalApp):
         self._acts = not read_only
         self._bell = Bell()
         self._waiting: deque[Update] = deque(maxlen=WAITING)
-        told = (*((Severity.WARNING, one) for one in profile.problems), *((Severity.INFO, one) for one in notices))
-        notes = [Observation(severity, text) for severity, text in told]
+        first = (*((Severity.WARNING, one) for one in profile.problems), *((Severity.INFO, one) for one in notices))
+        notes = [Observation(severity, text) for severity, text in first]
         self._current = Current(clock, (profile.name, profile.colour), notes)
         self._overview = Overview(cluster, self._current.history, clock(), actions=self._acts)
         self._ended, self._changed = threading.Event(), threading.Event()
-        """`_changed`: something has happened, which the nodes have recorded by now."""
+        """`_changed`: an event has occurred, so the history is out of date."""
 
     def on_mount(self) -> None:
         self.push_screen(self._overview)
@@ -146,7 +146,7 @@ class Console(TerminalApp):
     def _others(self) -> Iterator[Page]:
         return (screen for screen in self.screen_stack if isinstance(screen, Page) and screen is not self._overview)
 
-    def tell(self, note: Note) -> None:
+    def show_note(self, note: Note) -> None:
         """Show a note on every screen, now or when it is next seen."""
         for screen in self.screen_stack:
             if isinstance(screen, Page):
@@ -193,7 +193,7 @@ class Console(TerminalApp):
             keys.setdefault(one.description, self.get_key_display(one))
         self.push_screen(HelpScreen(self._current.view, [(key, does) for does, key in keys.items()]))
 
-    def action_go_to(self) -> None:
+    async def action_go_to(self) -> None:
         """Open the palette: a search over all actions, screens, nodes and VMs."""
         offers = tuple(self._offers())
 
@@ -201,7 +201,7 @@ class Console(TerminalApp):
             if place is not None:
                 offers[place][1]()
 
-        self.push_screen(ChoiceScreen("Search", [choice for choice, _ in offers], finder=True), go)
+        await self.push_screen(ChoiceScreen("Search", [choice for choice, _ in offers], finder=True), go)
 
     def _offers(self) -> Iterator[tuple[Choice, Callable[[], object]]]:
         """Yield the palette's entries. Among equally good matches, the earlier one wins."""
@@ -222,7 +222,7 @@ class Console(TerminalApp):
             if view is not None and vm.node is not None:
                 yield Choice(vm.name, f"VM on {named(view.snapshot, vm.node)}"), partial(self.action_open, "machines")
         yield Choice("Save the screen", "as SVG and as text"), self.action_save
-        yield Choice("Quit", "leave the console"), self.exit
+        yield Choice("Quit", "exit the console"), self.exit
         yield from self._actions(one for one in every if one not in selected)
 
     def _actions(self, requests: Iterable[Wanted]) -> Iterator[tuple[Choice, Callable[[], object]]]:
@@ -247,9 +247,9 @@ class Console(TerminalApp):
         try:
             self.log_in(self.cluster.shell_command(self._current.view.snapshot, message.node))
         except CoroctlError as error:
-            self.tell(Note(str(error), Tone.WARN))
+            self.show_note(Note(str(error), Tone.WARN))
         except (OSError, SuspendNotSupported) as error:
-            self.tell(Note(f"cannot start ssh to {label(message.node)}: {error}", Tone.BAD))
+            self.show_note(Note(f"cannot start ssh to {label(message.node)}: {error}", Tone.BAD))
 
     @on(Wanted)
     def open_action(self, message: Wanted) -> None:
@@ -258,7 +258,7 @@ class Console(TerminalApp):
         if not self._acts or screen.is_modal:
             return
         if not self._overview.acts:
-            self.tell(Note("actions need corolistener, which is not set up in this cluster", Tone.WARN))
+            self.show_note(Note("actions need corolistener, which is not set up in this cluster", Tone.WARN))
         elif message.action is not None:
             self._act(message, message.action)
         elif isinstance(screen, ActingScreen):
@@ -268,14 +268,15 @@ class Console(TerminalApp):
 
     def _ask(self, title: str, choices: list[Choice], wanted: Wanted, then: Callable[[int], None]) -> None:
         cancelled = Note(f"{wanted.label}: nothing was changed")
-        self.push_screen(ChoiceScreen(title, choices), lambda at: self.tell(cancelled) if at is None else then(at))
+        self.push_screen(ChoiceScreen(title, choices), lambda at: self.show_note(cancelled) if at is None else then(at))
 
     def _act(self, wanted: Wanted, action: ChangeKind) -> None:
         """Open the action's dialog. If a VM is to move, ask for the target node first."""
-        nodes = self._current.view.snapshot.nodes if self._current.view else ()
+        assert self._current.view is not None
+        snapshot, nodes = self._current.view.snapshot, self._current.view.snapshot.nodes
         if "node" in action.arguments and not wanted.node:
             targets = [node for node in nodes if node.nodeid != wanted.runs_on]
-            choices = [Choice(label(node), node_state(node).text) for node in targets]
+            choices = [Choice(label(node), standing(snapshot, node).value) for node in targets]
             requests = [replace(wanted, node=node.nodeid) for node in targets]
             self._ask(f"{action.label} {wanted.label} to", choices, wanted, lambda at: self._act(requests[at], action))
         else:
@@ -283,7 +284,7 @@ class Console(TerminalApp):
 
     @on(ActionEnded)
     def show_end(self, message: ActionEnded) -> None:
-        self.tell(message.note)
+        self.show_note(message.note)
 
     def action_next_step(self) -> None:
         """Open the action or the screen that helps with the verdict's next step."""

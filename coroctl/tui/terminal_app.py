@@ -1,4 +1,4 @@
-"""What the console does with any terminal: look, keys, size, screenshots, clipboard, and exit on signals."""
+"""The console's terminal handling: look, keys, size, screenshots, clipboard, and exit on signals."""
 
 from __future__ import annotations
 
@@ -13,8 +13,10 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 from rich.console import Console
 from rich.terminal_theme import TerminalTheme
+from textual import events
 from textual.app import App
 from textual.binding import Binding
+from textual.message import Message
 
 from coroctl.tui import screenshot
 from coroctl.tui.profile import Profile, look
@@ -24,7 +26,6 @@ from coroctl_widgets import Ground, Note, Tone
 from coroctl_widgets.text import neutral
 
 if TYPE_CHECKING:
-    from textual import events
     from textual.binding import BindingType
 
 PLAIN = Profile()
@@ -40,6 +41,10 @@ _PAPERS: Final = {
 SSH_FAILED: Final = 255
 """ssh's exit code if there was no connection; else it returns that of the shell."""
 _NAMES: Final = {"escape": "Esc", "enter": "Enter", "space": "Space", "tab": "Tab"}
+
+
+class KeyHandled(Message):
+    """Follows a key from the focused widget up to the application."""
 
 
 class TerminalApp(App[None]):
@@ -62,6 +67,7 @@ class TerminalApp(App[None]):
         self.profile = profile
         self.user_keys = self._normalize_keymap(profile.keys)
         """The profile's keys in Textual's spelling, for `UserKeysScreen`."""
+        self._held: list[events.Key] | None = None
         self._before = tty.settings()
         self.animation_level = "none"
         self.theme = "ansi-dark"  # Textual itself paints nothing here; its other themes fill the ground
@@ -70,6 +76,24 @@ class TerminalApp(App[None]):
         if not self.is_headless:
             tty.end_on_signals(lambda code: self.exit(return_code=code), self._before)
             tty.end_with_terminal()
+
+    async def on_event(self, event: events.Event) -> None:
+        """Hold back the keys that follow the palette's key until it is open. Otherwise the old screen gets them."""
+        if not isinstance(event, events.Key) or event.is_forwarded:
+            await super().on_event(event)
+        elif self._held is not None:
+            self._held.append(event)
+        else:
+            await super().on_event(event)
+            if event.key in self.user_keys.get("palette", "colon,ctrl+p").split(","):
+                self._held = []
+                (self.focused or self.screen).post_message(KeyHandled())
+                self.set_timer(1, self.on_key_handled)  # the widget may be on its way out
+
+    async def on_key_handled(self) -> None:
+        held, self._held = self._held, None
+        for event in held or ():
+            await self.on_event(event)
 
     def on_resize(self, event: events.Resize) -> None:
         if isinstance(self._driver, BackpressureDriver):
@@ -81,7 +105,7 @@ class TerminalApp(App[None]):
         return _NAMES.get(key) or super().get_key_display(binding)
 
     @abstractmethod
-    def tell(self, note: Note) -> None:
+    def show_note(self, note: Note) -> None:
         """Show a note above the last line, until the next key."""
 
     def name_window(self, title: str) -> None:
@@ -95,7 +119,7 @@ class TerminalApp(App[None]):
         try:
             with self.suspend():
                 if subprocess.run(command, check=False).returncode == SSH_FAILED:
-                    input("Enter leads back to coroctl. ")  # so that one can read what ssh says
+                    input("Press Enter to return to coroctl. ")  # so that one can read what ssh says
         finally:
             signal.signal(signal.SIGINT, before)
         self.action_redraw()
@@ -128,9 +152,9 @@ class TerminalApp(App[None]):
         try:
             svg, _ = await asyncio.to_thread(screenshot.save, name, texts)
         except OSError as error:
-            self.tell(Note(f"not saved: {error}", Tone.BAD))
+            self.show_note(Note(f"not saved: {error}", Tone.BAD))
         else:
-            self.tell(Note(f"saved as {svg} and .txt"))
+            self.show_note(Note(f"saved as {svg} and .txt"))
 
     def copy_to_clipboard(self, text: str) -> None:
         """Copy a text to the clipboard of the user's terminal, also over SSH, in tmux and in GNU screen."""
@@ -140,11 +164,11 @@ class TerminalApp(App[None]):
             return
         if self._driver is not None:
             self._driver.write(clipboard.sequence(text, os.environ))
-        self.tell(Note(f"copied (if your terminal allows it): {text.strip()}"))
+        self.show_note(Note(f"copied (if your terminal allows it): {text.strip()}"))
 
     async def _copy_by_tmux(self, text: str) -> None:
         wrong = await asyncio.to_thread(clipboard.by_tmux, text)
         if wrong:
-            self.tell(Note(f"not copied: tmux says: {wrong}", Tone.BAD))
+            self.show_note(Note(f"not copied: tmux: {wrong}", Tone.BAD))
         else:
-            self.tell(Note(f"copied by tmux: {text.strip()}"))
+            self.show_note(Note(f"copied by tmux: {text.strip()}"))

@@ -58,6 +58,6 @@ complete -c corolistener -f
 
 complete -c corolistener -n _shtab_corolistener_using -s h -l help -d 'show this help message and exit'
 complete -c corolistener -n _shtab_corolistener_using -s l -l list -d 'print the node list and exit'
-complete -c corolistener -n _shtab_corolistener_using -l check-config -d 'say whether the daemon would start here, and exit'
+complete -c corolistener -n _shtab_corolistener_using -l check-config -d 'check whether the daemon can start on this node, and exit'
 complete -c corolistener -n _shtab_corolistener_using -l no-wait -d 'exit with 78 instead of waiting until a start is possible'
 complete -c corolistener -n _shtab_corolistener_using -l config -xka "(__fish_complete_path (commandline -ct))" -d 'default: /etc/corosync/corosync.conf'

@@ -105,7 +105,7 @@ def frame() -> None:
 def live() -> None:
     """A quiet while, then nodes leave."""
     console = OnAPty()
-    console.until(b"joined")
+    console.until(b"online")
     console.drain(SETTLE_S)
     cpu = console.cpu_s()
     count = console.drain(QUIET_S)

@@ -93,7 +93,7 @@ def table() -> list[Row]:
         frames.append(console.until(b"Help") - console.begin)
         console.close()
     console = OnAPty(COMMAND)
-    console.until(b"joined")
+    console.until(b"online")
     console.drain(SETTLE_S)
     cpu = console.cpu_s()
     written = console.drain(QUIET_S) / QUIET_S / 1024

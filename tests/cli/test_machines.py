@@ -44,23 +44,24 @@ def daemon_with_vms(monkeypatch: pytest.MonkeyPatch) -> None:
     facts = facts_of(lease, 2000)._replace(members=frozenset({ME, TWO}))
     found = inventory_json(core.boot(core.Start(ME, KNOWN)), facts)
     monkeypatch.setattr("coroctl.control.client.Client.vms", lambda _: found)
+    nodes = [{"nodeid": 2, "name": "beta"}, {"nodeid": 3, "name": None}]
+    monkeypatch.setattr("coroctl.control.client.Client.snapshot", lambda _: {"nodes": nodes})
 
 
 def test_a_table(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["machines"]) == 0
     lines = capsys.readouterr().out.splitlines()
     assert lines[0].split() == ["NAME", "NODE", "STATE", "WANTED", "MEMORY", "LAST", "MOVE"]
-    assert lines[1].split() == ["a", "2", "running", "running", "512", "MiB", "-"]
-    assert "failed on 2 3" in lines[2]
-    assert lines[2].endswith("from 3: its start failed")
+    assert lines[1].split() == ["a", "beta", "running", "running", "512", "MiB", "-"]
+    assert "waiting, failed on beta node 3" in lines[2]
+    assert lines[2].endswith("from node 3: failed to start")
 
 
 def test_why_a_vm_was_not_moved_is_below_the_table(capsys: pytest.CaptureFixture[str]) -> None:
     Client().vms()["machines"][0]["stayed"] = "migrate a: /a.img: No such file or directory"
     assert main(["vms"]) == 0
     lines = capsys.readouterr().out.splitlines()
-    assert "running, not moved  " in lines[1]
-    assert lines[3] == "a stays: migrate a: /a.img: No such file or directory"
+    assert lines[3] == "a was not moved: migrate a: /a.img: No such file or directory"
 
 
 def test_nobody_knows_whether_a_vm_runs_on_a_node_that_is_lost() -> None:
@@ -107,8 +108,8 @@ def test_what_recovery_waits_for_comes_first(
     monkeypatch.setattr("coroctl.cli.commands.vms.time.time", lambda: 1_000_005.0)
     assert main(["vms"]) == 0
     first, second = capsys.readouterr().out.splitlines()[:2]
-    assert first == "node 2 is lost, and its VMs wait for its watchdog to expire, 15 s from now"
-    assert second == "node 3 is lost, and its VMs wait for the next fencing attempt (no route)"
+    assert first == "beta is offline, and its VMs wait for its watchdog to expire, 15 s from now"
+    assert second == "node 3 is offline, and its VMs wait for the next fencing attempt (no route)"
 
 
 def test_json_has_no_definitions(capsys: pytest.CaptureFixture[str]) -> None:

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 
 import pytest
 
-from coroctl.cli.main import commands, main
+from coroctl.cli.main import commands, main, parser
+from tests.completion import whole_parser
 
 
 @pytest.mark.parametrize("words", [["nonsense"], ["-x"], ["lab", "nonsense"], ["conf"], ["status", "--yaml"]])
@@ -24,7 +26,7 @@ def test_a_wrong_call_is_an_error_and_never_not_quorate(words: list[str], capsys
 def test_a_mistyped_command_is_named_with_the_one_that_was_meant(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit):
         main(["suspnd", "node2"])
-    assert "there is no command 'suspnd' (did you mean suspend?)" in capsys.readouterr().err
+    assert "unknown command 'suspnd' (did you mean suspend?)" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("words", [["--warning", "5"], ["--ignore", "nonsense"], ["--ignore"], ["node1"]])
@@ -63,3 +65,23 @@ def test_corolistener_exits_with_78_on_request_where_it_would_wait(tmp_path):
     ended = subprocess.run(command, capture_output=True, text=True, check=False)
     assert ended.returncode == 78
     assert "none.conf" in ended.stderr
+
+
+@pytest.mark.parametrize("words", [[], ["status"], ["vm", "move"], ["machines"]])
+def test_help_is_a_command(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
+    printed = []
+    for call in (["help", *words], [*words, "--help"]):
+        with pytest.raises(SystemExit, match="0"):
+            main(call)
+        printed.append(capsys.readouterr().out)
+    assert printed[0] == printed[1] != ""
+
+
+def test_help_fits_a_terminal_and_its_examples_are_valid() -> None:
+    text = parser().format_help()
+    assert max(map(len, text.splitlines())) <= 80
+    assert "\nChange the cluster:\n  accept-data-loss " in text
+    examples = re.findall(r"(?m)^  \$ coroctl (.*?)  ", text)
+    assert examples
+    for words in examples:
+        whole_parser().parse_args(words.split())

@@ -63,7 +63,7 @@ def test_the_verdict_comes_first() -> None:
 
 
 def test_what_it_rests_on() -> None:
-    assert line(WELL, "asked") == "asked     n1 (1), source corosync"
+    assert line(WELL, "seen from") == "seen from n1 (1), source corosync"
     assert line(WELL, "votes") == "votes     2 of 2 expected, quorum 2, 0 more nodes may fail, flags Quorate 2Node"
     assert line(WELL, "ring") == "ring      1.a"
     assert line(WELL, "config") == "config    version 7, sha256 abababababab (/etc/corosync/corosync.conf)"
@@ -101,14 +101,14 @@ def test_how_the_token_does() -> None:
 
 def test_nodes_in_columns() -> None:
     header, one, two = (text.split() for text in status.lines(WELL)[-3:])
-    assert header == ["ID", "NAME", "ADDRESS", "STATUS", "M/S", "PRIO", "VOTES", "LINKS", "CONFIG"]
-    assert one == ["1", "n1", "10.0.0.1", "joined", "-", "100", "1", "-", "7"]
-    assert two == ["2", "n2", "10.0.0.1", "joined", "-", "100", "1", "1/2", "7"]
+    assert header == ["ID", "NAME", "ADDRESS", "STATE", "ROLE", "PRIO", "VOTES", "LINKS", "CONFIG"]
+    assert one == ["1", "n1", "10.0.0.1", "online", "-", "100", "1", "-", "7"]
+    assert two == ["2", "n2", "10.0.0.1", "online", "-", "100", "1", "1/2", "7"]
 
 
 def test_every_gap_has_its_reason() -> None:
     gap = MissingData("roles", "no corolistener runs on this node")
-    assert status.lines(WELL._replace(gaps=(gap,)))[-1] == "not known: roles: no corolistener runs on this node"
+    assert status.lines(WELL._replace(gaps=(gap,)))[-1] == "unknown: roles: no corolistener runs on this node"
 
 
 @pytest.mark.parametrize("text", ["\x1b[31mred", "a\u202eb", "tab\tand\nline"])
@@ -122,7 +122,7 @@ def test_links_one_a_line() -> None:
     header, up, down = (text.split() for text in links.lines(WELL))
     assert header == ["ID", "NAME", "LINK", "FROM", "TO", "STATE", "LATENCY", "MTU", "UPS", "DOWNS"]
     assert up == ["2", "n2", "0", "10.0.0.1", "10.0.0.2", "connected", "120", "us", "1446", "1", "0"]
-    assert down == ["2", "n2", "1", "10.1.0.1", "10.1.0.2", "DOWN", "1.5", "ms", "1446", "2", "1"]
+    assert down == ["2", "n2", "1", "10.1.0.1", "10.1.0.2", "DOWN", "-", "1446", "2", "1"]
 
 
 def test_no_links_for_a_reason() -> None:
@@ -163,11 +163,10 @@ def test_who_is_master_and_what_it_rests_on() -> None:
     assert line(RULED, "dead-man") == "dead-man  nftables"
     own = RULED._replace(mastership=TOLD._replace(lease=LEASE._replace(holder=NodeId(1))))
     assert line(own, "lease") == "lease     term 7, held by n1 (1), 1.7 of 2 s left"
-    assert f"  {day}  term 7  step add address (16.4 ms)" in status.lines(RULED)
 
 
 def test_why_each_node_is_not_master() -> None:
-    header, one, two = status.lines(RULED)[-6:-3]
+    header, one, two = status.lines(RULED)[-3:]
     assert header.endswith("  WHY NOT MASTER")
     assert one.endswith("  node 2 holds the lease")
     assert two.endswith("  -")
@@ -177,17 +176,17 @@ def test_what_is_wrong_is_in_capitals() -> None:
     warnings, alarms = (Trouble("no guard"),), (Trouble("state lost"), Trouble("other"))
     wrong = TOLD._replace(master=None, lease=None, dead_man="lifetime", warnings=warnings, alarms=alarms)
     shown = RULED._replace(mastership=wrong._replace(stalls=2, longest_stall_ms=340, dropped=(("replayed", 3),)))
-    assert line(shown, "master") == "master    nobody who is heard (10.0.0.100/32 on vmbr0)"
-    assert line(shown, "lease") == "lease     nobody holds it"
+    assert line(shown, "master") == "master    none reachable (10.0.0.100/32 on vmbr0)"
+    assert line(shown, "lease") == "lease     no holder"
     assert "NOT SAFE against a frozen process" in line(shown, "dead-man")
-    assert line(shown, "stalls") == "stalls    2 over 100 ms, the longest 340 ms"
-    assert line(shown, "dropped") == "dropped   replayed 3"
+    assert line(shown, "delays") == "delays    corolistener was delayed 2 times, by up to 340 ms"
+    assert "replayed" not in "".join(status.lines(shown))
     assert "  CRITICAL  n1: state lost [corolistener]" in status.lines(shown)
 
 
 def test_a_node_whose_file_differs_is_marked() -> None:
     differs = RULED._replace(nodes=(ONE._replace(current=False), TWO))
-    assert status.lines(differs)[-5].split()[8:10] == ["7", "!"]
+    assert status.lines(differs)[-2].split()[9:11] == ["7", "!"]
 
 
 @pytest.mark.parametrize("text", ["\x1b[31mred", "a\u202eb", "tab\tand\nline"])

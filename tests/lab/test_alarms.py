@@ -112,9 +112,7 @@ def test_what_is_said_of_a_node_without_power_and_of_one_without_corolistener(la
         log = answer(lab, "log", "--node", "node3")
         assert "node3 does not tell its log: it does not answer" in log.stderr
         [_, seen] = visit(lab, "node1", ("", "node3"), ("G enter", "› node node3|it does not answer"))
-        assert re.search(
-            r"host +not known now: (last heard [\d a-z]+ ago|never heard here); it does not answer \(10\.77\.", seen
-        )
+        assert re.search(r"host +no data: (last heartbeat [\d a-z]+ ago; )?it does not answer \(10\.77\.", seen)
         for said in (dead.stderr, log.stderr, seen):
             assert "Connect call failed" not in said
             assert "Errno" not in said
@@ -138,10 +136,10 @@ def test_the_screens_of_a_real_cluster(lab: Lab) -> None:
         )
     finally:
         lab.run("node1", "mv", f"{CONF}.kept", CONF)
-    assert overview.count("joined") == 3
+    assert overview.count("● online") == 3
     assert links.count("connected") == 2
     assert "active: corosync, corolistener" in other
-    assert "another file of the same version" in conf
+    assert "same version, other content" in conf
     assert "-# by hand" in difference
     assert "version 1, as loaded there" in difference
     assert " notice " in log

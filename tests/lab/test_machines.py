@@ -93,5 +93,5 @@ def start_too(lab: Lab, name: str) -> None:
 
 
 def test_a_lab_has_not_any_number_of_machines() -> None:
-    with pytest.raises(LabError, match="a lab has 1 to 200 machines, not 201"):
+    with pytest.raises(LabError, match="a lab has 1 to 200 VMs, not 201"):
         vms.check_host(201)

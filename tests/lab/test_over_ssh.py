@@ -42,7 +42,7 @@ SCREENS = {
     "help": ("Escape", "?"),
 }
 """Keys that lead from one to the next."""
-OVERVIEW = "Since yesterday"
+OVERVIEW = "Recent events"
 OPENED = {
     "Links": ("l",),
     "node": ("Home", "Enter"),

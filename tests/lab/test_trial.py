@@ -144,19 +144,19 @@ def test_roles(console: OperatorConsole) -> None:
     console.see("overview", "node1 serves")
 
     console.on("node2", "p")
-    console.see("priority", "Priority node2", "node2 has 40 now", "New priority")
+    console.see("priority", "Priority node2", "The priority of node2 is 40", "New priority")
     console.press("x", "Enter")
-    console.see("priority-wrong", "'x' is no priority: a whole number from 0 to 1000000 is one")
+    console.see("priority-wrong", "'x' is not a priority")
     console.press("5", "0", "Enter")
     console.see("priority-preflight", "Priority node2 50", "What will happen", "priority of node2: 40 -> 50")
     assert priority(lab, "node2") == 40
     console.press(*"node2", "Enter")
-    console.see("priority-done", "is loaded by node1, node2, node3", "done after", "The nodes now")
+    console.see("priority-done", "is loaded by node1, node2, node3", "done after", "standby, configuration")
     assert priority(lab, "node2") == 50
     console.close()
 
     console.on("node2", "p")
-    console.see("priority-again", "node2 has 50 now")
+    console.see("priority-again", "The priority of node2 is 50")
     console.press("2", "0", "0", "Enter")
     console.see("priority-moves", "moves from node1 to node2", "type the node's name: node2")
     console.press(*"node1", "Enter")
@@ -209,9 +209,9 @@ def test_roles(console: OperatorConsole) -> None:
 
     console.on("node2", "D")
     seen = console.see(
-        "confirm-dead-refused", "Confirm dead node2", "Not now, and not by force", "FAIL dead", "What would happen"
+        "confirm-dead-refused", "Confirm dead node2", "Refused: a safety check failed", "FAIL dead", "What would happen"
     )
-    assert "to go on" not in seen
+    assert "To confirm" not in seen
     console.close()
     console.quit()
 
@@ -257,7 +257,7 @@ def test_a_shell_on_another_node(console: OperatorConsole) -> None:
     lab.run("node2", "systemd-run", "--unit=their-sshd", "/usr/sbin/sshd", "-D")
     console.open()
     console.on("node1", "t")
-    console.see("refused", "Connection refused", "Enter leads back")
+    console.see("refused", "Connection refused", "Press Enter to return")
     console.press("Enter")
     console.see("back", "SERVING", "? Help")
     console.on("node2", "t")
@@ -267,7 +267,7 @@ def test_a_shell_on_another_node(console: OperatorConsole) -> None:
     console.press(*"exit", "Enter")
     console.see("back-again", "SERVING", "? Help")
     console.on("node3", "t")
-    console.see("here", "you are on node3 already")
+    console.see("here", "you are already on node3")
     console.quit()
 
 
@@ -292,7 +292,7 @@ def test_two_operators_and_a_lost_terminal(console: OperatorConsole) -> None:
     other.see("promote", "type the node's name")
     other.press(*"node2")
     other.terminal.press("Enter")
-    other.terminal.until("Under way")
+    other.terminal.until("In progress")
     other.terminal.vanish()
     wait_role(lab, "node2", "M")
     console.see("promoted", "node2 is master")
@@ -312,7 +312,7 @@ def test_read_only(console: OperatorConsole) -> None:
     seen = console.see("palette", "Links")
     assert not any(f"{word} node" in seen for word in ACTING)
     console.press("Escape", "?")
-    seen = console.see("help", "Page down", "Sort the other way")
+    seen = console.see("help", "Page down", "Reverse the sort")
     assert not any(word in seen for word in ACTING)
     console.press("Escape")
     console.quit()

@@ -54,8 +54,8 @@ def test_the_operator_gets_node3_into_office(story: list[Update]) -> None:
 def test_machines_of_a_lost_node_run_elsewhere_and_one_is_moved_back(story: list[Update]) -> None:
     told = [note.text for update in story for note in update.notes]
     for name in ("db", "mail", "web1"):
-        assert f"{name} runs again, on node3" in told
-    assert sum("switched off by its fence agent" in text for text in told) == 2
+        assert f"{name} was restarted on node3" in told
+    assert sum("was fenced in" in text for text in told) == 2
     machinery = story[-1].snapshot.vm_summary
     assert machinery is not None
     assert (machinery.managed, len(machinery.failures), machinery.recovery) == (len(VMS), 2, ())
@@ -66,7 +66,7 @@ def test_the_story_and_what_the_core_says_are_told(story: list[Update]) -> None:
     told = [note.text for update in story for note in update.notes]
     for act in STORY:
         assert act.text in told
-    assert "node2 answers at the address" in told
+    assert "node2 has the virtual IP" in told
 
 
 def test_never_two_masters(story: list[Update]) -> None:
@@ -111,7 +111,7 @@ def test_a_user_can_promote_a_node_and_the_story_ends() -> None:
     latest = feed.latest()
     feed.stop()
     assert report.done, report
-    assert "node3 answers at the address" in [step.text for step in steps]
+    assert "node3 has the virtual IP" in [step.text for step in steps]
     assert latest is not None
     assert latest.snapshot.master == 3
     assert all(link.connected for node in latest.snapshot.nodes for link in node.links)

@@ -205,7 +205,7 @@ def test_picture_of_a_priority_that_is_asked_for(snap_compare: Compare, stand: S
     async def play(pilot: Pilot[None]) -> None:
         await stand.show(pilot)
         await pilot.press("p", *"200x", "enter")
-        await ends(pilot, "is no priority")
+        await ends(pilot, "is not a priority")
 
     assert snap_compare(stand.console(), terminal_size=size, run_before=play)
 
@@ -407,7 +407,7 @@ async def test_closing_does_not_end_what_is_under_way(stand: Stand) -> None:
         await ends(pilot, "has given the role up")
         await pilot.press("escape")
         await until(pilot, lambda: isinstance(pilot.app.screen, Overview) and noted(pilot) != "")
-        assert noted(pilot) == "▸ Promote node2: under way; its end will be told here"
+        assert noted(pilot) == "▸ Promote node2: in progress; the result will appear here"
         stand.operator.may_end.set()
         await until(pilot, lambda: "done after 1.47 s" in noted(pilot))
         await pilot.press("j")
@@ -434,7 +434,9 @@ async def test_the_palette_offers_the_actions_on_the_node(stand: Stand) -> None:
 async def test_the_palette_promotes_any_node_from_every_screen(stand: Stand, screen: str) -> None:
     async with stand.console().run_test(size=(80, 24)) as pilot:
         await stand.show(pilot)
-        await pilot.press(*screen.split(), "colon", *("prm n3" if screen else "promote node3"), "enter")
+        await pilot.press(*screen.split())
+        for key in ("colon", *("prm n3" if screen == "l" else "promote node3"), "enter"):  # at once, as over ssh
+            pilot.app.post_message(Key(key.replace(" ", "space"), key if len(key) == 1 else None))
         await ends(pilot, "What will happen")
     assert stand.operator.looked == [OperationRequest(ChangeKind.PROMOTE, NodeId(3))]
 
@@ -626,6 +628,14 @@ async def test_the_next_step_is_one_key_away(stand: Stand) -> None:
         stand.feed.say(changed(THREE, SERVING, status=NodeStatus.LEFT))
         await pilot.press("escape", "x")
         await until(pilot, lambda: isinstance(pilot.app.screen, Links))
+
+
+@pytest.mark.parametrize(
+    ("action", "fate"), [(ChangeKind.SUSPEND, "be suspended"), (ChangeKind.PRIORITY, "become a standby")]
+)
+def test_the_dialog_says_what_becomes_of_the_master(action: ChangeKind, fate: str) -> None:
+    sheet = preflight_dialog(OperationRequest(action, NodeId(1)), PREFLIGHT, "n1", {NodeId(1): "n1", NodeId(2): "n2"})
+    assert sheet.remarks[0].text == f"n2 will become master, and n1 will {fate}"
 
 
 def test_a_move_says_where_to() -> None:

@@ -293,6 +293,6 @@ def test_on_the_map_a_silent_corolistener_is_not_well() -> None:
     nodes = (silent, *(node._replace(role=Role.SLAVE) for node in WELL.nodes[1:]))
     seen = WELL._replace(nodes=nodes, mastership=told)
     assert [one.sign for one in overview.dots(seen)] == ["?", "●", "●"]
-    assert "".join(note.text for note in overview.count(seen)) == "1 silent, 2 others"
+    assert "".join(note.text for note in overview.count(seen)) == "1 without heartbeat, 2 online"
     alone = seen._replace(nodes=(silent,) * 3, mastership=None)
     assert [one.sign for one in overview.dots(alone)] == ["●"] * 3, "without corolistener nobody has a role"

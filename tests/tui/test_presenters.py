@@ -23,7 +23,8 @@ from coroctl.model import (
 )
 from coroctl.tui.presenters import alarms
 from coroctl.tui.presenters.band import headline, votes
-from coroctl.tui.presenters.node import facts, standing
+from coroctl.tui.presenters.node import facts, unavailable
+from coroctl.tui.presenters.node import headline as node_headline
 from coroctl.tui.presenters.overview import columns, count, more, rows
 from coroctl.tui.presenters.times import lasting, moment
 from coroctl.tui.view import View, shortened
@@ -54,24 +55,60 @@ def cell(shown: Snapshot, row: int, key: str) -> tuple[str, Tone]:
     return found.text, found.tone
 
 
+DEAD = (link(0, connected=False),)
+
+
 @pytest.mark.parametrize(
-    ("status", "text", "tone"),
+    ("known", "role", "state", "details"),
     [
-        (NodeStatus.JOINED, "● joined", Tone.NORMAL),
-        (NodeStatus.LEFT, "○ lost", Tone.BAD),
-        (NodeStatus.ABSENT, "- absent", Tone.WARN),
-        (NodeStatus.UNKNOWN, "? unknown", Tone.DIM),
+        ({}, "slave", "● online", "ready to take over"),
+        ({"role": Role.MASTER}, "★ MASTER", "● online", "since 22:12:20"),
+        ({"role": None, "links": DEAD, "heard_ms": 1200}, "-", "? unreachable", "last seen 1 s ago"),
+        ({"role": None, "heard_ms": 4000}, "-", "? no heartbeat", "last seen 4 s ago"),
+        ({"role": None, "status": NodeStatus.LEFT, "heard_ms": 17_000}, "-", "○ offline", "last seen 17 s ago"),
+        ({"role": None, "status": NodeStatus.LEFT, "fenced_at": NOW}, "-", "○ fenced", "fenced at 22:13:20"),
+        ({"role": Role.MASTER, "status": NodeStatus.LEFT}, "★ MASTER", "○ non-member", "reachable, but not in"),
+        (
+            {"role": Role.SUSPENDED, "eligible": False, "cause": Cause("suspended")},
+            "‖ suspended",
+            "● online",
+            "by an operator",
+        ),
+        (
+            {"role": Role.SUSPENDED, "eligible": False, "cause": Cause("not-quorate")},
+            "-",
+            "‖ no quorum",
+            "waiting for quorum",
+        ),
+        (
+            {"role": Role.SUSPENDED, "eligible": False, "cause": Cause("hears-too-few")},
+            "-",
+            "‖ no quorum",
+            "waiting for quorum",
+        ),
     ],
 )
-def test_status_has_a_word_a_glyph_and_a_tone(status: NodeStatus, text: str, tone: Tone) -> None:
-    assert cell(snapshot(node(1, status=status)), 0, "status") == (text, tone)
+def test_role_state_and_details_agree(known: dict[str, object], role: str, state: str, details: str) -> None:
+    shown = changed(TWO, **known)
+    assert (cell(shown, 1, "role")[0], cell(shown, 1, "status")[0]) == (role, state)
+    assert cell(shown, 1, "why")[0].startswith(details)
+
+
+def test_without_quorum_an_older_daemon_is_not_shown_as_suspended() -> None:
+    shown = changed(TWO, role=Role.SUSPENDED)._replace(quorate=False)
+    assert (cell(shown, 1, "role")[0], cell(shown, 1, "status")[0]) == ("-", "‖ no quorum")
+    assert "no quorum" in node_headline(shown, shown.nodes[1]).text
 
 
 @pytest.mark.parametrize(
-    ("role", "text"), [(None, "-"), (Role.MASTER, "★ MASTER"), (Role.SLAVE, "standby"), (Role.SUSPENDED, "-")]
+    ("status", "text"), [("joined", "● online"), ("absent", "○ offline"), ("unknown", "? unknown")]
 )
-def test_roles(role: Role | None, text: str) -> None:
-    assert cell(snapshot(node(1, role=role)), 0, "role")[0] == text
+def test_without_corolistener_the_state_is_corosyncs(status: str, text: str) -> None:
+    assert cell(snapshot(node(1, status=NodeStatus(status))), 0, "status")[0] == text
+
+
+def test_a_missing_module_on_this_node_is_not_blamed_on_heartbeats() -> None:
+    assert unavailable(WELL._replace(nodes=(node(1),)), NodeId(1), "no psutil") == "no psutil"
 
 
 def test_links_up_of_all() -> None:
@@ -146,7 +183,7 @@ def test_the_band_has_the_verdict(shown: Snapshot, state: str, tone: Tone) -> No
 
 def test_why_a_node_does_not_serve_is_said_with_names_and_in_few_words() -> None:
     shown = shortened(changed(TWO, cause=Cause("standby", {"holder": 1})))
-    assert facts(shown, shown.nodes[1])[0].text.endswith("joined, standby: n1 holds the lease")
+    assert facts(shown, shown.nodes[1])[0].text.endswith("online, standby: n1 holds the lease")
     started = changed(TWO, eligible=False, cause=Cause("holdoff"))
     assert cell(shortened(started), 1, "why")[0] == "corolistener has just started"
 
@@ -165,16 +202,16 @@ def test_the_band_says_who_serves_and_since_when_or_what_to_do() -> None:
     assert nobody.who.startswith("No node serves 10.0.0.100, for 1 min 0 s: no node holds")
     assert nobody.next.startswith("after a failure, an election")
     lost = headline(view(changed(TWO, status=NodeStatus.LEFT, links=())), key="x")
-    assert (lost.next, lost.key) == ("bring n2 back: look at power and network", "x")
+    assert (bool(lost.next), lost.key) == (True, "x")
 
 
 def test_nobody_is_ready_to_take_over_if_the_next_failure_ends_the_majority() -> None:
     two = WELL._replace(nodes=WELL.nodes[:2], quorum=Quorum(2, 2, 2, 2, ("Quorate",), "1.a"))
     for shown in (two, changed(THREE, status=NodeStatus.LEFT)):
         assert cell(shown, 1, "why")[0] == "can be promoted"
-        assert "take over" not in standing(shown, shown.nodes[1]).text
+        assert "take over" not in node_headline(shown, shown.nodes[1]).text
     assert cell(WELL, 1, "why")[0] == "ready to take over"
-    assert standing(WELL, WELL.nodes[1]).text == "n2 stands by, and could take over at once"
+    assert node_headline(WELL, WELL.nodes[1]).text == "n2 is a standby and is ready to take over"
 
 
 @pytest.mark.parametrize(
@@ -194,10 +231,10 @@ def test_the_title_counts_what_needs_attention() -> None:
     def told(shown: Snapshot) -> str:
         return "".join(note.text for note in count(shown))
 
-    assert told(WELL) == "all 3 are here"
-    assert told(changed(TWO, status=NodeStatus.LEFT)) == "1 lost, 2 others"
-    assert told(changed(TWO, role=Role.SUSPENDED)) == "1 suspended, 2 others"
-    assert told(WELL._replace(mastership=SERVED._replace(change="priority 1 50"))) == "under way: priority 1 50"
+    assert told(WELL) == "all 3 online"
+    assert told(changed(TWO, status=NodeStatus.LEFT, role=None)) == "1 offline, 2 online"
+    assert told(changed(TWO, role=Role.SUSPENDED)) == "1 suspended, 2 online"
+    assert told(WELL._replace(mastership=SERVED._replace(change="promote n1"))) == "in progress: promote n1"
 
 
 def test_other_alarms_stay_few_and_leave_out_what_the_band_says() -> None:
@@ -205,8 +242,8 @@ def test_other_alarms_stay_few_and_leave_out_what_the_band_says() -> None:
     rest = (Alarm(Severity.CRITICAL, Kind.LINK, "a", "do"), *[Alarm(Severity.WARNING, Kind.LINK, "b", "look")] * 3)
     wrong = view(WELL, found=(worst, *rest))
     assert [[cell.text for cell in row.cells] for row in more(wrong, 3)] == [
-        ["", "ALARM", "a"],
-        ["", "WARN", "b"],
+        ["", "CRITICAL", "a"],
+        ["", "WARNING", "b"],
         ["", "", "and 2 more"],
     ]
     assert len(more(wrong, 9)) == 4

@@ -132,10 +132,10 @@ async def test_every_screen_has_a_way_back_and_says_where_it_is(stage: Stage) ->
 async def test_open_screens_follow_the_cluster(stage: Stage) -> None:
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, WELL, "a")
-        assert "no alarms: all is well" in text(stage.console)
+        assert "no alarms" in text(stage.console)
         stage.feed.say(changed(THREE, status=NodeStatus.LEFT))
         await pilot.pause()
-        assert "1  WARN  no reserve is left without n3" in text(stage.console)
+        assert "1  WARNING  no reserve is left without n3" in text(stage.console)
         assert "n3 has left the cluster, though it runs: its link is up" in text(stage.console)
         await pilot.press("escape", "l")
         stage.feed.say(BROKEN)
@@ -155,7 +155,7 @@ async def test_what_happens_under_another_screen_is_shown_afterwards(stage: Stag
         await pilot.pause()
         drawn = [strip.text for strip in stage.console.screen._compositor.render_strips()]
         assert sum("n3 has left" in line for line in drawn) >= 2
-        assert any("○ lost" in line for line in drawn)
+        assert any("○ non-member" in line for line in drawn)
 
 
 async def test_a_screen_may_be_opened_before_there_are_data(stage: Stage) -> None:
@@ -182,7 +182,7 @@ async def test_a_node_that_leaves_the_configuration(stage: Stage) -> None:
         await stage.show(pilot, WELL, "G", "enter")
         stage.feed.say(WELL._replace(nodes=WELL.nodes[:2]))
         await pilot.pause()
-        assert lines(stage.console, "standing") == ["node 3 is not in the configuration any more"]
+        assert lines(stage.console, "standing") == ["node 3 is no longer in the configuration"]
 
 
 async def test_the_machines_of_all_nodes(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -203,7 +203,7 @@ async def test_the_machines_of_all_nodes(stage: Stage, monkeypatch: pytest.Monke
         await pilot.press("G", "enter")
         while not lines(stage.console, "services"):
             await pilot.pause()
-        assert lines(stage.console, "services") == ["not known now: node 3 is deaf"]
+        assert lines(stage.console, "services") == ["no data: node 3 is deaf"]
         assert lines(stage.console, "machine") == []
 
 
@@ -225,7 +225,7 @@ async def test_of_a_node_that_has_died_nothing_old_is_shown(stage: Stage, monkey
         await stage.show(pilot, changed(THREE, status=NodeStatus.LEFT, heard_ms=95_000))
         while lines(stage.console, "machine"):
             await pilot.pause()
-        said = f"not known now: last heard 1 min 35 s ago; {gone}"
+        said = f"no data: last heartbeat 1 min 35 s ago; {gone}"
         assert lines(stage.console, "services") == [said]
         assert lines(stage.console, "machine") == []
 
@@ -254,7 +254,7 @@ async def test_without_corolistener_the_matrix_says_what_it_lacks(stage: Stage) 
         await stage.show(pilot, BARE, "l")
         told = lines(stage.console, "findings")
         assert told[0] == "links: transport udpu does not tell"
-        assert told[1].startswith("only this node's own view is known")
+        assert told[1].startswith("only this node's links are known")
 
 
 async def test_without_corolistener_actions_say_why_not(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -67,7 +67,7 @@ class OnATerminal:
 @pytest.fixture
 def console() -> Iterator[OnATerminal]:
     running = OnATerminal()
-    running.until(b"joined")
+    running.until(b"online")
     yield running
     if running.process.poll() is None:
         running.process.kill()
@@ -99,7 +99,7 @@ def test_all_of_it_is_drawn_anew_when_that_is_asked_for(console: OnATerminal) ->
     console.written = b""
     os.write(console.master, b"\x0c")
     console.until(b"\x1b[2J")
-    console.until(b"joined")
+    console.until(b"online")
     console.until(b"Help")
 
 
@@ -120,7 +120,7 @@ def test_a_vanished_terminal_ends_it(console: OnATerminal) -> None:
 def test_a_vanished_terminal_ends_it_without_sighup() -> None:
     """A terminal that is not the controlling one: nobody sends SIGHUP, and Textual's input thread would spin."""
     running = OnATerminal(controlling=False)
-    running.until(b"joined")
+    running.until(b"online")
     os.close(running.slave)
     os.close(running.master)
     assert running.process.wait(DEADLINE_S) == 129
@@ -183,7 +183,7 @@ def test_it_goes_on_when_the_terminal_reads_again(console: OnATerminal) -> None:
 @pytest.mark.parametrize("term", ["linux", "screen"])
 def test_it_starts_and_ends_on_other_terminals(term: str) -> None:
     running = OnATerminal(term=term)
-    running.until(b"joined")
+    running.until(b"online")
     os.write(running.master, b"q")
     running.until(CURSOR)
     assert running.process.wait(DEADLINE_S) == 0

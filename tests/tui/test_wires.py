@@ -20,7 +20,7 @@ def cells(snapshot: Snapshot) -> list[list[str]]:
 
 def test_one_row_has_numbers_the_others_words() -> None:
     assert cells(WELL) == [["-", "0.30", "0.30"], ["ok", "-", "ok"], ["ok", "ok", "-"]]
-    assert [column.label for column in matrix(WELL, 80).columns] == ["hears", "n1*", "n2", "n3"]
+    assert [column.label for column in matrix(WELL, 80).columns] == ["Node", "n1*", "n2", "n3"]
 
 
 def test_a_one_way_cut_is_marked_at_both_ends() -> None:
@@ -28,7 +28,7 @@ def test_a_one_way_cut_is_marked_at_both_ends() -> None:
 
 
 def test_a_cut_of_two_that_a_third_hears() -> None:
-    assert cells(with_reachability({TWO: (ONE,), THREE: (ONE,)}))[1:] == [["ok", "-", "CUT"], ["ok", "CUT", "-"]]
+    assert cells(with_reachability({TWO: (ONE,), THREE: (ONE,)}))[1:] == [["ok", "-", "SPLIT"], ["ok", "SPLIT", "-"]]
 
 
 def test_heartbeats_count_for_more_than_links() -> None:
@@ -46,7 +46,7 @@ def test_of_many_nodes_the_sick_ones_come_first() -> None:
     nodes[36] = nodes[36]._replace(hears=tuple(one for one in hears if one.node != 35))
     found = matrix(WELL._replace(nodes=tuple(nodes)), 80)
     assert [column.label for column in found.columns] == [
-        "hears",
+        "Node",
         "n20",
         "n30",
         "n35",
@@ -57,7 +57,7 @@ def test_of_many_nodes_the_sick_ones_come_first() -> None:
         "n4",
         "n5",
     ]
-    assert found.rows[2].cells[4].text == found.rows[3].cells[3].text == "CUT"
+    assert found.rows[2].cells[4].text == found.rows[3].cells[3].text == "SPLIT"
     assert found.hidden[0].text == "31 healthy nodes are not shown"
     assert matrix(WELL._replace(nodes=tuple(nodes)), 24).hidden[0].text == "38 nodes are not shown"
 
@@ -80,7 +80,7 @@ def test_links_of_this_node(links: tuple[object, ...], status: NodeStatus, text:
 def test_what_is_not_told_is_a_question_and_says_so() -> None:
     silent = with_reachability({TWO: None})
     assert cells(silent)[1] == ["?", "-", "?"]
-    assert [note.text for note in findings(silent, ())] == ["what n2 hears is not known here"]
+    assert [note.text for note in findings(silent, ())] == ["no report from n2"]
     assert findings(WELL, ()) == ()
 
 
@@ -103,13 +103,13 @@ def test_the_configuration_of_this_node_and_its_file() -> None:
         return [note.text for note in node.facts(snapshot, snapshot.nodes[0])][3:-1]
 
     assert told(WELL) == [
-        "version 7 is loaded, the cluster's",
+        "version 7 is loaded, the current one",
         "/etc/corosync/corosync.conf, sha256 abababababab",
     ]
     ahead = WELL._replace(configuration=Configuration("/f", 7, 8, "cd" * 32))
     assert told(ahead)[1] == "/f IS VERSION 8, sha256 cdcdcdcdcdcd"
     assert told(WELL._replace(configuration=Configuration("/f", 7, None, "")))[1] == "/f cannot be read"
-    assert told(changed(ONE, current=False))[0] == "version 7 is loaded: NOT the cluster's"
+    assert told(changed(ONE, current=False))[0] == "version 7 is loaded: NOT the current one"
 
 
 def test_only_this_nodes_own_corosync_tells_of_token_and_quorum_device() -> None:

@@ -27,9 +27,9 @@ if TYPE_CHECKING:
 
 STATE = "/var/lib/corolistener"
 ADOPTING = """\
-A node never takes the cluster's file by itself where something of its own would be lost: where it has another file of
-the same version, a higher version than the cluster's, or one that never was the cluster's. This shows the difference,
-and takes the cluster's file. Run it on the node whose file is to be replaced; what it had goes into its history.
+A node does not replace its corosync.conf automatically if that would lose local changes: if its file differs from the
+cluster's with the same version, has a higher version, or never came from the cluster. This command shows the difference
+and installs the cluster's file. Run it on the node whose file is to be replaced; the old file is kept in the history.
 """
 
 EXIT_OK = 0
@@ -46,7 +46,7 @@ exit codes:
 """
 _DIFF_EPILOG = """\
 exit codes:
-  0  the files are the same, byte for byte
+  0  the files are identical
   1  they differ
   2  one of them could not be read, or corosync could not parse it
 """
@@ -55,10 +55,12 @@ exit codes:
 def configure(parser: argparse.ArgumentParser) -> None:
     commands = parser.add_subparsers(dest="verb", metavar="COMMAND", required=True)
     raw = argparse.RawDescriptionHelpFormatter
-    lint = commands.add_parser("lint", help="say what is wrong with a file", epilog=_LINT_EPILOG, formatter_class=raw)
-    lint.add_argument("file", metavar="FILE", nargs="?", help=f"default: {DEFAULT_FILE}, checked for this host, too")
+    lint = commands.add_parser("lint", help="check a file for errors", epilog=_LINT_EPILOG, formatter_class=raw)
+    lint.add_argument(
+        "file", metavar="FILE", nargs="?", help=f"default: {DEFAULT_FILE}, also checked against this host"
+    )
     diff = commands.add_parser("diff", help="compare two files", epilog=_DIFF_EPILOG, formatter_class=raw)
-    diff.add_argument("before", metavar="A", help=f"a file, or {LOADED}NODE: what that node has loaded")
+    diff.add_argument("before", metavar="A", help=f"a file, or {LOADED}NODE for the file that a node has loaded")
     diff.add_argument("after", metavar="B")
     for command in (lint, diff):
         command.add_argument("--json", action="store_true", help="print one JSON object")
@@ -139,9 +141,9 @@ def _document(name: str) -> Document:
 
 
 def _configure_history(commands: Verbs) -> None:
-    history = commands.add_parser("history", help="the last 20 files of this node, with time and author")
+    history = commands.add_parser("history", help="list this node's last 20 files, with time and author")
     history.add_argument("--json", action="store_true", help="print one JSON object")
-    show = commands.add_parser("show", help="print a file of the history")
+    show = commands.add_parser("show", help="print a file from the history")
     restore = commands.add_parser("restore", help=ChangeKind.RESTORE.help)
     for command in (show, restore):
         command.add_argument("number", metavar="N", type=int, help="its number in the history")
@@ -149,7 +151,7 @@ def _configure_history(commands: Verbs) -> None:
     adopt.add_argument("--from", dest="source", metavar="NODE", help="refuse unless NODE has the cluster's file")
     change.configure_options(restore, ChangeKind.RESTORE)
     change.configure_options(adopt, ChangeKind.ADOPT)
-    restore.epilog = f"{restore.epilog} The history is root's."
+    restore.epilog = f"{restore.epilog} Only root can read the history."
 
 
 def _run_history(args: argparse.Namespace) -> int:
@@ -166,7 +168,7 @@ def _run_history(args: argparse.Namespace) -> int:
             case _:
                 return change.perform(args, lambda snapshot: _adoption(args.source, snapshot))
     except PermissionError:
-        raise CoroctlError(f"{STATE} is root's: run this as root") from None
+        raise CoroctlError(f"{STATE} is readable only by root") from None
     return EXIT_OK
 
 

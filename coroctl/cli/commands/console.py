@@ -12,8 +12,8 @@ if TYPE_CHECKING:
 
 def configure(parser: argparse.ArgumentParser) -> None:
     """Add options for demos and wrappers."""
-    parser.add_argument("--read-only", action="store_true", help="offer nothing that changes the cluster")
-    parser.add_argument("--notice", action="append", default=[], metavar="TEXT", help="a line to begin the events with")
+    parser.add_argument("--read-only", action="store_true", help="disable all actions")
+    parser.add_argument("--notice", action="append", default=[], metavar="TEXT", help="show TEXT as the first event")
 
 
 def run(args: argparse.Namespace) -> int:

@@ -25,13 +25,14 @@ NAME = "demo"
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--simulated", action="store_true", help="a simulated cluster; needs nothing but Python")
-    parser.add_argument("--seconds", type=float, metavar="S", help="without a terminal: end after S seconds")
+    parser.add_argument(
+        "--simulated", action="store_true", help="show a simulated cluster; needs neither root nor corosync"
+    )
+    parser.add_argument("--seconds", type=float, metavar="S", help="without a terminal: exit after S seconds")
 
 
 def run(args: argparse.Namespace) -> int:
     """Show the cluster until the user leaves; then remove everything."""
-    suit_the_line()
     if not args.simulated:
         try:
             lifecycle.check_host()
@@ -43,6 +44,8 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _simulated() -> int:
+    suit_the_line()  # not for the real demo: its console asks the terminal itself, and would echo these answers
+
     from tempfile import NamedTemporaryFile
 
     from coroctl.cli import user_config
@@ -56,14 +59,11 @@ def _simulated() -> int:
         print("\n".join(lines(still())))
         return 0
     liked = user_config.load(user_config.path())
-    told = profile(liked)
-    story = f"it tells a story until you act: {told.keys.get('promote', 'P')} promotes a node"
-    notices = (
-        "a simulated cluster: nothing here can break anything",
-        "it tells a story; config.toml makes the console read-only" if liked.read_only else story,
-    )
+    settings = profile(liked)
+    hint = "config.toml sets read_only" if liked.read_only else f"{settings.keys.get('promote', 'P')} promotes a node"
+    notices = ("simulated cluster: nothing can break", "faults are injected until you act", hint)
     with NamedTemporaryFile("w", buffering=1, prefix="simulated-cluster-", suffix=".log") as log:
-        console = Console(SimulatedCluster(log), notices, profile=told, read_only=liked.read_only)
+        console = Console(SimulatedCluster(log), notices, profile=settings, read_only=liked.read_only)
         console.run()
     return console.return_code or 0
 
@@ -83,24 +83,18 @@ def _real(seconds: float | None) -> int:
         pass
     finally:
         lifecycle.down(NAME)
-        print("The demo lab is gone.", file=sys.stderr)
+        print("The demo cluster was removed.", file=sys.stderr)
     return 0
 
 
 def hints(plan: Plan) -> list[str]:
     """Return instructions for breaking the cluster from a second terminal."""
-    command = f"{sys.argv[0]} lab"
-    web = f"http://{plan.cloud_ip}:1500"
+    faults = (f"{sys.argv[0]} lab {verb} --name {NAME} node1" for verb in ("kill", "cut", "freeze"))
     return [
-        f"node1 becomes master: it takes {plan.cloud_ip} and starts the manager, a web page that names its node",
-        "break it from a second terminal, as root, and watch the role move:",
-        f"{command} kill --name {NAME} node1      (power off; start brings it back)",
-        f"{command} cut --name {NAME} node2       (pull its cable; heal plugs it in)",
-        f"{command} freeze --name {NAME} node1    (every process; thaw)",
-        (
-            f"{command} exec --name {NAME} node3 -- python3 -c "
-            f"'import urllib.request as u; print(u.urlopen(\"{web}\").read().decode())'"
-        ),
+        f"node1 serves http://{plan.cloud_ip}:1500",
+        "to cause a failover, run one of these as root:",
+        *faults,
+        "lab start, heal and thaw undo them",
     ]
 
 

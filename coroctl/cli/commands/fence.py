@@ -30,13 +30,13 @@ def configure(parser: argparse.ArgumentParser) -> None:
     from coroctl.conf.files import DEFAULT_FILE
 
     verbs = parser.add_subparsers(metavar="VERB", required=True)
-    text = "ask each node's agent whether the node is on; nothing is switched"
+    text = "query each node's power status through its fence agent; no node is powered off"
     test = verbs.add_parser("test", help=text, description=text)
-    test.add_argument("nodes", metavar="NODE", nargs="*", help="name, else nodeid; none: all nodes")
+    test.add_argument("nodes", metavar="NODE", nargs="*", help="name or node ID; default: all nodes")
     test.add_argument("--conf", metavar="PATH", default=DEFAULT_FILE, help=f"default: {DEFAULT_FILE}")
     test.epilog = (
-        "exit codes: 0 every agent has answered on or off; 1 one has not, is missing or cannot prove a fence,"
-        " a running node reads off, or two nodes have the same outlet. It takes root."
+        "exit codes: 0 all agents reported on or off; 1 an agent failed, is missing or cannot verify fencing,"
+        " a running node is reported off, or two nodes share an outlet. Requires root."
     )
 
 
@@ -94,7 +94,7 @@ def _checked_against_members(answers: list[Answer], conf: str, cluster_name: str
     snapshot = everything(conf)
     is_this_cluster = snapshot.cluster_name == cluster_name
     if not is_this_cluster or snapshot.availability is not Availability.ANSWERED:
-        text = "this cluster's corosync does not answer here, so a node that reads off may be running"
+        text = "corosync is not responding here, so a node that is reported off may be running"
         print(f"coroctl: warning: {text}", file=sys.stderr)
     running = {
         node.nodeid

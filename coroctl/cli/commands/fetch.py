@@ -47,7 +47,7 @@ def run(_args: argparse.Namespace) -> int:
 
     replaced = asyncio.run(fetch(Path(CONF), Path(STATE), lambda line: print(plain(line), flush=True)))
     if replaced:
-        print(f"{CONF} is replaced; the former one is in the history (coroctl conf history)")
+        print(f"{CONF} was replaced; the previous file is in the history (coroctl conf history)")
     return EXIT_OK
 
 

@@ -16,9 +16,9 @@ STATE = Path("/var/lib/corolistener")
 
 def configure(parser: argparse.ArgumentParser) -> None:
     what = parser.add_subparsers(dest="what", required=True, metavar="status|export")
-    status = what.add_parser("status", help="its age, and what every node has of it")
+    status = what.add_parser("status", help="show the inventory's age and the state of each replica")
     status.add_argument("--json", action="store_true", help='{"inventory": {...}}, as in docs/control-sockets.md')
-    what.add_parser("export", help="this node's replica: one JSON object a line, definitions included (root)")
+    what.add_parser("export", help="print this node's replica as JSON lines, with VM definitions (root)")
 
 
 def run(args: argparse.Namespace) -> int:
@@ -32,7 +32,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _lines(inventory: Json) -> list[str]:
     if inventory["position"] is None:
-        return ["no inventory: no VM was ever managed, or none of it is known here"]
+        return ["no inventory: no VM was ever managed, or this node has no data yet"]
     age = max(0, int(time.time()) - int(inventory["changed_s"] or 0))
     caught_up = "" if inventory["caught_up"] else ", not caught up with the master yet"
     rows = [(str(one["node"]), str(one["state"]), str(one["position"] or "-")) for one in inventory["replicas"]]

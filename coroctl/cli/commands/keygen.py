@@ -32,10 +32,10 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--file",
         metavar="PATH",
-        help=f"default: what `keyfile` in {DEFAULT_FILE} says, else {KEY_FILE}; not with --rotate",
+        help=f"default: `keyfile` in {DEFAULT_FILE}, or {KEY_FILE}; not with --rotate",
     )
     what = parser.add_mutually_exclusive_group()
-    what.add_argument("--force", action="store_true", help="replace a key that is there")
+    what.add_argument("--force", action="store_true", help="overwrite an existing key")
     what.add_argument("--rotate", action="store_true", help="replace the key on all nodes of this cluster")
     what.add_argument("--show", action="store_true", help="print the fingerprint of each key; change nothing")
     parser.add_argument(
@@ -43,7 +43,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         metavar="NODE",
         action="append",
         default=[],
-        help="with --rotate: leave out a node that is off, and copy the key file to it later; may be given again",
+        help="with --rotate: skip an offline node, and copy the key file to it later; repeatable",
     )
     parser.add_argument("--conf", metavar="PATH", help=f"with --rotate; default: {DEFAULT_FILE}")
 
@@ -54,7 +54,7 @@ def run(args: argparse.Namespace) -> int:
 
     file = args.file or key_file()
     if (args.without or args.conf) and not args.rotate:
-        raise CoroctlError("--without and --conf: only --rotate brings a key to other nodes")
+        raise CoroctlError("--without and --conf: only valid with --rotate")
     if args.rotate:
         _rotate(args)
     elif args.show:
@@ -79,10 +79,10 @@ def _rotate(args: argparse.Namespace) -> None:
     left_out = frozenset(node for node in peers.others if {peers.name(node), str(node)} & without)
     if len(left_out) < len(without):
         others = ", ".join(map(peers.name, peers.others))
-        raise RotationError(f"--without takes one node, and may be given again; the other nodes are {others}")
+        raise RotationError(f"--without takes one node, and is repeatable; the other nodes are {others}")
     asyncio.run(rotate(peers, left_out, lambda line: print(plain(line), flush=True)))
     if left_out:
-        print("these nodes were left out, and stay cut off until they have the new key; when they are on, run:")
+        print("these nodes were skipped and cannot rejoin without the new key; when they are up, run:")
         names = [plain(peers.name(node)) for node in left_out]
         _print_how_to_copy(peers.loaded.cluster.listener.keyfile, names, replaced=True)
 
@@ -95,7 +95,7 @@ def _print_made(file: str, key: Key, *, replaced: bool) -> None:
     _print_how_to_copy(file, ["NODE"], replaced=replaced)
     if replaced:
         print("then, on this node:\n  systemctl reload corolistener")
-    print(f"last, compare the fingerprint on every node: coroctl keygen --show --file {_quoted(file)}")
+    print(f"finally, compare the fingerprint on every node: coroctl keygen --show --file {_quoted(file)}")
 
 
 def _print_how_to_copy(file: str, nodes: Sequence[str], *, replaced: bool) -> None:

@@ -43,7 +43,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _add(verbs: _Verbs, name: str, verb: _Verb, text: str) -> argparse.ArgumentParser:
     parser = verbs.add_parser(name, help=text, description=text)
-    parser.add_argument("--name", default=DEFAULT_NAME, help=f"which lab (default {DEFAULT_NAME})")
+    parser.add_argument("--name", default=DEFAULT_NAME, help=f"the lab's name (default {DEFAULT_NAME})")
     parser.set_defaults(verb=verb)
     return parser
 
@@ -61,39 +61,39 @@ def _add_of_node(verbs: _Verbs, name: str, verb: _Verb, text: str, argument: str
 
 
 def _configure_life(verbs: _Verbs) -> None:
-    up = _add(verbs, "up", _up, "bring a lab up; returns when every node is joined and quorate")
-    up.add_argument("--nodes", type=int, metavar="N", help="how many (default 3, or as many as FILE lists)")
+    up = _add(verbs, "up", _up, "start a lab, and wait until all nodes are online and quorate")
+    up.add_argument("--nodes", type=int, metavar="N", help="number of nodes (default 3, or as many as FILE lists)")
     up.add_argument("--token", type=int, metavar="MS", help="totem.token (default: corosync's own)")
     up.add_argument("--transport", choices=TRANSPORTS, default="knet")
     up.add_argument("--networks", type=int, choices=(1, 2), default=1)
-    up.add_argument("--conf", type=Path, metavar="FILE", help="a corosync.conf; this lab's addresses are put in")
+    up.add_argument("--conf", type=Path, metavar="FILE", help="use this corosync.conf, with the lab's addresses")
     up.add_argument("--corolistener", action="store_true", help="run corolistener on every node")
     text = "the service (default: page): a database on a shared disk, with --fencing agent, or a recipe"
     up.add_argument("--service", choices=catalog.NAMES, default=catalog.PAGE, help=text)
     up.add_argument("--pacemaker", action="store_true", help="run Pacemaker on every node; it has a DC after 20 s")
     up.add_argument("--lease", type=int, metavar="MS", help="lease_ms of corolistener (default: its own)")
     up.add_argument("--heartbeat", type=int, metavar="MS", help="heartbeat_ms of corolistener (default: its own)")
-    up.add_argument("--machines", type=int, metavar="M", default=0, help="VMs in all")
+    up.add_argument("--machines", type=int, metavar="M", default=0, help="total number of VMs")
     up.add_argument("--disks", action="store_true", help="the VMs write to qcow2 disks; some have NVRAM and a TPM")
     up.add_argument("--adopt", action="store_true", help="corolistener manages the VMs from the start")
-    up.add_argument("--fencing", choices=fencing.KINDS, default="", help="how corolistener makes sure of a lost node")
-    _add(verbs, "down", _down, "remove a lab and everything of it")
-    status = _add(verbs, "status", _status, "what the lab consists of and which nodes are on")
+    up.add_argument("--fencing", choices=fencing.KINDS, default="", help="the fencing method")
+    _add(verbs, "down", _down, "stop a lab and delete its files")
+    status = _add(verbs, "status", _status, "show the lab's nodes and their power state")
     status.add_argument("--json", action="store_true")
-    _add_of_node(verbs, "kill", node.switch_off, "power a node off; its link dies in the same instant")
-    _add_of_node(verbs, "start", lifecycle.start, "power a node on again, with the disk that it had")
+    _add_of_node(verbs, "kill", node.switch_off, "power a node off abruptly")
+    _add_of_node(verbs, "start", lifecycle.start, "power a node on again")
     gc = verbs.add_parser("gc", help="remove what crashed runs left behind")
     gc.set_defaults(verb=_gc)
 
 
 def _configure_commands(verbs: _Verbs) -> None:
-    run_on = _add_of_node(verbs, "exec", _exec, "run a command on a node; its exit code", "command")
+    run_on = _add_of_node(verbs, "exec", _exec, "run a command on a node, and return its exit code", "command")
     run_on.add_argument("command", nargs=argparse.REMAINDER, metavar="-- CMD", help="the command and its arguments")
-    _add_of_node(verbs, "shell", partial(node.open_terminal, command="bash -l"), "a shell on a node")
+    _add_of_node(verbs, "shell", partial(node.open_terminal, command="bash -l"), "open a shell on a node")
     console = partial(node.open_terminal, command="coroctl")
-    _add_of_node(verbs, "console", console, "coroctl on a node, on a terminal of its own")
-    _add_of_node(verbs, "boot-log", _boot_log, "what the node wrote while booting")
-    wait = _add(verbs, "wait", _wait, "return when all conditions hold")
+    _add_of_node(verbs, "console", console, "open the console on a node")
+    _add_of_node(verbs, "boot-log", _boot_log, "show a node's boot messages")
+    wait = _add(verbs, "wait", _wait, "wait until all conditions hold")
     wait.formatter_class = argparse.RawDescriptionHelpFormatter
     wait.epilog = (conditions.__doc__ or "").partition("\n\n")[2]
     wait.add_argument("conditions", nargs="+", metavar="CONDITION", help="such as node3=left or quorate@node1")
@@ -108,25 +108,27 @@ def _configure_faults(verbs: _Verbs) -> None:
     ):
         parser = _add_of_node(verbs, name, verb, text, "what")
         parser.add_argument("what", choices=(*node.SERVICES, node.EVERYTHING), nargs="?", default=node.EVERYTHING)
-    text = "how the fence agent's power switch treats a node from now on"
+    text = "set how the power switch responds to the fence agent for a node"
     treat = _add_of_node(verbs, "power-switch", _treat, text, "mode")
     treat.add_argument("mode", choices=[mode.value for mode in fencing.Mode])
-    cut = _add(verbs, "cut", _cut, "part nodes from others")
+    cut = _add(verbs, "cut", _cut, "create a network partition")
     cut.formatter_class = argparse.RawDescriptionHelpFormatter
     cut.epilog = (
         "Without --from, --one-way and --silent the cables of the named nodes are unplugged (they lose carrier).\n"
-        "--silent: carrier stays, the group hears nobody outside it and nobody hears it.\n"
+        "--silent: carrier stays, all traffic between the group and other nodes is dropped.\n"
         "--from: carrier stays, only frames between the two groups are dropped.\n"
-        "--one-way: carrier stays, only what comes in to the group (in) or goes out of it (out) is dropped."
+        "--one-way: carrier stays, only the group's incoming (in) or outgoing (out) traffic is dropped."
     )
     cut.add_argument("nodes", metavar="A[,B]")
     cut.add_argument("--from", dest="others", metavar="C[,D]", help="only from these nodes")
     cut.add_argument("--one-way", choices=("in", "out"))
     cut.add_argument("--silent", action="store_true", help="keep carrier")
     cut.add_argument("--network", type=int, choices=(1, 2), help="only on this network (default: on all)")
-    loss = _add_of_node(verbs, "loss", _loss, "drop a share of a node's frames, each way; 0 ends it", "percent")
+    loss = _add_of_node(
+        verbs, "loss", _loss, "drop a percentage of a node's packets in both directions; 0 ends it", "percent"
+    )
     loss.add_argument("percent", type=int, metavar="PERCENT")
-    _add(verbs, "heal", _heal, "end every cut and every loss")
+    _add(verbs, "heal", _heal, "end all network partitions and packet loss")
 
 
 def _up(args: argparse.Namespace) -> None:

@@ -1,4 +1,4 @@
-"""``coroctl links``: print every link from this node, one per line, with its latency; then how the token does."""
+"""``coroctl links``: print every link from this node, one per line, with its latency; then the token's statistics."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def _row(node: Node, link: Link) -> tuple[str, ...]:
         link.local or "-",
         link.remote or "-",
         "connected" if link.connected else "DOWN",
-        latency(link.latency_us),
+        latency(link.latency_us if link.connected else None),
         optional(link.mtu),
         optional(link.ups),
         optional(link.failures),

@@ -35,17 +35,21 @@ _COLOURS = {Weight.BAD: "\x1b[31m", Weight.WARN: "\x1b[33m", Weight.NORMAL: ""}
 def configure(parser: argparse.ArgumentParser) -> None:
     known = "corolistener, corosync, journal or a file; default: the first that can be read"
     parser.add_argument("file", nargs="?", metavar="LOG", help=known)
-    parser.add_argument("-f", "--follow", action="store_true", help="go on as lines come, until Ctrl-C")
-    parser.add_argument("-n", type=_count, metavar="N", help=f"the last N ({LAST}; all with --grep or --since)")
-    parser.add_argument("--grep", type=_pattern, metavar="RE", help="lines with this; small letters match large ones")
-    parser.add_argument("-v", "--invert", action="store_true", help="lines without it")
-    parser.add_argument("-C", "--context", type=_count, default=0, metavar="N", help="and N lines around each")
-    parser.add_argument("--since", metavar="TIME", help=f"from then on: {times.FORMS}")
-    parser.add_argument("--node", action="append", metavar="NODE", help="that node's log; again for more: by time")
-    parser.add_argument("--all-nodes", action="store_true", help="the logs of all nodes as one, by time")
+    parser.add_argument("-f", "--follow", action="store_true", help="print new lines until Ctrl-C")
+    parser.add_argument(
+        "-n", type=_count, metavar="N", help=f"print the last N lines (default {LAST}; all with --grep or --since)"
+    )
+    parser.add_argument("--grep", type=_pattern, metavar="RE", help="print matching lines; all lower case ignores case")
+    parser.add_argument("-v", "--invert", action="store_true", help="print lines that do not match")
+    parser.add_argument("-C", "--context", type=_count, default=0, metavar="N", help="print N lines around each match")
+    parser.add_argument("--since", metavar="TIME", help=f"start at this time: {times.FORMS}")
+    parser.add_argument(
+        "--node", action="append", metavar="NODE", help="read this node's log; repeat to merge several by time"
+    )
+    parser.add_argument("--all-nodes", action="store_true", help="merge the logs of all nodes by time")
     parser.epilog = (
-        f"Of the journal, the newest {MOST_LINES} lines about the cluster. Other nodes send the same three logs, "
-        f"at most the newest {MOST} lines of each. Exit code 1 if one of them does not tell its log."
+        f"Reads the journal's newest {MOST_LINES} lines about the cluster. Other nodes send the same three logs, "
+        f"at most the newest {MOST} lines of each. Exit code 1 if a node does not send its log."
     )
 
 
@@ -81,7 +85,7 @@ def _print_nodes(args: argparse.Namespace, last: int | None) -> int:
     _complain_of_skews(snapshot, names)
     with MergedLog(client, names, _wanted(args, last), _complain) as log:
         for node in sorted(log.cut) if last is None or last > MOST else ():
-            _complain(f"{names[node]} tells only the newest {MOST} lines")
+            _complain(f"{names[node]} sent only the newest {MOST} lines")
         _print(Excerpt(log, last=last, follow=args.follow), args.follow)
         return 1 if log.silent else 0
 
@@ -112,7 +116,7 @@ def _wanted(args: argparse.Namespace, last: int | None) -> Json:
     names = [log.name for log in known_logs()]
     name = args.file or names[0]
     if name not in names:
-        raise LogUnreadable(name, f"of other nodes only these logs are told: {', '.join(names)}")
+        raise LogUnreadable(name, f"other nodes provide only these logs: {', '.join(names)}")
     return {
         "name": f"{name}.log",
         "lines": MOST if last is None else min(last, MOST),
@@ -155,5 +159,5 @@ def _pattern(word: str) -> str:
 
 def _count(word: str) -> int:
     if not (word.isascii() and word.isdigit() and int(word) <= 1_000_000):
-        raise argparse.ArgumentTypeError(f"a number up to 1000000, not {word!r}")
+        raise argparse.ArgumentTypeError(f"expected a number up to 1000000, not {word!r}")
     return int(word)

@@ -20,17 +20,17 @@ COROSYNC_KEY = "/etc/corosync/authkey"
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
-    parser.epilog = f"One node a change. {change.EXIT_CODES}."
+    parser.epilog = f"One node per change. {change.EXIT_CODES}."
     verbs = parser.add_subparsers(dest="verb", metavar="VERB", required=True)
     add = verbs.add_parser("add", help=ChangeKind.NODE_ADD.help)
-    add.add_argument("name", metavar="NAME", help="as the host calls itself (uname -n)")
-    add.add_argument("addresses", metavar="ADDRESS", help="of each link, parted by commas")
+    add.add_argument("name", metavar="NAME", help="the host name (uname -n)")
+    add.add_argument("addresses", metavar="ADDRESS", help="one address per link, separated by commas")
     add.add_argument(
-        "--nodeid", type=int, metavar="N", help="its former one, if it was removed before; default: the next free one"
+        "--nodeid", type=int, metavar="N", help="default: the next free ID; give a removed node its old one"
     )
     add.add_argument("--prio", type=change.prio, metavar="N", default=1, help="0: it never becomes master; default 1")
     remove = verbs.add_parser("remove", help=ChangeKind.NODE_REMOVE.help)
-    remove.add_argument("node", metavar="NODE", help="its name, else its nodeid")
+    remove.add_argument("node", metavar="NODE", help="name or node ID")
     change.configure_options(add, ChangeKind.NODE_ADD)
     change.configure_options(remove, ChangeKind.NODE_REMOVE)
 
@@ -60,7 +60,7 @@ def _next_steps(name: str, address: str) -> list[str]:
     keyfile = key_file()
     files = [DEFAULT_FILE, keyfile, *([COROSYNC_KEY] if Path(COROSYNC_KEY).exists() else [])]
     return [
-        f"{plain(name)} is in the list of every node. With corosync and coroctl installed there, run here as root:",
+        f"{plain(name)} was added on all nodes. With corosync and coroctl installed there, run here as root:",
         *(f"  ssh root@{plain(address)} install -D -m {_mode(file)} /dev/stdin {file} < {file}" for file in files),
         *(f"  ssh root@{plain(address)} systemctl {verb} corosync corolistener" for verb in ("enable", "restart")),
         "  coroctl -l",

@@ -13,7 +13,7 @@ from coroctl.sources.corolistener.snapshot import snapshot_of
 def configure(parser: argparse.ArgumentParser) -> None:
     """Add the arguments of the command that `parser.prog` ends in."""
     action = next(kind for kind in ChangeKind if kind.command == parser.prog.rpartition(" ")[2])
-    parser.add_argument("node", metavar="NODE", help="its name, else its nodeid")
+    parser.add_argument("node", metavar="NODE", help="name or node ID")
     if "value" in action.arguments:
         parser.add_argument("value", metavar="N", type=change.prio, help="0 (never master) to 1000000")
     change.configure_options(parser, action)

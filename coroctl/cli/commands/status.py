@@ -1,4 +1,4 @@
-"""``coroctl status``: print all that this node knows of its cluster, as text or, with ``--json``, for programs."""
+"""``coroctl status``: print the cluster's state as this node sees it, as text or, with ``--json``, for programs."""
 
 from __future__ import annotations
 
@@ -12,18 +12,18 @@ from coroctl.alarms.cluster import described
 from coroctl.alarms.verdict import to_json as verdict_to_json
 from coroctl.catalogue.replicas import lag
 from coroctl.cli import snapshot_output
-from coroctl.cli.node_list import role_word
 from coroctl.cli.text import moment, optional, plain, plural, table
-from coroctl.model import Lease, Mastership, Node, NodeId, Snapshot, Transition
+from coroctl.model import Lease, Mastership, Node, NodeId, Snapshot
 from coroctl.sources.snapshot_json import to_json
+from coroctl.standing import shown_role, shown_state
 
 if TYPE_CHECKING:
     from coroctl.typed_json import Json
 
 _DEAD_MAN = {
     "nftables": "nftables",
-    "lifetime": "only the address's lifetime: NOT SAFE against a frozen process",
-    "none": "none: no address is configured",
+    "lifetime": "only the virtual IP's lifetime: NOT SAFE against a frozen process",
+    "none": "none: no virtual IP is configured",
 }
 
 configure = snapshot_output.configure
@@ -48,7 +48,7 @@ def lines(snapshot: Snapshot) -> list[str]:
     verdict = judge(snapshot, found)
     facts = [
         ("next", plain(verdict.next.text) if verdict.next else ""),
-        ("asked", _asked(snapshot)),
+        ("seen from", _asked(snapshot)),
         ("votes", _votes(snapshot)),
         ("qdevice", plain(f"{device.name}: {described(device)}") if (device := snapshot.qdevice) else ""),
         ("token", str(snapshot.token) if snapshot.token else ""),
@@ -56,7 +56,7 @@ def lines(snapshot: Snapshot) -> list[str]:
         ("transport", snapshot.transport),
         ("config", _configuration(snapshot)),
         ("key", _key(snapshot)),
-        ("manager", plain(snapshot.manager.summary) if snapshot.manager else ""),
+        ("cluster", plain(snapshot.manager.summary) if snapshot.manager else ""),
         *_mastership(snapshot),
         *(("ongoing", plain(one.text)) for one in under_way(snapshot, time.time())),
         *((one.severity.name, plain(f"{one.text} [{one.code}]")) for one in found),
@@ -66,9 +66,8 @@ def lines(snapshot: Snapshot) -> list[str]:
         *(f"  {name:<10}{text}" for name, text in facts if text),
         "",
         *_nodes(snapshot),
-        *_transitions(snapshot),
         *(
-            f"not known: {gap.what}: {plain(gap.reason)}"
+            f"unknown: {gap.what}: {plain(gap.reason)}"
             for gap in snapshot.gaps
             if gap.what != "roles" or snapshot.is_for_corolistener
         ),
@@ -114,7 +113,7 @@ def _key(snapshot: Snapshot) -> str:
 
 def _nodes(snapshot: Snapshot) -> list[str]:
     ours, why, manager = snapshot.is_for_corolistener, snapshot.mastership is not None, snapshot.manager
-    header = ("ID", "NAME", "ADDRESS", "STATUS", *(("M/S", "PRIO") if ours else ()), "VOTES", "LINKS", "CONFIG")
+    header = ("ID", "NAME", "ADDRESS", "STATE", *(("ROLE", "PRIO") if ours else ()), "VOTES", "LINKS", "CONFIG")
     lags = any(node.replica for node in snapshot.nodes)
     header += ("LAG",) if lags else ()
     rows = [
@@ -122,8 +121,8 @@ def _nodes(snapshot: Snapshot) -> list[str]:
             str(node.nodeid),
             plain(node.name) or "-",
             " ".join(node.addresses) or "-",
-            node.status.value,
-            *((role_word(node.role), optional(node.prio)) if ours else ()),
+            shown_state(snapshot, node).value,
+            *((_role(snapshot, node), optional(node.prio)) if ours else ()),
             optional(node.votes),
             links_up(node),
             _config(node),
@@ -135,6 +134,11 @@ def _nodes(snapshot: Snapshot) -> list[str]:
     ]
     heading = (*header, *((manager.name.upper(),) if manager else ()), *(("WHY NOT MASTER",) if why else ()))
     return table(heading, rows, right=(0, 5, 6, 7, 8) if ours else (0, 4, 5, 6)) if rows else ["no nodes"]
+
+
+def _role(snapshot: Snapshot, node: Node) -> str:
+    role = shown_role(snapshot, node)
+    return role.value if role else "-"
 
 
 def _config(node: Node) -> str:
@@ -152,44 +156,30 @@ def _mastership(snapshot: Snapshot) -> list[tuple[str, str]]:
     mastership = snapshot.mastership
     if mastership is None:
         return []
-    stalls = f"{mastership.stalls} over 100 ms, the longest {mastership.longest_stall_ms} ms"
+    stalls = f"corolistener was delayed {plural(mastership.stalls, 'time')}, by up to {mastership.longest_stall_ms} ms"
     return [
         ("master", _master(snapshot, mastership)),
         ("lease", _lease(snapshot, mastership.lease)),
         ("dead-man", _DEAD_MAN.get(mastership.dead_man, plain(mastership.dead_man))),
-        ("stalls", stalls if mastership.stalls else ""),
-        ("dropped", ", ".join(f"{plain(why)} {count}" for why, count in mastership.dropped if count)),
+        ("delays", stalls if mastership.stalls else ""),
         ("change", plain(mastership.change)),
     ]
 
 
-def _transitions(snapshot: Snapshot) -> list[str]:
-    """Return the last steps of this node's role changes, one per line, under a heading."""
-    mastership = snapshot.mastership
-    if mastership is None or not mastership.transitions:
-        return []
-    return ["", "last on this node:", *(f"  {_transition(transition)}" for transition in mastership.transitions)]
-
-
 def _master(snapshot: Snapshot, mastership: Mastership) -> str:
-    where = f"{mastership.address} on {mastership.device}" if mastership.address else "no address is configured"
+    where = f"{mastership.address} on {mastership.device}" if mastership.address else "no virtual IP is configured"
     if mastership.master is None:
-        return f"nobody who is heard ({plain(where)})"
+        return f"none reachable ({plain(where)})"
     since = f" since {moment(mastership.since)}" if mastership.since is not None else ""
     return f"{name(snapshot, mastership.master)}{since}, {plain(where)}"
 
 
 def _lease(snapshot: Snapshot, lease: Lease | None) -> str:
     if lease is None:
-        return "nobody holds it"
+        return "no holder"
     bound = "" if lease.holder == snapshot.local else "at most "
     left = f"{bound}{lease.remaining_ms / 1000:.1f} of {lease.lease_ms / 1000:g} s left"
     return f"term {lease.term}, held by {name(snapshot, lease.holder)}, {left}"
-
-
-def _transition(one: Transition) -> str:
-    took = f" ({one.took_us / 1000:.1f} ms)" if one.took_us else ""
-    return f"{moment(one.at)}  term {one.term}  {plain(f'{one.event} {one.detail}'.strip())}{took}"
 
 
 def name(snapshot: Snapshot, nodeid: NodeId) -> str:

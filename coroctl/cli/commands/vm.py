@@ -18,14 +18,14 @@ def configure(parser: argparse.ArgumentParser) -> None:
     verbs = parser.add_subparsers(dest="verb", metavar="VERB", required=True)
     for action in (kind for kind in ChangeKind if kind.command.startswith("vm ")):
         verb = verbs.add_parser(action.command.removeprefix("vm "), help=action.help)
-        verb.add_argument("name", metavar="NAME", help="as libvirt calls it")
+        verb.add_argument("name", metavar="NAME", help="the libvirt domain name")
         if action is ChangeKind.VM_ADOPT:
-            verb.add_argument("node", metavar="NODE", nargs="?", help="where it is; default: this node")
+            verb.add_argument("node", metavar="NODE", nargs="?", help="the node that hosts it; default: this node")
         elif "node" in action.arguments:
-            verb.add_argument("node", metavar="NODE", help="where it is to run: its name, else its nodeid")
+            verb.add_argument("node", metavar="NODE", help="the target node: name or node ID")
         if "cold" in action.arguments:
             verb.add_argument(
-                "--cold", action="store_true", help="stop it and start it there, also if it could move live"
+                "--cold", action="store_true", help="stop and restart the VM, even if live migration is possible"
             )
         change.configure_options(verb, action)
 

@@ -5,10 +5,14 @@ from __future__ import annotations
 import argparse
 import json
 import time
+from collections.abc import Callable
 
 from coroctl.alarms.vms import next_attempt
 from coroctl.cli.text import plain, table
 from coroctl.control.client import Client, Json
+from coroctl.model import NodeId
+from coroctl.sources.corolistener.vms import VmView
+from coroctl.typed_json import read
 
 _HEADER = ("NAME", "NODE", "STATE", "WANTED", "MEMORY", "LAST MOVE")
 
@@ -23,64 +27,40 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Print the VMs. Without a corolistener on this node, this is an error with exit code 1."""
-    found = Client().vms()
-    vms, notices = found["machines"], found.get("notices", [])
+    client = Client()
+    found = client.vms()
+    notices = found.get("notices", [])
     if args.json:
-        print(json.dumps({"machines": vms, "recovery": found["recovery"], "notices": notices}))
+        print(json.dumps({"machines": found["machines"], "recovery": found["recovery"], "notices": notices}))
         return 0
-    for one in found["recovery"]:
-        print(_wait(one, time.time()))
-    if not vms:
-        print("no VMs are managed")
-    else:
-        print("\n".join(table(_HEADER, [_row(one) for one in vms], right=(1, 4))))
-    for one in vms:
-        if one["stayed"]:
-            print(f"{plain(str(one['name']))} stays: {plain(str(one['stayed']))}")
-    for one in notices:
-        print(_notice(one, time.time()))
+    names = {row["nodeid"]: plain(row["name"] or "") for row in client.snapshot()["nodes"]}
+
+    def name(node: NodeId) -> str:
+        return names.get(node) or f"node {node}"
+
+    vms, now = read(tuple[VmView, ...], found["machines"]), time.time()
+    lines = [_wait(one, name(one["node"]), now) for one in found["recovery"]]
+    lines += table(_HEADER, [_row(one, name) for one in vms], right=(4,)) if vms else ["no VMs are managed"]
+    lines += [plain(f"{one.name} was not moved: {one.stayed}") for one in vms if one.stayed]
+    print("\n".join([*lines, *(_notice(one, name(one["node"]), now) for one in notices)]))
     return 0
 
 
-def _notice(one: Json, now: float) -> str:
-    name, text = plain(str(one["machine"])), plain(str(one["text"]))
+def _notice(one: Json, node: str, now: float) -> str:
     if one["unplaced"]:
-        return f"{name} waits: {text}; {next_attempt(one['retry_s'], now)}"
-    return f"warning: {name} on node {one['node']}: {text}"
+        return plain(f"{one['machine']} is waiting: {one['text']}; {next_attempt(one['retry_s'], now)}")
+    return plain(f"warning: {one['machine']} on {node}: {one['text']}")
 
 
-def _wait(one: Json, now: float) -> str:
-    """Describe a lost node, what its VMs wait for, and for how long."""
+def _wait(one: Json, node: str, now: float) -> str:
+    """Describe an offline node, what its VMs wait for, and for how long."""
     left = f", {max(one['until_s'] - now, 0):.0f} s from now" if one["until_s"] else ""
-    why = f" ({plain(str(one['why']))})" if one["why"] else ""
-    return f"node {one['node']} is lost, and its VMs wait for {one['waits_for']}{left}{why}"
+    why = f" ({one['why']})" if one["why"] else ""
+    return plain(f"{node} is offline, and its VMs wait for {one['waits_for']}{left}{why}")
 
 
-def _row(one: Json) -> tuple[str, ...]:
-    node = str(one["node"] or "-") if not one["moving_to"] else f"{one['node'] or '-'} > {one['moving_to']}"
-    elsewhere = one["seen_on"] not in (None, one["node"])
-    state = f"{one['seen']} on {one['seen_on']}" if elsewhere else str(one["seen"])
-    if one["failed_on"]:
-        failed = f"failed on {' '.join(map(str, sorted(one['failed_on'])))}"
-        state = failed if one["seen"] == "failed" else f"{state}, {failed}"
-    last = one["last_move"]
-    if one["live"]:
-        state += ", moves live" if one["node"] else ""
-    if one["stayed"]:
-        state += ", not moved"
-    moved = f"{_route(last['from'], last['to'])}: {plain(str(last['why']))}" if last else "-"
-    return (
-        plain(str(one["name"])),
-        node,
-        state,
-        str(one["wanted"]),
-        f"{one['memory_mib']} MiB",
-        moved,
-    )
-
-
-def _route(source: int | None, target: int | None) -> str:
-    """Return ``3 > 2``, or only the end that is known."""
-    if not source:
-        return f"to {target or '-'}"
-    return f"{source} > {target}" if target else f"from {source}"
+def _row(one: VmView, name: Callable[[NodeId], str]) -> tuple[str, ...]:
+    node = " > ".join(name(node) for node in (one.node, one.moving_to) if node) or "-"
+    failed = f", failed on {' '.join(map(name, sorted(one.failed_on)))}" if one.failed_on else ""
+    moved = one.last_move.described(name) if one.last_move else "-"
+    return tuple(map(plain, (one.name, node, one.state + failed, one.wanted, one.memory, moved)))

@@ -54,7 +54,7 @@ def _serve(plan: Plan, client: socket.socket) -> None:
             each = plan.node(name)
             mode = fencing.mode(plan, each)
             if mode is Mode.HANG:
-                _say(f"{name}: {action} is not answered")
+                _say(f"{name}: {action} gets no response")
                 client.settimeout(None)
                 client.recv(1)  # until the agent is gone
                 return
@@ -65,7 +65,7 @@ def _serve(plan: Plan, client: socket.socket) -> None:
             _say(str(error))
             client.sendall(f"{FAILED} {error}\n".encode())
         except OSError as error:  # the agent did not wait
-            _say(f"an agent was not told: {error}")
+            _say(f"cannot reply to an agent: {error}")
 
 
 def answer(plan: Plan, each: NodePlan, action: str, mode: Mode) -> tuple[int, str]:
@@ -86,7 +86,7 @@ def answer(plan: Plan, each: NodePlan, action: str, mode: Mode) -> tuple[int, st
             node.switch_off(plan, each)
             return DONE, "done"
         case _:
-            return FAILED, f"{action!r} is not known here: off, status"
+            return FAILED, f"{action!r} is not supported: off, status"
 
 
 def watch(plan: Plan, each: NodePlan, timeout_s: float) -> None:
@@ -99,7 +99,7 @@ def watch(plan: Plan, each: NodePlan, timeout_s: float) -> None:
         if select.select([descriptor], [], [], left)[0]:
             stopped = os.read(descriptor, 4096).endswith(MAGIC)
             if stopped or fires_at is None:
-                _say(f"{each.name}: its watchdog {'stands still' if stopped else 'counts'}")
+                _say(f"{each.name}: its watchdog {'is stopped' if stopped else 'is running'}")
             fires_at = None if stopped else time.monotonic() + timeout_s
             boot = _boot(plan, each)
             continue

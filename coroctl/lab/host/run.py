@@ -30,7 +30,7 @@ def attempt(argv: Sequence[str], *, stdin: str = "", timeout_s: float = 30) -> s
     except FileNotFoundError:
         raise LabError(f"{argv[0]} is not installed") from None
     except subprocess.TimeoutExpired:
-        raise LabError(f"{' '.join(argv[:6])}: no end after {timeout_s:g} s") from None
+        raise LabError(f"{' '.join(argv[:6])}: timed out after {timeout_s:g} s") from None
 
 
 def detach(argv: Sequence[str], handle: int, log: IO[bytes]) -> None:
@@ -47,5 +47,5 @@ def until(condition: Callable[[], T | None], timeout_s: float, what: str, *, eve
         if answer is not None and answer is not False:
             return answer
         if time.monotonic() >= deadline:
-            raise LabError(f"waited {timeout_s:g} s in vain for {what}")
+            raise LabError(f"timed out after {timeout_s:g} s waiting for {what}")
         time.sleep(every_s)

@@ -125,7 +125,7 @@ _TPM = """
 def check_host(count: int, *, disks: bool = False) -> None:
     """Raise LabError unless a lab can have that many VMs, and the host has what the nodes need for them."""
     if not 1 <= count <= MOST:
-        raise LabError(f"a lab has 1 to {MOST} machines, not {count}")
+        raise LabError(f"a lab has 1 to {MOST} VMs, not {count}")
     missing = [program for program in (*PROGRAMS, *(DISK_PROGRAMS if disks else ())) if shutil.which(program) is None]
     if missing:
         raise LabError(f"{', '.join(missing)} not found: scripts/debian-packages machines")

@@ -127,18 +127,20 @@ def _mastership(status: Json) -> Mastership:
         },
         warnings=troubles_in(safety, "warning"),
         alarms=_alarms(status["alarms"]),
-        change=_change(status["change"]),
+        change=_change(status["change"], status["nodes"]),
     )
 
 
-def _change(change: Json | None) -> str:
+def _change(change: Json | None, nodes: Iterable[Json]) -> str:
     if change is None:
         return ""
-    words = [str(change[name]) for name in ("verb", "node", "value") if change[name]]
+    node = next((row["name"] for row in nodes if row["nodeid"] == change["node"]), "") or f"node {change['node']}"
+    what = f"{change['verb']} {node}" if change["node"] else str(change["verb"])
+    if change["verb"] == "priority":
+        what = f"set the priority of {node} to {change['value']}"
     # Without a node and a request, the lease holder made the change itself, because a file was edited by hand or a vote
     # must move.
-    what = " ".join(words) if change["node"] or change["request"] else "a new configuration"
-    return f"{what}, for {change['for_ms'] / 1000:.0f} s"
+    return f"{what if change['node'] or change['request'] else 'a new configuration'} ({change['for_ms'] // 1000} s)"
 
 
 class Listening:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Annotated, NamedTuple
 
+from coroctl.catalogue.reasons import STORED_NAMES
 from coroctl.control.client import Client, Json, ProtocolError
 from coroctl.model import NodeId
 from coroctl.typed_json import read
@@ -17,6 +19,11 @@ class Move(NamedTuple):
     why: str
     at: Annotated[float, "time_s"]
     """Seconds since 1970."""
+
+    def described(self, name: Callable[[NodeId], str]) -> str:
+        """Return the nodes, by their `name`, and the reason."""
+        ends = [f"{word} {name(node)}" for word, node in (("from", self.source), ("to", self.target)) if node]
+        return f"{' '.join(ends)}: {STORED_NAMES.get(self.why, self.why)}"
 
 
 class VmView(NamedTuple):
@@ -38,6 +45,21 @@ class VmView(NamedTuple):
     """Whether the VM is moving by live migration."""
     stayed: str | None
     """Why the VM's last live migration failed; None if it did not."""
+
+    @property
+    def state(self) -> str:
+        """The state in one word. If the VM's node has not reported it yet, that node is starting it."""
+        if self.wanted == "off" and self.seen in ("off", "unknown"):
+            return "off"
+        if self.node is None:
+            return "migrating" if self.seen == "left" else "waiting"
+        if self.live or self.seen_on != self.node:
+            return "migrating" if self.live else "starting"
+        return "stopped" if self.seen in ("off", "left") else self.seen
+
+    @property
+    def memory(self) -> str:
+        return f"{self.memory_mib} MiB" if self.memory_mib < 1024 else f"{self.memory_mib / 1024:.1f} GiB"
 
 
 class VmList(NamedTuple):

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def numbered(alarms: Iterable[Alarm]) -> tuple[Numbered, ...]:
-    """Return the alarms as a text with numbers from 1 on; under each stands what to do."""
+    """Return the alarms as a numbered list, each with its advice."""
     return tuple(
         Numbered(number, (Span(f"{_word(one)}  ", _tone(one)), Span(one.text)), (Note(f"next: {one.todo}", Tone.DIM),))
         for number, one in enumerate(alarms, 1)
@@ -29,7 +29,7 @@ def whole(alarms: Iterable[Alarm]) -> tuple[Note, ...]:
 
 
 def _word(alarm: Alarm) -> str:
-    return "ALARM" if alarm.severity is Severity.CRITICAL else "WARN"
+    return "CRITICAL" if alarm.severity is Severity.CRITICAL else "WARNING"
 
 
 def _tone(alarm: Alarm) -> Tone:

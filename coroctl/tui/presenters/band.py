@@ -29,12 +29,12 @@ _TONES: Final = {
 def headline(view: View | None, place: str = "", key: str = "") -> Headline:
     """Return the band. `place`: the screen, if it is not the overview. `key`: the key that opens the next step."""
     if view is None:
-        return Headline("CONNECTING", who="asking corosync ...", place=place)
+        return Headline("CONNECTING", who="waiting for corosync ...", place=place)
     snapshot, verdict = view.snapshot, view.verdict
     if not snapshot.nodes and snapshot.availability in (Availability.DOWN, Availability.UNUSABLE):
-        what = "run coroctl on a node of one; to look around: coroctl demo"
+        what = "run coroctl on a cluster node, or try: coroctl demo --simulated"
         return Headline(
-            "NO CLUSTER", who="This machine is in no cluster", next=what, clock=clock(view.now), place=place
+            "NO CLUSTER", who="This host is not part of a cluster", next=what, clock=clock(view.now), place=place
         )
     stale = view.age > FRESH_S
     step = verdict.next

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.changes import Verdict
-from coroctl.control.operations import command_line, to_type
+from coroctl.changes import ChangeKind, Verdict
+from coroctl.control.operations import command_line, role_name, to_type, topic
 from coroctl.model import NodeId
 from coroctl_widgets import ConfirmContent, Entry, Note, Remark, Tone
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
 
-    from coroctl.changes import ChangeKind, Check
+    from coroctl.changes import Check
     from coroctl.control.change import Report, Step
     from coroctl.control.operations import OperationRequest
     from coroctl.control.preflight import PreflightResult
@@ -20,17 +20,16 @@ if TYPE_CHECKING:
 _MARKS = {Verdict.PASS: ("ok", Tone.NORMAL), Verdict.WARN: ("WARN", Tone.WARN), Verdict.FAIL: ("FAIL", Tone.BAD)}
 _NONE: Final = NodeId(0)
 _NOBODY: Final[Mapping[NodeId, str]] = {}
-_ROLES: Final = {"master": "serves", "slave": "stands by", "suspended": "is suspended"}
-HOPELESS = "Not now, and not by force: a safety check fails"
+HOPELESS = "Refused: a safety check failed, and cannot be overridden"
 MOST_NAMES = 6
-"""The largest cluster of which the dialog shows who serves now and then."""
+"""The largest cluster for which the dialog lists the nodes before and after a switchover."""
 
 
 def value_dialog(action: ChangeKind, name: str, prio: int | None, wrong: str = "") -> ConfirmContent:
     """Ask for the number that an action needs. `wrong`: the error in the last input."""
     remarks = [Remark(f"{action.help[0].upper()}{action.help[1:]}. A node with priority 0 is never master.")]
     if prio is not None:
-        remarks.append(Remark(f"{name} has {prio} now."))
+        remarks.append(Remark(f"The priority of {name} is {prio}."))
     if wrong:
         remarks.append(Remark(wrong, tone=Tone.BAD))
     return ConfirmContent(title(action, name), tuple(remarks), "", Entry("New priority"), "Preview")
@@ -38,7 +37,7 @@ def value_dialog(action: ChangeKind, name: str, prio: int | None, wrong: str = "
 
 def waiting_dialog(action: ChangeKind, name: str) -> ConfirmContent:
     """Say that the daemon is running the preflight."""
-    return ConfirmContent(title(action, name), (Remark("corolistener is looking ..."),))
+    return ConfirmContent(title(action, name), (Remark("Running the checks ..."),))
 
 
 def preflight_dialog(
@@ -52,28 +51,28 @@ def preflight_dialog(
     heading, corner = title_of(operation, preflight.name), _command(operation, preflight)
     hopeless = any(one.safety for one in failing)
     would, effects = "would" if failing else "will", () if preflight.nothing else preflight.effects
-    told = {one.text for one in effects}
+    announced = {one.text for one in effects}
     bad = [one for verdict in (Verdict.FAIL, Verdict.WARN) for one in preflight.checks if one.verdict is verdict]
     warned = {one.reason for one in bad}
-    hand_over = tuple(_hand_over(preflight, names, would))
+    switchover = tuple(_switchover(operation, preflight, names, would))
     remarks = (
         *([Remark(HOPELESS, tone=Tone.BAD, strong=True)] if hopeless else []),
-        *(() if failing else hand_over),
+        *(() if failing else switchover),
         *([Remark("Checks", title=True)] if bad else []),
         *(_check(one, operation.force) for one in bad),
     )
     passed = tuple(
         _check(one, operation.force)
         for one in preflight.checks
-        if one.verdict is Verdict.PASS and one.reason not in told
+        if one.verdict is Verdict.PASS and one.reason not in announced
     )
     # People first want to know what their users notice, and last what changes in a file.
     happens = tuple(
-        Remark(one.text, one.what.replace("machine", "VM").replace("manager", "service"))
+        Remark(one.text, topic(one.what))
         for one in sorted(effects, key=lambda one: one.what == "configuration")
         if one.text not in warned
     )
-    rest = (Remark(f"What {would} happen", title=True), *(hand_over if failing else ()), *happens) if happens else ()
+    rest = (Remark(f"What {would} happen", title=True), *(switchover if failing else ()), *happens) if happens else ()
     sheet = ConfirmContent(heading, remarks, corner, more=passed, rest=rest, dismiss="Close", failed=bool(failing))
     if preflight.nothing or hopeless:
         return sheet
@@ -83,21 +82,25 @@ def preflight_dialog(
         return sheet._replace(entry=entry, accept="Override", dismiss="Cancel")
     what, typed = to_type(operation, preflight)
     typed = called if called and typed.startswith(f"{called}.") else typed
-    entry = Entry(f"To go on, type the {what}: {typed}", typed)
+    entry = Entry(f"To confirm, type the {what}: {typed}", typed)
     return sheet._replace(entry=entry, accept=heading, dismiss="Cancel")
 
 
-def _hand_over(preflight: PreflightResult, names: Mapping[NodeId, str], would: str) -> Iterator[Remark]:
-    """Yield who serves now and then. If there is nothing to do, say only that: no effect would happen."""
+def _switchover(
+    operation: OperationRequest, preflight: PreflightResult, names: Mapping[NodeId, str], would: str
+) -> Iterator[Remark]:
+    """Yield the master before and after the change, or that there is nothing to do."""
     if preflight.nothing:
         yield Remark(f"Nothing to do: {preflight.nothing}", strong=True)
         return
     loses, gains = names.get(preflight.loses or _NONE), names.get(preflight.gains or _NONE)
     if loses and gains:
-        yield Remark(f"{gains} {would} serve, and {loses} {would} stand by", strong=True)
+        is_suspended = operation.action is ChangeKind.SUSPEND and operation.node == preflight.loses
+        fate = "be suspended" if is_suspended else "become a standby"
+        yield Remark(f"{gains} {would} become master, and {loses} {would} {fate}", strong=True)
         if len(names) <= MOST_NAMES:
-            yield Remark(_line_up(names.values(), loses), "now")
-            yield Remark(_line_up(names.values(), gains), "then")
+            yield Remark(_line_up(names.values(), loses), "before")
+            yield Remark(_line_up(names.values(), gains), "after")
 
 
 def _line_up(names: Iterable[str], master: str) -> str:
@@ -106,7 +109,7 @@ def _line_up(names: Iterable[str], master: str) -> str:
 
 def running_dialog(operation: OperationRequest, name: str, steps: Iterable[Step]) -> ConfirmContent:
     """Show the steps so far, while the daemon carries out the change. The user may close the dialog."""
-    remarks = (Remark("Under way. Closing this does not stop it.", strong=True), *_steps(steps))
+    remarks = (Remark("In progress. Closing this dialog does not stop it.", strong=True), *_steps(steps))
     return ConfirmContent(title_of(operation, name), remarks, dismiss="Close", at_end=True)
 
 
@@ -116,16 +119,16 @@ def report_dialog(
     """Show the result, the steps, and each node's configuration and role after them."""
     rows = []
     for node in report.nodes:
-        old = ", the old one" if not node.current else ""
-        file = f"with configuration {node.loaded.partition(':')[0]}{old}"
-        rows.append(Remark(f"{_ROLES.get(node.role, node.role)}, {file}" if node.loaded else "is not heard", node.name))
+        old = " (outdated)" if not node.current else ""
+        file = f"configuration {node.loaded.partition(':')[0]}{old}"
+        rows.append(Remark(f"{role_name(node.role)}, {file}" if node.loaded else "unreachable", node.name))
     # An action on a VM changes no configuration file, so it has no such list.
-    heading = [Remark("The nodes now", title=True)] if report.nodes else []
+    heading = [Remark("Nodes", title=True)] if report.nodes else []
     word, _, text = report.sentence.partition(" ")
     tone = _tone(report)
     end = Remark(text, word.rstrip(",:"), tone, strong=True)
     remarks = (end, *_steps(steps), *heading, *rows)
-    corner = f"ended after {report.took_s:.1f} s"
+    corner = f"took {report.took_s:.1f} s"
     return ConfirmContent(
         title_of(operation, preflight.name), remarks, corner, dismiss="Close", failed=tone is Tone.BAD
     )
@@ -151,7 +154,7 @@ def _steps(steps: Iterable[Step]) -> Iterator[Remark]:
     """Yield the steps with their times, each from the end of the one before to its own, on one scale."""
     steps = tuple(steps)
     if steps:
-        yield Remark("What was done", title=True)
+        yield Remark("Steps", title=True)
     whole, before = max((one.at_s for one in steps), default=0) or 1, 0.0
     for one in steps:
         yield Remark(one.text, f"{one.at_s:.2f} s", took=(before / whole, one.at_s / whole))

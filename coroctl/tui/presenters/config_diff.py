@@ -62,7 +62,7 @@ def _numbered(lines: tuple[str, ...]) -> Iterator[Numbered]:
         hunk = _HUNK.match(line)
         if hunk is not None:
             old, new = int(hunk[1]), int(hunk[2])
-            yield Numbered(0, notes=(Note(f"from line {old} on", Tone.DIM),))
+            yield Numbered(0, notes=(Note(f"from line {old}", Tone.DIM),))
         elif line.startswith("-"):
             yield Numbered(old, (Span(line, Tone.BAD),))
             old += 1

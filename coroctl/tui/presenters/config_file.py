@@ -48,7 +48,7 @@ def _row(node: Node, snapshot: Snapshot, most: int | None) -> Row:
 def _verdict(node: Node, file: Configuration | None, most: int | None) -> Cell:
     version = node.config_version
     if version is None:
-        return Cell("not known here" if node.status is NodeStatus.JOINED else "not heard", Tone.DIM)
+        return Cell("unknown" if node.status is NodeStatus.JOINED else "offline", Tone.DIM)
     beside, tone = _beside(node, version, file)
     stale = node.current is False or (node.current is None and version != most)
     if stale and node.status is NodeStatus.JOINED:
@@ -59,14 +59,14 @@ def _verdict(node: Node, file: Configuration | None, most: int | None) -> Cell:
 def _beside(node: Node, version: int, file: Configuration | None) -> tuple[str, Tone]:
     """Compare the node's loaded configuration with the file: by content if its hash is known, else by version."""
     if file is None or file.version is None:
-        return "this node's file is not known", Tone.DIM
+        return "this node's file is unreadable", Tone.DIM
     if version != file.version:
         return f"{'older' if version < file.version else 'newer'} than this file", Tone.WARN
     if not node.config_sha256:
-        return "the same version; contents are not compared", Tone.NORMAL
+        return "same version; content not compared", Tone.NORMAL
     if node.config_sha256 != file.sha256:
-        return "DIFFERS: another file of the same version", Tone.WARN
-    return "the same file", Tone.GOOD
+        return "DIFFERS: same version, other content", Tone.WARN
+    return "identical", Tone.GOOD
 
 
 def summary(snapshot: Snapshot, reading: Reading | None) -> tuple[Note, ...]:
@@ -80,7 +80,7 @@ def summary(snapshot: Snapshot, reading: Reading | None) -> tuple[Note, ...]:
     if known.version is not None and known.loaded_version not in (None, known.version):
         found.append(Note(f"NOT LOADED: corosync here has version {known.loaded_version}", Tone.WARN))
     if not any(node.config_sha256 for node in snapshot.nodes):
-        found.append(Note("only versions are compared: contents are told by corolistener", Tone.DIM))
+        found.append(Note("only versions are compared: comparing content needs corolistener", Tone.DIM))
     return tuple(found)
 
 

@@ -23,10 +23,10 @@ if TYPE_CHECKING:
 
 DAY_S = 86_400.0
 MOST_NODES = 8
-"""Nodes that get a time line each. In larger clusters only those get one of which it tells something."""
+"""Nodes that get a time line each. In larger clusters only nodes with problems get one."""
 LEAST_TOP_US = 5000
 """A full bar stands for this latency at least, so that an ordinary one looks flat."""
-WARNING, ALARM = Cell("WARN", Tone.WARN, badge=True), Cell("ALARM", Tone.BAD, badge=True)
+WARNING, ALARM = Cell("WARNING", Tone.WARN, badge=True), Cell("CRITICAL", Tone.BAD, badge=True)
 _BADGES = {Severity.WARNING: WARNING, Severity.CRITICAL: ALARM}
 _MARKS = {
     State.SERVES: Mark.HELD,
@@ -36,8 +36,8 @@ _MARKS = {
     State.LOST: Mark.LOST,
     State.TROUBLE: Mark.TROUBLE,
 }
-COLUMNS = (Column("time", "Time", 12), Column("level", "", 7), Column("what", "Event", 20, grow=1))
-BRIEF = (Column("time", "", 9), Column("level", "", 7), Column("what", "", 20, grow=1))
+COLUMNS = (Column("time", "Time", 12), Column("level", "", 10), Column("what", "Event", 20, grow=1))
+BRIEF = (Column("time", "", 9), Column("level", "", 10), Column("what", "", 20, grow=1))
 """The columns of the overview's lists."""
 
 
@@ -50,7 +50,7 @@ def timeline(history: History, now: float) -> Timeline:
 def _lanes(story: Story) -> Sequence[Lane]:
     names = story.past.names
     served = (Period(one.begin, one.end, _MARKS[one.state], _served_by(story, one.node)) for one in story.address)
-    lanes = [Lane("address", tuple(served))] if story.address else []
+    lanes = [Lane("virtual IP", tuple(served))] if story.address else []
     for node, name in names.items():
         periods = [one for one in story.nodes if one.node == node]
         if len(names) <= MOST_NODES or any(one.state is not State.JOINED for one in periods):
@@ -90,7 +90,7 @@ def details(one: Happening) -> tuple[Note, ...]:
         Note(""),
     )
     if not one.records:
-        return (*head, Note("This console has seen it; no node has recorded more about it."))
+        return (*head, Note("Observed by this console; no node has recorded details."))
     return (*head, *map(_record, sorted(one.records, key=lambda record: record.at)))
 
 
@@ -103,6 +103,6 @@ def _record(record: Record) -> Note:
 def missing(history: History) -> tuple[Note, ...]:
     """Return whose records are missing, and why."""
     if history.story is None:
-        why = history.why or "the nodes are being asked for their records"
-        return (Note(f"only what this console has seen itself: {why}", Tone.WARN),)
+        why = history.why or "fetching the nodes' event logs"
+        return (Note(f"only events since this console started: {why}", Tone.WARN),)
     return tuple(Note(one, Tone.WARN) for one in history.story.past.silent)

@@ -1,4 +1,4 @@
-"""Turn a snapshot into the matrix of which node hears which, and into the table of links. Pure."""
+"""Turn a snapshot into the connectivity matrix and the table of links. Pure."""
 
 from __future__ import annotations
 
@@ -40,12 +40,12 @@ COLUMNS = (
     Column("course", f"Last {COURSE} s", COURSE, drop=3),
     Column("mtu", "MTU", 5, Align.RIGHT, drop=2),
     Column("failed", "Failed", 6, Align.RIGHT, drop=1),
-    Column("path", "From and to", 26, grow=3, drop=4),
+    Column("path", "Addresses", 26, grow=3, drop=4),
 )
 
 
 class Matrix(NamedTuple):
-    """A table of which node hears which."""
+    """The connectivity matrix."""
 
     columns: tuple[Column, ...]
     rows: list[Row]
@@ -69,7 +69,7 @@ def matrix(snapshot: Snapshot, width: int) -> Matrix:
     }
     names = {node.nodeid: label(node) + ("*" if node.nodeid == snapshot.local else "") for node in snapshot.nodes}
     longest = max([LEAST, *map(len, names.values())])
-    head = Column("node", "hears", min(longest, MOST_NAME), Align.NAME)
+    head = Column("node", "Node", min(longest, MOST_NAME), Align.NAME)
     fitting = max((width - head.width - GAP) // (LEAST + GAP), 1)
     nodes, hidden = snapshot.nodes, ""
     if len(nodes) > fitting:
@@ -118,7 +118,7 @@ def _missed(sender: Node) -> Tone:
 def _partition(receiver: Node, partition: Parted) -> Cell:
     """Return the cell of a broken connection. The direction that works is marked, too: people look there first."""
     if partition.partition is Partition.BOTH:
-        return Cell("CUT", Tone.BAD)
+        return Cell("SPLIT", Tone.BAD)
     if partition.deaf == receiver.nodeid:
         return Cell("no", Tone.BAD)
     return Cell("ok!", Tone.WARN) if partition.partition is Partition.ONE_WAY else Cell("?", Tone.WARN)
@@ -161,9 +161,9 @@ def findings(snapshot: Snapshot, alarms: Iterable[Alarm]) -> tuple[Note, ...]:
     joined = [node for node in snapshot.nodes if node.status is NodeStatus.JOINED]
     silent = [label(node) for node in joined if node.nodeid not in heard_by]
     if silent and len(silent) >= len(joined):
-        found.append(Note("only this node's own view is known: what others hear, a corolistener would tell", Tone.WARN))
+        found.append(Note("only this node's links are known: the full matrix needs corolistener", Tone.WARN))
     elif silent:
-        found.append(Note(f"what {', '.join(silent)} hear{'s' * (len(silent) == 1)} is not known here", Tone.WARN))
+        found.append(Note(f"no report from {', '.join(silent)}", Tone.WARN))
     if snapshot.token:
         found.append(Note(f"token: {snapshot.token}", Tone.DIM))
     return tuple(found)
@@ -171,9 +171,9 @@ def findings(snapshot: Snapshot, alarms: Iterable[Alarm]) -> tuple[Note, ...]:
 
 def legend(snapshot: Snapshot) -> tuple[Note, ...]:
     """Return the explanation of the matrix."""
-    lines = ["row hears column; numbers: this node's latency in ms, █ is slow"]
+    lines = ["rows receive from columns; numbers: this node's latency in ms, █ is slow"]
     if reachability(snapshot):
-        lines.append("ok: heartbeats arrive  no: they do not  CUT: neither way  !: not all is well")
+        lines.append("ok: heartbeats arrive  no: they do not  SPLIT: neither way  !: degraded")
     return tuple(Note(line, Tone.DIM) for line in lines)
 
 
@@ -190,8 +190,8 @@ def count(nodes: tuple[Node, ...]) -> tuple[Note, ...]:
     states = [link.connected for node in nodes for link in node.links]
     down = states.count(False)
     if not down:
-        return (Note("it is up" if len(states) == 1 else f"all {len(states)} are up", Tone.DIM),) if states else ()
-    return (Note(f"{down} of {len(states)} {'is' if down == 1 else 'are'} down", Tone.WARN),)
+        return (Note(f"{'all ' * (len(states) > 1)}{len(states)} up", Tone.DIM),) if states else ()
+    return (Note(f"{down} of {len(states)} down", Tone.WARN),)
 
 
 def _row(node: Node, link: Link, samples: LinkSamples) -> Row:
@@ -221,4 +221,4 @@ def course(latencies: tuple[int | None, ...], width: int) -> str:
 def no_links(snapshot: Snapshot) -> str:
     """Return the reason why the table is empty."""
     gaps = [gap.reason for gap in snapshot.gaps if gap.what == "links"]
-    return gaps[0] if gaps else snapshot.reason or "this node has no links to others"
+    return gaps[0] if gaps else snapshot.reason or "this node has no links"

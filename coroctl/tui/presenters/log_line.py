@@ -16,8 +16,11 @@ if TYPE_CHECKING:
 LEAST_NAME, MOST_NAME = 5, 16
 """Cells for the names of nodes."""
 TIME: Final = len("12-31 23:59:59")
-REWORDED: Final = r"\.\d{3}[+-]\d\d:\d\d [a-z]+ \S+ \d+ [a-z]"
-"""Finds corolistener's own lines: only their sentences have words that the file lacks."""
+REWORDED: Final = (
+    r"\.\d{3}[+-]\d\d:\d\d [a-z]+ \S+ \d+ [a-z]",
+    r"\d{4}-[\dT:.+-]+| \d+ (?=[a-z-]+(?: [\w-]+=|$))|(?:_ms|request|ring|tenure|configuration)=[\d./]+",
+)
+"""Finds corolistener's own lines, whose sentences have words that the file lacks, and their times and counters."""
 
 
 class Brief:

@@ -8,15 +8,17 @@ from typing import TYPE_CHECKING
 
 from coroctl.alarms.alarm import serves
 from coroctl.alarms.cluster import described
-from coroctl.model import NodeStatus, ReplicaHealth, Role, label
-from coroctl.tui.presenters.overview import replica_lag
+from coroctl.control.operations import role_name
+from coroctl.model import ReplicaHealth, Role, label
+from coroctl.standing import Standing, shown_role, standing
+from coroctl.tui.presenters.overview import node_state, replica_lag
 from coroctl.tui.presenters.times import clock, lasting
 from coroctl_widgets import Note, Tone, spark
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from coroctl.model import Node, Snapshot
+    from coroctl.model import Node, NodeId, Snapshot
     from coroctl.sources.host.types import Host, Service, Traffic
 
 GIB = 1 << 30
@@ -24,39 +26,50 @@ FULL = 0.9
 """The share of a disk, or of the memory, from which on its use is a warning."""
 LABEL = 10
 SILENT_MS = 2000
+"""Milliseconds without a heartbeat after which a node counts as unreachable."""
 COURSE = 28
-"""Samples in a line: so many fit beside the other texts on 60 columns."""
-"""Milliseconds without a heartbeat after which a node counts as not heard."""
+"""Samples in a graph: so many fit beside the other texts on 60 columns."""
+_PROBLEMS = {
+    Standing.OFFLINE: "{} is offline",
+    Standing.NON_MEMBER: "{} is reachable, but not in this node's corosync membership",
+    Standing.UNREACHABLE: "{} is unreachable: all links are down",
+    Standing.NO_HEARTBEAT: "{} is a corosync member, but no heartbeats arrive from its corolistener",
+    Standing.NO_QUORUM: "{} has no quorum; it recovers automatically when quorum returns",
+    Standing.UNKNOWN: "the state of {} is unknown",
+    Standing.SUSPENDED: "{} is suspended: it cannot become master, and its VMs are paused",
+}
 
 
 def line(name: str, text: str, tone: Tone = Tone.NORMAL) -> Note:
-    """Return a text with a name before it, as wide as that of all others."""
+    """Return a text with a label of fixed width."""
     return Note(text, tone, f"{name:<{LABEL}}")
 
 
-def standing(snapshot: Snapshot, node: Node) -> Note:
+def headline(snapshot: Snapshot, node: Node) -> Note:
     """Return what the node does for the cluster, in one sentence."""
     name = label(node)
     if node.fenced_at is not None:
         return Note(f"{name} was fenced at {clock(node.fenced_at)}", Tone.BAD)
-    if node.status is not NodeStatus.JOINED:
-        return Note(f"{name} is {'lost' if node.status is NodeStatus.LEFT else node.status.value}", Tone.BAD)
+    if (state := standing(snapshot, node)) in _PROBLEMS:
+        return Note(_PROBLEMS[state].format(name), Tone.WARN if state is Standing.SUSPENDED else Tone.BAD)
     if node.role is Role.MASTER:
         return Note(serves(name, snapshot.mastership), Tone.HOLD)
-    if node.role is Role.SUSPENDED:
-        return Note(f"{name} is suspended: it takes over nothing, and its VMs pause", Tone.WARN)
     if node.eligible:
         if node.replica is not None and node.replica.lag_bytes != 0:
-            return Note(f"{name} stands by, but its replica is not known to be current", Tone.WARN)
-        # With no reserve, whoever is left after a failure has no majority.
-        how = "can be promoted" if snapshot.can_lose == 0 else "could take over at once"
-        return Note(f"{name} stands by, and {how}", Tone.STRONG)
-    return Note(f"{name} is a member{f', and cannot take over: {node.reason}' if node.reason else ''}", Tone.STRONG)
+            return Note(f"{name} is a standby, but its replica is not known to be current", Tone.WARN)
+        # If no node can fail safely, a failure leaves no majority, and so there is no failover.
+        how = "can be promoted" if snapshot.can_lose == 0 else "is ready to take over"
+        return Note(f"{name} is a standby and {how}", Tone.STRONG)
+    return Note(f"{name} is online{f', but cannot take over: {node.reason}' if node.reason else ''}", Tone.STRONG)
 
 
 def facts(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:
     """Return a line for each fact about the node."""
-    found = [_status(node), line("address", " ".join(node.addresses or (node.address,)) or "not told"), _votes(node)]
+    found = [
+        _status(snapshot, node),
+        line("address", " ".join(node.addresses or (node.address,)) or "unknown"),
+        _votes(node),
+    ]
     found += _configuration(snapshot, node)
     if node.nodeid == snapshot.local:
         found += _of_this_corosync(snapshot)
@@ -87,33 +100,31 @@ def _failures(snapshot: Snapshot, node: Node) -> Iterator[Note]:
         if failure.node == node.nodeid:
             when = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(failure.at))
             count = "1 VM" if failure.machines == 1 else f"{failure.machines} VMs"
-            yield line("failed", f"{when}: {failure.why}; {count} started elsewhere", Tone.WARN)
+            yield line("failed", f"{when}: {failure.why}; {count} restarted on other nodes", Tone.WARN)
 
 
-def _status(node: Node) -> Note:
-    role = f", {'standby' if node.role is Role.SLAVE else node.role.value}" if node.role else ""
-    why = f": {node.reason}" if node.reason else ""
-    tones = {NodeStatus.JOINED: Tone.NORMAL, NodeStatus.LEFT: Tone.BAD}
-    tone = Tone.WARN if node.role is Role.SUSPENDED else tones.get(node.status, Tone.WARN)
-    return line("state", f"{node.status.value}{role}{why}", tone)
+def _status(snapshot: Snapshot, node: Node) -> Note:
+    state, role = node_state(snapshot, node), shown_role(snapshot, node)
+    text = ", ".join(filter(None, (state.text, role and role_name(role.value))))
+    return line("state", f"{text}: {node.reason}" if node.reason and node.reason not in text else text, state.tone)
 
 
 def _votes(node: Node) -> Note:
-    votes = "not told" if node.votes is None else str(node.votes)
+    votes = "unknown" if node.votes is None else str(node.votes)
     if node.prio is None and node.eligible is None:  # no corolistener elects anybody
-        return line("votes", f"{votes}, nodeid {node.nodeid}")
+        return line("votes", f"{votes}, node ID {node.nodeid}")
     priority = "none" if node.prio is None else str(node.prio)
     may = {None: "", True: "can take over: ", False: "cannot take over: "}[node.eligible]
-    return line("election", f"{may}priority {priority}, votes {votes}, nodeid {node.nodeid}")
+    return line("election", f"{may}priority {priority}, votes {votes}, node ID {node.nodeid}")
 
 
 def _configuration(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:
-    version = "not told" if node.config_version is None else f"version {node.config_version} is loaded"
+    version = "unknown" if node.config_version is None else f"version {node.config_version} is loaded"
     tone = Tone.NORMAL
     if node.current is False:
-        version, tone = f"{version}: NOT the cluster's", Tone.WARN
+        version, tone = f"{version}: NOT the current one", Tone.WARN
     elif node.current:
-        version = f"{version}, the cluster's"
+        version = f"{version}, the current one"
     loaded = line("config", version, tone)
     conf = snapshot.configuration
     if conf is None or node.nodeid != snapshot.local:
@@ -127,18 +138,18 @@ def _configuration(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:
 
 def _daemon(snapshot: Snapshot, node: Node) -> Note:
     if node.nodeid == snapshot.local:
-        return line("daemon", f"answers here; {_hears(snapshot, node)}")
+        return line("daemon", f"running; {_hears(snapshot, node)}")
     if node.heard_ms is None:
-        return line("daemon", "its corolistener was never heard here", Tone.WARN)
+        return line("daemon", "no heartbeat from its corolistener yet", Tone.WARN)
     clock = "" if node.skew_ms is None else f"; clock {node.skew_ms:+} ms"
-    return line("daemon", f"heard {_ago(node.heard_ms)}; {_hears(snapshot, node)}{clock}")
+    return line("daemon", f"last heartbeat {_ago(node.heard_ms)}; {_hears(snapshot, node)}{clock}")
 
 
 def _hears(snapshot: Snapshot, node: Node) -> str:
     if node.hears is None:
-        return "whom it hears is not told"
+        return "its peers are unknown"
     names = (label(other) for one in node.hears if (other := snapshot.node(one.node)) and one.ms < SILENT_MS)
-    return f"hears {', '.join(names) or 'nobody'}"
+    return f"receives heartbeats from {', '.join(names) or 'no node'}"
 
 
 def _ago(age_ms: int) -> str:
@@ -149,7 +160,7 @@ def _ago(age_ms: int) -> str:
 def services(host: Host) -> tuple[Note, ...]:
     """Return one line for all active services, and one for each other service."""
     if host.trouble:
-        return (line("services", f"not told: {host.trouble}", Tone.DIM),)
+        return (line("services", f"unknown: {host.trouble}", Tone.DIM),)
     running = [one.unit.removesuffix(".service") for one in host.services if one.state == "active"]
     found = [line("services", f"active: {', '.join(running) or 'none'}")]
     found += [_service(one) for one in host.services if one.state != "active"]
@@ -164,7 +175,7 @@ def _service(service: Service) -> Note:
 
 
 def courses(past: Sequence[Host]) -> tuple[Note, ...]:
-    """Return the courses of processor, load and memory. `past`: at least one state of the host, the newest last."""
+    """Return graphs of CPU, load and memory. `past`: at least one state of the host, the newest last."""
     now = past[-1]
     used = now.memory_used / now.memory_total
     loads = [one.load for one in past]
@@ -187,7 +198,7 @@ def _full(share: float) -> Tone:
 
 def host(host: Host) -> tuple[Note, ...]:
     """Return lines about the host's uptime, swap, disks and network."""
-    found = [line("up", lasting(host.uptime))] if host.uptime else []
+    found = [line("uptime", lasting(host.uptime))] if host.uptime else []
     found += [line("swap", f"{host.swap_used / GIB:.1f} GiB in use", Tone.WARN)] if host.swap_used > GIB // 10 else []
     for disk in host.disks:
         share = disk.used / disk.total if disk.total else 0.0
@@ -208,19 +219,15 @@ def _rate(rate: float | None) -> str:
     return f"{rate / 1e6:.1f} MB/s" if rate >= 1e6 else f"{rate / 1e3:.0f} kB/s"
 
 
-def no_look(node: Node | None, error: str) -> tuple[Note, ...]:
-    """Say why the host's state is unknown at the moment."""
-    return (line("host", f"not known now: {silence(node)}{error}", Tone.WARN),)
-
-
-def silence(node: Node | None) -> str:
-    """Return how long ago the node's corolistener was heard, to begin a message with; empty if it is heard now."""
-    if node is None or (node.heard_ms is not None and node.heard_ms < SILENT_MS):
-        return ""
-    return f"last heard {_ago(node.heard_ms)}; " if node.heard_ms is not None else "never heard here; "
+def unavailable(snapshot: Snapshot, node: NodeId, error: object) -> str:
+    """Return why a node did not send something: the error and, if the node is unreachable, since when."""
+    found = snapshot.node(node)
+    if found is None or node == snapshot.local or found.heard_ms is None or found.heard_ms < SILENT_MS:
+        return str(error)
+    return f"last heartbeat {_ago(found.heard_ms)}; {error}"
 
 
 def elsewhere(node: Node) -> tuple[Note, ...]:
-    """Say that the other node's host is unknown, because no corolistener reports it."""
+    """Return the note for a node whose host cannot be measured from here."""
     text = f"Services and load of {label(node)} are not available from here"
     return (line("host", text, Tone.DIM),)

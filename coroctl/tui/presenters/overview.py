@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from enum import Enum
 from typing import TYPE_CHECKING, Final
 
 from coroctl.alarms import Severity
 from coroctl.alarms.cluster import current_version
 from coroctl.catalogue.replicas import lag
 from coroctl.model import Availability, NodeStatus, ReplicaHealth, Role, label
+from coroctl.standing import Standing, shown_role, shown_state, standing
 from coroctl.tui.presenters import history, links
 from coroctl.tui.presenters.times import lasting, moment
 from coroctl_widgets import Align, Cell, Column, Dot, Note, Row, Tone
@@ -27,23 +27,28 @@ GAUGE: Final = 8
 BUSY: Final = 1.8
 """Load per processor from which on a node is marked."""
 MANY: Final = 16
-"""From more nodes on there is a map of them, and the sick ones come first in the table."""
+"""With more nodes there is a map of them, and the table lists those with problems first."""
 
-_STATUS: Final = {
-    NodeStatus.JOINED: Cell("● joined"),
-    NodeStatus.LEFT: Cell("○ lost", Tone.BAD),
-    NodeStatus.ABSENT: Cell("- absent", Tone.WARN),
-    NodeStatus.UNKNOWN: Cell("? unknown", Tone.DIM),
+_SIGNS: Final = {
+    Standing.FENCED: ("○", Tone.BAD),
+    Standing.OFFLINE: ("○", Tone.BAD),
+    Standing.NON_MEMBER: ("○", Tone.BAD),
+    Standing.UNREACHABLE: ("?", Tone.BAD),
+    Standing.NO_HEARTBEAT: ("?", Tone.WARN),
+    Standing.NO_QUORUM: ("‖", Tone.BAD),
+    Standing.UNKNOWN: ("?", Tone.DIM),
+    Standing.SUSPENDED: ("‖", Tone.WARN),
+    Standing.ONLINE: ("●", Tone.NORMAL),
 }
 _ROLE: Final = {
     None: Cell("-", Tone.DIM),
     Role.MASTER: Cell("★ MASTER", Tone.HOLD),
-    Role.SLAVE: Cell("standby"),
-    Role.SUSPENDED: Cell("-", Tone.DIM),
+    Role.SLAVE: Cell("slave"),
+    Role.SUSPENDED: Cell("‖ suspended", Tone.WARN),
 }
 _WORKS: Final = ("online", "active", "idle")
-"""What cluster managers say of a node on which nothing is wrong."""
-_HERE: Final = Cell("here", Tone.DIM)
+"""The states that cluster managers report for a healthy node."""
+_HERE: Final = Cell("local", Tone.DIM)
 """In place of the latency: the node that the console runs on."""
 _NO_VMS: Final[Mapping[NodeId, int]] = {}
 
@@ -54,11 +59,12 @@ def columns(snapshot: Snapshot | None) -> tuple[Column, ...]:
     names = min(max([10, *(len(label(node)) for node in nodes)]), 40)
     addresses = min(max([10, *(len(node.address) for node in nodes)]), 39)
     manager = _manager(snapshot)
-    role = 8 if snapshot is None or snapshot.is_for_corolistener else 0
+    roles = [len(_ROLE[shown_role(snapshot, node)].text) for node in nodes if snapshot]
+    role = max([8, *roles]) if snapshot is None or snapshot.is_for_corolistener else 0
     return (
         Column("name", "Name", min(names, 24), Align.NAME, grow=1, most=names),
         Column("role", manager.name, 11) if manager else Column("role", "Role", role),
-        Column("status", "State", 11),
+        Column("status", "State", max([11, *(len(node_state(snapshot, node).text) for node in nodes if snapshot)])),
         Column("lag", "Lag", 8 if any(node.replica for node in nodes) else 0, Align.RIGHT, drop=1),
         Column("vms", "VMs", 4, Align.RIGHT, drop=5),
         Column("prio", "Prio", 4, Align.RIGHT, drop=2),
@@ -68,12 +74,12 @@ def columns(snapshot: Snapshot | None) -> tuple[Column, ...]:
         Column("load", "Load", GAUGE + len(" 100%"), drop=6),
         Column("address", "Address", addresses, drop=9),
         Column("config", "Config", 8, Align.RIGHT, drop=8),
-        Column("why", "Why", 18, grow=4, drop=1),
+        Column("why", "Details", 18, grow=4, drop=1),
     )
 
 
 def _manager(snapshot: Snapshot | None) -> Manager | None:
-    """Return the cluster manager whose word about each node is shown, since no corolistener tells a role."""
+    """Return the cluster manager whose node states are shown because no corolistener reports roles."""
     return snapshot.manager if snapshot and snapshot.mastership is None else None
 
 
@@ -83,36 +89,24 @@ def rows(view: View, vms: Mapping[NodeId, int] = _NO_VMS) -> list[Row]:
     current = current_version(snapshot)
     nodes = snapshot.nodes
     if len(nodes) > MANY:
-        nodes = tuple(sorted(nodes, key=lambda node: list(Standing).index(_standing(snapshot, node))))
+        nodes = tuple(sorted(nodes, key=lambda node: _urgency(snapshot, node)))
     return [Row(str(node.nodeid), _cells(node, view, current, vms)) for node in nodes]
 
 
-class Standing(Enum):
-    """How a node stands, those that need attention first; the value is its sign on the map of many nodes."""
-
-    LOST = ("○", Tone.BAD)
-    SILENT = ("?", Tone.WARN)
-    """It is a member, but its corolistener is not heard."""
-    SUSPENDED = ("‖", Tone.WARN)
-    MASTER = ("★", Tone.HOLD)
-    WELL = ("●", Tone.GOOD)
+def _urgency(snapshot: Snapshot, node: Node) -> tuple[int, bool]:
+    return list(Standing).index(standing(snapshot, node)), node.role is not Role.MASTER
 
 
-def _standing(snapshot: Snapshot, node: Node) -> Standing:
-    if node.status is not NodeStatus.JOINED:
-        return Standing.LOST
-    if node.role is None:
-        return Standing.WELL if snapshot.mastership is None else Standing.SILENT
-    return {Role.SUSPENDED: Standing.SUSPENDED, Role.MASTER: Standing.MASTER}.get(node.role, Standing.WELL)
+def _is_notable(snapshot: Snapshot, node: Node) -> bool:
+    return standing(snapshot, node) is not Standing.ONLINE or node.role is Role.MASTER
 
 
 def _cells(node: Node, view: View, current: int | None, vms: Mapping[NodeId, int]) -> tuple[Cell, ...]:
     snapshot = view.snapshot
-    suspended = node.role is Role.SUSPENDED
     return (
         Cell(label(node), Tone.STRONG if node.role is Role.MASTER else Tone.NORMAL),
-        _role(node, _manager(snapshot)),
-        Cell("‖ suspended", Tone.WARN) if suspended and node.status is NodeStatus.JOINED else node_state(node),
+        _role(snapshot, node),
+        node_state(snapshot, node),
         replica_lag(node),
         Cell(str(vms.get(node.nodeid, 0)) if vms and node.status is NodeStatus.JOINED else "-"),
         Cell("-", Tone.DIM) if node.prio is None else Cell(str(node.prio)),
@@ -121,17 +115,20 @@ def _cells(node: Node, view: View, current: int | None, vms: Mapping[NodeId, int
         _load(node),
         Cell(node.address or "-", Tone.DIM),
         _config(node, snapshot, current),
-        Cell(_why(node, view), Tone.DIM),
+        Cell(_details(node, view), Tone.DIM),
     )
 
 
-def node_state(node: Node) -> Cell:
-    return _STATUS[node.status] if node.fenced_at is None else Cell("○ fenced", Tone.BAD)
+def node_state(snapshot: Snapshot, node: Node) -> Cell:
+    state = shown_state(snapshot, node)
+    sign, tone = _SIGNS[state]
+    return Cell(f"{sign} {state.value}", tone)
 
 
-def _role(node: Node, manager: Manager | None) -> Cell:
+def _role(snapshot: Snapshot, node: Node) -> Cell:
+    manager = _manager(snapshot)
     state = manager.state_of(node.nodeid) if manager else ""
-    return Cell(state, Tone.NORMAL if state in _WORKS else Tone.WARN) if state else _ROLE[node.role]
+    return Cell(state, Tone.NORMAL if state in _WORKS else Tone.WARN) if state else _ROLE[shown_role(snapshot, node)]
 
 
 def replica_lag(node: Node) -> Cell:
@@ -153,7 +150,7 @@ def _links(node: Node) -> Cell:
 
 
 def _latency(node: Node, samples: LinkSamples) -> tuple[Cell, Cell]:
-    """Return the latency of the fastest link that works, and its course; of a lost node that of its first link."""
+    """Return the latency of the fastest link that works, and its graph; for an offline node, of its first link."""
     known = [(link.latency_us, link.number) for link in node.links if link.connected and link.latency_us is not None]
     number = min(known)[1] if known else min((link.number for link in node.links), default=0)
     course = Cell(links.course(samples.latencies((node.nodeid, number)), COURSE), Tone.DIM)
@@ -173,19 +170,23 @@ def _load(node: Node) -> Cell:
     return Cell(text, Tone.WARN if share >= BUSY else Tone.NORMAL, rank=share)
 
 
-def _why(node: Node, view: View) -> str:
-    """Return why the node has its role, in a few words."""
-    told = view.snapshot.mastership
+def _details(node: Node, view: View) -> str:
+    """Return a few words about the node's state or role."""
+    snapshot, state = view.snapshot, standing(view.snapshot, node)
     if node.fenced_at is not None:
-        return f"since {moment(node.fenced_at, view.now)}"
-    if node.status is not NodeStatus.JOINED and node.heard_ms is not None:
-        return f"for {lasting(node.heard_ms / 1000)}"
-    if node.role is Role.MASTER and told is not None and told.since is not None:
-        return f"since {moment(told.since, view.now)}"
-    if node.eligible and view.snapshot.master not in (None, node.nodeid):
+        return f"fenced at {moment(node.fenced_at, view.now)}"
+    if state is Standing.NON_MEMBER:
+        return "reachable, but not in this node's corosync membership"
+    if node.role is None and node.heard_ms is not None and node.heard_ms >= 1000:
+        return f"last seen {lasting(node.heard_ms / 1000)} ago"
+    if node.role is Role.MASTER and snapshot.mastership is not None and snapshot.mastership.since is not None:
+        return f"since {moment(snapshot.mastership.since, view.now)}"
+    if node.eligible and snapshot.master not in (None, node.nodeid):
         if node.replica is not None and node.replica.lag_bytes != 0:
             return "lag unknown" if node.replica.state is ReplicaHealth.UNKNOWN else "not caught up"
-        return "can be promoted" if view.snapshot.can_lose == 0 else "ready to take over"
+        return "can be promoted" if snapshot.can_lose == 0 else "ready to take over"
+    if state is Standing.NO_QUORUM and node.role is Role.SUSPENDED and not shown_role(snapshot, node):
+        return "waiting for quorum"
     return "by an operator" if node.cause and node.cause.code == "suspended" else node.reason
 
 
@@ -206,28 +207,32 @@ def _config(node: Node, snapshot: Snapshot, current: int | None) -> Cell:
 
 
 def count(snapshot: Snapshot) -> tuple[Note, ...]:
-    """Return the end of the node table's title: a change that is under way, or who manages and how many are well."""
+    """Return the end of the node table's title: a change in progress, or the number of nodes in each state."""
     told = snapshot.mastership
     if told is not None and told.change:
-        return (Note(f"under way: {told.change}", Tone.WARN),)
+        return (Note(f"in progress: {told.change}", Tone.WARN),)
     if snapshot.availability is not Availability.ANSWERED or not snapshot.nodes:
         return ()
     manager = _manager(snapshot)
     before = (Note(f"{manager.summary}   ", Tone.DIM),) if manager else ()
-    counts = Counter(_standing(snapshot, node) for node in snapshot.nodes)
-    wrong = [one for one in (Standing.LOST, Standing.SILENT, Standing.SUSPENDED) if counts[one]]
-    well = len(snapshot.nodes) - sum(counts[one] for one in wrong)
-    if not wrong:
-        return (*before, Note(f"all {well} are here" if well > 1 else "it is here", Tone.DIM))
-    parts = [Note(f"{counts[one]} {one.name.lower()}", one.value[1]) for one in wrong]
-    parts += [Note(f"{well} other{'s' * (well > 1)}", Tone.DIM)] * bool(well)
+    counts = Counter(standing(snapshot, node) for node in snapshot.nodes)
+    if set(counts) == {Standing.ONLINE}:
+        return (*before, Note(f"{'all ' * (len(snapshot.nodes) > 1)}{len(snapshot.nodes)} online", Tone.DIM))
+    parts = [
+        Note(f"{counts[one]} {one.value.replace('no ', 'without ')}", _SIGNS[one][1]) for one in Standing if counts[one]
+    ]
     return (*before, *tuple(one for part in parts for one in (Note(", ", Tone.DIM), part))[1:])
 
 
 def dots(snapshot: Snapshot) -> tuple[Dot, ...]:
     """Return the map of many nodes."""
-    known = ((label(node), _standing(snapshot, node)) for node in snapshot.nodes)
-    return tuple(Dot(name, *one.value, told=one is not Standing.WELL) for name, one in known)
+    return tuple(Dot(label(node), *_sign(snapshot, node), told=_is_notable(snapshot, node)) for node in snapshot.nodes)
+
+
+def _sign(snapshot: Snapshot, node: Node) -> tuple[str, Tone]:
+    if (state := standing(snapshot, node)) is not Standing.ONLINE:
+        return _SIGNS[state]
+    return ("★", Tone.HOLD) if node.role is Role.MASTER else ("●", Tone.GOOD)
 
 
 def more(view: View, most: int) -> list[Row]:
@@ -242,9 +247,9 @@ def more(view: View, most: int) -> list[Row]:
 
 def attention(snapshot: Snapshot) -> int:
     """Return how many nodes need attention, with the master."""
-    return sum(_standing(snapshot, node) is not Standing.WELL for node in snapshot.nodes)
+    return sum(_is_notable(snapshot, node) for node in snapshot.nodes)
 
 
 def nothing(snapshot: Snapshot) -> str:
     """Return the reason why the table has no nodes."""
-    return "corosync knows no nodes" if snapshot.availability is Availability.ANSWERED else snapshot.reason
+    return "corosync reports no nodes" if snapshot.availability is Availability.ANSWERED else snapshot.reason

@@ -19,14 +19,14 @@ if TYPE_CHECKING:
 
 
 class Alarms(Page):
-    """Enter opens what helps against the alarm under the cursor."""
+    """Enter opens the action or the screen that helps with the selected alarm."""
 
     PLACE = "Alarms"
 
     def __init__(self, view: View | None) -> None:
         super().__init__(view)
-        self._title = Heading("What is wrong")
-        self._alarms = AnnotatedText(empty="asking corosync ...", id="alarms")
+        self._title = Heading("Active alarms")
+        self._alarms = AnnotatedText(empty="waiting for corosync ...", id="alarms")
 
     def parts(self) -> ComposeResult:
         yield self._title
@@ -39,7 +39,7 @@ class Alarms(Page):
         """Show the alarms of a new view."""
         super().show(view)
         self._title.value = (Note(f"{len(view.alarms) or 'no'} alarm{'s' * (len(view.alarms) != 1)}", Tone.DIM),)
-        self._alarms.set_lines(alarms.numbered(view.alarms), "no alarms: all is well")
+        self._alarms.set_lines(alarms.numbered(view.alarms), "no alarms")
 
     @on(AnnotatedText.LineSelected)
     def open_step(self, message: AnnotatedText.LineSelected) -> None:

@@ -56,7 +56,7 @@ class ActionScreen(ModalPage[None]):
         self._preflight: PreflightResult | None = None
         self._steps: list[Step] = []
         self._note: Note | None = Note(f"{change_dialog.title(action, wanted.label)}: nothing was changed")
-        """What the user reads after closing the dialog; None if the end of the action was told already."""
+        """What the user reads after closing the dialog; None if the result was already shown."""
         self._dialog = ConfirmDialog(self._first())
 
     def compose(self) -> ComposeResult:
@@ -69,7 +69,7 @@ class ActionScreen(ModalPage[None]):
 
     @on(ConfirmDialog.Dismissed)
     def leave(self) -> None:
-        """Close the dialog, and say what has become of the action. A change that is under way goes on."""
+        """Close the dialog, and show the action's state. A change in progress continues."""
         if self._note is not None:
             self.app.post_message(ActionEnded(self._note))
         self.dismiss()
@@ -111,7 +111,7 @@ class ActionScreen(ModalPage[None]):
         if typed.isascii() and typed.isdigit() and int(typed) <= LARGEST_PRIO:
             self._look(self._operation._replace(value=int(typed)))
         else:
-            wrong = f"{typed!r} is no priority: a whole number from 0 to {LARGEST_PRIO} is one"
+            wrong = f"{typed!r} is not a priority: enter a whole number from 0 to {LARGEST_PRIO}"
             self._dialog.show(self._first(wrong))
 
     def _look(self, operation: OperationRequest) -> None:
@@ -127,13 +127,13 @@ class ActionScreen(ModalPage[None]):
 
     def _carry_out(self, operation: OperationRequest, preflight: PreflightResult) -> None:
         self._dialog.show(change_dialog.running_dialog(operation, self._of, ()))
-        self._note = Note(f"{change_dialog.title_of(operation, self._of)}: under way; its end will be told here")
+        self._note = Note(f"{change_dialog.title_of(operation, self._of)}: in progress; the result will appear here")
         app = self.app
 
         def work() -> None:
             report = self._cluster.carry_out(operation, preflight, lambda step: self.call_later(self._show_step, step))
             self.call_later(self._show_report, report)
-            # The application tells the end, since this dialog may be closed by now.
+            # The application shows the result, since this dialog may be closed by now.
             self._note = None
             app.post_message(ActionEnded(change_dialog.end_note(operation, self._of, report)))
 

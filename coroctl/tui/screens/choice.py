@@ -62,7 +62,7 @@ class ChoiceScreen(ModalPage[int | None]):
 
     def on_mount(self) -> None:
         self.query_one("#list").styles.border = ("round", self._table.look.frame)
-        self._table.focus()
+        self.set_focus(self._table)
         self._table.action_move(self._now)
 
     def on_key(self, event: events.Key) -> None:

@@ -35,7 +35,7 @@ class Difference(Page):
         self._cluster = cluster
         self._compared = view
         self._notes = Notes(id="differing")
-        self._annotated_text = AnnotatedText(empty=f"asking the corolistener of {self._called} ...", id="lines")
+        self._annotated_text = AnnotatedText(empty=f"fetching the file from {self._called} ...", id="lines")
 
     @property
     def _called(self) -> str:
@@ -46,7 +46,7 @@ class Difference(Page):
         return f"Config  ›  {self._called}"
 
     def parts(self) -> ComposeResult:
-        yield Heading("What differs")
+        yield Heading("Differences")
         yield self._notes
         yield Heading("Line by line")
         yield self._annotated_text
@@ -59,13 +59,10 @@ class Difference(Page):
         try:
             found = await asyncio.to_thread(self._found)
         except CoroctlError as error:
-            found = Compared((Note(self._untold(error), Tone.WARN),))
+            why = node_facts.unavailable(self._compared.snapshot, self._node, error)
+            found = Compared((Note(f"the file of {self._called} cannot be compared: {why}", Tone.WARN),))
         self._notes.show_lines(found.notes)
         self._annotated_text.set_lines(found.lines, " ")
-
-    def _untold(self, error: CoroctlError) -> str:
-        since = node_facts.silence(self._compared.snapshot.node(self._node))
-        return f"the file of {self._called} cannot be compared: {since}{error}"
 
     def _found(self) -> Compared:
         """Read both files and compare them. Blocks: on corolistener and on the disk."""

@@ -41,12 +41,12 @@ class ConfigurationScreen(Page):
         self._cluster = cluster
         self._known: Configuration | None = None
         self._reading: Reading | None = None
-        self._nodes_table = LiveTable(config_file.COLUMNS, empty="asking corosync ...", id="nodes")
+        self._nodes_table = LiveTable(config_file.COLUMNS, empty="waiting for corosync ...", id="nodes")
         self._summary = Notes(id="summary")
-        self._file = AnnotatedText(empty="asking corosync ...", id="file")
+        self._file = AnnotatedText(empty="waiting for corosync ...", id="file")
 
     def parts(self) -> ComposeResult:
-        yield Heading("What each node has loaded")
+        yield Heading("Loaded on each node")
         yield self._nodes_table
         yield Heading("This node's file")
         yield self._summary

@@ -17,15 +17,17 @@ if TYPE_CHECKING:
     from coroctl.tui.view import View
 
 SEEN = (
-    "SERVING   users are served, and one node can fail safely",
-    "AT RISK   something is broken, or the next failure ends the service",
-    "DOWN      nobody serves the address",
-    "{next:9} the first thing to do; the key before it opens what helps",
-    "━━━━━━ ━━━━━━┃╌╌╌╌╌╌   votes: two are here, one is missing; ┃ majority",
-    "★ MASTER  serves     ● joined   ○ lost   ‖ suspended or paused",
-    "▸ starts  · waits    × no sample         * the node that you are on",
-    "2/2       links up, of all    v7>8  loaded is 7, the file is 8",
-    "━━╌╌      load per processor",
+    "SERVING   the service is up, and one node can fail safely",
+    "QUORATE   the cluster has quorum (shown where corolistener does not run)",
+    "AT RISK   something is broken, or the next failure causes downtime",
+    "DOWN      no node serves the virtual IP",
+    "NO QUORUM this node is not part of a majority",
+    "UNKNOWN   this node cannot determine the state of the cluster",
+    "{next:9} the first thing to do; the key opens the action or screen for it",
+    "━━━━━━ ━━━━━━┃╌╌╌╌╌╌   votes: two present, one missing; ┃ marks quorum",
+    "★ MASTER  runs the service    ● online   ○ offline   ‖ suspended or paused",
+    "▸ starting   · waiting   × no sample   * the local node   ━━╌╌ load per CPU",
+    "2/2       links up, of all    v7>8  version 7 is loaded, the file has 8",
 )
 
 
@@ -45,9 +47,9 @@ class HelpScreen(Page):
 
     def parts(self) -> ComposeResult:
         with VerticalScroll(id="page"):
-            yield Heading("What you see")
+            yield Heading("Legend")
             yield self._seen
-            yield Heading("Keys", Note("docs/keys.md says how to change them", Tone.DIM))
+            yield Heading("Keys", Note("to change them, see docs/keys.md", Tone.DIM))
             yield self._keys
 
     def on_mount(self) -> None:

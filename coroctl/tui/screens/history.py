@@ -1,4 +1,4 @@
-"""The screen of the history: time lines, and what has happened in sentences."""
+"""The screen of the history: time lines and events."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ class HistoryScreen(Page):
         self._shown: tuple[History, int] | None = None
         self._time_lines = TimeLines(id="lines")
         self._missing = Notes(id="missing")
-        self._table = LiveTable(history.COLUMNS, empty="nothing is known yet", arranged=True, id="happenings")
+        self._table = LiveTable(history.COLUMNS, empty="no events yet", arranged=True, id="happenings")
 
     def parts(self) -> ComposeResult:
         yield self._time_lines
-        yield Heading("What has happened")
+        yield Heading("Events")
         yield self._missing
         yield self._table
 

@@ -1,4 +1,4 @@
-"""The screen that shows which node hears which, and every link of this node."""
+"""The screen that shows the connectivity between nodes, and every link of this node."""
 
 from __future__ import annotations
 
@@ -35,12 +35,12 @@ class Links(Page):
 
     def __init__(self, view: View | None) -> None:
         super().__init__(view)
-        self._matrix_title = Heading("Who hears whom")
-        self._matrix = LiveTable((), empty="asking corosync ...", id="matrix")
+        self._matrix_title = Heading("Connectivity")
+        self._matrix = LiveTable((), empty="waiting for corosync ...", id="matrix")
         self._findings = Notes(id="findings")
         self._legend = Notes(id="legend")
         self._links_title = Heading("Links")
-        self._links = LiveTable(links.COLUMNS, empty="asking corosync ...", arranged=True, id="links")
+        self._links = LiveTable(links.COLUMNS, empty="waiting for corosync ...", arranged=True, id="links")
 
     def parts(self) -> ComposeResult:
         yield self._matrix_title

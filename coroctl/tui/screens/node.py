@@ -85,10 +85,10 @@ class NodeScreen(NodeActing):
         snapshot = view.snapshot
         node = snapshot.node(self._node)
         if node is None:
-            self._standing.value = (Note(f"node {self._node} is not in the configuration any more", Tone.WARN),)
+            self._standing.value = (Note(f"node {self._node} is no longer in the configuration", Tone.WARN),)
             self._links.set_rows(())
             return
-        self._standing.value = (node_facts.standing(snapshot, node),)
+        self._standing.value = (node_facts.headline(snapshot, node),)
         self._facts.show_lines(node_facts.facts(snapshot, node))
         self._warnings.show_lines(alarms.whole(alarm for alarm in view.alarms if alarm.node == self._node))
         self._show_links(view, node)
@@ -110,13 +110,11 @@ class NodeScreen(NodeActing):
 
     def _show_host(self, host: Host | CoroctlError) -> None:
         if isinstance(host, CoroctlError):
-            self._show_no_look(str(host))
+            assert self._view is not None
+            why = node_facts.unavailable(self._view.snapshot, self._node, host)
+            self._machine.show_lines(())  # old data must not pass for current data
+            self._show_services((node_facts.line("host", f"no data: {why}", Tone.WARN),))
             return
         self._past.append(host)
         self._show_services(node_facts.services(host))
         self._machine.show_lines((*node_facts.courses(self._past), *node_facts.host(host)))
-
-    def _show_no_look(self, why: str) -> None:
-        """Hide the last known state, so that nobody takes it for the current one, and show the error."""
-        self._machine.show_lines(())
-        self._show_services(node_facts.no_look(self.chosen(), why))

@@ -1,4 +1,4 @@
-"""The first screen: the verdict, the nodes, what else is wrong, what has happened, and the VMs."""
+"""The first screen: the verdict, the nodes, other alarms, recent events, and the VMs."""
 
 from __future__ import annotations
 
@@ -33,9 +33,9 @@ FIXED = 7
 """Lines that are always there: two titles, each with an empty line above it, the table's heading, and the last two."""
 LEAST_EVENTS = 3
 LOOK_S = 5.0
-"""Seconds between two looks at the VMs, while this screen is visible and has room for them."""
+"""Seconds between two reads of the VMs, while this screen is visible and has room for them."""
 MOST_VMS = 200
-"""The data of more VMs are too many to read them all the time; the screen of VMs does."""
+"""With more VMs, only the VM screen reads their list."""
 
 
 class Overview(NodeActing):
@@ -51,7 +51,7 @@ class Overview(NodeActing):
     #map, #lines { margin-top: 1; }
     #nodes { height: 4; }
     #past { width: 1fr; }
-    #guests { width: 40; margin-left: 3; }
+    #guests { width: 41; margin-left: 3; }
     """
 
     def __init__(self, cluster: ClusterAccess, past: History, now: float, *, actions: bool = False) -> None:
@@ -59,15 +59,17 @@ class Overview(NodeActing):
         super().__init__(None, actions=actions)
         self._nodes_title = Heading("Nodes", id="nodes-title")
         self._map = NodeMap(id="map")
-        self._nodes_table = LiveTable(overview.columns(None), empty="asking corosync ...", arranged=True, id="nodes")
-        self._also_title = Heading("Also wrong", id="also-title")
+        self._nodes_table = LiveTable(
+            overview.columns(None), empty="waiting for corosync ...", arranged=True, id="nodes"
+        )
+        self._also_title = Heading("Other alarms", id="also-title")
         self._also = LiveTable(history.BRIEF, id="also")
         self._lines = TimeLines(id="lines")
         self._links_title = Heading("Links", id="own-links-title")
         self._links = LiveTable(links.COLUMNS, id="own-links")
         """Shown where no corolistener records a past for the time lines."""
         self._past = past
-        self._past_title = Heading("Since yesterday", id="past-title")
+        self._past_title = Heading("Recent events", id="past-title")
         self._events = LiveTable(history.BRIEF, history.recent(past, now), newest_last=True, id="events")
         self._guests = Vertical(id="guests")
         self._vms_title = Heading("VMs", id="vms-title")
@@ -162,7 +164,7 @@ class Overview(NodeActing):
         self._links_title.display = self._links.display = has_links
         self._links_title.value = links.count(self._view.snapshot.nodes)
         self._links.styles.height = self._links.needed
-        if is_many:  # well nodes get half of the lines that are left, and the events the other half
+        if is_many:  # healthy nodes get half of the lines that are left, and the events the other half
             room -= (self._lines.needed + 2) * self._lines.display + (self._links.needed + 2) * has_links
             self._nodes_table.styles.height = min(self._nodes_table.needed, height + max(room, 0) // 2)
 

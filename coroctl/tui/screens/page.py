@@ -12,6 +12,7 @@ from textual.containers import Vertical, VerticalScroll
 from coroctl.changes import IN_CONSOLE, ChangeKind
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeStatus, Role, label
+from coroctl.standing import shown_role
 from coroctl.tui.keymap import UserKeysScreen
 from coroctl.tui.messages import ShellWanted, Wanted
 from coroctl.tui.presenters.band import headline
@@ -62,7 +63,7 @@ class Page(UserKeysScreen[None]):
         Binding("a", "app.open('alarms')", "Alarms", id="alarms"),
         Binding("c", "app.open('configuration')", "Config", id="configuration"),
         Binding("x", "app.next_step", "Next step", show=False, id="next-step"),
-        Binding("tab", "app.focus_next", "Next part", show=False, id="next-part"),
+        Binding("tab", "app.focus_next", "Next panel", show=False, id="next-part"),
         Binding("colon,ctrl+p", "app.go_to", "Search", id="palette"),
         Binding("question_mark", "app.help", "Help", key_display="?", id="help"),
     ]
@@ -91,7 +92,7 @@ class Page(UserKeysScreen[None]):
 
     @abstractmethod
     def parts(self) -> ComposeResult:
-        """Yield what stands between the band and the last two lines."""
+        """Yield the widgets between the band and the last two lines."""
 
     def on_mount(self) -> None:
         self._suit_the_size()
@@ -126,7 +127,7 @@ class Page(UserKeysScreen[None]):
 
     @property
     def place(self) -> str:
-        """What the band says of the screen."""
+        """The screen's name in the band."""
         return self.PLACE
 
     def read_often(
@@ -136,7 +137,7 @@ class Page(UserKeysScreen[None]):
         show: Callable[[T | CoroctlError], None],
         wanted: Callable[[], bool] = lambda: True,
     ) -> Callable[[], None]:
-        """Call `read` on a thread, now and again while the screen is seen, and `show` with its result or error.
+        """Call `read` on a thread, now and again while the screen is visible, and `show` with its result or error.
 
         Only while it is `wanted`. Returns a function that does so at once.
         """
@@ -177,7 +178,7 @@ class Page(UserKeysScreen[None]):
 
 
 class Details(Page):
-    """Shows one event or one line in full. It does not change: what has happened has happened."""
+    """Shows one event or one line in full."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "leave", "Back", show=False, id="back-again")]
 
@@ -274,7 +275,10 @@ class NodeActing(ActingScreen):
 
     def offers(self) -> tuple[ChangeKind, ...]:
         node = self.chosen()
-        return () if node is None else tuple(one for one in IN_CONSOLE if _makes_sense(one, node))
+        if node is None or self._view is None:
+            return ()
+        node = node._replace(role=shown_role(self._view.snapshot, node))
+        return tuple(one for one in IN_CONSOLE if _makes_sense(one, node))
 
 
 def _makes_sense(action: ChangeKind, node: Node) -> bool:

@@ -63,7 +63,7 @@ class VmsScreen(ActingScreen):
         """Show a new view of the cluster."""
         super().show(view)
         if self.vm_list is not None:
-            self._title.value = vms.count(self.vm_list)
+            self._title.value = vms.count(self.vm_list, most=5)
         self._notes.show_lines(vms.notes(view, self.vm_list, self._trouble))
 
     def offers(self) -> tuple[ChangeKind, ...]:

@@ -52,7 +52,9 @@ async def test_without_a_terminal_nothing_is_done(tmp_path: Path, monkeypatch: A
         assert "nothing to do: node3 is not suspended" in said
         assert "happen" not in said
         assert await Shell(cluster, 1, monkeypatch).type("suspend", "node3") == 4
-    assert "standard input is no terminal: look with --dry-run, then give --yes" in capsys.readouterr().err
+    assert (
+        "standard input is not a terminal: preview with --dry-run, then confirm with --yes" in capsys.readouterr().err
+    )
 
 
 @pytest.mark.parametrize(
@@ -86,7 +88,7 @@ async def test_a_check_that_fails(tmp_path: Path, monkeypatch: Any, capsys: Any,
         assert await shell.type("promote", "node2", "--yes") == 4
         failed = capsys.readouterr()
         assert "FAIL  eligible" in failed.out
-        assert "(--force eligible goes on all the same)" in failed.out
+        assert "(--force eligible overrides this)" in failed.out
         assert failed.err.startswith("coroctl: refused: eligible: node2: suspended by an operator")
         assert await shell.type("promote", "node2", "--yes", "--force", "eligible") == 0
         assert "forced  eligible" in capsys.readouterr().out

@@ -84,7 +84,7 @@ def test_a_member_must_not_read_off(
 
 def test_off_is_not_checked_without_corosync(conf: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["fence", "test", "n7", "--conf", conf]) == 0
-    assert "a node that reads off may be running" in capsys.readouterr().err
+    assert "a node that is reported off may be running" in capsys.readouterr().err
 
 
 def test_two_nodes_must_not_share_an_outlet(conf: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -49,7 +49,7 @@ async def test_a_node_is_added_and_what_comes_next_is_said(
         assert "ssh" not in looked
         assert cluster.sim_nodes[NodeId(1)].loaded.version == 1
         assert await shell.type(*ADD) == 4
-        assert "standard input is no terminal" in capsys.readouterr().err
+        assert "standard input is not a terminal" in capsys.readouterr().err
         assert await shell.type(*ADD, "--yes") == 0
         assert "ssh root@10.0.0.4 systemctl restart corosync corolistener" in capsys.readouterr().out
         assert await shell.type(*ADD, "--nodeid", "4", "--yes") == 4
@@ -62,12 +62,12 @@ async def test_the_master_is_removed_by_force_and_by_its_name(
     async with simulated(tmp_path, prios=(100, 40, 10, 5)) as cluster:
         shell = Shell(cluster, 2, monkeypatch)
         assert await shell.type("node", "remove", "node1", "--dry-run") == 4
-        assert "(--force master goes on all the same)" in capsys.readouterr().out
+        assert "(--force master overrides this)" in capsys.readouterr().out
         os.write(keyboard, b"node1\n")
         assert await shell.type("node", "remove", "node1", "--force", "master") == 0
         assert master(cluster) == 2
         said = capsys.readouterr().out
-        assert "Remove: type the node's name, node1, to go on: " in said
+        assert "Remove: type the node's name, node1, to confirm: " in said
         assert "systemctl disable --now corolistener corosync" in said
 
 
@@ -81,7 +81,7 @@ async def test_a_former_file_is_restored(tmp_path: Path, monkeypatch: Any, capsy
         assert await shell.type("conf", "restore", "1", "--dry-run") == 0
         looked = capsys.readouterr().out
         assert "Preflight: restore version 1\n" in looked
-        assert "What differs in corosync.conf:" in looked
+        assert "Changes to corosync.conf:" in looked
         assert "10.0.0.100/32 moves from node2 to node1" in looked
         assert await shell.type("conf", "restore", "1", "--yes", "--json") == 0
         assert json.loads(capsys.readouterr().out)["outcome"]["verdict"] == "ok"

@@ -139,7 +139,7 @@ def test_an_ordinary_lab_has_it_and_runs_nothing_of_it(make_lab: MakeLab) -> Non
 
 @pytest.mark.parametrize("wanted", [Wanted(lease_ms=500), Wanted(listener=True, heartbeat_ms=50, conf=Path("x"))])
 def test_timing_that_would_be_without_effect_is_refused(wanted: Wanted) -> None:
-    with pytest.raises(LabError, match="default file with corolistener"):
+    with pytest.raises(LabError, match="--corolistener; with --conf"):
         lab.up(wanted)
 
 

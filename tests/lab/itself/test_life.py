@@ -173,7 +173,7 @@ def test_a_bad_file_is_refused_and_leaves_nothing(
 
 @pytest.mark.parametrize("name", ["", "-x", "a/b", "UP", "a" * 21, "é"])
 def test_a_bad_name_is_refused_and_leaves_nothing(clean: dict[str, set[str]], name: str) -> None:
-    with pytest.raises(LabError, match="cannot name a lab"):
+    with pytest.raises(LabError, match="is not a valid lab name"):
         up(Wanted(name=name))
     assert_nothing_new(clean)
 
@@ -182,7 +182,7 @@ def test_a_bad_name_is_refused_and_leaves_nothing(clean: dict[str, set[str]], na
 def test_a_lab_that_does_not_form_says_so_and_is_gone(clean: dict[str, set[str]], tmp_path: Path) -> None:
     file = tmp_path / "corosync.conf"
     file.write_text(CONF.replace("token: 1100", "token: nonsense"))
-    with pytest.raises(LabError, match="in vain"):
+    with pytest.raises(LabError, match="timed out after"):
         up(Wanted(name="test-never", conf=file), timeout_s=1)
     assert_nothing_new(clean)
 

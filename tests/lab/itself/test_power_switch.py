@@ -54,5 +54,5 @@ def test_the_watchdog_takes_the_power_from_a_node_that_stands_still(make_lab: Ma
 
 
 def test_fencing_that_would_be_without_effect_is_refused() -> None:
-    with pytest.raises(LabError, match="fencing is for the default file with corolistener"):
+    with pytest.raises(LabError, match="--fencing needs --corolistener"):
         lifecycle.up(Wanted(fencing="agent"))

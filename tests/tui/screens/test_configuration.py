@@ -92,8 +92,8 @@ async def shown(pilot: Pilot[None]) -> None:
 def test_each_node_is_compared_by_content(cluster: Snapshot) -> None:
     says = [row.cells[-1].text for row in config_file.rows(cluster)]
     assert says == [
-        "DIFFERS: another file of the same version",
-        "the same file",
+        "DIFFERS: same version, other content",
+        "identical",
         "STALE: older than this file",
     ]
 
@@ -102,7 +102,7 @@ def test_without_corolistener_only_versions_are_compared(cluster: Snapshot) -> N
     nodes = tuple(node._replace(config_sha256="", current=None) for node in cluster.nodes)
     bare = cluster._replace(nodes=nodes)
     says = [row.cells[-1].text for row in config_file.rows(bare)]
-    assert says[0] == "the same version; contents are not compared"
+    assert says[0] == "same version; content not compared"
     assert says[2].startswith("STALE: older")
     assert config_file.summary(bare, None)[-1].text.startswith("only versions are compared")
 
@@ -177,7 +177,7 @@ def test_differences_are_told_by_setting_and_by_line() -> None:
     prio = CONF.splitlines().index("        prio: 100") + 1
     assert answer["-        prio: 100"] == answer["+        prio: 50"] == prio
     assert answer["         nodeid: 1"] == prio - 1
-    assert [line.notes[0].text for line in found.lines if line.notes] == ["from line 2 on", f"from line {prio - 3} on"]
+    assert [line.notes[0].text for line in found.lines if line.notes] == ["from line 2", f"from line {prio - 3}"]
 
 
 def test_differences_of_files_that_are_none() -> None:

@@ -42,7 +42,7 @@ async def test_a_failover_before_the_console_was_opened_is_told_in_a_sentence() 
         assert "n3 was promoted by root" in found
         await pilot.press("h")
         lines = console.screen.query_one(TimeLines)
-        assert [lane.name for lane in lines.value.lanes] == ["address", "n1", "n2", "n3"]
+        assert [lane.name for lane in lines.value.lanes] == ["virtual IP", "n1", "n2", "n3"]
         await pilot.press("slash", *"interface", "enter", "enter")
         await pilot.pause()
         assert isinstance(console.screen, Details)
@@ -87,7 +87,7 @@ async def test_without_corolistener_only_what_was_seen_is_told() -> None:
         feed.say(WELL)
         await pilot.press("h")
         assert [one.text for one in console.screen.query_one("#missing", Notes).value] == [
-            "only what this console has seen itself: no corolistener runs on this node"
+            "only events since this console started: no corolistener runs on this node"
         ]
         assert not console.screen.query_one(TimeLines).display
         assert console.screen.query_one(LiveTable).needed == 2

@@ -238,7 +238,7 @@ def test_a_line_matches_as_it_is_shown_and_as_it_is_written(line: str, wanted: s
     brief = Brief(NOW)
     brief.names = {NodeId(1): "alpha", NodeId(2): "beta"}
     other = OWN.format(0, "master")
-    block, display = (other + line + other).encode(), Display(brief, REWORDED)
+    block, display = (other + line + other).encode(), Display(brief, *REWORDED)
     assert list(Matcher(Pattern(wanted), display).starts(block, 0)) == [len(other)]
     assert list(Matcher(Pattern(wanted, inverse=True), display).starts(block, 0)) == [0, len(other + line)]
 
@@ -246,5 +246,14 @@ def test_a_line_matches_as_it_is_shown_and_as_it_is_written(line: str, wanted: s
 def test_a_search_of_another_programs_log_renders_no_line(tmp_path: Path) -> None:
     """Rendering would make the search of a large log a hundred times slower."""
     corosync_log(tmp_path / "log", 100)
-    matcher = Matcher(Pattern("no such words"), Display(pytest.fail, REWORDED))
+    matcher = Matcher(Pattern("no such words"), Display(pytest.fail, *REWORDED))
     assert not list(matcher.starts((tmp_path / "log").read_bytes(), 0))
+
+
+def test_lines_that_differ_only_in_numbers_are_rendered_once() -> None:
+    brief, rendered = Brief(NOW), []
+    block = "".join(OWN.format(one % 10, f"step step=disarm took_ms={one}.5") for one in range(100)).encode()
+    display = Display(lambda line: rendered.append(line) or brief(line), *REWORDED)
+    assert not list(Matcher(Pattern("promoted|fenced"), display).starts(block, 0))
+    assert len(rendered) == 1
+    assert len(list(Matcher(Pattern(brief(block.decode().splitlines()[42])[-25:]), display).starts(block, 0))) == 1

@@ -18,7 +18,7 @@ from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.vms import VmsScreen
 from coroctl.tui.view import View
 from coroctl_widgets import LiveTable, Notes
-from tests.alarms.build import NOW, TWO, WELL
+from tests.alarms.build import NOW, SERVED, TWO, WELL
 from tests.tui.feeds import ByHand, console_of, shows
 from tests.tui.fleets import VM_LIST, VM_SUMMARY
 from tests.tui.test_actions import PREFLIGHT, FakeOperator, ends, until
@@ -73,10 +73,10 @@ def test_what_is_said_of_each() -> None:
         "db": "● running",
         "mail": "‖ paused",
         "old": "- off",
-        "queue": "· waits",
+        "queue": "· waiting",
         "web": "● running",
-        "web2": "▸ starts",
-        "wiki": "· waits",
+        "web2": "▸ starting",
+        "wiki": "· waiting",
     }
     assert told["web"][1] == "n1 > n2"
     assert told["db"][-1].endswith("to n2: recovered")
@@ -91,10 +91,18 @@ def test_the_head_says_what_recovery_waits_for_and_who_failed() -> None:
     view = View(snapshot, 0.0, NOW, found, judge(snapshot, found), LinkSamples())
     texts = [note.text for note in vms.notes(view, VM_LIST, "")]
     assert texts[0].endswith("recovery of n2 waits for its watchdog to expire, 12 s more")
-    assert any("n3 failed" in text and text.endswith("fenced by its agent in 3.1 s; VMs: 2") for text in texts)
-    assert texts[-1] == "2 running, 2 waiting, 1 paused, 1 off, 1 starting"
+    assert any("n3 failed" in text and text.endswith("fenced by its agent in 3.1 s; 2 VMs affected") for text in texts)
+    assert vms.count(VM_LIST, most=5)[0].text == "2 waiting, 1 paused, 1 starting, 2 running, 1 off"
+    assert vms.count(VM_LIST._replace(vms=())) == ()
     old = vms.notes(view, VM_LIST._replace(known=False), "")
-    assert "this list is older than the master's" in [note.text for note in old]
+    assert old[-1].text == "this list may be out of date: this node is catching up with the master"
+    alone = view._replace(snapshot=snapshot._replace(mastership=SERVED._replace(master=None)))
+    assert vms.notes(alone, VM_LIST._replace(known=False), "")[-1].text.endswith(": there is no master")
+
+
+def test_a_small_vm_has_a_size() -> None:
+    sizes = [VM_LIST.vms[0]._replace(memory_mib=mib).memory for mib in (2, 1023, 1536)]
+    assert sizes == ["2 MiB", "1023 MiB", "1.5 GiB"]
 
 
 async def test_a_machine_is_moved_by_keys_alone() -> None:

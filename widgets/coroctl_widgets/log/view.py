@@ -92,7 +92,7 @@ class LogView(Vertical):
         opened: Callable[[str], LogFile] = LogFile,
         explain: Callable[[str], tuple[str, str]] = lambda _: ("", ""),
         brief: Callable[[str], str] = lambda line: line,
-        reworded: str = "",
+        reworded: tuple[str, str] | None = None,
         bad: re.Pattern[str] | None = None,
         warn: re.Pattern[str] | None = None,
         name: str | None = None,
@@ -102,7 +102,7 @@ class LogView(Vertical):
         """`explain` returns what a line means and what to do next, for the status line; empty texts if unknown.
 
         `brief` returns a line in the form that is shown until the user wants to see lines as they are written.
-        With `reworded` (see `matching.Display`), searches and filters also match that form; `brief` must be picklable.
+        With `reworded` (the expressions of `matching.Display`), searches match that form, too; `brief` is pickled.
         `bad` and `warn` find errors and warnings, in place of the usual words.
         """
         super().__init__(name=name, id=id, classes=classes)
@@ -118,7 +118,7 @@ class LogView(Vertical):
         self._polling = False
         self._asking = ""
         self._typed = dict.fromkeys(PROMPTS, "")
-        self._searches = Searches(self, Display(brief, reworded) if reworded else None)
+        self._searches = Searches(self, Display(brief, *reworded) if reworded else None)
         self._around = CONTEXTS[0]
 
     @property

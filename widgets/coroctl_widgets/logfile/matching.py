@@ -22,6 +22,7 @@ ODD: Final = re.compile(r"\[[^\]]*-|\\[x0-9]")
 """Expressions that may stand for capital letters without containing any."""
 SEAM: Final = re.compile(r"(?:: +| {2,})(?=\w)")
 """Where a pattern may span parts that are adjacent only on the screen."""
+MOST_SHAPES: Final = 10_000
 NO_BREAK: Final = "\xa0".encode()
 
 
@@ -41,6 +42,8 @@ class Display(NamedTuple):
     """Returns a line as it is shown. It may drop parts of the line, and put two spaces or ``: `` between the others."""
     reworded: str
     """A regular expression that finds the lines in which `show` changes more. Only these cost time in a search."""
+    volatile: str = ""
+    """A regular expression for times and counters: parts of such lines that change only numbers on the screen."""
 
 
 class PatternError(ValueError):
@@ -74,6 +77,11 @@ class Matcher:
         self.literal = text if plain else ""
         """The pattern if it is plain text, else empty."""
         self._needle = (text.lower() if small else text).encode() if plain else b""
+        # What every matching line shows, whatever its numbers are.
+        words = max(re.findall(r"\b[A-Za-z][\w-]{3,}", text), key=len, default="") if plain else text
+        self._words = re.compile(words if plain or not re.search(r"[\d\\[.$^]", words.replace(".*", "")) else "", flags)
+        self._volatile = re.compile(display.volatile if display else "")
+        self._has_words: dict[str, bool] = {}
         self._each = not text.isascii() or bool(ACROSS.search(text))
 
     def matches(self, line: bytes) -> bool:
@@ -81,8 +89,17 @@ class Matcher:
         line = line.rstrip(b"\r\n")
         found = self._is_in(line) or (_has_no_break(line) and self._is_in(line.replace(NO_BREAK, b" ")))
         if not found and any(one.search(line) for one in self._differing):
-            found = self._text.search(self._show(line.decode("utf-8", "replace"))) is not None
+            found = self._is_shown(line.decode("utf-8", "replace"))
         return found is not self.inverse
+
+    def _is_shown(self, line: str) -> bool:
+        """Showing a line is slow, so lines that differ only in volatile parts share one test for the words."""
+        shape = self._volatile.sub("", line)
+        if shape not in self._has_words:
+            if len(self._has_words) >= MOST_SHAPES:
+                self._has_words.clear()
+            self._has_words[shape] = self._words.search(self._show(line)) is not None
+        return self._has_words[shape] and self._text.search(self._show(line)) is not None
 
     def _is_in(self, line: bytes) -> bool:
         if self._needle:

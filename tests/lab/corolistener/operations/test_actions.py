@@ -198,7 +198,7 @@ def test_who_answers_late_is_refused(cluster: Cluster) -> None:
     def screen() -> str:
         return cluster.lab.ask(asked_at, "cat", "/tmp/screen").stdout
 
-    until(lambda: "to go on:" in screen(), 60, "the question")
+    until(lambda: "to confirm:" in screen(), 60, "the question")
     succeed(cluster, master, "priority", target, "8")
     cluster.shell(asked_at, f"echo {target} > /tmp/keys")
     code = until(lambda: cluster.lab.ask(asked_at, "cat", "/tmp/code").stdout.strip() or None, 60, "the answer")

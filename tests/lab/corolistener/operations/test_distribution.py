@@ -251,7 +251,7 @@ def test_a_cluster_that_is_powered_on_has_one_file_before_any_corosync_runs(clus
     for name in cluster.lab.names:
         node.wait_booted(cluster.lab.plan, cluster.lab.plan.node(name))
     cluster.settle()
-    assert f"{CONF} is replaced" in fetched(cluster, missed)
+    assert f"{CONF} was replaced" in fetched(cluster, missed)
     assert files.version(missed) > version
     files.wait_same()
     for name in cluster.lab.names:

@@ -1,0 +1,55 @@
+"""Sum up a node's membership, links, heartbeats and role in one state, for the console and `coroctl status`. Pure."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+from coroctl.model import Node, NodeStatus, Role, Snapshot
+
+
+class Standing(Enum):
+    """A node's state as people read it, the most urgent first."""
+
+    FENCED = "fenced"
+    OFFLINE = "offline"
+    NON_MEMBER = "non-member"
+    """Its corolistener is reachable, but this node's corosync does not have it in the membership."""
+    UNREACHABLE = "unreachable"
+    """All links to it are down, and corosync has not removed it from the membership yet."""
+    NO_HEARTBEAT = "no heartbeat"
+    """corosync reaches it, but corolistener does not."""
+    NO_QUORUM = "no quorum"
+    UNKNOWN = "unknown"
+    SUSPENDED = "suspended"
+    """By an operator."""
+    ONLINE = "online"
+
+
+def standing(snapshot: Snapshot, node: Node) -> Standing:
+    """Return the first state that applies to the node."""
+    # The daemon's role "suspended" also covers a node without quorum. Older daemons send no cause.
+    lacks_quorum = node.cause is not None and node.cause.code in ("not-quorate", "hears-too-few")
+    is_member = node.status is NodeStatus.JOINED
+    rules = (
+        (Standing.FENCED, node.fenced_at is not None),
+        (Standing.UNKNOWN, node.status is NodeStatus.UNKNOWN),
+        (Standing.OFFLINE, not is_member and node.role is None),
+        (Standing.NON_MEMBER, not is_member),
+        (Standing.UNREACHABLE, node.role is None and bool(node.links) and not any(one.connected for one in node.links)),
+        (Standing.NO_HEARTBEAT, node.role is None and snapshot.mastership is not None),
+        (Standing.NO_QUORUM, snapshot.quorate is False or (node.role is Role.SUSPENDED and lacks_quorum)),
+        (Standing.SUSPENDED, node.role is Role.SUSPENDED),
+    )
+    return next((state for state, applies in rules if applies), Standing.ONLINE)
+
+
+def shown_role(snapshot: Snapshot, node: Node) -> Role | None:
+    """Return the node's role; None instead of "suspended" unless an operator is the cause."""
+    by_operator = standing(snapshot, node) is Standing.SUSPENDED or (node.cause and node.cause.code == "suspended")
+    return None if node.role is Role.SUSPENDED and not by_operator else node.role
+
+
+def shown_state(snapshot: Snapshot, node: Node) -> Standing:
+    """Return the state for a table whose role column already shows a suspension."""
+    state = standing(snapshot, node)
+    return Standing.ONLINE if state is Standing.SUSPENDED else state
