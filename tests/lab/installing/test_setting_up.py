@@ -1,7 +1,7 @@
-"""A corosync cluster becomes one that corolistener serves, and gets a fourth node: as the README says, and no more.
+"""A corosync cluster becomes one that corolistener serves, and gets a fourth node: as documented, and no more.
 
-Every command is the README's, or one that a command before it has printed. Only ssh is a stand-in: nodes of a lab have
-no sshd, so a small program on each runs what it is sent.
+Every command comes from the README or docs/maintenance.md, or was printed by an earlier one. Only ssh is a stand-in:
+nodes of a lab have no sshd, so a small program on each runs what it is sent.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(300)]
 
 MANAGER = """
 [Service]
-ExecStart=/usr/bin/python3 -m http.server --directory /var/empty 1500
+ExecStart=/usr/bin/python3 -m http.server --directory /var/empty 8080
 
 [Install]
 WantedBy=multi-user.target
@@ -72,7 +72,7 @@ def plain() -> Iterator[Lab]:
         # As `make install` leaves it; an ordinary lab's corosync is without.
         drop_in = (TOP / "packaging/systemd/corosync.service.d/50-corolistener.conf").read_text()
         write(lab, node, "/etc/systemd/system/corosync.service.d/50-corolistener.conf", drop_in)
-        write(lab, node, "/etc/systemd/system/vmmgr.service", MANAGER)
+        write(lab, node, "/etc/systemd/system/myapp.service", MANAGER)
         lab.run(node, "systemctl", "daemon-reload")
     leave_out(lab, NEW)
     yield lab
@@ -108,10 +108,9 @@ def leave_out(lab: Lab, node: str) -> None:
     lab.run(others[0], "corosync-cfgtool", "-R")
 
 
-def from_readme(pattern: str) -> str:
-    """A command of the section on installation, without its comment."""
-    section = (TOP / "README.md").read_text().partition("## Installation on a cluster")[2].partition("\n## ")[0]
-    [found] = re.findall(rf"^    ({pattern}.*?)(?:  +#.*)?$", section, re.MULTILINE)
+def documented(page: str, command: str) -> str:
+    """The page's one example of a command."""
+    [found] = re.findall(rf"^    ({command} .*)$", (TOP / page).read_text(), re.MULTILINE)
     return str(found)
 
 
@@ -138,7 +137,7 @@ def wait_roles(lab: Lab, name: str, *wanted: str) -> None:
 
 
 def test_a_cluster_is_set_up_and_gets_a_fourth_node(plain: Lab) -> None:
-    command = from_readme("coroctl init").replace("10.0.0.100", plain.plan.cloud_ip).replace("vmbr0", "eth0")
+    command = documented("README.md", "coroctl init").replace("10.0.0.100", plain.plan.cloud_ip)
     printed = run(plain, f"{command} --yes")
     assert "corolistener.cloud_ip: (not given)" in printed
     assert "config_version: 2 -> 3" in printed
@@ -153,7 +152,8 @@ def test_a_cluster_is_set_up_and_gets_a_fourth_node(plain: Lab) -> None:
     looked = plain.run("node1", "coroctl", "node", "add", NEW, address, "--dry-run")
     assert f"{NEW} ({address}) becomes node 4" in looked
     assert plain.run("node1", "cat", CONF) == before
-    added = run(plain, f"{from_readme('coroctl node add').replace('10.0.0.4', address)} --yes")
+    command = documented("docs/maintenance.md", "coroctl node add").replace("10.0.0.4", address)
+    added = run(plain, f"{command} --yes")
     assert "a majority is then 3 of 4 votes" in added
     run(plain, printed_steps(added))
     for name in plain.names:
