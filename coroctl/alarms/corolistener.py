@@ -78,6 +78,9 @@ def _unserved(snapshot: Snapshot, mastership: Mastership, master: Node, reports:
     if failed := reports.get((master.nodeid, "corolistener.service")):
         yield found("manager.failed", master.nodeid, detail=failed.fields["detail"])
         return
+    if failed := reports.get((master.nodeid, "failover.node-check")):
+        yield found("manager.failed/node-check", master.nodeid, detail=failed.fields["detail"])
+        return
     others = [node.nodeid for node in snapshot.nodes if node.role is not None and node is not master]
     if nodes := [node for node in others if (node, _UNREACHABLE) in reports]:
         key = "manager.unreachable" if nodes == others else "manager.unreachable/some"

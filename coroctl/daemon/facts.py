@@ -164,7 +164,7 @@ def _about_service(daemon: Observed) -> Iterator[Trouble]:
     if state is not None and (error := daemon.node_check.error):
         is_normal = state.environment.check is Reason.NOT_SELECTED and not state.role_change.serving
         if not is_witness and not is_normal:
-            yield warning("NODE_CHECK", error)
+            yield warning("UNUSABLE_CHECK" if daemon.node_check.is_unusable else "NODE_CHECK", error)
     if daemon.master.keeps_former_service:
         yield warning("FORMER_SERVICE", f"the master still runs {resources.config.service}, not the configured service")
     if daemon.client_probe.problem:

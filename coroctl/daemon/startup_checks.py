@@ -123,11 +123,10 @@ def _missing_here(loaded: Loaded) -> Iterator[str]:
             yield f"{error}; {_NO_DEAD_MAN}"
     if listener.ping_target is not None and shutil.which("ping") is None:
         yield "ping is not installed (Debian package iputils-ping), so ping_target cannot be asked"
-    program = listener.service_check or ""
-    if program.startswith("/") and (problem := hooks.objection(Path(program))):
-        yield f"service_check cannot be run: {problem}"
-    if listener.replica_position and (problem := hooks.objection(Path(listener.replica_position))):
-        yield f"replica_position cannot be run: {problem}"
+    for key in ("service_check", "node_check", "replica_position"):
+        program = getattr(listener, key) or ""
+        if program.startswith("/") and (problem := hooks.objection(Path(program))):
+            yield f"{key} cannot be run: {problem}"
 
 
 def _not_fenced(loaded: Loaded) -> Iterator[str]:

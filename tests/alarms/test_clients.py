@@ -50,6 +50,14 @@ class TestOnEveryNode:
         assert str(verdict) == "DOWN, no node serves 10.0.0.100: the service has failed on n1"
         assert codes == ["manager.failed"]
 
+    @pytest.mark.parametrize(
+        ("node", "code", "state"),
+        [(ONE, "NODE_CHECK", State.DOWN), (TWO, "NODE_CHECK", State.AT_RISK), (ONE, "UNUSABLE_CHECK", State.AT_RISK)],
+    )
+    def test_node_check_is_an_outage_only_if_it_has_run_and_failed_on_the_master(self, local, node, code, state):
+        verdict, codes = seen_from(local, {node: Trouble("its error", about="its error", code=code)})
+        assert (verdict.state, len(codes)) == (state, 1)
+
     def test_the_service_has_failed_on_a_former_master(self, local):
         verdict, _ = seen_from(local, {TWO: Trouble("it has ended", code="SERVICE")})
         assert verdict.state is State.AT_RISK

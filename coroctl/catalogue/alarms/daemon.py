@@ -84,6 +84,8 @@ ROWS = (
         "fix that (the program must be writable by root only); until then only the units and ports are monitored"),
     Row("failover.node-check", DEGRADED, "node_check fails[: {detail}]",
         "fix what the check tests on that node; until it passes, the node cannot become master"),
+    Row("failover.unusable-check", DEGRADED, "node_check cannot be run[: {detail}]",
+        "install the program, writable by root only; until then the node cannot become master"),
     Row("failover.standby-service", DEGRADED, "the standby service is not running[: {detail}]",
         "check the unit's journal; corolistener keeps restarting it"),
     Row("corolistener.fence-agent", DEGRADED, "fencing is not usable[: {detail}]",

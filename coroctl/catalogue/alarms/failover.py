@@ -42,6 +42,9 @@ ROWS = (
     Row("manager.failed", OUTAGE, f"{_NOBODY}the service has failed on {{node:node}}[: {{detail}}]",
         "corolistener restarts it or fails over; check the failed unit's journal on {node:node}",
         explains="corolistener.service"),
+    Row("manager.failed/node-check", OUTAGE, "node_check fails on the master {node:node}[: {detail}]",
+        "fix what the check tests on any node; the virtual IP moves to the first one that passes",
+        explains="failover.node-check"),
     Row("manager.unreachable", OUTAGE, _UNREACHABLE, UNREACHABLE),
     Row("manager.unreachable/some", IMPAIRED, _UNREACHABLE, UNREACHABLE),
 

@@ -89,7 +89,7 @@ IN_HISTORY: Final = {
         Row("start/no-state", INFO, "{who} started without a state file: it is new, or the file was removed"),
         Row("systemd-back", OK, "systemd is responding again on {who}"),
         Row("node-check-fails", WARNING, "node_check fails on {who}: {why}"),
-        Row("node-check-passes", OK, "node_check passes on {who}"),
+        Row("node-check-passes", OK, "node_check no longer fails on {who}"),
         Row("service-back", OK, "the service is running again on {who}"),
         Row("changed", INFO, f"corosync.conf was changed to version {{version}}{_BY}"),
         Row("changed/priority", INFO, f"the priority of {{node:node}} was set to {{value}}{_BY}"),

@@ -46,18 +46,15 @@ class Check:
         result = self._blocking.result()
         return await self._execute(timeout_s) if is_program and result.outcome is Outcome.YES else result
 
-    def _unusable(self, why: str) -> Result:
-        return Result(Outcome.UNUSABLE, f"{self._key} cannot be run: {why}")
-
     def _examine(self) -> Result:
         problem = hooks.objection(Path(self._target))
-        return self._unusable(problem) if problem else Result(Outcome.YES)
+        return Result(Outcome.UNUSABLE, problem) if problem else Result(Outcome.YES)
 
     async def _execute(self, timeout_s: float) -> Result:
         description = f"{self._key} of corolistener"
         code, text, begun = await outside_program.run(Path(self._target), timeout_s, description, quiet=True)
         if not begun:
-            return self._unusable(text)
+            return Result(Outcome.UNUSABLE, text)
         if code == 0:
             return Result(Outcome.YES)
         why = f"{self._target} ended with {'no exit code' if code is None else code}: {text}".removesuffix(": ")
@@ -78,7 +75,7 @@ class Check:
         except (OSError, ValueError, HTTPException) as error:
             cause = getattr(error, "reason", error)
             if isinstance(cause, OSError) and cause.errno == errno.EADDRNOTAVAIL and _all_ports_taken():
-                return self._unusable(f"no local port is free to ask {url}")
+                return Result(Outcome.UNUSABLE, f"no local port is free to ask {url}")
             return Result(Outcome.ERROR, f"{url}: {getattr(cause, 'strerror', None) or cause}")
 
 

@@ -72,7 +72,7 @@ class Wanted(NamedTuple):
 
 class NodeCheck:
     def __init__(self, tasks: Tasks, post_event: Callable[[Event], None], changed: Callable[[str], None]) -> None:
-        """`changed` gets the error with which the check has begun to fail, or "" when it passes again."""
+        """`changed` gets the error with which the check has begun to fail, or "" when it no longer does."""
         self._tasks = tasks
         self._post_event = post_event
         self._changed = changed
@@ -81,6 +81,8 @@ class NodeCheck:
         self._verdict = Verdict(None)
         self.error = ""
         """The latest error, while the node fails the check."""
+        self.is_unusable = False
+        """True if that error says nothing about the node's health: the check itself cannot be run."""
 
     def configure(self, wanted: Wanted) -> None:
         """Use other settings. The verdict of the former check counts until the new one has contradicted it."""
@@ -101,8 +103,10 @@ class NodeCheck:
             former, verdict = self._verdict.reason, self._verdict.after(_reason(result, wanted), time.monotonic())
             has_failed = verdict.reason not in (None, Reason.CHECK_PENDING)
             self.error = (result.text or self.error) if has_failed else ""
-            if verdict.reason is not former and (has_failed or former is not Reason.CHECK_PENDING):
-                self._changed(self.error)
+            if result.text:
+                self.is_unusable = result.outcome is Outcome.UNUSABLE
+            if (verdict.reason is Reason.CHECK_FAILED) != (former is Reason.CHECK_FAILED):
+                self._changed("" if former is Reason.CHECK_FAILED else self.error)
             self._conclude(verdict)
             await asyncio.sleep(wanted.interval_s / 2 if verdict.against else wanted.interval_s)
 

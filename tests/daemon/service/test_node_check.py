@@ -98,7 +98,7 @@ async def test_changes_are_events_and_repetitions_are_not() -> None:
                 assert await events.get() == NodeChecked(reason)
                 assert f"HTTP Error {server.status}" in check.error
             check.configure(Wanted())
-            assert (await events.get(), check.error, len(errors)) == (NodeChecked(None), "", 2)
+            assert (await events.get(), check.error, len(errors)) == (NodeChecked(None), "", 1)
             await tasks.close()
 
 

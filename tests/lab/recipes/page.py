@@ -19,10 +19,12 @@ if TYPE_CHECKING:
 
 
 @contextmanager
-def lab_with_packages(recipe: str) -> Iterator[Lab]:
-    name = f"t{os.getpid()}-{recipe[:7]}"
+def lab_with(recipe: str, *, set_up: bool) -> Iterator[Lab]:
+    """Without `set_up`, the nodes have only the recipe's packages."""
+    name = f"t{os.getpid()}-{recipe[:7]}-{set_up:d}"
+    wanted = Wanted(name=name, token_ms=1000, service=recipe, listener=set_up, lease_ms=2000 if set_up else None)
     try:
-        yield Lab(labs.up(Wanted(name=name, token_ms=1000, service=recipe), owner=this_process()))
+        yield Lab(labs.up(wanted, owner=this_process()))
     finally:
         labs.down(name)
 

@@ -17,9 +17,7 @@ pytestmark = pytest.mark.lab
 
 @pytest.fixture(scope="module")
 def lab():
-    with page.lab_with_packages("haproxy") as lab:
-        for name in lab.names:
-            lab.run(name, "sh", "-ec", filled(RECIPES["haproxy"].lab.before, {"CLOUD_IP": lab.plan.cloud_ip}))
+    with page.lab_with("haproxy", set_up=True) as lab:
         yield lab
 
 
@@ -34,15 +32,20 @@ def wait_barred(lab, *reasons):
     until(lambda: tuple(page.barred(lab, "node3").values()) == reasons, 60, f"the reasons {reasons}")
 
 
-def test_the_page_leads_to_a_cluster_that_serves(lab):
-    own = lab.run("node2", "cat", "/etc/haproxy/haproxy.cfg")
-    page.follow(lab, "haproxy")
-    wait_answer(lab, "node1")
-    page.wait_check(lab, "node2", 0, "SERVING")
-    assert lab.run("node2", "cat", "/etc/haproxy/haproxy.cfg") == own
+@pytest.mark.slow
+def test_the_page_leads_to_a_cluster_that_serves():
+    with page.lab_with("haproxy", set_up=False) as lab:
+        for name in lab.names:
+            lab.run(name, "sh", "-ec", filled(RECIPES["haproxy"].lab.before, {"CLOUD_IP": lab.plan.cloud_ip}))
+        own = lab.run("node2", "cat", "/etc/haproxy/haproxy.cfg")
+        page.follow(lab, "haproxy")
+        wait_answer(lab, "node1")
+        page.wait_check(lab, "node2", 0, "SERVING")
+        assert lab.run("node2", "cat", "/etc/haproxy/haproxy.cfg") == own
 
 
 def test_with_haproxy_dead_on_the_master_and_the_next_node_the_third_serves_within_5_s(lab):
+    wait_answer(lab, "node1")
     wait_barred(lab, None, None, None)
     for name in ("node2", "node1"):
         lab.run(name, "systemctl", "stop", "haproxy")
@@ -60,6 +63,7 @@ def test_with_haproxy_dead_on_the_master_and_the_next_node_the_third_serves_with
 def test_a_master_that_hangs_stays_until_another_node_passes(lab):
     lab.freeze("node3", "haproxy")
     wait_barred(lab, "check-failed", "check-failed", "check-failed")
+    page.wait_check(lab, "node1", 2, "DOWN", "no answer within 2 s")
     assert list(lab.roles("node1").values()) == ["S", "S", "M"]
     lab.run("node2", "systemctl", "start", "haproxy")
     wait_answer(lab, "node2")
@@ -67,3 +71,15 @@ def test_a_master_that_hangs_stays_until_another_node_passes(lab):
     lab.run("node1", "systemctl", "start", "haproxy")
     page.wait_check(lab, "node1", 0, "SERVING")
     assert list(lab.roles("node1").values()) == ["S", "M", "S"]
+
+
+@pytest.mark.slow
+def test_a_reload_or_a_crash_moves_nothing_and_a_rebooted_node_passes_again(lab):
+    marks = len(lab.log("node2"))
+    lab.run("node2", "systemctl", "reload", "haproxy")
+    lab.kill_processes("node2", "haproxy")
+    lab.kill("node1")
+    lab.start("node1")
+    wait_barred(lab, None, None, None)
+    page.wait_check(lab, "node1", 0, "SERVING, node2")
+    assert not [line for line in lab.log("node2")[marks:] if "node-check" in line]

@@ -19,7 +19,7 @@ PATRONICTL = ("patronictl", "-c", "/etc/coroctl-patroni")
 
 @pytest.fixture(scope="module")
 def lab():
-    with page.lab_with_packages("patroni") as lab:
+    with page.lab_with("patroni", set_up=False) as lab:
         yield lab
 
 
