@@ -78,7 +78,10 @@ class Voters(NamedTuple):
 
 
 class Settings(NamedTuple):
-    """The values of the corosync.conf that corosync has loaded, with defaults filled in."""
+    """The values of the corosync.conf that corosync has loaded.
+
+    The daemon takes the times from conf/schema.py. The defaults below are those of the simulator's scenarios.
+    """
 
     identity: Identity
     members: tuple[Member, ...]

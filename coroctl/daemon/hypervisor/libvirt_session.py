@@ -30,7 +30,7 @@ def library() -> Any:
     try:
         import libvirt
     except ImportError as error:
-        install = f"pip install coroctl[libvirt] with {sys.executable}, or python3-libvirt if it is for that Python"
+        install = f"pip install libvirt-python with {sys.executable}, or python3-libvirt if it is for that Python"
         raise HypervisorAway(f"libvirt-python is not installed: {install} ({error})") from None
     libvirt.registerErrorHandler(lambda *_: None, None)  # else it writes them to stderr as well
     libvirt.virEventRegisterDefaultImpl()
@@ -274,7 +274,7 @@ class Session:
 
 
 def migration_flags(virt: Any, uri: str) -> int:
-    """Return the flags on which M6 (docs/vms.md) rests.
+    """Return the flags on which M6 (docs/vm-rules.md) rests.
 
     PAUSED: the copy waits for its grant. No UNDEFINE_SOURCE: "off (migrated)" proves that the VM has left. No POSTCOPY:
     a VM in two halves is lost with either node. UNSAFE is the operator's choice (`Route.unsafe`).

@@ -91,7 +91,7 @@ class VmService:
         return self._fencing
 
     def node_leaves(self) -> None:
-        """Tell the VM core that the whole node is shutting down, not this daemon alone (C3 of docs/vms.md)."""
+        """Tell the VM core that the whole node is shutting down, not this daemon alone (D3 of docs/vm-rules.md)."""
         self._note("node-leaving")
         self.core_loop.post_event(Leaving())
 
@@ -109,7 +109,7 @@ class VmService:
         return route(self._loaded().cluster, node, await self._pull.link(node))
 
     async def close(self) -> None:
-        """Stop. VMs stay as they are (M5 of docs/vms.md)."""
+        """Stop. VMs stay as they are (M5 of docs/vm-rules.md)."""
         await self._fencing.close()
         await self._hypervisor.close()
         await self.core_loop.close()

@@ -30,7 +30,7 @@ class Instance(NamedTuple):
     node: NodeId
     mutation_flags: MutationFlags = NO_MUTATION
     leaving: bool = False
-    """The whole node is shutting down: it starts no VM any more (C3)."""
+    """The whole node is shutting down: it starts no VM any more (D3)."""
 
 
 class Replica(NamedTuple):

@@ -209,7 +209,7 @@ async def test_a_daemon_without_the_library_runs_and_says_what_is_missing(monkey
     monkeypatch.setattr(libvirt_driver, "library", libvirt_session.library.__wrapped__)
     async with connected() as (hypervisor, heard):
         await heard.gone("libvirt-python is not installed")
-        with pytest.raises(HypervisorAway, match=r"pip install coroctl\[libvirt\]"):
+        with pytest.raises(HypervisorAway, match=r"pip install libvirt-python"):
             await hypervisor.pause("vm1")
 
 

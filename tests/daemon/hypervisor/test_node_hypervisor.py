@@ -190,7 +190,7 @@ async def test_a_node_without_the_library_has_no_hypervisor(monkeypatch: pytest.
     async with connected() as (side, received):
         side.begin()
         await received.until(lambda: HypervisorGone() in received.events)
-        assert received.noted("no-hypervisor why=libvirt-python is not installed: pip install coroctl[libvirt]")
+        assert received.noted("no-hypervisor why=libvirt-python is not installed: pip install libvirt-python")
         failed = await ordered(side, received, VmCommand.START, vm1)
         assert isinstance(failed, Failed)
         assert "libvirt-python is not installed" in failed.why

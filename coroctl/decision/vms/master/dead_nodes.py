@@ -1,14 +1,14 @@
-"""As master: find out which lost nodes are *clear*, that is, surely run no managed VM (C1 to C4), and fence them.
+"""As master: find out which lost nodes are *clear*, that is, surely run no managed VM (D1 to D4), and fence them.
 
 A node that is clear loses its VMs in the same step, by one operation (M2 b): being clear is never remembered.
 What counts as a sign of life is in signs_of_life.py.
 
-**C1.** The agent's `off` has succeeded, and the `status` asked for after it said off. So at some moment after
+**D1.** The agent's `off` has succeeded, and the `status` asked for after it said off. So at some moment after
 `asked_at` the node had no power. If there was no sign of life since `asked_at`, the node has not come back in a way
 that could matter: its next incarnation starts no VM before it has heard the holder name it (M1), and by then the holder
 has seen a sign of it.
 
-**C2.** *Armed*: voters of majority weight report that the node's newest heartbeat announced an armed watchdog. A voter
+**D2.** *Armed*: voters of majority weight report that the node's newest heartbeat announced an armed watchdog. A voter
 counts only if the node had heard of the voter's present incarnation, and if the voter is not about to stop. A node
 disarms only after a majority has processed its heartbeat that says "disarmed" (node/watchdog.py). The two majorities
 share a voter, which in its present incarnation has heard "disarmed" last, or "armed" later still. A voter that was
@@ -22,10 +22,10 @@ the watchdog was not fed at any time from T0 + F to now - L. That is at least it
 have gone by since T0, and F + L < 2 P + 5 s. For a new holder T0 is not before its lease began.
 w is what the node announces: the longest time from its daemon's last feed to the reset (daemon/fencing/watchdog.py).
 
-**C3.** The node itself announced that it was shutting down as a whole, that no VM ran there, and that none would be
+**D3.** The node itself announced that it was shutting down as a whole, that no VM ran there, and that none would be
 started.
 
-**C4.** An operator confirms that the node is dead. That holds for the incarnation that was heard last: any sign of life
+**D4.** An operator confirms that the node is dead. That holds for the incarnation that was heard last: any sign of life
 since then makes it void.
 
 **When an agent is called.** Waiting longer is always safe, and there are two reasons for it. After a power failure the
@@ -174,7 +174,7 @@ def lost(ctx: VmStepContext, node: NodeId) -> None:
 
 
 def failed(ctx: VmStepContext, node: NodeId, cause: str, why: str, actor: str = "") -> None:
-    """Free the VMs of a node that surely runs nothing (C1 to C4) for other nodes, and stop waiting for its fencing.
+    """Free the VMs of a node that surely runs nothing (D1 to D4) for other nodes, and stop waiting for its fencing.
 
     `cause` selects the row of the event. `why` says the same in words, since the inventory stores it as text.
     """
@@ -213,7 +213,7 @@ def was_stopped_cleanly(ctx: VmStepContext, node: NodeId) -> bool:
 
 
 def stopped_clean(ctx: VmStepContext, node: NodeId) -> bool:
-    """C3: return True if the node shut down as a whole without VMs, and `on_clean_stop: recover` is set."""
+    """D3: return True if the node shut down as a whole without VMs, and `on_clean_stop: recover` is set."""
     fact = ctx.facts.nodes.get(node)
     return (
         ctx.facts.recover_stopped
@@ -225,11 +225,11 @@ def stopped_clean(ctx: VmStepContext, node: NodeId) -> bool:
     )
 
 
-# C1
+# D1
 
 
 def call_agent(ctx: VmStepContext, node: NodeId) -> None:
-    """C1: call the node's fence agent, unless a call is under way. The wait after each failure is longer."""
+    """D1: call the node's fence agent, unless a call is under way. The wait after each failure is longer."""
     known = ctx.fences.calls.get(node)
     if known is not None and known.number:
         wait(ctx, node, WaitsFor.AGENT, why=known.why)
@@ -269,11 +269,11 @@ def fenced(ctx: VmStepContext, event: Fenced) -> None:
     ctx.alarm(Alarm.NOT_FENCED if event.on or event.off else Alarm.FENCING, str(node), why)
 
 
-# C2
+# D2
 
 
 def count_down(ctx: VmStepContext, node: NodeId) -> None:
-    """C2: wait until the node's watchdog must have fired; then the node has failed."""
+    """D2: wait until the node's watchdog must have fired; then the node has failed."""
     timeout_us = armed(ctx, node)
     if not timeout_us:
         wait(ctx, node, WaitsFor.UNWATCHED)
@@ -301,11 +301,11 @@ def armed(ctx: VmStepContext, node: NodeId) -> int:
     return max(timeouts.values()) if enough else 0
 
 
-# C4
+# D4
 
 
 def confirm(ctx: VmStepContext, request: VmRequest) -> None:
-    """C4: an operator confirms that a node is dead. Refuse that while there is any sign that the node lives."""
+    """D4: an operator confirms that a node is dead. Refuse that while there is any sign that the node lives."""
     node = request.node
     if node == ctx.instance.node or not is_lost(ctx, node):
         requests.refuse(ctx, request, "it is alive: corosync lists it, or it has been heard just now")
