@@ -340,13 +340,21 @@ def _renew(dead_man: DeadManTables, number: int, until: int, follow: Callable[[]
 
 
 async def _remove_address(vip: AddressResources) -> None:
+    _stop_arp(vip)
+    try:
+        await vip.address.remove()
+    finally:
+        _stop_arp(vip)  # an `add_address` that was under way has started it again
+
+
+def _stop_arp(vip: AddressResources) -> None:
     vip.announcer.stop()
     vip.conflict.stop()
-    await vip.address.remove()
 
 
 async def _silence(vip: AddressResources) -> None:
     """Silence the address. Without a dead-man, or if the kernel does not confirm it, remove the address instead."""
+    _stop_arp(vip)  # the next master's announcement is no conflict
     if vip.dead_man is None or not await NFTABLES(vip.dead_man.silence):
         await _remove_address(vip)
 

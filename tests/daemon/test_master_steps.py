@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import tempfile
 import threading
+from pathlib import Path
 from typing import TYPE_CHECKING
 
+from coroctl.daemon.clock import now_us
 from coroctl.daemon.master_steps import Master
 from coroctl.daemon.node_config import MasterConfig
 from coroctl.daemon.service import drop_ins, systemctl
@@ -18,10 +21,9 @@ from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.actions import Step
 from coroctl.decision.lease_types import LeaseId, RuntimeState
 from coroctl.decision.state import RoleChange
+from tests.daemon.vip.namespaces import ADDRESS, DEVICE, bench, in_namespace
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
     from coroctl.decision.events import Event
     from coroctl.status.event_details import Value
 
@@ -42,6 +44,22 @@ def unposted(event: Event) -> None:
 async def unasked(step: Step) -> None:
     """No machines here."""
     raise AssertionError(step)
+
+
+@in_namespace
+async def test_a_demotion_that_overtakes_the_promotion_leaves_no_search_for_conflicts() -> None:
+    """It would report the next master as another host with the virtual IP."""
+    async with bench():
+        with tempfile.TemporaryDirectory() as name:
+            config = MasterConfig(ADDRESS, 32, DEVICE, "", 30, 30, 500, (), name, "")
+            guard = GuardLink(Path(name, "guard"))
+            master = Master(config, unposted, Path(name, "run.json"), guard, unheard, unasked, Tasks())
+            before = now_us() + DEADLINE_S * 1_000_000
+            await asyncio.gather(master.carry_out(Step.ADD_ADDRESS, before), master.carry_out(Step.REMOVE_ADDRESS, 0))
+            vip = master.resources.vip
+            assert vip is not None
+            assert (await vip.address.present(), vip.conflict._timer) == (False, None)
+            guard.close()
 
 
 async def test_lock_files_do_not_wait_for_a_disk_that_hangs_elsewhere(tmp_path: Path) -> None:
