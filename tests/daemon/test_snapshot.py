@@ -298,7 +298,7 @@ def test_what_is_not_safe_is_said() -> None:
     received = (warning("NETWORK", "a stranger"), *safety_warnings(DeadMan.LIFETIME, guard=False))
     safety = node.status(mastership=Mastership(warnings=received), guard=False)["safety"]
     assert safety["warning_codes"] == ["NETWORK", "NO_DEAD_MAN", "NO_GUARD"]
-    assert safety["warnings"][0] == "a stranger"
+    assert safety["warnings"][0] == "network problem: a stranger"
     assert "nftables is not usable" in safety["warnings"][1]
     assert "no guard" in safety["warnings"][2]
     assert not list(safety_warnings(DeadMan.NFTABLES, guard=True))
