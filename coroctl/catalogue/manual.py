@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.catalogue import alarms, reasons
+from coroctl.catalogue import alarms, events, reasons
 from coroctl.catalogue.row import fields_of, outline
 
 if TYPE_CHECKING:
@@ -27,9 +27,11 @@ def articles() -> Iterator[Article]:
     """Yield an article for each row. A code with several cases has several."""
     rows = [("alarm", row.code, row.impact.severity, row.sentence, row.advice) for row in alarms.ROWS.values()]
     rows += [("reason", *row[:4]) for row in reasons.ROWS.values()]
+    rows += [("event", row.code.partition("/")[0], *row[1:4]) for row in events.ROWS.values()]
     for kind, code, severity, sentence, advice in rows:
         shown = outline(sentence.removeprefix("[{outage}: ]"))
-        yield Article(kind, code, severity.value, shown, outline(advice), fields_of(sentence + advice))
+        remedy = outline(advice.replace("{advice}", "fix the cause that is named, such as a node that is offline"))
+        yield Article(kind, code, severity.value, shown, remedy, fields_of(sentence + advice))
 
 
 def articles_about(word: str) -> list[Article]:

@@ -300,7 +300,7 @@ def test_what_is_not_safe_is_said() -> None:
     assert safety["warning_codes"] == ["NETWORK", "NO_DEAD_MAN", "NO_GUARD"]
     assert safety["warnings"][0] == "network problem: a stranger"
     assert "nftables is not usable" in safety["warnings"][1]
-    assert "no guard" in safety["warnings"][2]
+    assert "the guard is not running" in safety["warnings"][2]
     assert not list(safety_warnings(DeadMan.NFTABLES, guard=True))
 
 
