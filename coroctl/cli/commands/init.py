@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 SECTION = "corolistener"
 OPTIONS = {
-    "cloud_ip": ("ADDRESS", "the cluster address that the master holds"),
+    "cloud_ip": ("ADDRESS", "the virtual IP, which moves with the master"),
     "cloud_ip_dev": ("DEVICE", f"its device on every node; default {default_of(SECTION, 'cloud_ip_dev')}"),
     "cloud_mask": ("BITS", f"its prefix length; default {default_of(SECTION, 'cloud_mask')}"),
     "service": ("UNITS", "the systemd units that the master runs; several in the order of their start"),
@@ -41,11 +41,11 @@ OPTIONS = {
     "start_order": ("ip-first|service-first", "what a new master brings up first; default ip-first"),
     "node_check": ("PATH|URL", "a check on every node; a node that fails it does not become master"),
     "node_check_passes": ("all|one", "one: the check selects a single node, such as Patroni's primary"),
-    "manager_conf": ("PATH", "the manager's own file, whose CloudIpDev and CloudMask count"),
-    "ping_target": ("ADDRESS", "a node that does not reach it does not become master"),
+    "manager_conf": ("PATH", "the service's own file, whose CloudIpDev and CloudMask take precedence"),
+    "ping_target": ("ADDRESS", "a node that cannot reach it does not become master"),
     "failback": ("on|off", "whether the node with the largest priority takes the role back"),
-    "fencing": ("none|agent", "agent: a fence agent switches a failed master off, as a shared disk needs"),
-    "lease_ms": ("MS", f"how long a dead master is waited for; default {default_of(SECTION, 'lease_ms')}"),
+    "fencing": ("none|agent", "agent: a fence agent powers a failed master off; needed for a shared disk"),
+    "lease_ms": ("MS", f"time until a silent master is replaced; default {default_of(SECTION, 'lease_ms')}"),
     "heartbeat_ms": ("MS", f"default {default_of(SECTION, 'heartbeat_ms')}"),
     "port": ("PORT", f"UDP and TCP between the nodes; default {PRIVILEGED_PORT}, which only root can bind"),
 }
@@ -61,8 +61,8 @@ class Refused(CoroctlError):
 def configure(parser: argparse.ArgumentParser) -> None:
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
     parser.epilog = (
-        "What is not given is asked for on a terminal. The difference is shown, and nothing is written before it is\n"
-        "agreed to. Run it on one node; it says what to do on the others.\n"
+        "On a terminal, init prompts for missing values. It shows the changes and asks before it writes anything.\n"
+        "Run it on one node; it prints the commands for the others.\n"
         "exit codes: 0 written, 4 refused (nothing is changed), 1 error"
     )
     parser.add_argument("--file", type=Path, metavar="FILE", default=Path(DEFAULT_FILE), help=f"default {DEFAULT_FILE}")
@@ -80,7 +80,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         type=_prio,
-        help="of one node, 0: never master; may be given again",
+        help="a node's priority, 0 for a witness; repeatable",
     )
     parser.add_argument(
         "--ihttpd-port",
@@ -88,7 +88,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         action="append",
         default=[],
         type=int,
-        help="where the manager answers; may be given again",
+        help="a TCP port of the service; repeatable",
     )
     parser.add_argument("--force", action="store_true", help="accept a service that could run on two nodes at once")
     parser.add_argument("--yes", action="store_true", help="ask nothing")
@@ -132,7 +132,7 @@ def _initialize(args: argparse.Namespace, recipe: Recipe | None) -> int:
     loaded = parsed(after, str(args.file))
     set_up = SetUp.of(recipe, loaded, args.file) if recipe else None
     units = service_units.described(found, fenced=keys.get("fencing") == "agent")
-    for line in (*units, *(set_up.preview() if set_up else ())):
+    for line in (*units, *(set_up.preview() if set_up and (args.dry_run or not args.yes) else ())):
         print(line, flush=True)
     _insist_guarded(found, problems, forced=args.force)
     if args.dry_run:

@@ -29,10 +29,8 @@ RECIPE = Recipe(
         File("sysctl.conf", _SYSCTL),
     ),
     steps=(
-        Run(f"sysctl -q -p {_SYSCTL}"),
-        Run("systemctl daemon-reload"),
-        Run("systemctl enable haproxy"),
-        Run("systemctl restart haproxy"),
+        Run(f"sysctl -q -p {_SYSCTL} && systemctl daemon-reload && systemctl enable haproxy"),
+        Run("haproxy -c -f /etc/haproxy/haproxy.cfg -f /etc/haproxy/coroctl.cfg && systemctl restart haproxy"),
     ),
     notes=("/etc/haproxy/haproxy.cfg remains yours: give every node the same one, with frontends on @CLOUD_IP@.",),
     lab=InLab("haproxy", 1500, before=_LAB_PAGE),
