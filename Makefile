@@ -120,7 +120,7 @@ soak-core: venv
 	$(BIN)/python -m coroctl.sim takeover
 
 soak-simulator: venv
-	$(BIN)/pytest -m "slow and not lab" -q -p no:cacheprovider --timeout=1800 --durations=15
+	$(BIN)/pytest -m "(slow or hypothesis) and not lab" -q -p no:cacheprovider --timeout=1800 --durations=15
 
 screenshots: packages-screenshots venv ## pictures for the README, taken from a running lab
 	$(SUDO) $(BIN)/python -m tests.screenshots

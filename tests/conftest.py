@@ -20,13 +20,14 @@ pytest_plugins = ["tests.lab.fixtures", "tests.failures"]
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """How long a random example takes says how busy the machine is, and nothing else; `make check` draws fewer."""
+    """How long a random example takes says how busy the machine is, and nothing else. Quick runs draw fewer."""
     if config.pluginmanager.hasplugin("hypothesispytest"):
         from hypothesis import HealthCheck, settings
 
-        fewer = "not thorough" in config.getoption("markexpr")
+        marks = config.getoption("markexpr")
+        examples = 20 if "not thorough" in marks else 35 if "not slow" in marks else 100
         slow = [HealthCheck.too_slow]
-        settings.register_profile("ours", deadline=None, suppress_health_check=slow, max_examples=20 if fewer else 100)
+        settings.register_profile("ours", deadline=None, suppress_health_check=slow, max_examples=examples)
         settings.load_profile("ours")
 
 

@@ -1,4 +1,4 @@
-"""How many random examples a test draws: `make check` draws a fifth of what `make test` does."""
+"""How many random examples a test draws: all in `make soak`, a third in `make test`, a fifth in `make check`."""
 
 from __future__ import annotations
 

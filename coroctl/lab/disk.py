@@ -41,6 +41,12 @@ _HIDDEN = (
     "var/tmp",
 )
 
+_IDLE_GENERATORS = (
+    *("cryptsetup", "debug", "getty", "gpt-auto", "hibernate-resume", "integritysetup"),
+    *("rc-local", "run", "system-update", "sysv", "veritysetup"),
+)
+"""systemd's generators that a node has no use for. They would be run at each boot and each daemon-reload."""
+
 _LAYERS = "layers"
 _PACKAGES = "packages"
 _COPY_S = 300
@@ -161,6 +167,7 @@ def write(plan: Plan, node: NodePlan, conf: bytes, *, key: bytes | None = None) 
     # The node must not mount the host's file systems.
     _write(upper / "etc/fstab", "")
     _write(upper / "etc/crypttab", "")
+    _mask_generators(upper)
     _write(upper / "etc/systemd/journald.conf.d/coroctl-lab.conf", _JOURNALD)
     _write(upper / "etc/systemd/system/coroctl-lab.target", _TARGET)
     _write(upper / "etc/systemd/system/coroctl-lab-network.service", _network_unit(node))
@@ -177,6 +184,11 @@ def write(plan: Plan, node: NodePlan, conf: bytes, *, key: bytes | None = None) 
             shutil.copytree(layer / "etc", upper / "etc", dirs_exist_ok=True)
     if not layers(plan) and not any(Path(folder, "corolistener").exists() for folder in ("/usr/local/bin", "/usr/bin")):
         _write_programs(upper)
+
+
+def _mask_generators(upper: Path) -> None:
+    for generator in _IDLE_GENERATORS:
+        _write(upper / f"etc/systemd/system-generators/systemd-{generator}-generator", "")  # An empty file masks it.
 
 
 def _hide(path: Path) -> None:

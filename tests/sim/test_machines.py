@@ -17,7 +17,7 @@ BATCH = 5
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("batch", range(2))
+@pytest.mark.parametrize("batch", [0, pytest.param(1, marks=pytest.mark.slow)])
 def test_random_schedules_with_machines(batch: int) -> None:
     acknowledged = 0
     for seed in range(batch * BATCH, (batch + 1) * BATCH):

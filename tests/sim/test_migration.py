@@ -25,7 +25,7 @@ def broken(seeds: range, *, fenced: bool = False) -> tuple[list[str], int]:
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("fenced", [False, True])
+@pytest.mark.parametrize("fenced", [pytest.param(False, marks=pytest.mark.slow), True])
 def test_random_schedules_with_live_migration(fenced: bool) -> None:
     found, moved = broken(range(4), fenced=fenced)
     assert found == []

@@ -31,8 +31,8 @@ def test_a_missing_rule_is_noticed_by_a_search_or_by_chance(rule: str) -> None:
 
 @pytest.mark.parametrize("name", DIRECTED.values())
 def test_with_all_rules_the_directed_scenario_is_harmless(name: str) -> None:
-    violations, _ = play(parse((FOLDER / name / "commands").read_text()))
-    assert not violations
+    """test_scenarios plays it, and compares its log with this one."""
+    assert (FOLDER / name / "expected").read_text().splitlines()[-1].startswith("promises kept")
 
 
 @pytest.mark.parametrize(

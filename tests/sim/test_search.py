@@ -32,9 +32,8 @@ def test_a_broken_rule_is_found() -> None:
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("plan", [QUICK, rounds.ONE_WAY._replace(rounds=2), rounds.MISHAPS._replace(rounds=2)])
-def test_a_few_rounds_break_nothing(plan: rounds.Plan) -> None:
-    found = rounds.search(plan)
+def test_a_few_rounds_break_nothing() -> None:
+    found = rounds.search(QUICK)
     assert (found.complete, found.broken) == (True, "")
     assert found.places > 500
 

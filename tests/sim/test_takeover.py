@@ -8,8 +8,9 @@ from tests.schedules.takeover_times import distributions
 
 
 @pytest.mark.thorough
-def test_takeover_times() -> None:
-    killed, quick, handed = distributions(25)
+@pytest.mark.parametrize("runs", [7, pytest.param(25, marks=pytest.mark.slow)])
+def test_takeover_times(runs: int) -> None:
+    killed, quick, handed = distributions(runs)
     print(killed, quick, handed, sep="\n")
     assert killed.median < 2200
     assert killed.most < 2300

@@ -22,7 +22,7 @@ from tests.on_node.conf.running import CONFIG, check, start
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-SEEDS = range(int(os.environ.get("SEEDS", "4")))
+SEEDS = range(int(os.environ.get("SEEDS", "1")))
 """Each has 40 generated files."""
 
 

@@ -41,7 +41,7 @@ def is_dead(unit):
 async def until(condition):
     async with asyncio.timeout(60):
         while not condition():
-            await asyncio.sleep(0)
+            await asyncio.sleep(0.01)
 
 
 class Owner:
