@@ -499,7 +499,8 @@ class Snapshot(NamedTuple):
         """How many more members may fail, in the worst case, before the cluster stops working; None if not known.
 
         The remaining votes must suffice for quorum. If corolistener runs, the nodes that can vote for a master must
-        also still be a majority, and at least one of them must be able to be master.
+        also still be a majority, and at least one of them must be able to be master. With synchronous replication,
+        no more than `replica_sync` copies may be missing.
         """
         if self.votes_can_lose and self.mastership is None and self.daemon_gap is not None:
             return None
@@ -509,7 +510,18 @@ class Snapshot(NamedTuple):
         votes = [node.votes or 0 for node in joined if node.can_vote is not False]
         majority = sum(node.votes or 0 for node in self.nodes) // 2 + 1
         able = sum(bool(node.eligible) for node in joined)
-        return max(0, min(self.votes_can_lose, _spare(votes, sum(votes), majority), able - 1))
+        sync = self.mastership.replica_sync
+        copies = sync - len(self.missing_copies) if sync else able
+        return max(0, min(self.votes_can_lose, _spare(votes, sum(votes), majority), able - 1, copies))
+
+    @property
+    def missing_copies(self) -> list[NodeId]:
+        """The nodes that should have a copy of the service's data, and are unreachable or have none."""
+        return [
+            node.nodeid
+            for node in self.nodes
+            if node.replica is not None and (node.role is None or node.replica.state is ReplicaHealth.NO_COPY)
+        ]
 
     @property
     def would_know_master(self) -> bool:

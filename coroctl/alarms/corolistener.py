@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.alarms.alarm import Finding, found
 from coroctl.catalogue.alarms import reported_fields, reported_row
 from coroctl.catalogue.alarms.row import Impact
-from coroctl.model import Mastership, Node, NodeId, NodeStatus, ReplicaHealth, Role, Snapshot, label
+from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, label
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -134,19 +134,8 @@ def _failover(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
     if others and not any(node.eligible for node in others):
         yield found("failover.no-successor", reasons=_reasons(others))
     yield from (found("node.suspended", node.nodeid) for node in others if is_suspended(node))
-    if mastership.replica_sync and snapshot.can_lose != 0:
-        yield from _copies(others, mastership.replica_sync)
-
-
-def _copies(standbys: list[Node], replica_sync: int) -> Iterator[Finding]:
-    """Yield an alarm if a failover would have a quorum, but not the N - k copies that it needs."""
-    missing = [
-        node.nodeid
-        for node in standbys
-        if node.replica is not None and (node.role is None or node.replica.state is ReplicaHealth.NO_COPY)
-    ]
-    if len(missing) >= replica_sync:
-        yield found("failover.too-few-copies", nodes=missing)
+    if 0 < (mastership.replica_sync or 0) <= len(snapshot.missing_copies) and snapshot.votes_can_lose != 0:
+        yield found("failover.too-few-copies", nodes=snapshot.missing_copies)
 
 
 def _voters(snapshot: Snapshot, raised: Iterable[Finding]) -> Iterator[Finding]:

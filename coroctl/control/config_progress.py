@@ -170,6 +170,8 @@ class ConfigProgress:
             yield f"{what} is loaded by {', '.join(loaded)}"
         loses, gains = self._preflight.loses, self._preflight.gains
         master = snapshot["mastership"]["master"]
+        if loaded and gains is not None and master is not None and master == loses and _lags(self._row(gains)):
+            yield f"waiting for the replica on {self._name(gains)} to catch up"
         if loaded and loses is not None and master is None:
             yield f"{self._name(loses)} has given the role up"
         if gains is not None and master not in (None, loses):
@@ -220,7 +222,7 @@ class ConfigProgress:
 
     def _reason(self, node: NodeId) -> str:
         row = self._row(node)
-        if row and row.get("replica") and row["replica"]["lag_bytes"] != 0 and row["office"] != "holding":
+        if _lags(row):
             return " (the switchover follows when its replica has caught up)"
         return f" ({row['reason']})" if row and row["reason"] else ""
 
@@ -233,6 +235,11 @@ def _is_best(node: NodeId, rows: list[Json]) -> bool:
         if row["prio"] and not row["suspended"] and (row["may_be"] == "master" or row["barred"] in _PASSING)
     ]
     return bool(fit) and max(fit)[1] == -node
+
+
+def _lags(row: Json | None) -> bool:
+    """Whether the node is a standby whose copy of the service's data is not known to be current."""
+    return bool(row and row.get("replica") and row["replica"]["lag_bytes"] != 0 and row["office"] != "holding")
 
 
 def _called(row: Json) -> str:

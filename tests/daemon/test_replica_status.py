@@ -49,7 +49,7 @@ def lags(shown: Snapshot) -> list[str]:
 def test_every_replica_has_its_lag() -> None:
     shown = snapshot(HEALTHY, PRIMARY, following(0), following(5000))
     assert lags(shown) == ["primary", "0 B", "4.9 KiB"]
-    (row,) = (line for line in status_command.lines(shown) if " n3 " in line and "joined" in line)
+    (row,) = (line for line in status_command.lines(shown) if line.split()[:2] == ["3", "n3"])
     assert "4.9 KiB" in row
     assert status_command.as_json(shown)["nodes"][2]["replica"] == {
         "state": "following",
@@ -69,6 +69,7 @@ def test_a_missing_copy_would_block_a_failover() -> None:
     assert not [one for one in alarms(snapshot(HEALTHY, PRIMARY, following(0), following(9)), 0) if "cop" in one.code]
     shown = snapshot(HEALTHY, PRIMARY, following(0), ReplicaReport(1, ReplicaHealth.NO_COPY))
     assert "a failover would have to wait: no usable copy on n3" in [one.text for one in alarms(shown, 0)]
+    assert (shown.votes_can_lose, shown.can_lose) == (1, 0)
 
 
 def test_the_outage_names_the_node_whose_data_is_awaited() -> None:
