@@ -1,0 +1,60 @@
+"""``coroctl accept-data-loss`` and ``promote`` as an operator types them, on real cores with a simulated database."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from coroctl.decision.lease_types import Identity
+from coroctl.decision.settings import Settings
+from tests.cli.changing.test_machine import ONE, THREE, TWO, typed, until
+from tests.daemon.simulated import master, simulated
+from tests.schedules.database_faults import FOR_GOOD
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+pytestmark = pytest.mark.timeout(120)
+WITH_DATABASE = Settings(Identity(1, ""), (), replica_sync=1)
+
+
+async def test_the_loss_is_accepted_only_while_the_service_waits(
+    tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None
+) -> None:
+    async with simulated(tmp_path, WITH_DATABASE, replicas=3) as cluster:
+        assert cluster.database is not None
+        copies, second = cluster.database.copies, cluster.sim_nodes[TWO]
+        assert await typed(cluster, THREE, monkeypatch, "accept-data-loss", "node1", "--yes") == 4
+        assert "does not wait for the data of node1" in capsys.readouterr().err
+        await until(lambda: copies[TWO].log is not None)
+        cluster.sim_nodes[ONE].power_off()
+        copies[THREE].log = None
+        await until(lambda: second.state is not None and second.state.replica.waits_for == (ONE,))
+        assert await typed(cluster, THREE, monkeypatch, "accept-data-loss", "node1", "--dry-run") == 0
+        assert "are lost for good" in capsys.readouterr().out
+        assert master(cluster) is None
+        assert await typed(cluster, THREE, monkeypatch, "accept-data-loss", "node1", "--yes") == 0
+        assert "node2 is master" in capsys.readouterr().out
+        assert master(cluster) == TWO
+
+
+async def test_promote_says_that_it_waits_for_the_replica(
+    tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None
+) -> None:
+    async with simulated(tmp_path, WITH_DATABASE, replicas=3) as cluster:
+        assert cluster.database is not None
+        copy, printed = cluster.database.copies[TWO], []
+        copy.lags_until = FOR_GOOD
+        promoting = asyncio.ensure_future(typed(cluster, THREE, monkeypatch, "promote", "node2", "--yes"))
+
+        def waits() -> bool:
+            printed.append(capsys.readouterr().out)
+            return "waiting for the replica on node2 to catch up" in "".join(printed)
+
+        await until(waits)
+        assert master(cluster) == ONE
+        copy.lags_until = 0
+        assert await promoting == 0
+        assert master(cluster) == TWO
