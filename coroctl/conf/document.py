@@ -349,7 +349,7 @@ def _check_belongs(document: Document, section: Section) -> None:
 
 def _check_key(document: Document, key: str) -> None:
     if not key or not _KEY_CHARACTERS.issuperset(key):
-        raise ConfigError(document.file, 0, f"{key!a} is no name that corosync could store")
+        raise ConfigError(document.file, 0, f"{key!a} is not a valid key name")
 
 
 def _check_value(document: Document, value: str) -> None:

@@ -61,4 +61,4 @@ def _reason(error: OSError | ValueError) -> str:
         case OSError():
             return error.strerror or str(error)
         case _:
-            return "this is no path that could exist"
+            return "this is not a valid path"

@@ -148,7 +148,7 @@ def _body(raw: bytes) -> bytes:
 def _opening(raw: bytes, number: int, text: bytes) -> Line:
     name, rest = text.split(b"{", 1)
     if rest.strip(b" \t"):
-        return _bad(raw, number, "there is more after the opening brace; one key stands on a line")
+        return _bad(raw, number, "there is more after the opening brace; put each key on its own line")
     name = _strip_marks(name)
     if not name:
         return _bad(raw, number, "the opening brace has no section name before it")

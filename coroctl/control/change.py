@@ -52,7 +52,9 @@ class Report(NamedTuple):
     @property
     def sentence(self) -> str:
         """How the change has ended: done, unknown or FAILED, why, and who serves now, if it was about that."""
-        master = next((f"{node.name} serves" for node in self.nodes if node.role == "master"), "no master is heard")
+        master = next(
+            (f"{node.name} serves" for node in self.nodes if node.role == "master"), "no reachable node is master"
+        )
         now = f". Now {master}" if self.about_master else ""
         match self.verdict:
             case "ok" if self.missing:
@@ -85,7 +87,9 @@ class ChangeClient:
         except Denied:
             raise Denied(GROUPS[CONTROL]) from None
         except (KeyError, TypeError, ValueError):
-            raise ProtocolError("corolistener's preflight makes no sense to this coroctl") from None
+            raise ProtocolError(
+                "corolistener sent a preflight in a format that this coroctl does not support"
+            ) from None
         check_force(found, operation.force)
         return found
 

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 VERSION = 1
 MOST_BYTES = 16 * 1024 * 1024
 """The maximum length of one line from the daemon."""
-NONSENSE = "corolistener gave an answer that makes no sense"
+NONSENSE = "corolistener sent an invalid response"
 
 Json = dict[str, Any]
 
@@ -280,7 +280,7 @@ class Stream:
         try:
             self._socket.sendall(request)
         except OSError as error:
-            raise Silent(f"corolistener broke off: {error.strerror or error}") from None
+            raise Silent(f"the connection to corolistener failed: {error.strerror or error}") from None
 
     def next(self, deadline: float | None) -> bytes:
         """Return the next line. `deadline` is a time.monotonic() value; None waits without limit."""
@@ -327,12 +327,12 @@ class Stream:
         except TimeoutError:
             return 0
         except OSError as error:
-            raise Silent(f"corolistener broke off: {error.strerror or error}") from None
+            raise Silent(f"the connection to corolistener failed: {error.strerror or error}") from None
         if not data:
-            raise Silent("corolistener ended the connection")
+            raise Silent("corolistener closed the connection")
         self._buffer += data
         if len(self._buffer) > MOST_BYTES:
-            raise ProtocolError("corolistener sends a line without an end")
+            raise ProtocolError("corolistener sent a response that is too long")
         return len(data)
 
     def _cut(self, end: int) -> bytes:
@@ -354,7 +354,7 @@ def result(line: bytes) -> Any:
     except (ValueError, TypeError, KeyError, AttributeError, RecursionError):
         raise ProtocolError(NONSENSE) from None
     if code == "version":
-        raise OtherVersion(f"{reason}, and this coroctl version {VERSION}: one of them is to be upgraded")
+        raise OtherVersion(f"{reason}, and this coroctl version {VERSION}: upgrade the older one")
     raise Rejected(code, reason)
 
 

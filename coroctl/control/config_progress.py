@@ -85,7 +85,7 @@ class ConfigProgress:
     def missing(self) -> str:
         """Return what has not happened yet; empty if everything has."""
         if self._snapshot is None:
-            return "this node's corolistener does not tell what has become of it"
+            return "this node's corolistener does not report the outcome"
         if self._preflight.removes_this_node:
             # The other nodes no longer talk to this one, which keeps its file.
             serves = self._snapshot["mastership"]["master"] == self._snapshot["node"]
@@ -173,7 +173,7 @@ class ConfigProgress:
         if loaded and gains is not None and master is not None and master == loses and _lags(self._row(gains)):
             yield f"waiting for the replica on {self._name(gains)} to catch up"
         if loaded and loses is not None and master is None:
-            yield f"{self._name(loses)} has given the role up"
+            yield f"{self._name(loses)} has stepped down"
         if gains is not None and master not in (None, loses):
             yield f"{self._name(NodeId(master))} is master"
 
@@ -218,7 +218,11 @@ class ConfigProgress:
 
     def _hint(self) -> str:
         """Explain a possible delay: L13 postpones a hand-over that follows too soon on the last one to that node."""
-        return "; coroctl promote is not put off" if self._operation.action is ChangeKind.PRIORITY else ""
+        return (
+            "; coroctl promote switches over without this delay"
+            if self._operation.action is ChangeKind.PRIORITY
+            else ""
+        )
 
     def _reason(self, node: NodeId) -> str:
         row = self._row(node)

@@ -82,11 +82,11 @@ def find_node(snapshot: Snapshot, word: str) -> NodeId:
     named = [node.nodeid for node in snapshot.nodes if node.name == word]
     if len(named) > 1:
         ids = ", ".join(str(nodeid) for nodeid in named)
-        raise ActionError(f"more than one node is named {word}: say which id ({ids})")
+        raise ActionError(f"more than one node is named {word}: use its node ID ({ids})")
     by_id = [node.nodeid for node in snapshot.nodes if str(node.nodeid) == word]
     if named and by_id and named != by_id:
         raise ActionError(
-            f"{word} is the name of node {named[0]} and the id of another one: say {named[0]} if you mean it"
+            f"{word} is the name of node {named[0]} and the id of another one: use {named[0]} for the former"
         )
     found = named or by_id
     if not found:

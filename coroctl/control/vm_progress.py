@@ -75,7 +75,7 @@ class VmProgress:
     def missing(self) -> str:
         """Return what has not happened yet; empty if everything has, or if this node cannot see it."""
         if self._latest is None:
-            return "this node's corolistener does not tell what has become of it"
+            return "this node's corolistener does not report the outcome"
         if self._latest["inventory"]["position"] is None:
             return ""
         known = self._vms().get(self._operation.vm)

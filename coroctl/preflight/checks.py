@@ -42,13 +42,13 @@ CURABLE = {
 
 
 def quorate_here(subject: Subject) -> Iterator[Check]:
-    yield safe("quorate", votes_in_words(subject) if quorate(subject.ctx) else "", "corosync is not quorate here")
+    yield safe("quorate", votes_in_words(subject) if quorate(subject.ctx) else "", "this node is not quorate")
 
 
 def _holder(subject: Subject) -> Iterator[Check]:
     holder = surveyed_holder(subject.ctx)
-    well = f"{subject.label(holder.node)} holds the lease and carries it out" if holder else ""
-    yield safe("holder", well, "nobody holds the lease, so nobody can carry it out")
+    well = f"{subject.label(holder.node)} holds the lease and will make the change" if holder else ""
+    yield safe("holder", well, "no node holds the lease, so no node can make the change")
 
 
 def _current(subject: Subject) -> Iterator[Check]:
@@ -56,18 +56,18 @@ def _current(subject: Subject) -> Iterator[Check]:
     own = ctx.files.settings.identity
     yield safe(
         "current",
-        f"version {own.version}, loaded here, is the cluster's" if ctx.decided.identity == own else "",
-        f"version {own.version}, loaded here, is not the cluster's",
+        f"version {own.version}, loaded on this node, is current" if ctx.decided.identity == own else "",
+        f"version {own.version}, loaded on this node, is not current",
     )
 
 
 def _file(subject: Subject) -> Iterator[Check]:
     problem = subject.looked_up.draft.problem
-    yield safe("file", "" if problem else "corosync.conf is sound with the change", problem)
+    yield safe("file", "" if problem else "corosync.conf is valid after the change", problem)
 
 
 def _members(subject: Subject) -> Iterator[Check]:
-    """Check that every member's corolistener is heard: a change fails if a member cannot store it (section 7)."""
+    """Check that every member's corolistener is reachable: a change fails if one cannot store it (section 7)."""
     ctx = subject.ctx
     asked = ctx.environment.members & {member.node for member in subject.plan.after.members}
     deaf = asked - ctx.heard.keys() - {ctx.instance.node}
@@ -75,8 +75,8 @@ def _members(subject: Subject) -> Iterator[Check]:
     names = ", ".join(subject.label(node) for node in sorted(deaf - stopped))
     yield safe(
         "members",
-        "" if names else "every member's corolistener is heard",
-        f"corolistener of {names} is not heard, and could not store the change",
+        "" if names else "corolistener is reachable on every online node",
+        f"corolistener on {names} is unreachable, and could not store the change",
     )
 
 
@@ -87,7 +87,7 @@ def _own_files(subject: Subject) -> Iterator[Check]:
     own = sorted(node for node, loaded in found.items() if loaded != decided and loaded.version >= decided.version)
     if own:
         names = ", ".join(subject.label(node) for node in own)
-        text = f"{names} has loaded a file that was made by hand: coroctl conf adopt, there, takes the cluster's"
+        text = f"{names} has loaded a file that was edited by hand: run coroctl conf adopt there"
         yield safe("own-file", "", text)
 
 
@@ -126,7 +126,7 @@ def view(subject: Subject) -> Iterator[Check]:
         moved.append(f"the term is {holder.lease_id.term}, not {subject.seen.term}")
     if identity != seen:
         moved.append(f"the configuration is {identity}, not {seen}")
-    yield safe(VIEW, "" if moved else "term and configuration are as you saw them", " and ".join(moved))
+    yield safe(VIEW, "" if moved else "term and configuration have not changed", " and ".join(moved))
 
 
 def _source(subject: Subject) -> Iterator[Check]:
@@ -152,10 +152,10 @@ def adopted(subject: Subject) -> bool:
 def _joined(subject: Subject) -> Iterator[Check]:
     ctx, node = subject.ctx, subject.node
     if node in ctx.environment.members and not ctx.environment.gone_at:
-        yield Check("joined", Verdict.PASS, f"{subject.label(node)} is a member")
+        yield Check("joined", Verdict.PASS, f"{subject.label(node)} is online")
     else:
-        later = "" if subject.plan.verb is ChangeKind.PROMOTE else ": it takes effect when it is back"
-        yield Check("joined", _grave(subject), f"{subject.label(node)} is not a member{later}")
+        later = "" if subject.plan.verb is ChangeKind.PROMOTE else ": the change takes effect when it is back online"
+        yield Check("joined", _grave(subject), f"{subject.label(node)} is offline{later}")
 
 
 def _eligible(subject: Subject) -> Iterator[Check]:
@@ -171,7 +171,7 @@ def _eligible(subject: Subject) -> Iterator[Check]:
     if reason in PASSING and member is not None and member.suspended:
         reason = Reason.SUSPENDED
     if reason is None or reason in CURABLE.get(plan.verb, ()):
-        yield Check("eligible", Verdict.PASS, f"{name} may be master")
+        yield Check("eligible", Verdict.PASS, f"{name} can be master")
     elif reason in PASSING:
         yield Check("eligible", Verdict.WARN, f"{name}: {reasons.sentence(reason.value)}; this is temporary")
     else:
@@ -183,25 +183,25 @@ def _newcomer(subject: Subject) -> Iterator[Check]:
     """Warn if the new node would become master once it runs."""
     order = [(member.prio, -member.node) for member in subject.plan.after.members]
     if max(order)[1] == -subject.node:
-        text = f"{subject.name} has the largest priority: it becomes master when it has started (--prio gives another)"
+        text = f"{subject.name} has the highest priority: it becomes master when it starts (see --prio)"
         yield Check("master", Verdict.WARN, text)
     else:
-        yield Check("master", Verdict.PASS, f"{subject.name} does not become master by it")
+        yield Check("master", Verdict.PASS, f"{subject.name} will not become master")
 
 
 def _leaver(subject: Subject) -> Iterator[Check]:
     """Check that the node to be removed is not master, and that its corosync does not run."""
     ctx, node, name = subject.ctx, subject.node, subject.name
     if master_of(ctx) == node:
-        text = f"{name} is master: the role leaves it with the change (better first: promote another node)"
+        text = f"{name} is master: removing it causes a failover (promote another node first)"
         yield Check("master", Verdict.FAIL, text)
     else:
         yield Check("master", Verdict.PASS, f"{name} is not master")
     if node in ctx.environment.members:
-        text = f"{name} is up, and its corosync goes on with the old list: stop corolistener and corosync there first"
+        text = f"{name} is online, and would keep the old node list: stop corolistener and corosync there first"
         yield Check("stopped", Verdict.WARN, text)
     else:
-        yield Check("stopped", Verdict.PASS, f"{name} is not a member")
+        yield Check("stopped", Verdict.PASS, f"{name} is offline")
 
 
 def _vms(subject: Subject) -> Iterator[Check]:
@@ -224,7 +224,7 @@ def _configuration(subject: Subject) -> Iterator[Check]:
     if identity == ctx.decided.identity:
         yield Check("configuration", Verdict.PASS, f"{subject.label(node)} has the cluster's file")
     else:
-        text = f"{subject.label(node)} has {identity}, not the cluster's file: others that have it come first"
+        text = f"{subject.label(node)} has {identity}, not the cluster's file: nodes that have it are preferred"
         yield Check("configuration", _grave(subject), text)
 
 
@@ -234,16 +234,16 @@ def _device(subject: Subject) -> Iterator[Check]:
         return
     own, advertised = node == ctx.instance.node, ctx.heard.get(node)
     reason = reason_of(ctx, node)
-    where = f"{device} of {subject.label(node)}" if own else f"the address's device of {subject.label(node)}"
+    where = f"{device} on {subject.label(node)}" if own else f"the virtual IP's interface on {subject.label(node)}"
     if (own and not ctx.environment.carrier) or reason is Reason.UPLINK:
         yield Check("device", _grave(subject), f"{where} is missing or has no carrier")
     elif own or (advertised is not None and reason in WITH_CARRIER):
         yield Check("device", Verdict.PASS, f"{where} has carrier")
+    elif reason in CURABLE.get(subject.plan.verb, ()):
+        yield Check("device", Verdict.PASS, f"{where} is checked after the change, before the node can become master")
     else:
-        first = (
-            "the node is unreachable" if reason is None else f"the node only reports: {reasons.sentence(reason.value)}"
-        )
-        yield Check("device", Verdict.WARN, f"{where}: not known ({first})")
+        why = "the node is unreachable" if reason is None else reasons.sentence(reason.value)
+        yield Check("device", Verdict.WARN, f"{where} cannot be checked now: {why}")
 
 
 def _service(subject: Subject) -> Iterator[Check]:
@@ -252,11 +252,11 @@ def _service(subject: Subject) -> Iterator[Check]:
         return
     fit = subject.looked_up.fit
     if fit.why:
-        yield Check("manager", Verdict.WARN, f"{service} on {name}: not known from here ({fit.why})")
+        yield Check("manager", Verdict.WARN, f"{service} on {name}: unknown ({fit.why})")
     elif fit.service:
         yield Check("manager", Verdict.FAIL, f"{name}: {fit.service}")
     else:
-        yield Check("manager", Verdict.PASS, f"{service} is there on {name}")
+        yield Check("manager", Verdict.PASS, f"{service} is installed on {name}")
 
 
 # What it leads to
@@ -267,7 +267,7 @@ def _failback(subject: Subject) -> Iterator[Check]:
     if not settings.failback or settings.read_only:
         return
     if plan.verb is ChangeKind.PROMOTE:
-        text = f"failback is on: this makes {subject.label(plan.node)} the preferred master for good"
+        text = f"failback is on: this makes {subject.label(plan.node)} the preferred master permanently"
         yield Check("failback", Verdict.FAIL, text)
     elif subject.forecast.by_failback:
         text = f"failback is on: the role moves {settings.failback_delay_us / SECOND:g} s after the change"
@@ -281,7 +281,7 @@ def _systemd(subject: Subject) -> Iterator[Check]:
         return
     text = f"systemd does not answer on {subject.label(node)}, so the role cannot move until it does"
     if node == subject.forecast.loses and node not in subject.forecast.eligible:
-        text += f"; {subject.facts.mastership.service} is killed all the same, and nobody serves meanwhile"
+        text += f"; {subject.facts.mastership.service} is killed anyway, and is down until then"
     yield Check("systemd", Verdict.FAIL, text)
 
 
@@ -292,21 +292,21 @@ def _successor(subject: Subject) -> Iterator[Check]:
     name, here = subject.name, {subject.ctx.instance.node, *subject.ctx.heard}
     if subject.forecast.eligible:
         names = ", ".join(subject.label(node) for node in sorted(subject.forecast.eligible))
-        yield Check("successor", Verdict.PASS, f"may be master {'with' if whole else 'without'} {name}: {names}")
+        yield Check("successor", Verdict.PASS, f"can be master {'with' if whole else 'without'} {name}: {names}")
     elif whole and master_of(subject.ctx) is not None:
-        yield Check("successor", Verdict.FAIL, f"nobody may be master with {name}: nobody would serve")
+        yield Check("successor", Verdict.FAIL, f"no node can be master with {name}: the service would stop")
     elif reason_of(subject.ctx, subject.node) is None and subject.node in here:
-        yield Check("successor", Verdict.FAIL, f"{name} is the last node that may be master: nobody would serve")
+        yield Check("successor", Verdict.FAIL, f"{name} is the last node that can be master: the service would stop")
     else:
-        yield Check("successor", Verdict.WARN, "no node may be master, with or without this change")
+        yield Check("successor", Verdict.WARN, "no node can be master, with or without this change")
 
 
 def _quorum(subject: Subject) -> Iterator[Check]:
     """Check that quorum remains. A node list whose majority is not here cannot be loaded, so that cannot be forced."""
     if changes_list(subject) and quorum_at_risk(subject):
-        yield safe("quorum", "", f"quorum is lost with the change: {margin(subject)}")
+        yield safe("quorum", "", f"the change would lose quorum: {margin(subject)}")
     elif quorum_at_risk(subject):
-        yield Check("quorum", Verdict.FAIL, f"quorum is lost if {subject.name} goes: {margin(subject)}")
+        yield Check("quorum", Verdict.FAIL, f"quorum is lost if {subject.name} goes offline: {margin(subject)}")
     else:
         yield Check("quorum", Verdict.PASS if afterwards(subject).spare else Verdict.WARN, margin(subject))
 

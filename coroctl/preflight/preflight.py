@@ -107,7 +107,7 @@ def _nothing(subject: Subject) -> str:
         case ChangeKind.ADOPT if checks.adopted(subject):
             return f"{name} has that file already"
         case ChangeKind.PROMOTE if master_of(ctx) == plan.node and _is_first(subject):
-            return f"{name} is master already, and has the largest priority"
+            return f"{name} is master already, and has the highest priority"
     return vm_checks.nothing(subject)
 
 
@@ -133,19 +133,19 @@ def _in_the_file(subject: Subject) -> str:
             was = member.prio if member is not None else 0
             what = f"priority of {name}: {was} -> {prio_after(plan, plan.node)}"
         case ChangeKind.SUSPEND:
-            what = f"{name} gets the mark `suspended`, which outlasts restarts"
+            what = f"{name} is marked as suspended, also across restarts"
         case ChangeKind.RESUME:
-            what = f"{name} loses the mark `suspended`"
+            what = f"{name} is no longer marked as suspended"
         case ChangeKind.NODE_ADD:
             addresses = plan.edit.text.split()[1:]
             prio = prio_after(plan, plan.node)
             what = f"{name} ({', '.join(addresses)}) becomes node {plan.node}, with priority {prio} and one vote"
         case ChangeKind.NODE_REMOVE:
-            what = f"{name} is in the list no more"
+            what = f"{name} is removed from the node list"
         case ChangeKind.RESTORE:
             what = f"as in {name}: {_changed(subject)}"
         case ChangeKind.ADOPT:
-            return f"version {plan.wanted.version} replaces the file of {name} only, whose own goes into its history"
+            return f"version {plan.wanted.version} replaces the file of {name} only, and its history keeps the old one"
         case _:
             what = _changed(subject)
     return f"{what}; version {version} on every node{_raised(subject)}"
@@ -172,17 +172,17 @@ def _address(subject: Subject) -> str:
     what = subject.facts.mastership.address or "the role (no address is configured)"
     if loses is None and gains is None:
         master = master_of(subject.ctx)
-        return f"stays on {subject.label(master)}" if master is not None else "nobody has it, as before"
+        return f"stays on {subject.label(master)}" if master is not None else "stays unassigned"
     if gains is None:
         assert loses is not None
-        return f"{what} leaves {subject.label(loses)}, and nobody takes it over"
+        return f"{what} leaves {subject.label(loses)}, and no node takes it over"
     if loses is None:
-        return f"{subject.label(gains)} takes {what}, which nobody has now"
+        return f"{subject.label(gains)} takes {what}, which is unassigned now"
     moves = f"{what} moves from {subject.label(loses)} to {subject.label(gains)}"
     if subject.without_systemd is not None:
         return f"{moves} when systemd answers on {subject.label(subject.without_systemd)}"
     silence = (
-        f"silent for less than {SILENCE_MS / 1000:g} s"
+        f"with a downtime of less than {SILENCE_MS / 1000:g} s"
         if subject.facts.mastership.address
         else "without a gap in the lease"
     )
@@ -192,7 +192,7 @@ def _address(subject: Subject) -> str:
 def _when(subject: Subject) -> str:
     delay, waits_for = subject.forecast.delay_s, subject.forecast.waits_for
     if waits_for is not None:
-        return f"once this has ended there: {reasons.sentence(waits_for.value)}"
+        return f"once this has cleared: {reasons.sentence(waits_for.value)}"
     if subject.forecast.by_failback:
         return f"when failback's {delay:g} s are over"
     return f"after {delay:.0f} s" if delay else "at once"

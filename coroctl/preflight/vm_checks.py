@@ -42,12 +42,14 @@ def beside(subject: Subject) -> str:
             return f"{text} until the node is resumed" if running else "none runs there"
         case ChangeKind.RESUME:
             paused = sum(one.seen is Seen.PAUSED for one in owned)
-            return _count(paused, "is paused there, and goes on", "are paused there, and go on", "none is paused there")
+            return _count(
+                paused, "is paused there, and is resumed", "are paused there, and are resumed", "none is paused there"
+            )
         case ChangeKind.NODE_REMOVE if owned:
             text = _count(len(owned), "still belongs to it", "still belong to it")
             return f"{text}: coroctl vm move NAME NODE first"
         case _:
-            return _count(len(vms), "goes on as it is", "go on as they are")
+            return _count(len(vms), "is not affected", "are not affected")
 
 
 def paused(subject: Subject) -> Iterator[Check]:
@@ -77,11 +79,11 @@ def stops_vm(subject: Subject) -> bool:
 def _holder(subject: Subject) -> Iterator[Check]:
     holder = surveyed_holder(subject.ctx)
     if holder is None:
-        yield safe("holder", "", "nobody holds the lease, so nobody can carry it out")
+        yield safe("holder", "", "no node holds the lease, so no node can make the change")
     else:
         name = subject.label(holder.node)
-        well = f"{name} is master and carries it out" if master_of(subject.ctx) == holder.node else ""
-        yield safe("holder", well, f"{name} is coordinator only: it takes a master to do this")
+        well = f"{name} is master and will make the change" if master_of(subject.ctx) == holder.node else ""
+        yield safe("holder", well, f"{name} holds the lease but is not master; this change needs a master")
 
 
 def _inventory(subject: Subject) -> Iterator[Check]:
@@ -91,12 +93,12 @@ def _inventory(subject: Subject) -> Iterator[Check]:
         yield safe("inventory", "", "no node has `replication: on`, so there is nowhere to keep an inventory")
     elif _is_sure(subject) or (subject.known is not None and subject.plan.verb is ChangeKind.VM_ADOPT):
         # The first adoption begins the inventory, and so needs none.
-        yield Check("inventory", Verdict.PASS, "this node knows what the master knows", safety=True)
+        yield Check("inventory", Verdict.PASS, "this node's inventory is up to date", safety=True)
     elif subject.known is not None and subject.known.facts.is_master:
-        text = "this node is master, and has no inventory: no VM is managed, or it has not been brought here yet"
+        text = "this node is master, and has no inventory: no VM is managed, or replication is not complete"
         yield Check("inventory", Verdict.WARN, text, safety=True)
     else:
-        text = "this node has not the newest inventory, or none was begun yet: the master judges by its own"
+        text = "this node's inventory is outdated or does not exist yet; the master will use its own"
         yield Check("inventory", Verdict.WARN, text, safety=True)
 
 
@@ -153,15 +155,15 @@ def _owner(subject: Subject) -> Iterator[Check]:
         return
     name = subject.label(vm.node)
     if vm.node in subject.ctx.heard:
-        yield Check("owner", Verdict.PASS, f"{name}, which has it, is heard")
+        yield Check("owner", Verdict.PASS, f"{name}, its current node, is reachable")
     else:
-        yield Check("owner", Verdict.WARN, f"{name}, which has it, is not heard: the move waits until it is")
+        yield Check("owner", Verdict.WARN, f"{name}, its current node, is unreachable: the move waits for it")
 
 
 def _dead(subject: Subject) -> Iterator[Check]:
     """Check for signs of life of the node, as the master does; the master sees more signs than this node."""
     signs = ", ".join(_signs(subject))
-    yield safe("dead", "" if signs else f"no sign of life of {subject.name} is known here", f"it lives: {signs}")
+    yield safe("dead", "" if signs else f"no sign of life of {subject.name} is known here", f"it is alive: {signs}")
 
 
 def _signs(subject: Subject) -> Iterator[str]:
@@ -171,14 +173,14 @@ def _signs(subject: Subject) -> Iterator[str]:
         yield "it is this node"
         return
     if node in ctx.environment.members:
-        yield "corosync lists it"
+        yield "corosync reports it online"
     ages = {who: ages[node] for who, ages in subject.facts.reachability.items() if node in ages}
     peer = ctx.peers.get(node)
     if peer is not None and peer.heard_at:
         ages.setdefault(ctx.instance.node, ctx.now - peer.heard_at)
     for who, age_us in sorted(ages.items()):
         if age_us < promise_us and (who == ctx.instance.node or who in ctx.heard):
-            yield f"{subject.label(who)} heard it {age_us / SECOND:.1f} s ago"
+            yield f"{subject.label(who)} received a heartbeat from it {age_us / SECOND:.1f} s ago"
 
 
 def _recovery(subject: Subject) -> Iterator[Check]:
@@ -204,17 +206,23 @@ def _recovery(subject: Subject) -> Iterator[Check]:
 def _adopt(subject: Subject) -> Iterator[Effect]:
     name, where, found = subject.name, subject.label(subject.node), subject.looked_up.vm.found
     uuid = f" (uuid {found.domain.uuid})" if found is not None else ""
-    yield Effect("machine", f"{name}{uuid} on {where} is managed from now on; it goes on as it is, without autostart")
+    yield Effect(
+        "machine",
+        f"{name}{uuid} on {where} is managed from now on; its state does not change, and autostart is turned off",
+    )
     if found is not None and found.domain.seen is Seen.OFF:
-        yield Effect("recovery", "it is off: nobody starts it until that is asked for")
+        yield Effect("recovery", "it is off, and will not be started automatically")
     else:
-        yield Effect("recovery", f"paused when {where} loses quorum; started elsewhere when {where} surely is dead")
+        yield Effect(
+            "recovery",
+            f"paused when {where} loses quorum; restarted on another node when {where} is fenced or confirmed dead",
+        )
 
 
 def _forget(subject: Subject) -> Iterator[Effect]:
     vm = subject.vm
     where = _where(subject, vm) if vm is not None else "where it is"
-    yield Effect("machine", f"{subject.name} stays as it is, {where}, and is managed no more")
+    yield Effect("machine", f"{subject.name} stays as it is, {where}, and is no longer managed")
     yield Effect("recovery", "it is neither paused, nor moved, nor started elsewhere; autostart stays off")
 
 
@@ -224,20 +232,20 @@ def _move(subject: Subject) -> Iterator[Effect]:
         yield Effect("machine", f"{name} moves to {to}: live if that is possible, else it is stopped and started")
         return
     if vm.to and vm.to != subject.node:
-        yield Effect("machine", f"it was on its way to {subject.label(vm.to)}; that is given up")
+        yield Effect("machine", f"it was on its way to {subject.label(vm.to)}; that move is cancelled")
     starts = f"started on {to}" if vm.wanted is Wanted.RUNNING else f"defined on {to}, off"
     if vm.node == NOBODY:
         yield Effect("machine", f"{name} ({vm.memory_mib} MiB), which no node has, is {starts}")
     elif _moves_live(subject):
         text = f"{name} ({vm.memory_mib} MiB) moves live from {subject.label(vm.node)} to {to}"
-        yield Effect("machine", f"{text}: it goes on, after a moment of silence")
-        yield Effect("recovery", f"where that fails it stays on {subject.label(vm.node)}: --cold stops and starts it")
+        yield Effect("machine", f"{text}: it keeps running, with a short pause")
+        yield Effect("recovery", f"if that fails, it stays on {subject.label(vm.node)}: --cold stops and starts it")
     elif _runs(vm):
         text = f"{name} ({vm.memory_mib} MiB) is shut down on {subject.label(vm.node)}"
-        grace = f"switched off after {STOP_GRACE_S:g} s if it goes on"
+        grace = f"forced off after {STOP_GRACE_S:g} s"
         yield Effect("machine", f"{text} ({grace}), and then {starts}: it is down meanwhile")
     elif vm.seen is Seen.PAUSED:
-        text = f"{name} is paused, and cannot shut down: it is switched off on {subject.label(vm.node)}"
+        text = f"{name} is paused, and cannot shut down: it is forced off on {subject.label(vm.node)}"
         yield Effect("machine", f"{text}, and then {starts}; resume it first to keep what is in its memory")
     else:
         yield Effect("machine", f"{name} leaves {subject.label(vm.node)}, and is {starts}")
@@ -245,8 +253,10 @@ def _move(subject: Subject) -> Iterator[Effect]:
 
 def _confirm(subject: Subject) -> Iterator[Effect]:
     if _is_awaited(subject):
-        yield Effect("role", f"the next master takes the cluster address, which waits until {subject.name} is silent")
-    left = sorted(subject.inventory.owned(subject.node), key=lambda vm: (-vm.priority, vm.name))
+        yield Effect(
+            "role", f"the failover that waits for {subject.name} continues, and the next master takes the virtual IP"
+        )
+    left = sorted(subject.inventory.owned(subject.node), key=lambda vm: vm.name)
     start = [one for one in left if one.wanted is Wanted.RUNNING]
     if start:
         memory = sum(one.memory_mib for one in start)
@@ -255,14 +265,14 @@ def _confirm(subject: Subject) -> Iterator[Effect]:
         of = f"({memory} MiB) of {subject.name}"
         sentence = _count(len(start), f"{of} runs on another node then", f"{of} run on other nodes then")
         what = f"{sentence}: {names}{more}"
-        yield Effect("recovery", f"{what}; by priority, where most memory is free")
+        yield Effect("recovery", f"{what}; each on the node with the most free memory")
     if len(left) > len(start):
         off, of = len(left) - len(start), f"of {subject.name}, off: no node has"
         yield Effect("machine", _count(off, f"{of} it then", f"{of} them then"))
     if not _is_sure(subject):
-        yield Effect("recovery", f"whatever of {subject.name} the master knows is started on other nodes")
+        yield Effect("recovery", f"all VMs of {subject.name} in the master's inventory are started on other nodes")
     dangers = ", and ".join(_dangers(subject))
-    yield Effect("danger", f"if {subject.name} is not dead, {dangers}: be sure that it has no power")
+    yield Effect("danger", f"if {subject.name} is not dead, {dangers}: make sure that it is powered off")
 
 
 def _dangers(subject: Subject) -> Iterator[str]:
@@ -273,7 +283,7 @@ def _dangers(subject: Subject) -> Iterator[str]:
     elif awaited:
         yield "the service may run twice"
     if not awaited or subject.inventory.owned(subject.node) or not _is_sure(subject):
-        yield "each VM may run twice and ruin its disks"
+        yield "each VM may run twice and corrupt its disks"
 
 
 # Helpers

@@ -42,7 +42,9 @@ class Tally(NamedTuple):
         if not self.suffice:
             return "quorum is lost"
         spare = self.spare
-        return {0: "no further node may fail", 1: "1 more node may fail"}.get(spare, f"{spare} more nodes may fail")
+        return {0: "one more failure loses quorum", 1: "1 more node can fail"}.get(
+            spare, f"{spare} more nodes can fail"
+        )
 
 
 def now(subject: Subject) -> Tally:
@@ -79,15 +81,15 @@ def quorum_at_risk(subject: Subject) -> bool:
 
 def margin(subject: Subject) -> str:
     before, after = now(subject), afterwards(subject)
-    text = f"{before.present} votes are here, {before.needed} are needed"
+    text = votes_in_words(subject)
     if changes_list(subject):
         majority = f"a majority is then {after.needed} of {after.total} votes (now {before.needed} of {before.total})"
-        return f"{majority}, of which {after.present} are here: {after.may_fail}"
+        return f"{majority}, with {after.present} present: {after.may_fail}"
     if subject.plan.verb is ChangeKind.SUSPEND and subject.node in before.each:
-        return f"{text}; {subject.name} keeps its vote, and if it is switched off: {after.may_fail}"
+        return f"{text}; {subject.name} keeps its vote; if it is shut down, {after.may_fail}"
     return f"{text}: {before.may_fail}"
 
 
 def votes_in_words(subject: Subject) -> str:
     before = now(subject)
-    return f"{before.present} votes, {before.needed} needed"
+    return f"{before.present} of {before.total} votes present, {before.needed} needed"

@@ -37,8 +37,8 @@ ANSWER_S = 1.3
 _RETRY_S = 0.05
 
 DENIED = (
-    "corosync lets only root ask it: run this with sudo, or where corolistener runs as a member of group coroctl"
-    " (not by way of uidgid{}: who may ask corosync may also change it)"
+    "corosync accepts only root: use sudo or, on a node with corolistener, join the group coroctl"
+    " (do not use uidgid{}: it also grants write access to corosync)"
 )
 
 NO_RING = (

@@ -103,7 +103,7 @@ async def test_following(tmp_path: Path) -> None:
         assert b"\x1b" not in seen[1]
         await daemon.sockets.close()
         _, err = await asyncio.wait_for(process.communicate(), DEADLINE_S)
-        assert (process.returncode, err) == (1, b"coroctl: corolistener ended the connection\n")
+        assert (process.returncode, err) == (1, b"coroctl: corolistener closed the connection\n")
 
 
 def test_without_a_daemon(capsys: pytest.CaptureFixture[str]) -> None:

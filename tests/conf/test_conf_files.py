@@ -72,7 +72,7 @@ def test_loop_of_links(tmp_path: Path) -> None:
 
 
 def test_no_path_at_all() -> None:
-    with pytest.raises(ConfigError, match="no path"):
+    with pytest.raises(ConfigError, match="not a valid path"):
         load("a\0b")
 
 

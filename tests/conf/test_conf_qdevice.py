@@ -39,7 +39,7 @@ ERRORS = {
     "algorithm is 'LMS'": net("algorithm: LMS"),
     "tls is 'requried'": net("tls: requried"),
     "tls is ''": net("tls:"),
-    "the comment behind the value": net("tls: on # always"),
+    "the comment after the value": net("tls: on # always"),
     "port is '0'": net("port: 0"),
     "lowest, highest or a nodeid": net("tie_breaker: alpha"),
     "mode is 'always'": heuristics("mode: always"),

@@ -39,7 +39,7 @@ def test_what_corosync_refuses_is_refused_with_its_cause(data, cause):
         ("totem", "lease_ms: 2000", "lease_ms belongs in corolistener"),
         ("corolistener", "prio: 2", "prio belongs in nodelist.node"),
         ("corolistener", "lease-ms: 2000", "no effect; nearest known: lease_ms"),
-        ("corolistener", "lease_ms: 2000 # slow links", "the comment behind the value"),
+        ("corolistener", "lease_ms: 2000 # slow links", "the comment after the value"),
         ("corolistener", "lease_ms:\xa02000", "no-break space"),
     ],
 )

@@ -15,7 +15,7 @@ SAID = {
     "f01-to_stderr-on": (),
     "f03-short-token-three-nodes": ("5: warning: token 750 ms",),
     "f04-cluster_uuid": (),
-    "m01-secauth-on-udpu": ("5: error: encryption does not exist on udpu",),
+    "m01-secauth-on-udpu": ("5: error: encryption is not supported with udpu",),
     "m02-nodeid-above-65535": tuple(f"{line}: error: nodeid 322122598" for line in (9, 14, 19)),
     "m03-interface-for-a-link-nobody-has": ("5: error: link 1 is set up here, and no node has a ring1_addr",),
     "m04-device-and-uneven-votes": (

@@ -113,7 +113,7 @@ async def test_a_stream_says_when_the_daemon_goes(tmp_path: Path) -> None:
         with stream:
             await asyncio.to_thread(lambda: next(iter(stream)))
             await daemon.sockets.close()
-            with pytest.raises(Silent, match="ended"):
+            with pytest.raises(Silent, match="closed"):
                 await asyncio.to_thread(lambda: next(iter(stream)))
             with pytest.raises(Silent):
                 stream.take()
@@ -312,7 +312,7 @@ def test_an_answer_that_drips_is_not_waited_for_either(tmp_path: Path) -> None:
 def test_a_daemon_that_breaks_off(tmp_path: Path) -> None:
     with (
         pretending(tmp_path, lambda connection: connection.send(b'{"v": 1, "resu')) as client,
-        pytest.raises(Silent, match="ended the connection"),
+        pytest.raises(Silent, match="closed the connection"),
     ):
         client.snapshot()
 
@@ -360,7 +360,7 @@ def test_an_endless_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
         except OSError:
             return
 
-    with pretending(tmp_path, pour) as client, pytest.raises(ProtocolError, match="without an end"):
+    with pretending(tmp_path, pour) as client, pytest.raises(ProtocolError, match="too long"):
         client.snapshot()
 
 

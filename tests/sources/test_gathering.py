@@ -107,5 +107,5 @@ async def test_a_daemon_that_ends_and_comes_back(tmp_path: Path, monkeypatch: py
                 daemon.node_info.pieces = [b'{"lines": [[1.5, "%s"]], "cut": false}' % text.encode(), b'{"lines": []}']
                 daemon.node_info.goes_on.clear()
                 await asyncio.to_thread(until, log, text)
-            ended = "--- n1 does not tell its log: corolistener ended the connection ---"
+            ended = "--- n1 does not tell its log: corolistener closed the connection ---"
             await asyncio.to_thread(until, log, ended)

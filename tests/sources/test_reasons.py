@@ -114,7 +114,7 @@ def test_an_error_in_the_file_is_told_before_it_is_loaded(conf: Path) -> None:
     known = with_configuration(WELL, str(conf))
     assert known.configuration
     assert known.configuration.problem == (
-        f"{conf}:2: token is '5000   # ms': the comment behind the value is part of it"
+        f"{conf}:2: token is '5000   # ms': the comment after the value is part of it"
     )
     ahead = known._replace(configuration=known.configuration._replace(version=9, loaded_version=7))
     received = found(ahead, Kind.CONFIGURATION)

@@ -40,27 +40,27 @@ SIZES = [(120, 40), (80, 24)]
 PASS, WARN, FAIL = Verdict.PASS, Verdict.WARN, Verdict.FAIL
 CHECKS = (
     Check("quorate", PASS, "3 votes, 2 needed", safety=True),
-    Check("holder", PASS, "node1 holds the lease and carries it out", safety=True),
+    Check("holder", PASS, "node1 holds the lease and will make the change", safety=True),
     Check("current", PASS, "version 7 is loaded here and on a majority", safety=True),
     Check("joined", PASS, "node2 is a member", safety=False),
-    Check("manager", WARN, "vmmgr.service on node2: not known from here (no answer within 2 s)", safety=False),
+    Check("manager", WARN, "vmmgr.service on node2: unknown (no answer within 2 s)", safety=False),
     Check("quorum", PASS, "3 votes are here, 2 are needed: 1 more node may fail", safety=False),
 )
 EFFECTS = (
     Effect("configuration", "priority of node2: 40 -> 101; version 8 on every node"),
-    Effect("address", "10.0.0.100/32 moves from node1 to node2 after 1 s, silent for less than 0.1 s"),
+    Effect("address", "10.0.0.100/32 moves from node1 to node2 after 1 s, with a downtime of less than 0.1 s"),
     Effect("manager", "vmmgr.service stops on node1 (at most 30 s), then starts on node2 (at most 30 s)"),
     Effect("machines", "no VMs are managed"),
     Effect("quorum", "3 votes are here, 2 are needed: 1 more node may fail"),
 )
 PREFLIGHT = PreflightResult("node2", Seen(3, 7, "ab"), CHECKS, EFFECTS, "", NodeId(1), NodeId(2), 1.0, True, False)
 QUIET = PREFLIGHT._replace(loses=None, gains=None, interrupts=False)
-LAST = Check("successor", FAIL, "node2 is the last node that may be master: nobody would serve", safety=False)
+LAST = Check("successor", FAIL, "node2 is the last node that can be master: the service would be down", safety=False)
 BUSY = Check("idle", FAIL, "another change is under way (suspend node3)", safety=True)
 STEPS = (
     Step(0.01, "asked"),
     Step(0.28, "version 8 is loaded by node1, node2, node3"),
-    Step(1.22, "node1 has given the role up"),
+    Step(1.22, "node1 has stepped down"),
     Step(1.47, "node2 is master"),
 )
 REPORT = Report(
@@ -219,7 +219,7 @@ def test_picture_of_a_change_under_way(snap_compare: Compare, stand: Stand, size
         await pilot.press("P")
         await ends(pilot, "What will happen")
         await pilot.press(*"node2", "enter")
-        await ends(pilot, "has given the role up")
+        await ends(pilot, "has stepped down")
 
     try:
         assert snap_compare(stand.console(), terminal_size=size, run_before=play)
@@ -404,7 +404,7 @@ async def test_closing_does_not_end_what_is_under_way(stand: Stand) -> None:
         await pilot.press("P")
         await ends(pilot, "What will happen")
         await pilot.press(*"node2", "enter")
-        await ends(pilot, "has given the role up")
+        await ends(pilot, "has stepped down")
         await pilot.press("escape")
         await until(pilot, lambda: isinstance(pilot.app.screen, Overview) and noted(pilot) != "")
         assert noted(pilot) == "▸ Promote node2: in progress; the result will appear here"

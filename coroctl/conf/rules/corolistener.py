@@ -77,7 +77,9 @@ def _cloud_ip_of_node(subject: Subject) -> Iterator[Remark]:
     for node in subject.nodes if found else ():
         if any(link.same == str(found) for link in node.links):
             message = f"cloud_ip {found} is the address of the node in line {node.line}"
-            yield error(subject.line("corolistener.cloud_ip"), message, "an address that no host has of its own")
+            yield error(
+                subject.line("corolistener.cloud_ip"), message, "use an address that is not assigned to any host"
+            )
 
 
 @rule("no-cloud-ip")
@@ -85,7 +87,7 @@ def _no_cloud_ip(subject: Subject) -> Iterator[Remark]:
     """Warn only, because this may be intended: then only the service moves."""
     listener = subject.cluster.listener
     if listener.present and not listener.cloud_ip:
-        yield warning(subject.line("corolistener.cloud_ip"), "corolistener has no cloud_ip: no address is moved")
+        yield warning(subject.line("corolistener.cloud_ip"), "corolistener has no cloud_ip: there is no virtual IP")
 
 
 @rule("heartbeat")
@@ -141,7 +143,7 @@ def _fencing(subject: Subject) -> Iterator[Remark]:
         yield error(line, "fencing: watchdog needs a watchdog_device", "watchdog_device: /dev/watchdog")
     if listener.takeover_waits and listener.fencing != "agent":
         # If a node is a VM and its hypervisor has stopped it, the node's watchdog stands still, too.
-        message = "takeover_waits: fence needs a fence agent, or each takeover waits for an operator"
+        message = "takeover_waits: fence needs a fence agent, or each failover waits for an operator"
         yield error(subject.line("corolistener.takeover_waits"), message, "fencing: agent")
     if listener.watchdog_device and subject.get("resources.watchdog_device") == listener.watchdog_device:
         line = subject.line("resources.watchdog_device")
@@ -184,7 +186,7 @@ def _ihttpd_unwatched(subject: Subject) -> Iterator[Remark]:
     """Report ports that the master does not check: the operator would believe that their failure moves the role."""
     listener = subject.cluster.listener
     if listener.cloud_ip and subject.cluster.ihttpd_ports and not (listener.service or listener.node_check):
-        message = "without service, a port that does not answer is only reported, and does not move the role"
+        message = "without service, a port that does not answer is only reported, and causes no failover"
         yield warning(subject.line("ihttpd.count"), message, "service: the units that the master runs")
 
 
@@ -210,7 +212,7 @@ def _prio_equal(subject: Subject) -> Iterator[Remark]:
     """Warn of equal priorities. They are allowed: among equal nodes the lowest nodeid wins."""
     given = (entry for node in subject.nodes if (entry := node.entry("prio")))
     for prio, line, first in repeated((number(entry.value), entry.line) for entry in given):
-        yield warning(line, f"prio {prio} is given in line {first} already; of equals the lowest nodeid wins")
+        yield warning(line, f"prio {prio} is given in line {first} already; the lower nodeid wins a tie")
 
 
 @rule("prio-zero")
@@ -219,7 +221,7 @@ def _prio_zero(subject: Subject) -> Iterator[Remark]:
     nodes = subject.cluster.nodes
     if nodes and all(node.prio == 0 for node in nodes):
         line = subject.line("nodelist.node.prio")
-        yield error(line, "every node has prio 0: nobody can become master", "give one node a prio above 0")
+        yield error(line, "every node has prio 0: no node can become master", "give one node a prio above 0")
 
 
 @rule("suspended")
@@ -227,7 +229,7 @@ def _suspended(subject: Subject) -> Iterator[Remark]:
     """Report a cluster in which every node is suspended: suspensions survive restarts, so nothing would ever start."""
     nodes = subject.cluster.nodes
     if nodes and all(node.suspended for node in nodes):
-        yield warning(subject.line("nodelist.node.suspended"), "every node is suspended: nobody can become master")
+        yield warning(subject.line("nodelist.node.suspended"), "every node is suspended: no node can become master")
 
 
 def _any_prio(subject: Subject) -> bool:
@@ -238,7 +240,7 @@ def _any_prio(subject: Subject) -> bool:
 def _no_section(subject: Subject) -> Iterator[Remark]:
     """Report our keys in a file without our section: it is an old file, or ``coroctl init`` was forgotten."""
     if not subject.cluster.listener.present and (subject.ours or _any_prio(subject)):
-        yield warning(0, "there is no section corolistener: no address is moved and no service started")
+        yield warning(0, "there is no section corolistener: no virtual IP and no service are managed")
 
 
 @rule("ihttpd-count")

@@ -81,7 +81,7 @@ def _not_here(subject: Subject, link: Link) -> tuple[str, str]:
             who = quoted(node.get("name") or node.links[0].value)
             why = f"it has the address of {who}, but the host name {quoted(subject.facts.hostname)} of another node"
             return f"{message}: {why}", "corosync finds its node by the host name: correct it with hostnamectl"
-    return message, "ip address shows all"
+    return message, "check with: ip address"
 
 
 @rule("unresolved")

@@ -129,7 +129,7 @@ def _address_kind(subject: Subject) -> Iterator[Remark]:
             if found is None:
                 continue
             if found.is_multicast or found.is_unspecified or link.same == "255.255.255.255":
-                yield error(link.line, f"address {quoted(link.value)} is no address of one host")
+                yield error(link.line, f"address {quoted(link.value)} is not a unicast address")
             elif found.is_loopback and len(subject.nodes) > 1:
                 yield error(
                     link.line, f"address {quoted(link.value)} is a loopback address, which no other node reaches"
@@ -147,7 +147,9 @@ def _links(subject: Subject) -> Iterator[Remark]:
             yield error(line, f"link {number} is set up here, and {who} a ring{number}_addr; corosync does not start")
     if len(subject.links) > 1 and subject.cluster.transport != "knet":
         line = subject.line("totem.transport")
-        yield error(line, f"more than one link does not exist on {subject.cluster.transport}; corosync does not start")
+        yield error(
+            line, f"more than one link is not supported with {subject.cluster.transport}; corosync does not start"
+        )
 
 
 @rule("families")

@@ -13,12 +13,14 @@ _NOT_WITH_DEVICE = ("two_node", "last_man_standing", "auto_tie_breaker", "allow_
 
 @rule("provider")
 def _provider(subject: Subject) -> Iterator[Remark]:
-    """Measured: without a provider corosync starts, and every fragment of the cluster is quorate."""
+    """Measured: without a provider corosync starts, and every partition is quorate (split brain)."""
     if subject.get("quorum.provider") is None:
         make = error if subject.ours else warning
         hint = f"provider: {PROVIDER}"
         yield make(
-            subject.line("quorum.provider"), "quorum has no provider: every fragment of the cluster is quorate", hint
+            subject.line("quorum.provider"),
+            "quorum has no provider: every partition is quorate (split brain)",
+            hint,
         )
 
 
@@ -30,10 +32,10 @@ def _two_node(subject: Subject) -> Iterator[Remark]:
         message = f"two_node with {nodes} node{'s' if nodes != 1 else ''}: a single node would be quorate"
         yield error(subject.line("quorum.two_node"), message, "two_node is for exactly two nodes")
     elif quorum.two_node and _is_on(subject, "auto_tie_breaker"):
-        message = "corosync switches two_node off beside auto_tie_breaker"
+        message = "corosync switches two_node off when auto_tie_breaker is set"
         yield warning(subject.line("quorum.two_node"), message, "leave one of the two out")
     elif nodes == 2 and not (quorum.two_node or quorum.device or subject.ours or _is_on(subject, "auto_tie_breaker")):
-        message = "two nodes without two_node: whichever fails takes the quorum along"
+        message = "two nodes without two_node: quorum is lost when either one fails"
         yield warning(subject.line("quorum.two_node"), message, "two_node: 1, or a quorum device")
 
 
@@ -89,7 +91,7 @@ def _device(subject: Subject) -> Iterator[Remark]:
     for key in _NOT_WITH_DEVICE:
         if _is_on(subject, key) and not (key == "auto_tie_breaker" and _lacks_wait(subject)):
             yield error(
-                subject.line(f"quorum.{key}"), f"{key} does not go with a quorum device; corosync does not start"
+                subject.line(f"quorum.{key}"), f"{key} cannot be combined with a quorum device; corosync does not start"
             )
     line, expected = subject.line("quorum.device.votes"), quorum.expected_votes or 0
     if quorum.device_votes is None and (expected or cluster.votes != len(cluster.nodes)):
@@ -107,7 +109,7 @@ def _replicas(subject: Subject) -> Iterator[Remark]:
     votes = sum(node.votes for node in cluster.nodes if node.replication)
     if not subject.ours or not votes or votes >= cluster.majority:
         return
-    message = f"the nodes with replication: on have {votes} of {cluster.votes} votes, and may be lost together"
+    message = f"the nodes with replication: on have {votes} of {cluster.votes} votes, and can all be lost"
     line = next(entry.line for node in subject.nodes if (entry := node.entry("replication")) and entry.value == "on")
     yield warning(line, message, "replication: on for nodes that are a majority")
 
@@ -121,5 +123,5 @@ def _no_failover(subject: Subject) -> Iterator[Remark]:
         return
     names = ", ".join(quoted(node.name or str(node.nodeid)) for node in lost[:4])
     device = "; the quorum device does not count for it" if subject.cluster.quorum.device else ""
-    message = f"no failover is possible: without {names} nobody has a majority ({majority} votes){device}"
+    message = f"no failover is possible: without {names} the other nodes have no majority ({majority} votes){device}"
     yield warning(subject.line("nodelist.node"), message, "add a third node with prio 0 as witness")

@@ -77,7 +77,7 @@ def _misplaced(section: Section) -> Remark | None:
     place = section.path.rpartition(".")[0]
     return error(
         section.line,
-        f"section {section.name} stands inside {quoted(place)}, where nobody reads it",
+        f"section {section.name} is inside {quoted(place)}, where it is ignored",
         "a } is missing above",
     )
 
@@ -239,7 +239,7 @@ def _config_version(subject: Subject) -> Iterator[Remark]:
         if entry.path != "totem.config_version":
             continue
         if integer(key, entry.value) is None:
-            message = f"config_version is {quoted(entry.value)}, no whole number that fits 64 bits"
+            message = f"config_version is {quoted(entry.value)}, which is not a 64-bit integer"
             yield error(entry.line, message, "corosync aborts on it, also one that runs and reloads")
         elif entry.value.lstrip().startswith("-"):
             message = f"config_version is {quoted(entry.value)}: corosync wraps it around to a very large number"
@@ -271,7 +271,7 @@ def value_problem(key: Key, value: str) -> str:
         reason = "" if integer(key, value) is not None else f"a whole number from {key.low} to {key.high} is expected"
     else:
         reason = _CHECKS[key.type](key, value) if key.type in _CHECKS else ""
-    return "the comment behind the value is part of it" if reason and has_comment(value) else reason
+    return "the comment after the value is part of it" if reason and has_comment(value) else reason
 
 
 def _number(key: Key, value: str) -> str:
@@ -298,8 +298,10 @@ def _ipv4(_: Key, value: str) -> str:
         IPv4Address(value)
     except AddressValueError:
         if address(value):
-            return "IPv6 is not supported for the cluster address: the dead-man that silences it is for IPv4"
-        return "this is no IPv4 address (write it without a mask)" if "/" in value else "this is no IPv4 address"
+            return "the virtual IP must be IPv4: the dead-man switch does not support IPv6"
+        return (
+            "this is not an IPv4 address (write it without a mask)" if "/" in value else "this is not an IPv4 address"
+        )
     return ""
 
 
@@ -307,9 +309,9 @@ def _host(_: Key, value: str) -> str:
     if address(value):
         return ""
     if ":" in value:
-        return "this is no IPv6 address"
+        return "this is not an IPv6 address"
     if value.replace(".", "").isdigit():
-        return "this is no IPv4 address"
+        return "this is not an IPv4 address"
     if len(value) > HOST_MAX or not _HOST_CHARACTERS.issuperset(value) or value.startswith("-"):
         return "this is neither an address nor a host name"
     return ""
@@ -369,7 +371,7 @@ def _units(_: Key, value: str) -> str:
 
 def _unit(value: str) -> str:
     if "/" in value:
-        return "a unit name has no /: it is no path"
+        return "a unit name cannot contain /"
     if value.startswith("-"):
         return "a unit name that starts with - would be taken for an option"
     if not _UNIT_CHARACTERS.issuperset(value):

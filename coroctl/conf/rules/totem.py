@@ -99,7 +99,11 @@ def _token(subject: Subject) -> Iterator[Remark]:
         least = int(SHORTEST_MS * (_retransmits(subject) + 0.2)) - _added_ms(subject)
         yield error(line, f"token {given or token} ms is too short; corosync does not start", f"at least {least} ms")
     elif given and token < 1000:
-        yield warning(line, f"token {token} ms: a node that is not scheduled for so long is thrown out", "1000 or more")
+        yield warning(
+            line,
+            f"token {token} ms: a node that is not scheduled for that long is removed from the membership",
+            "1000 or more",
+        )
     if given == 0:
         yield error(line, f"token 0 is no timeout; corosync uses {TOKEN_MS} ms", "leave the key out")
 
@@ -142,7 +146,7 @@ def _encryption(subject: Subject) -> Iterator[Remark]:
     if cipher != "none" and digest == "none":
         yield error(subject.line(f"totem.{key}"), f"{key} needs a crypto_hash; corosync does not start")
     elif digest != "none" and subject.cluster.transport in {"udp", "udpu"}:
-        message = f"encryption does not exist on {subject.cluster.transport}; corosync does not start"
+        message = f"encryption is not supported with {subject.cluster.transport}; corosync does not start"
         yield error(subject.line("totem.transport"), message, "transport: knet, or secauth: off")
 
 
@@ -151,7 +155,7 @@ def _secret(subject: Subject) -> Iterator[Remark]:
     """Warn of a key in the file: on a default installation every user can read it."""
     if subject.get("totem.key") is not None:
         yield warning(
-            subject.line("totem.key"), "a secret stands in the file: totem.key", "use keyfile and corosync-keygen"
+            subject.line("totem.key"), "the file contains a secret: totem.key", "use keyfile and corosync-keygen"
         )
 
 
@@ -182,9 +186,9 @@ def _interface(subject: Subject) -> Iterator[Remark]:
         if interface.link >= LINKS:
             yield error(line, f"linknumber {interface.link} is above {LINKS - 1}; corosync does not start")
         if transport != "udp" and interface.number("ttl") not in {None, 1}:
-            yield error(line, f"ttl does not exist on {transport}; corosync does not start")
+            yield error(line, f"ttl is not supported with {transport}; corosync does not start")
         if transport != "knet" and interface.number("knet_link_priority") not in {None, 0, 1}:
-            yield error(line, f"knet_link_priority does not exist on {transport}; corosync does not start")
+            yield error(line, f"knet_link_priority is not supported with {transport}; corosync does not start")
 
 
 @rule("ringnumber")
@@ -209,7 +213,7 @@ def _multicast(subject: Subject) -> Iterator[Remark]:
     if given is None and subject.get("totem.cluster_name") is None:
         yield error(line, "udp needs a cluster_name or a mcastaddr; corosync does not start")
     elif found and not found.is_multicast:
-        yield error(line, f"mcastaddr {quoted(given or '')} is no multicast address; corosync does not start")
+        yield error(line, f"mcastaddr {quoted(given or '')} is not a multicast address; corosync does not start")
     elif found and any(
         link.address and link.address.version != found.version for node in subject.nodes for link in node.links
     ):
@@ -224,7 +228,7 @@ def _bindnetaddr(subject: Subject) -> Iterator[Remark]:
     for section in subject.sections("totem.interface"):
         entry = section.entry("bindnetaddr")
         if entry and subject.cluster.nodes:
-            yield warning(entry.line, "bindnetaddr has no effect beside a nodelist", "leave it out")
+            yield warning(entry.line, "bindnetaddr has no effect when there is a nodelist", "leave it out")
 
 
 @rule("port-zero")
@@ -233,7 +237,7 @@ def _mcastport(subject: Subject) -> Iterator[Remark]:
     for section in subject.sections("totem.interface"):
         entry = section.entry("mcastport")
         if entry and integer(U32, entry.value) == 0:
-            yield error(entry.line, "mcastport 0 is no port that other nodes could know")
+            yield error(entry.line, "mcastport 0 is not a valid port")
 
 
 _DSCP = re.compile(r"cs[0-7]|af[1-4][1-3]|ef|-0+|\+?([1-5]?[0-9]|6[0-3]|0+[0-7]{1,2}|0[xX]0*[0-3]?[0-9a-fA-F])|")

@@ -53,7 +53,9 @@ def combined(snapshot: Snapshot, status: Json) -> Snapshot:
             return snapshot_of(status)
         return _merged(snapshot, status)
     except (KeyError, TypeError, ValueError, AttributeError):
-        return without(snapshot, ProtocolError("corolistener's snapshot makes no sense to this coroctl"))
+        return without(
+            snapshot, ProtocolError("corolistener sent its status in a format that this coroctl does not support")
+        )
 
 
 def _merged(snapshot: Snapshot, status: Json) -> Snapshot:
@@ -80,7 +82,7 @@ def snapshot_of(status: Json) -> Snapshot:
         local=NodeId(status["node"]),
         transport=corosync["transport"],
         quorum=_quorum(votes, quorate=corosync["quorate"]) if votes else None,
-        gaps=(MissingData("links", "corosync lets only root ask for links, token and quorum device"),),
+        gaps=(MissingData("links", "only root can read links, token and quorum device from corosync"),),
         mastership=_mastership(status),
         vm_summary=None if status.get("machines") is None else read(VmSummary, status["machines"]),
     )

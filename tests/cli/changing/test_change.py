@@ -122,10 +122,10 @@ async def test_where_nobody_else_can_serve_a_failed_promotion_ends_too(
         assert await shell.type("suspend", "node3", "--yes") == 0
         assert await shell.type("suspend", "node2", "--yes") == 0
         assert await shell.type("suspend", "node1", "--yes", "--force", "successor") == 0
-        assert capsys.readouterr().out.splitlines()[-4].endswith("s. Now no master is heard")
+        assert capsys.readouterr().out.splitlines()[-4].endswith("s. Now no reachable node is master")
         cluster.sim_nodes[NodeId(2)].services.broken.add(Step.START_SERVICE)
         assert await shell.type("resume", "node2", "--yes") == 1
-    assert capsys.readouterr().err.endswith("journalctl -u vmmgr.service. Now no master is heard\n")
+    assert capsys.readouterr().err.endswith("journalctl -u vmmgr.service. Now no reachable node is master\n")
 
 
 async def test_json(tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None) -> None:
@@ -138,9 +138,9 @@ async def test_json(tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None)
     assert (made["schema"], made["outcome"]["verdict"], made["preflight"]["gains"]) == (1, "ok", 2)
     assert [one["role"] for one in made["outcome"]["nodes"]] == ["slave", "master", "slave"]
     assert looked["outcome"] is None
-    assert {"name": "quorate", "verdict": "pass", "reason": "3 votes, 2 needed", "safety": True} in looked["preflight"][
-        "checks"
-    ]
+    assert {"name": "quorate", "verdict": "pass", "reason": "3 of 3 votes present, 2 needed", "safety": True} in looked[
+        "preflight"
+    ]["checks"]
 
 
 async def test_an_unknown_node(tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None) -> None:
@@ -190,7 +190,7 @@ def snapshot(*names: tuple[int, str]) -> Snapshot:
 def test_a_node_is_found_by_its_name_else_its_id() -> None:
     nodes = snapshot((1, "a"), (2, "b"), (3, ""))
     assert [find_node(nodes, word) for word in ("a", "2", "3")] == [1, 2, 3]
-    with pytest.raises(ActionError, match="more than one node is named a: say which id"):
+    with pytest.raises(ActionError, match="more than one node is named a: use its node ID"):
         find_node(snapshot((1, "a"), (2, "a")), "a")
     with pytest.raises(ActionError, match="2 is the name of node 1 and the id of another one"):
         find_node(snapshot((1, "2"), (2, "b")), "2")

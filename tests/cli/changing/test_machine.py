@@ -76,7 +76,7 @@ async def test_adopt_move_forget(tmp_path: Path, monkeypatch: Any, capsys: Any, 
         assert known(cluster, "a")["node"] == TWO
         assert await typed(cluster, ONE, monkeypatch, "vm", "move", "a", "node3", "--yes") == 0
         moved = capsys.readouterr().out
-        assert "a (512 MiB) is shut down on node2 (switched off after 60 s if it goes on)" in moved
+        assert "a (512 MiB) is shut down on node2 (forced off after 60 s)" in moved
         assert "and then started on node3: it is down meanwhile" in moved
         assert "a: running on node3\ndone after" in moved
         assert runs_on(cluster, "a") == [THREE]
@@ -105,7 +105,7 @@ async def test_a_live_move_interrupts_nothing_and_says_so(
         assert (live.interrupts, cold.interrupts) == (False, True)
         assert await typed(cluster, ONE, monkeypatch, "vm", "move", "a", "node3", "--yes") == 0
         moved = capsys.readouterr().out
-        assert "a (512 MiB) moves live from node2 to node3: it goes on, after a moment of silence" in moved
+        assert "a (512 MiB) moves live from node2 to node3: it keeps running, with a short pause" in moved
         assert "a: running on node3\ndone after" in moved
         assert runs_on(cluster, "a") == [THREE]
         assert known(cluster, "a")["last_move"]["why"] == "an operator moves it live"
@@ -156,7 +156,7 @@ async def test_before_the_first_adoption_the_master_does_not_point_to_itself(
     async with machines(tmp_path) as cluster:
         head = master(cluster)
         assert head == ONE
-        for at, text in ((head, "this node is master, and has no inventory"), (TWO, "the master judges by its own")):
+        for at, text in ((head, "this node is master, and has no inventory"), (TWO, "the master will use its own")):
             await typed(cluster, at, monkeypatch, "confirm-dead", "node2", "--dry-run")
             assert text in capsys.readouterr().out
 
@@ -217,13 +217,13 @@ async def test_confirm_dead(tmp_path: Path, monkeypatch: Any, capsys: Any, keybo
         for name in ("a", "b", "off"):
             assert await typed(cluster, ONE, monkeypatch, "vm", "adopt", name, "node2", "--yes") == 0
         assert await typed(cluster, ONE, monkeypatch, "confirm-dead", "node2", "--yes") == 4
-        assert "dead: it lives: corosync lists it" in capsys.readouterr().err
+        assert "dead: it is alive: corosync reports it online" in capsys.readouterr().err
         assert await typed(cluster, ONE, monkeypatch, "confirm-dead", "node3", "--yes", "--force", "dead") == 1
         cluster.sim_nodes[TWO].power_off()
         await until(lambda: bool(cluster.served[THREE].vms()["recovery"]))
         await until(lambda: is_silent(cluster, TWO))
         [wait] = seen(cluster, THREE).recovery
-        assert (wait.node, wait.waits_for, wait.why) == (TWO, "confirm-dead: no fencing is configured", "")
+        assert (wait.node, wait.waits_for, wait.why) == (TWO, "confirm-dead: no fencing is configured", None)
         capsys.readouterr()
         os.write(keyboard, b"y\n")
         assert await typed(cluster, THREE, monkeypatch, "confirm-dead", "node2") == 4
@@ -231,7 +231,7 @@ async def test_confirm_dead(tmp_path: Path, monkeypatch: Any, capsys: Any, keybo
         assert "it waits for confirm-dead: no fencing is configured" in shown
         assert "2 VMs (1024 MiB) of node2 run on other nodes then: a, b" in shown
         assert "1 VM of node2, off: no node has it then" in shown
-        assert "be sure that it has no power" in shown
+        assert "make sure that it is powered off" in shown
         os.write(keyboard, b"node2\n")
         assert await typed(cluster, THREE, monkeypatch, "confirm-dead", "node2") == 0
         assert runs_on(cluster, "a") != []

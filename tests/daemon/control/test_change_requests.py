@@ -129,7 +129,7 @@ async def test_promote_makes_it_the_largest(tmp_path: Path) -> None:
         settings = cluster.files[cluster.sim_nodes[ONE].loaded].settings
         assert [(member.node, member.prio) for member in settings.members] == [(1, 100), (2, 40), (3, 101)]
         again = await looked(cluster, TWO, OperationRequest(ChangeKind.PROMOTE, THREE))
-        assert again.nothing == "node3 is master already, and has the largest priority"
+        assert again.nothing == "node3 is master already, and has the highest priority"
 
 
 async def test_a_preflight_changes_nothing(tmp_path: Path) -> None:
@@ -167,7 +167,7 @@ async def test_the_last_that_may_be_master_is_suspended_only_by_force_and_resume
         assert told_events(cluster.served[TWO], "asked")[-1].details["forced"] == "successor"
         assert master(cluster) is None
         back = await looked(cluster, THREE, OperationRequest(ChangeKind.RESUME, TWO))
-        assert "node2 takes 10.0.0.100/32, which nobody has now" in effects(back)["address"]
+        assert "node2 takes 10.0.0.100/32, which is unassigned now" in effects(back)["address"]
         assert "then node2 raises its own priority to 101" in effects(back)["configuration"]
         assert (await done(cluster, THREE, OperationRequest(ChangeKind.RESUME, TWO), back)).missing == ""
         assert master(cluster) == TWO
@@ -207,7 +207,7 @@ async def test_without_quorum_it_is_refused_and_says_why(tmp_path: Path) -> None
         assert {"quorate", "holder"} <= set(failing(preflight))
         report = await done(cluster, THREE, OperationRequest(ChangeKind.PROMOTE, THREE), preflight)
         assert report.verdict == "refused"
-        assert "corosync is not quorate here" in report.why
+        assert "this node is not quorate" in report.why
 
 
 async def test_two_operators_at_once(tmp_path: Path) -> None:
@@ -280,7 +280,7 @@ async def test_the_role_is_not_taken_from_a_master_whose_systemd_hangs(tmp_path:
             for kind, node in ((ChangeKind.PROMOTE, TWO), (ChangeKind.SUSPEND, ONE), (ChangeKind.NODE_REMOVE, ONE)):
                 preflight = await looked(cluster, at, OperationRequest(kind, node))
                 [check] = [one for one in preflight.failing(()) if one.name == "systemd"]
-                assert ("nobody serves meanwhile" in check.reason) is (kind is not ChangeKind.PROMOTE)
+                assert ("is down until then" in check.reason) is (kind is not ChangeKind.PROMOTE)
                 assert effects(preflight)["address"].endswith("when systemd answers on node1")
             assert not failing(await looked(cluster, at, OperationRequest(ChangeKind.PRIORITY, THREE, 5)))
 
@@ -336,7 +336,7 @@ async def test_a_node_is_added_and_removed_as_foretold(tmp_path: Path) -> None:
         assert answer["configuration"].startswith(
             "node4 (10.0.0.4) becomes node 4, with priority 5 and one vote; version"
         )
-        majority = "a majority is then 3 of 4 votes (now 2 of 3), of which 3 are here: no further node may fail"
+        majority = "a majority is then 3 of 4 votes (now 2 of 3), with 3 present: one more failure loses quorum"
         assert answer["quorum"] == majority
         report = await done(cluster, TWO, four(), preflight)
         assert (report.verdict, report.missing) == ("ok", "")
@@ -370,7 +370,7 @@ async def test_a_list_without_its_majority_is_for_nobody_to_force(tmp_path: Path
         for operation in (four(), OperationRequest(ChangeKind.NODE_REMOVE, TWO)):
             preflight = await looked(cluster, ONE, operation)
             [lost] = [check for check in preflight.checks if check.verdict is Verdict.FAIL and check.safety]
-            assert (lost.name, lost.reason[:30]) == ("quorum", "quorum is lost with the change")
+            assert (lost.name, lost.reason[:28]) == ("quorum", "the change would lose quorum")
             with pytest.raises(ActionError, match="a safety check cannot be forced"):
                 await looked(cluster, ONE, operation._replace(force=frozenset({"quorum"})))
         away = await looked(cluster, ONE, OperationRequest(ChangeKind.NODE_REMOVE, THREE))
@@ -394,7 +394,7 @@ async def test_the_last_that_may_be_master_is_removed_only_by_force(tmp_path: Pa
     async with simulated(tmp_path, prios=(7, 0, 0, 0)) as cluster:
         preflight = await looked(cluster, TWO, OperationRequest(ChangeKind.NODE_REMOVE, ONE))
         assert failing(preflight) == ["master", "successor"]
-        assert "nobody takes it over" in effects(preflight)["address"]
+        assert "no node takes it over" in effects(preflight)["address"]
 
 
 async def test_a_former_file_comes_back_as_foretold(tmp_path: Path) -> None:
@@ -440,7 +440,7 @@ async def test_the_clusters_file_is_adopted_by_who_has_another_one(tmp_path: Pat
         ]
         asked = await looked(cluster, ONE, OperationRequest(ChangeKind.PRIORITY, THREE, 50))
         assert failing(asked) == ["own-file"]
-        assert "node2 has loaded a file that was made by hand" in str(asked.checks)
+        assert "node2 has loaded a file that was edited by hand" in str(asked.checks)
         preflight = await looked(cluster, TWO, adopt)
         assert (failing(preflight), preflight.seen.digest) == ([], settings.identity.digest)
         assert "node1, node3 have version" in next(check.reason for check in preflight.checks if check.name == "source")
