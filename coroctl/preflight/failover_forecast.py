@@ -6,13 +6,14 @@ hand-over, and decides nothing. What this node cannot know (a reason hidden behi
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from coroctl.decision.election import BETTER_US
 from coroctl.decision.lease import peers
 from coroctl.decision.lease_types import FAILS_CHECK, PASSING, Eligibility, LeaseState, Reason, eligibility_of
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.settings import SECOND
+from coroctl.preflight.inputs import FailoverForecast
 from coroctl.status.node_roles import Holder, holder_of
 
 if TYPE_CHECKING:
@@ -20,21 +21,6 @@ if TYPE_CHECKING:
     from coroctl.decision.state import StepContext
     from coroctl.model import NodeId
     from coroctl.preflight.inputs import Plan
-
-
-class FailoverForecast(NamedTuple):
-    """Which node loses the address, and which one gains it. None: no node."""
-
-    loses: NodeId | None
-    gains: NodeId | None
-    delay_s: float
-    """Seconds until the address begins to move, at least."""
-    by_failback: bool
-    """Whether the address moves only because failback is on."""
-    eligible: frozenset[NodeId]
-    """The nodes that may be master afterwards."""
-    waits_for: Reason | None = None
-    """The reason that must end first at the node that gains the address."""
 
 
 STAYS = FailoverForecast(None, None, 0, by_failback=False, eligible=frozenset())

@@ -11,7 +11,7 @@ from coroctl.status.facts import NO_SYSTEMD, Facts
 
 if TYPE_CHECKING:
     from coroctl.control.preflight import Seen
-    from coroctl.decision.lease_types import Identity
+    from coroctl.decision.lease_types import Identity, Reason
     from coroctl.decision.operator_requests import Edit
     from coroctl.decision.settings import Settings
     from coroctl.decision.state import StepContext
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from coroctl.decision.vms.state import VmState
     from coroctl.decision.vms.types import ManagedVm
     from coroctl.model import NodeId
-    from coroctl.preflight.failover_forecast import FailoverForecast
 
 
 class Known(NamedTuple):
@@ -31,6 +30,21 @@ class Known(NamedTuple):
 class Lookup(NamedTuple):
     found: DomainRead | None = None
     why: str = ""
+
+
+class FailoverForecast(NamedTuple):
+    """Which node loses the address, and which one gains it. None: no node."""
+
+    loses: NodeId | None
+    gains: NodeId | None
+    delay_s: float
+    """Seconds until the address begins to move, at least."""
+    by_failback: bool
+    """Whether the address moves only because failback is on."""
+    eligible: frozenset[NodeId]
+    """The nodes that may be master afterwards."""
+    waits_for: Reason | None = None
+    """The reason that must end first at the node that gains the address."""
 
 
 class Plan(NamedTuple):

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from graphlib import TopologicalSorter
+
+import grimp
 
 HEAVY = {"textual", "rich", "asyncio", "argparse", "dataclasses", "subprocess", "psutil", "json", "logging", "pathlib"}
 PROBE = """
@@ -31,3 +34,11 @@ def test_the_list_imports_nothing_heavy() -> None:
 def test_one_command_does_not_load_another() -> None:
     loaded = modules_after("conf", "diff", "/dev/null", "/dev/null")
     assert not {name for name in loaded if name.startswith(("coroctl.lab", "pycorosync", "textual"))}
+
+
+def test_the_daemon_has_no_import_cycle() -> None:
+    """Imports for types count, too. TopologicalSorter raises CycleError, with the modules of the cycle."""
+    graph = grimp.build_graph("coroctl", cache_dir=None)
+    ours = set().union(*(graph.find_descendants(f"coroctl.{name}") for name in ("daemon", "status", "preflight")))
+    imports = {module: graph.find_modules_directly_imported_by(module) & ours for module in ours}
+    assert set(TopologicalSorter(imports).static_order()) == ours

@@ -7,21 +7,32 @@ carries the requests out.
 from __future__ import annotations
 
 import asyncio
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from coroctl.daemon.control import protocol
 from coroctl.daemon.control.protocol import Refused
 from coroctl.daemon.event_log.log_query import ArgumentError
 
 if TYPE_CHECKING:
-    from coroctl.daemon.control.server import Sockets
+    from coroctl.daemon.control.rate_limits import Limits, Usage
     from coroctl.daemon.control.unix_sockets import Actor
+
+
+class Hub(Protocol):
+    """What a connection needs of `server.Sockets`."""
+
+    limits: Limits
+    usage: Usage
+
+    def came(self, connection: Connection) -> None: ...
+    def went(self, connection: Connection) -> None: ...
+    def take(self, connection: Connection, call: protocol.Call) -> None: ...
 
 
 class Connection(asyncio.Protocol):
     """An admitted client. The hub counts requests in `under_way`, and sets `streaming`."""
 
-    def __init__(self, hub: Sockets, actor: Actor, *, control: bool) -> None:
+    def __init__(self, hub: Hub, actor: Actor, *, control: bool) -> None:
         self.control = control
         """Whether the client uses control.sock, which takes changes."""
         self.actor = actor

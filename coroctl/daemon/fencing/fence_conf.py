@@ -28,7 +28,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.clock import now_us
-from coroctl.daemon.fencing import agent_metadata, outlets
+from coroctl.daemon.fencing import agent_metadata
 from coroctl.daemon.fencing.fence_sections import OURS, Entry, Section, doubts, sections_of
 from coroctl.daemon.programs.outside_program import Said, run
 from coroctl.daemon.state.atomic_files import read_secret
@@ -51,6 +51,11 @@ _PYTHON_WARNING = re.compile(r"^\S+:\d+: \w+Warning: .*\n(  .*\n?)?", re.MULTILI
 _LOG_TIME = re.compile(r"^\d{4}-\d\d-\d\d [\d:,]+ ", re.MULTILINE)
 ON, OFF = 0, 2
 """Exit codes of `status`. Every other one, and every delay, proves nothing."""
+_FORMER_NAMES = {"port": "plug", "ipaddr": "ip", "login": "username"}
+_SELECTS_NOTHING = re.compile(
+    r"passw(or)?d(_script)?|delay|power_wait|retry_on|\w+_timeout|stonith_status_sleep|method|verbose\w*|quiet|debug\w*"
+)
+"""Parameters that say how a device is called, and not which one."""
 
 
 class Device(NamedTuple):
@@ -168,7 +173,7 @@ async def refusal(node: NodeId, devices: Mapping[NodeId, Device], names: Mapping
     """Return why the node's device could prove nothing, whatever it answers; empty if it could. Switches nothing."""
     if problem := await _unfit(devices[node]):
         return problem
-    others = ", ".join(names[other] or str(other) for other in outlets.sharing(node, devices))
+    others = ", ".join(names[other] or str(other) for other in sharing(node, devices))
     return f"its section in fence_conf names the same outlet as that of {others}" if others else ""
 
 
@@ -224,3 +229,20 @@ async def _call(node: NodeId, device: Device, action: str, unit: str) -> Said:
     lines = [*device.parameters, ("action", action)]
     given = "".join(f"{key}={value}\n" for key, value in lines).encode()
     return await run(device.agent, device.timeout_s, f"Fence agent for node {node}", unit=unit, given=given)
+
+
+def sharing(node: NodeId, devices: Mapping[NodeId, Device]) -> list[NodeId]:
+    """Return the other nodes that have an outlet in common with this one.
+
+    An agent gets nothing but its parameters. If they are the same for two nodes, "off" is true of one of them at most.
+    """
+    own = _outlets(devices[node])
+    return [other for other in sorted(devices) if other != node and own & _outlets(devices[other])]
+
+
+def _outlets(device: Device) -> set[object]:
+    """Return one value for each plug of the device: a node with two power supplies has ``plug = 1,2``."""
+    spelled = ((key.replace("-", "_"), value.strip('"')) for key, value in device.parameters)
+    given = {_FORMER_NAMES.get(key, key): value for key, value in spelled if not _SELECTS_NOTHING.fullmatch(key)}
+    plugs = given.pop("plug", "").split(given.pop("plug_separator", "") or ",")
+    return {(device.agent, frozenset(given.items()), plug.strip()) for plug in plugs}

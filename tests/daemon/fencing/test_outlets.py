@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from coroctl.daemon.fencing.fence_conf import parse_fences
-from coroctl.daemon.fencing.outlets import sharing
+from coroctl.daemon.fencing.fence_conf import parse_fences, sharing
 from coroctl.model import NodeId
 
 ONE, TWO = NodeId(1), NodeId(2)
