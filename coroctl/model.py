@@ -1,11 +1,11 @@
 """Define the values that every part shares: node ids, states, roles, and the immutable snapshot of a cluster.
 
 This module imports no other part of coroctl. Its values are named tuples, not dataclasses: ``coroctl -l`` pays for
-every import, and dataclasses cost it 16 ms. Each field is a key of ``status --json`` (typed_json.py explains
-`Annotated`); a new one needs a default, because earlier releases do not send it.
-"""
+every import. Dataclasses cost it 16 ms, and annotations as strings 4 ms, since NamedTuple compiles each of them.
 
-from __future__ import annotations
+Each field is a key of ``status --json`` (typed_json.py explains `Annotated`). A new one needs a default, because
+earlier releases do not send it.
+"""
 
 from collections.abc import Mapping
 from enum import Enum

@@ -9,9 +9,10 @@ A gap remains if corosync ends between this check and the library's own connecti
 
 from __future__ import annotations
 
+import _socket as socket  # the module socket around it takes 3 ms to import
 import os
-import socket
 import struct
+from contextlib import closing
 
 from .corotypes import Status
 from .errors import CorosyncImpostor
@@ -45,7 +46,7 @@ def check_owner(name: str, verb: str) -> None:
 
 def _owner(name: str) -> tuple[int, int]:
     """Return the pid and uid of the process that listens. Nothing is sent to it. Raises OSError."""
-    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK) as probe:
+    with closing(socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)) as probe:
         probe.connect(f"\0{name}".ljust(_NAME_BYTES, "\0"))
         pid, uid, _ = _CREDENTIALS.unpack(probe.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, _CREDENTIALS.size))
     return pid, uid

@@ -241,7 +241,7 @@ class Stream:
     """One connection: sends a request and reads its answers. Not thread-safe."""
 
     def __init__(self, path: str, group: str, timeout_s: float) -> None:
-        import socket
+        import _socket as socket  # the module socket around it would cost `coroctl -l` 3 ms
 
         self._buffer = bytearray()
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)

@@ -12,7 +12,6 @@ import time
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
-from coroctl.conf.files import load_document
 from coroctl.errors import ConfigError, CoroctlError
 from coroctl.model import Availability, Snapshot
 from pycorosync.errors import (
@@ -76,8 +75,6 @@ def everything(conf: str = CONF) -> Snapshot:
 
 def _within(ask: Callable[[], Snapshot], conf: str) -> Snapshot:
     """Return corosync's answer; without one, that of the tools, or the file's content and the reason."""
-    from coroctl.sources.query import may_ask
-
     deadline = time.monotonic() + ANSWER_S
     answer = _on_a_thread(ask, deadline) if may_ask(conf) else CorosyncDenied("connect", "ACCESS")
     if isinstance(answer, LibraryMissing | LibraryTooOld):
@@ -175,5 +172,7 @@ def may_ask(conf: str) -> bool:
 
 
 def _named(file: Path) -> Iterator[tuple[str, str]]:
+    from coroctl.conf.files import load_document
+
     for section in load_document(file).sections("uidgid"):
         yield from ((entry.key, entry.value) for entry in section.entries)

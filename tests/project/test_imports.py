@@ -28,6 +28,7 @@ def modules_after(*words: str) -> set[str]:
 def test_the_list_imports_nothing_heavy() -> None:
     loaded = modules_after("-l")
     assert loaded & HEAVY == set()
+    assert not loaded & {"socket", "coroctl.typed_json"}
     assert "coroctl.sources.corosync.api" in loaded
 
 
