@@ -27,7 +27,8 @@ from coroctl.daemon.peers.tcp_client import PullClient
 from coroctl.daemon.peers.tcp_protocol import About, LoadedFile, Pulled, PullError, Question
 from coroctl.daemon.peers.tcp_server import ANSWERS, PullServer
 from coroctl.model import NodeId
-from coroctl.sources.host.types import from_json
+from coroctl.sources.host.types import Host
+from coroctl.typed_json import read
 from tests.conf.samples import GOOD
 from tests.daemon.loop_delay import STALL_S, Beat
 
@@ -295,7 +296,7 @@ async def test_machines_from_here_and_there(tmp_path: Path) -> None:
         mine, its = (await pair.here.hosts([HERE, THERE]))["hosts"]
         assert [mine["node"], its["node"]] == [HERE, THERE]
         for row in (mine, its):
-            host = from_json(row["host"])
+            host = read(Host, row["host"])
             assert host.memory_total > host.memory_used > 0
             assert host.cores == os.cpu_count()
             assert host.uptime > 0

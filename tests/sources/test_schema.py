@@ -80,6 +80,23 @@ def test_every_key_is_documented() -> None:
     assert keys_of(to_json(FULL)) - set(re.findall(r"`(\w+)`", DOCUMENT.read_text())) == set()
 
 
+def is_within(old: Any, new: Any) -> bool:
+    if isinstance(old, dict):
+        return all(key in new and is_within(value, new[key]) for key, value in old.items())
+    if isinstance(old, list):
+        return len(old) == len(new) and all(map(is_within, old, new))
+    return bool(old == new)
+
+
+@pytest.mark.parametrize("release", ["8f3fd1bf", "ace2a5d7"])
+def test_what_a_release_has_printed_is_read_whole(release: str) -> None:
+    output = (Path(__file__).parents[1] / f"data/status/{release}.json").read_bytes()
+    added_by_the_command = ("time", "verdict", "alarms")
+    printed = {key: value for key, value in json.loads(output).items() if key not in added_by_the_command}
+    assert from_output(output).master == 1
+    assert is_within(printed, to_json(from_output(output)))
+
+
 def test_unknown_keys_are_ignored() -> None:
     def with_news(value: Any) -> Any:
         if isinstance(value, list):

@@ -17,10 +17,10 @@ from coroctl.sources.history.read import DAY_S, read_story, summarised
 from coroctl.sources.history.values import Past, Record
 from coroctl.sources.local import LocalCluster
 from coroctl.sources.logs.known_logs import open_log
+from coroctl.sources.snapshot_json import from_json
 from coroctl.tui.app import Console
 from coroctl.tui.terminal_app import PLAIN
 from tests.alarms.build import NOW
-from tests.sources.stored import from_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable

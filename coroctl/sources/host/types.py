@@ -54,14 +54,10 @@ class Host(NamedTuple):
     """Seconds since the host booted."""
 
 
-def from_json(data: object) -> Host:
-    return read(Host, data)
-
-
 def host_of(node: NodeId, client: Client) -> Host:
     """Ask the node's corolistener for its host. Blocks. Raises CoroctlError with the reason if it is not available."""
     answer = client.host(node)
     try:
-        return from_json(answer)
+        return read(Host, answer)
     except JsonError:
         raise ProtocolError("corolistener sent host data in a format that this coroctl does not support") from None
