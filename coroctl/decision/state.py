@@ -68,7 +68,7 @@ class Environment(NamedTuple):
     majority_at: int = 0
     """When this node last heard a majority."""
     quorum_since: int = 0
-    """When quorum last returned after an outage (quorum_return.py); 0: this daemon has never had it."""
+    """When quorum last returned after an outage (`eligibility.track_quorum`); 0: this daemon has never had it."""
     quorum_lost_at: int = 0
     """Since when this node has no quorum; 0 while it has."""
     paused: bool | None = None

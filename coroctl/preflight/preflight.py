@@ -16,13 +16,12 @@ from coroctl.decision.state import State, StepContext
 from coroctl.preflight import checks, proxmox_check, replica_checks, vm_checks, votes
 from coroctl.preflight.failover_forecast import (
     STAYS,
-    FailoverForecast,
     forecast_failover,
     master_of,
     prio_after,
     surveyed_holder,
 )
-from coroctl.preflight.inputs import Known, LookedUp, Plan, Subject
+from coroctl.preflight.inputs import FailoverForecast, Known, LookedUp, Plan, Subject
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from coroctl.catalogue.row import listed, size
 from coroctl.changes import Check, Effect, Verdict
 from coroctl.model import ReplicaHealth
-from coroctl.preflight.failover_forecast import STAYS, FailoverForecast, surveyed_holder
+from coroctl.preflight.failover_forecast import STAYS, surveyed_holder
 from coroctl.status.replica_report import awaited_by_holder, current_report, reading_of
 
 if TYPE_CHECKING:
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from coroctl.decision.state import StepContext
     from coroctl.model import NodeId
-    from coroctl.preflight.inputs import Subject
+    from coroctl.preflight.inputs import FailoverForecast, Subject
 
 
 def lag(subject: Subject) -> Iterator[Check]:

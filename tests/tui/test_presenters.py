@@ -215,7 +215,7 @@ def test_nobody_is_ready_to_take_over_if_the_next_failure_ends_the_majority() ->
 
 
 @pytest.mark.parametrize(
-    ("seconds", "words"), [(0.4, "0 s"), (83, "1 min 23 s"), (3599, "59 min"), (7300, "2 h"), (86400, "1 day")]
+    ("seconds", "words"), [(0.4, "0 s"), (83, "1 min 23 s"), (5400, "90 min"), (7300, "2 h"), (86400, "24 h")]
 )
 def test_durations(seconds: float, words: str) -> None:
     assert lasting(seconds) == words

@@ -7,13 +7,13 @@ one piece after the other; network requests run on the loop. `LocalFiles` decide
 from __future__ import annotations
 
 import asyncio
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
 from coroctl.conf.escape import plain
 from coroctl.daemon.config_files.corosync_reload import NotReloaded, Reloader, approve
-from coroctl.daemon.config_files.corosync_restart import start_if_failed
 from coroctl.daemon.config_files.edits import edited, restored
 from coroctl.daemon.config_files.local_files import FilesError, LocalFiles
 from coroctl.daemon.config_files.staged_file import File, Found
@@ -39,6 +39,9 @@ T = TypeVar("T")
 FileAction = EditFile | FetchFile | StageFile | LoadFile
 CANDIDATES = 4
 """Most files that are kept only in memory: edited or fetched, and not staged."""
+UNIT = "corosync.service"
+SYSTEMCTL_S = 5.0
+_EXITED = frozenset({"Result=exit-code", "Result=start-limit-hit"})
 
 
 class Files:
@@ -238,3 +241,27 @@ def _actor(edit: Edit, node: NodeId) -> str:
     if not edit.request:
         return ChangeAuthor(what, f"node {node} itself").text
     return change_author.read(edit.actor)._replace(what=what, request=edit.request).text
+
+
+def start_if_failed() -> bool:
+    """Start corosync if its unit has failed; return True if so. A corosync that an operator has stopped stays off.
+
+    corosync exits if the other nodes have a newer file. If the file arrives only after the unit's start limit is
+    reached, for example because the disk was full, nothing else would start corosync again. Blocks, with a time limit.
+    """
+    try:
+        state = set(_systemctl("show", "--property=ActiveState,Result").split())
+        if "ActiveState=failed" not in state or state.isdisjoint(_EXITED):
+            return False
+        _systemctl("reset-failed")
+        _systemctl("start", "--no-block")
+    except (OSError, subprocess.SubprocessError):
+        return False
+    return True
+
+
+def _systemctl(*words: str) -> str:
+    command = ["systemctl", *words, UNIT]
+    return subprocess.run(
+        command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=SYSTEMCTL_S, check=True
+    ).stdout

@@ -16,10 +16,10 @@ import os
 import stat
 import struct
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.clock import now_us
-from coroctl.daemon.fencing import watchdog_drivers
 from coroctl.daemon.worker_thread import WorkerThread
 from coroctl.errors import CoroctlError
 
@@ -41,6 +41,15 @@ FEED = b"\0"
 
 STALE_US = 1_000_000
 FEEDS_A_TIMEOUT = 5
+SYSFS = Path("/sys")
+IPMI = "IPMI"
+"""The identity of ipmi_watchdog. It is no part of the kernel's watchdog core: it reports no options and has no entry
+in /sys/class/watchdog, yet it goes on counting after a close without the magic character."""
+COUNTS_ONCE = frozenset({IPMI, "Software Watchdog"})
+"""Drivers that are known to reset when their timeout is over. Intel's TCO timer may run out twice before it resets,
+depending on chipset and firmware, and it hides behind more than one driver."""
+LEGACY_DEVICE = os.makedev(10, 130)
+"""/dev/watchdog: another name of watchdog0, unless a driver outside the watchdog core has it."""
 
 
 class WatchdogError(CoroctlError):
@@ -145,7 +154,7 @@ def _prepared(descriptor: int, path: str, timeout_s: int) -> Armed:
     except OSError as error:
         raise WatchdogError(f"{path}: this is no watchdog ({error.strerror})") from None
     name = identity.partition(b"\0")[0].decode("ascii", "replace")
-    driver = watchdog_drivers.examine(name, status.st_rdev, magic_close=bool(options & WDIOF_MAGICCLOSE))
+    driver = examine(name, status.st_rdev, magic_close=bool(options & WDIOF_MAGICCLOSE))
     if driver.objection:
         raise WatchdogError(f"{path}: {driver.objection}: it protects nothing")
     timeout_us = _set_timeout(descriptor, path, timeout_s)
@@ -193,3 +202,38 @@ def _why_not(error: OSError) -> str:
             return "nobody reads this FIFO"
         case _:
             return error.strerror or str(error)
+
+
+class Driver(NamedTuple):
+    timeouts: int
+    """How many timeouts may pass between the daemon's last feed and the reset."""
+    nowayout: bool
+    objection: str
+    """Why the device may never reset the node; empty if it will."""
+
+
+def examine(identity: str, device: int, *, magic_close: bool) -> Driver:
+    """Return what is known of the driver with this identity, behind this device number, from sysfs."""
+    nowayout = _nowayout(identity, device)
+    objection = ""
+    if identity == IPMI and _read("module/ipmi_watchdog/parameters/action") == "none":
+        objection = "ipmi_watchdog is loaded with action=none"
+    elif not (magic_close or nowayout or identity == IPMI):
+        objection = "its driver disarms it when the daemon dies (no magic close)"
+    # A daemon that has stopped feeding may die just before the reset, and the kernel feeds once more at that close.
+    return Driver(2 * (1 if identity in COUNTS_ONCE else 2), nowayout, objection)
+
+
+def _nowayout(identity: str, device: int) -> bool:
+    if identity == IPMI:
+        return _read("module/ipmi_watchdog/parameters/nowayout") in ("Y", "1")
+    if device == LEGACY_DEVICE:
+        return _read("class/watchdog/watchdog0/nowayout") == "1"
+    return _read(f"dev/char/{os.major(device)}:{os.minor(device)}/nowayout") == "1"
+
+
+def _read(name: str) -> str:
+    try:
+        return (SYSFS / name).read_text(encoding="ascii", errors="replace").strip()
+    except OSError:
+        return ""

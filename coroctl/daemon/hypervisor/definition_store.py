@@ -8,17 +8,21 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import hashlib
+import io
+import tarfile
+import time
 from collections import defaultdict
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from coroctl.daemon.hypervisor import libvirt_metadata, state_files
-from coroctl.daemon.hypervisor.definition import SNAPSHOT, Definition, Record, StateCopy, from_text
+from coroctl.daemon.hypervisor.definition import SNAPSHOT, Definition, Record, StateCopy, from_text, unpacked
 from coroctl.daemon.hypervisor.interface import HypervisorError, HypervisorUnknown
 from coroctl.daemon.hypervisor.libvirt_session import Session
 from coroctl.daemon.hypervisor.requirements import hot_plugged_disks
-from coroctl.daemon.hypervisor.vm_files import VmFiles
+from coroctl.daemon.state.atomic_files import replace
 from coroctl.daemon.worker_thread import on_thread
 
 if TYPE_CHECKING:
@@ -63,6 +67,50 @@ class FileCalls:
                 except OSError as error:
                     raise HypervisorError(str(error)) from None
         raise HypervisorError(f"the file system has not answered within {FILES_S:g} s")
+
+
+class VmFiles:
+    """The daemon's own files about single VMs, below its state directory. Every method blocks, and raises OSError.
+
+    `pending/UUID`: snapshot and checkpoint records that belong to a VM, and that libvirt does not have at the moment.
+    `kept/NAME-DIGEST.tar.gz`: what would otherwise have been deleted or overwritten. Only an operator removes these.
+    """
+
+    def __init__(self, folder: Path) -> None:
+        self._pending = folder / "pending"
+        self._kept = folder / "kept"
+
+    def pending(self, uuid: str) -> tuple[Record, ...]:
+        try:
+            return from_text((self._pending / uuid).read_text(errors="replace")).records
+        except FileNotFoundError:
+            return ()
+
+    def set_pending(self, uuid: str, records: tuple[Record, ...]) -> None:
+        if records:
+            self._pending.mkdir(mode=0o700, exist_ok=True)
+            replace(self._pending / uuid, Definition("", records).text().encode(), durable=True)
+        else:
+            (self._pending / uuid).unlink(missing_ok=True)
+
+    def keep(self, name: str, definition: Definition) -> Path:
+        """Write an archive that an operator can unpack with tar, durably. Return its path."""
+        members = {"domain.xml": definition.xml.encode()}
+        for number, record in enumerate(definition.records, 1):
+            members[f"{record.kind}-{number}.xml"] = record.xml.encode()
+        for number, copy in enumerate(definition.state, 1):
+            members |= {f"state-{number}/{file}": unpacked(content) for file, content in copy.files.items()}
+        data = io.BytesIO()
+        with tarfile.open(fileobj=data, mode="w:gz") as archive:
+            for member, content in members.items():
+                entry = tarfile.TarInfo(member)
+                entry.size, entry.mode, entry.mtime = len(content), 0o600, int(time.time())
+                archive.addfile(entry, io.BytesIO(content))
+        digest = hashlib.sha256(definition.text().encode()).hexdigest()[:12]
+        path = self._kept / f"{name[:50]}-{digest}.tar.gz"
+        self._kept.mkdir(mode=0o700, exist_ok=True)
+        replace(path, data.getvalue(), durable=True)
+        return path
 
 
 class DefinitionStore:

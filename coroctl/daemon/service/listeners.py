@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import socket
+import struct
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.daemon.netlink import sock_diag
+from coroctl.daemon.netlink.rtnetlink import attributes, dump
 from coroctl.daemon.service import guard, systemctl
 
 if TYPE_CHECKING:
@@ -15,6 +17,34 @@ if TYPE_CHECKING:
     from coroctl.daemon.service.members import Members
 
 _ROOTS = (Path("/sys/fs/cgroup/unified"), Path("/sys/fs/cgroup"))
+_NETLINK_SOCK_DIAG = 4
+_SOCK_DIAG_BY_FAMILY = 20
+_TCP_LISTEN = 10
+_INET_DIAG_CGROUP_ID = 21
+_REQUEST = struct.Struct("=BBxxI48x")
+_ANSWER = struct.Struct("!4xH2x16s48x")
+
+
+class Listener(NamedTuple):
+    address: str
+    port: int
+    group: int
+    """The inode of the cgroup2 directory of the process that made the socket; 0 before Linux 5.8."""
+
+
+def listeners() -> list[Listener]:
+    """Return all listening TCP sockets, as `ss -ltn --cgroup` does. Raises OSError if the kernel cannot list them.
+
+    Unlike a search in /proc/PID/fd, sock_diag needs no right to trace other users' processes.
+    """
+    found = []
+    for family, size in ((socket.AF_INET, 4), (socket.AF_INET6, 16)):
+        request = _REQUEST.pack(family, socket.IPPROTO_TCP, 1 << _TCP_LISTEN)
+        for one in dump(_SOCK_DIAG_BY_FAMILY, request, _NETLINK_SOCK_DIAG):
+            port, address = _ANSWER.unpack_from(one.body)
+            group = attributes(one.body, _ANSWER.size).get(_INET_DIAG_CGROUP_ID, bytes(8))
+            found.append(Listener(socket.inet_ntop(family, address[:size]), port, struct.unpack("=Q", group)[0]))
+    return found
 
 
 class Outsider(NamedTuple):
@@ -44,7 +74,7 @@ def outsiders(found: Members, address: str, ports: Collection[int], *, answering
     """
     root = next((path for path in _ROOTS if (path / "cgroup.controllers").exists()), None)
     try:
-        listening = sock_diag.listeners()
+        listening = listeners()
     except OSError:
         return []
     if root is None or not all(one.group for one in listening):

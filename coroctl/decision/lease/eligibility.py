@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import LogEvent, Step
-from coroctl.decision.lease import peers, quorum_return
+from coroctl.decision.lease import peers
 from coroctl.decision.lease.cleanup import begin
 from coroctl.decision.lease_types import CLAIMS, Eligibility, LeaseState, Reason, eligibility_of
 from coroctl.decision.log import log
@@ -31,6 +31,8 @@ FAILED_ALONE_US = 5 * SECOND
 FAILED_MOST_US; only for FAILED_ALONE_US if no other node can serve."""
 SILENCE_US = 5 * SECOND
 """Quorum counts as lost if no majority was heard for P and this time, whatever corosync says."""
+OUTAGE_US = 5 * SECOND
+"""A shorter loss of quorum is not counted: corosync may take that long to regroup after a single failure."""
 
 
 def quorate(ctx: StepContext) -> bool:
@@ -157,7 +159,7 @@ def update_role(ctx: StepContext, survey: Survey) -> None:
 
     Pause the managed VMs of a suspended node. Later, resume only VMs that this daemon has paused.
     """
-    quorum_return.track(ctx, lost=survey.quorum_lost)
+    track_quorum(ctx, lost=survey.quorum_lost)
     environment, role_change = ctx.environment, ctx.role_change
     role, why = Role.SLAVE, environment.reason
     if ctx.claim.lease_state is LeaseState.HOLDER and role_change.has_resources:
@@ -179,3 +181,17 @@ def update_role(ctx: StepContext, survey: Survey) -> None:
         log(ctx, ROLE_EVENTS[role], why)
     if paused is not environment.paused:
         begin(ctx, Step.PAUSE_VMS if paused else Step.RESUME_VMS)
+
+
+def track_quorum(ctx: StepContext, *, lost: bool) -> None:
+    """Update `Environment.quorum_since`. A daemon's first quorum counts as a return: its node may just have booted.
+
+    No rule of the lease uses that time; fencing does (vms/master/dead_nodes.py).
+    """
+    environment = ctx.environment
+    lost_at, since = environment.quorum_lost_at, environment.quorum_since
+    if lost and not lost_at:
+        ctx.environment = environment._replace(quorum_lost_at=ctx.now)
+    elif not lost and (lost_at or not since):
+        returned = not since or ctx.now - lost_at >= OUTAGE_US
+        ctx.environment = environment._replace(quorum_lost_at=0, quorum_since=ctx.now if returned else since)

@@ -134,7 +134,7 @@ def facts_of(state: State, now: int) -> Facts:
 def majority_since(state: State, nodes: dict[NodeId, NodeFact], now: int) -> int:
     """Return since when this node has known the daemons of a majority that it hears; `now` if it hears none.
 
-    This notices a reboot that was too quick to count as an outage (lease/quorum_return.py).
+    This notices a reboot that was too quick to count as an outage (`eligibility.track_quorum`).
     """
     heard = [(state.peers[node].since, node) for node, fact in nodes.items() if fact.heard]
     weight = 0

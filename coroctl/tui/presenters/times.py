@@ -4,17 +4,15 @@ from __future__ import annotations
 
 import time
 
-_UNITS = ((86400, "day"), (3600, "h"), (60, "min"), (1, "s"))
+from coroctl.catalogue import row
 
 
 def lasting(seconds: float, *, exact: bool = True) -> str:
-    """Return a duration in its largest unit; if it is to be exact, from one to ten minutes also with its seconds."""
-    seconds = max(int(seconds), 0)
-    if exact and 60 <= seconds < 600:
-        return f"{seconds // 60} min {seconds % 60} s"
-    size, unit = next((one for one in _UNITS if seconds >= one[0]), _UNITS[-1])
-    count = seconds // size
-    return f"{count} {unit}{'s' * (unit == 'day' and count != 1)}"
+    """Return a duration that is still running, in whole seconds; unless it is to be exact, in whole minutes."""
+    minutes, rest = divmod(max(int(seconds), 0), 60)
+    if minutes >= 10:
+        return row.lasting(seconds)
+    return f"{minutes} min {rest} s" if exact and minutes else f"{minutes} min" if minutes else f"{rest} s"
 
 
 def moment(at: float, now: float) -> str:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.daemon.fencing import watchdog, watchdog_drivers
+from coroctl.daemon.fencing import watchdog
 from coroctl.daemon.fencing.watchdog import Watchdog, WatchdogError
 
 if TYPE_CHECKING:
@@ -215,7 +215,7 @@ def test_a_driver_that_disarms_on_any_close_protects_nothing(monkeypatch: pytest
 @pytest.fixture
 def sysfs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str, str], None]:
     """Writes a file of an otherwise empty /sys."""
-    monkeypatch.setattr(watchdog_drivers, "SYSFS", tmp_path)
+    monkeypatch.setattr(watchdog, "SYSFS", tmp_path)
 
     def write(name: str, text: str) -> None:
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
@@ -252,15 +252,15 @@ def test_the_others_wait_for_the_feed_at_close_and_for_a_second_count(
 def test_nowayout_is_read_from_sysfs(
     sysfs: Callable[[str, str], None], identity: str, device: int, file: str, text: str
 ) -> None:
-    assert not watchdog_drivers.examine(identity, device, magic_close=True).nowayout
+    assert not watchdog.examine(identity, device, magic_close=True).nowayout
     sysfs(file, text)
-    driver = watchdog_drivers.examine(identity, device, magic_close=False)
+    driver = watchdog.examine(identity, device, magic_close=False)
     assert (driver.nowayout, driver.objection) == (True, "")
 
 
 def test_an_ipmi_watchdog_without_an_action_protects_nothing(sysfs: Callable[[str, str], None]) -> None:
     sysfs("module/ipmi_watchdog/parameters/action", "none")
-    assert "action=none" in watchdog_drivers.examine("IPMI", 0, magic_close=False).objection
+    assert "action=none" in watchdog.examine("IPMI", 0, magic_close=False).objection
 
 
 @pytest.mark.usefixtures("sysfs")

@@ -10,11 +10,11 @@ import pytest
 
 from coroctl.daemon.hypervisor import requirements, state_files
 from coroctl.daemon.hypervisor.definition import SNAPSHOT, Definition, Record, StateCopy, from_text, packed, parsed
+from coroctl.daemon.hypervisor.definition_store import VmFiles
 from coroctl.daemon.hypervisor.interface import HypervisorError
 from coroctl.daemon.hypervisor.libvirt_errors import translate
 from coroctl.daemon.hypervisor.requirements import hot_plugged_disks, missing_on_host, requirements_of
 from coroctl.daemon.hypervisor.state_files import StatePath
-from coroctl.daemon.hypervisor.vm_files import VmFiles
 
 if TYPE_CHECKING:
     from pathlib import Path

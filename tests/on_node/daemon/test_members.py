@@ -133,7 +133,7 @@ class TestWithoutRunning:
 async def serving(units, listed, files):
     service = await units.service(listed, files)
     await service.start(0, 60)
-    await until(lambda: any(one.port == 1599 for one in listeners.sock_diag.listeners()))
+    await until(lambda: any(one.port == 1599 for one in listeners.listeners()))
     await service.find_members()
     return service, listeners.outsiders(service.found, "127.0.0.1", [1599])
 
