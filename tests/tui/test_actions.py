@@ -14,7 +14,7 @@ from coroctl.control.client import Denied
 from coroctl.control.config_progress import NodeReport
 from coroctl.control.operations import OperationRequest
 from coroctl.control.preflight import PreflightResult, Seen
-from coroctl.model import NodeId, NodeStatus, Role
+from coroctl.model import Cause, NodeId, NodeStatus, Role
 from coroctl.tui.app import Console
 from coroctl.tui.presenters.change_dialog import HOPELESS, end_note, preflight_dialog, report_dialog, running_dialog
 from coroctl.tui.screens.change_dialog import ActionScreen
@@ -516,9 +516,11 @@ async def test_the_menu_offers_what_makes_sense_for_the_node(stand: Stand) -> No
         screen = pilot.app.screen
         assert isinstance(screen, ActingScreen)
         assert screen.offers() == (ChangeKind.PRIORITY, ChangeKind.PROMOTE, ChangeKind.SUSPEND)
-        stand.feed.say(changed(WELL.nodes[1].nodeid, WELL, role=Role.SUSPENDED, status=NodeStatus.LEFT))
+        stand.feed.say(
+            changed(WELL.nodes[1].nodeid, WELL, role=Role.SUSPENDED, status=NodeStatus.LEFT, cause=Cause("suspended"))
+        )
         await pilot.pause()
-        assert set(IN_CONSOLE) - set(screen.offers()) == {ChangeKind.SUSPEND}
+        assert set(IN_CONSOLE) - set(screen.offers()) == {ChangeKind.SUSPEND, ChangeKind.ACCEPT_DATA_LOSS}
 
 
 # Read-only

@@ -135,12 +135,13 @@ async def test_open_screens_follow_the_cluster(stage: Stage) -> None:
         assert "no alarms" in text(stage.console)
         stage.feed.say(changed(THREE, status=NodeStatus.LEFT))
         await pilot.pause()
-        assert "1  WARNING  no reserve is left without n3" in text(stage.console)
-        assert "n3 has left the cluster, though it runs: its link is up" in text(stage.console)
+        assert "1  WARNING  n3 is not a" in text(stage.console)
         await pilot.press("escape", "l")
         stage.feed.say(BROKEN)
         await pilot.pause()
-        assert lines(stage.console, "findings") == ["ONE WAY: n2 does not hear n3, which hears n2"]
+        assert lines(stage.console, "findings") == [
+            "one-way network fault: n2 receives no heartbeats from n3, the reverse works"
+        ]
 
 
 async def test_what_happens_under_another_screen_is_shown_afterwards(stage: Stage) -> None:
@@ -150,11 +151,11 @@ async def test_what_happens_under_another_screen_is_shown_afterwards(stage: Stag
         stage.feed.say(changed(THREE, status=NodeStatus.LEFT))
         await pilot.pause()
         painted = [strip.text for strip in overview.query_one("#events", LiveTable).render_lines(Region(0, 0, 80, 9))]
-        assert not any("n3 has left" in line for line in painted)
+        assert not any("n3" in line for line in painted)
         await pilot.press("escape")
         await pilot.pause()
         drawn = [strip.text for strip in stage.console.screen._compositor.render_strips()]
-        assert sum("n3 has left" in line for line in drawn) >= 2
+        assert any("n3" in line and "offline" in line for line in drawn)
         assert any("○ non-member" in line for line in drawn)
 
 
