@@ -140,9 +140,7 @@ def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:
     found += _about_service(daemon)
     found += [warning(code, text) for code, text in daemon.replica.warnings()]
     if resources.vip is not None and (macs := resources.vip.conflict.others):
-        found.append(
-            warning("ADDRESS_CONFLICT", f"another host answers for {resources.config.address}: {', '.join(macs)}")
-        )
+        found.append(warning("ADDRESS_CONFLICT", f"another host uses {resources.config.address}: {', '.join(macs)}"))
     if (state := daemon.core_loop.state) is not None and not state.environment.systemd_answers:
         found.append(warning(NO_SYSTEMD))
     found += [warning(code, text) for code, text in daemon.vm_service.fencing.warnings.items()]

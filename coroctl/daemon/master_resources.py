@@ -63,7 +63,7 @@ def _address_resources(config: MasterConfig, post_event: Callable[[Event], None]
         post_event(DeadManGone())
 
     def conflict(mac: str) -> None:
-        text = "somebody else answers for the address"
+        text = "another host uses the virtual IP"
         note("address-conflict", address=config.address, mac=mac, text=text)
         announcer.start()  # the clients that have learnt the other host's address come back
 

@@ -282,7 +282,7 @@ class Master:
             await self._run_vm_step(step)
         if work is not None:
             for stranger in await LOCKS(work, lock_dir):
-                self._note("lock-file", found=str(stranger), text="a stranger's; it was removed")
+                self._note("lock-file", found=str(stranger), text="it was not created by corolistener, and was removed")
         elif vip is not None and step in ABOUT_ADDRESS:
             await self._to_address(vip, step, before)
         elif service is not None and step not in ABOUT_ADDRESS | STEPS_ABOUT_VMS:
@@ -319,7 +319,7 @@ class Master:
             case Step.CHECK_PORTS:
                 await service_watch.check_started(service, config)
             case _:
-                raise ServiceError(f"no step about a manager: {step.value}")
+                raise ServiceError(f"not a step of the service: {step.value}")
 
     async def add_address(self, vip: AddressResources, before: int) -> None:
         """Add the address until the lease ends; renewals extend it. After a restart (L15) it is here and stays."""

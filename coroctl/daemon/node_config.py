@@ -198,7 +198,7 @@ def own_node(loaded: Loaded, path: Path) -> NodeId:
         raise ConfigError(str(path), 0, f"several nodes have an address of this host: {names}")
     if not rows:
         unknown = ", ".join(one for one, choices in found.items() if not choices)
-        names = f"; names that no name server knows: {unknown}" if unknown else ""
+        names = f"; names that cannot be resolved: {unknown}" if unknown else ""
         raise ConfigError(str(path), 0, f"no node of the nodelist has an address of this host{names}")
     if rows[0].nodeid is None:
         raise ConfigError(str(path), 0, f"node {rows[0].name or rows[0].address} has no nodeid")

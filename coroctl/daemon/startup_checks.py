@@ -85,7 +85,7 @@ def check_within_lease(paths: Paths, refused: StartRefused) -> Ready:
             with suppress(StartRefused):
                 ready = _examined(parsed(data, str(paths.conf)), paths.conf)
                 version = ready.loaded.identity.version
-                warnings = (f"{refused}; going on by version {version}", *ready.warnings)
+                warnings = (f"{refused}; continuing with version {version}", *ready.warnings)
                 return ready._replace(warnings=warnings, from_history=True)
     raise refused
 
@@ -94,7 +94,7 @@ def _examined(loaded: Loaded, conf: Path) -> Ready:
     findings = lint(loaded.data, str(conf))
     reasons = [str(finding) for finding in blockers(findings)]
     if not loaded.cluster.listener.present:
-        reasons.append(f"{conf}: there is no corolistener section: this cluster is not meant to have one")
+        reasons.append(f"{conf}: there is no corolistener section: corolistener is not configured for this cluster")
     node = _try(reasons, lambda: own_node(loaded, conf))
     keys = _try(reasons, lambda: load_keys(loaded.cluster.listener.keyfile))
     if reasons or node is None or keys is None:
@@ -122,7 +122,7 @@ def _missing_here(loaded: Loaded) -> Iterator[str]:
         except DeadManError as error:
             yield f"{error}; {_NO_DEAD_MAN}"
     if listener.ping_target is not None and shutil.which("ping") is None:
-        yield "ping is not installed (Debian package iputils-ping), so ping_target cannot be asked"
+        yield "ping is not installed (Debian package iputils-ping), so ping_target cannot be checked"
     for key in ("service_check", "node_check", "replica_position"):
         program = getattr(listener, key) or ""
         if program.startswith("/") and (problem := hooks.objection(Path(program))):
@@ -142,4 +142,4 @@ def _not_fenced(loaded: Loaded) -> Iterator[str]:
         return
     yield from warnings
     if missing := [name or str(node) for node, name in names.items() if node not in devices]:
-        yield f"{listener.fence_conf} has no section for {', '.join(missing)}: no agent can switch that off"
+        yield f"{listener.fence_conf} has no section for {', '.join(missing)}: fencing is not possible there"

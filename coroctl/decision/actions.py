@@ -24,7 +24,7 @@ Ordering rules (as etcd raft's Ready has them):
 
 from __future__ import annotations
 
-from enum import Enum
+from enum import Enum, auto
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 if TYPE_CHECKING:
@@ -105,23 +105,23 @@ class LogEvent(Enum):
 
 
 class Alarm(Enum):
-    """A problem that an operator must look at."""
+    """A problem that needs an operator. The name is its code; catalogue/alarms/daemon.py has its sentence."""
 
-    OLDER_STATE = "a later life of this node is known: its state file is an older copy, or another node has its id"
-    TWINS = "two hosts have one nodeid: stop one of them, and give it another one"
-    STATE_LOST = "the state file is lost or damaged"
-    CONFLICT = "the loaded file has the number of the cluster's, and is another one"
-    MINORITY = "the loaded file was made by hand, and is not the cluster's"
-    MAD_TERM = "a node names a term that no cluster can have reached, and is not listened to: its state is damaged"
-    STORE = "the state cannot be stored"
-    ADDRESS_GONE = "the cluster address was removed by somebody else"
-    GATE_GONE = "the dead-man's table was removed by somebody else"
-    PROMOTION = "a promotion failed"
-    TAKEOVER = "the cluster address waits until a former master is surely silent"
-    SERVICE = "the service has ended, or does not answer"
-    NOT_ENDED = "the service was killed, but its end is not confirmed"
-    NOT_STAGED = "a member did not store the new configuration"
-    POSITIONS = "the service waits for the positions of other replicas"
+    OLDER_STATE = auto()
+    TWINS = auto()
+    STATE_LOST = auto()
+    CONFLICT = auto()
+    MINORITY = auto()
+    MAD_TERM = auto()
+    STORE = auto()
+    ADDRESS_GONE = auto()
+    GATE_GONE = auto()
+    PROMOTION = auto()
+    TAKEOVER = auto()
+    SERVICE = auto()
+    NOT_ENDED = auto()
+    NOT_STAGED = auto()
+    POSITIONS = auto()
 
 
 class Send(NamedTuple):

@@ -279,7 +279,7 @@ def _systemd(subject: Subject) -> Iterator[Check]:
     node = subject.without_systemd
     if node is None:
         return
-    text = f"systemd does not answer on {subject.label(node)}, so the role cannot move until it does"
+    text = f"systemd is not responding on {subject.label(node)}, so the role cannot move until it does"
     if node == subject.forecast.loses and node not in subject.forecast.eligible:
         text += f"; {subject.facts.mastership.service} is killed anyway, and is down until then"
     yield Check("systemd", Verdict.FAIL, text)

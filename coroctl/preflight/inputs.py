@@ -132,7 +132,7 @@ class Subject(NamedTuple):
 
     @property
     def without_systemd(self) -> NodeId | None:
-        """The node that is to stop or start the service, and whose systemd does not answer; None if there is none."""
+        """The node that is to stop or start the service, and whose systemd is not responding; None if there is none."""
         own = tuple((one.code, one.text) for one in self.facts.mastership.warnings)
         reported = {**self.facts.alarms, self.ctx.instance.node: own}
         nodes = (self.forecast.loses, self.forecast.gains)

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.catalogue import reasons
+from coroctl.catalogue.alarms import reported
 from coroctl.decision.actions import Alarm
 from coroctl.decision.lease import peers
 from coroctl.decision.lease.eligibility import quorate
@@ -237,10 +238,9 @@ def _configuration(ctx: StepContext, facts: Facts) -> Json:
 
 def _alarm(code: str, detail: str) -> Json:
     """Describe an alarm or a warning. The detail is the whole text of a warning, and of a later release's alarm."""
-    known = Alarm.__members__.get(code)
-    if known is None:
+    if code not in Alarm.__members__:
         return {"code": code, "alarm": detail or code, "detail": ""}
-    return {"code": code, "alarm": known.value, "detail": detail}
+    return {"code": code, "alarm": reported(code), "detail": detail}
 
 
 def _alarms(state: State, facts: Facts) -> list[Json]:

@@ -6,6 +6,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Any
 
 from coroctl.catalogue import reasons
+from coroctl.catalogue.alarms import reported
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms.actions import Alarm
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE, START_FAILED
@@ -79,7 +80,12 @@ def notices(vm_state: VmState, facts: Facts, most: int | None = None) -> list[di
 def alarms(vm_state: VmState) -> list[dict[str, Any]]:
     """Return this daemon's alarms about VMs."""
     return [
-        {"code": what.name, "what": what.value, "about": about, "node": int(about) if what in ABOUT_NODES else None}
+        {
+            "code": what.name,
+            "what": reported(what.name, vms=True),
+            "about": about,
+            "node": int(about) if what in ABOUT_NODES else None,
+        }
         for what, about in sorted(vm_state.alarms, key=str)
     ]
 

@@ -322,7 +322,7 @@ def wrong_calls(tmp_path: Path) -> Iterator[tuple[str, str, str]]:
     open_to_all = tmp_path / "open"
     open_to_all.write_text("#!/bin/sh\n")
     open_to_all.chmod(0o777)
-    yield "--exec", str(open_to_all), "may be changed by others than root"
+    yield "--exec", str(open_to_all), "is writable by users other than root"
 
 
 def test_wrong_calls_end_at_once(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

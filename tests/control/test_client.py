@@ -159,7 +159,7 @@ async def test_a_change_without_an_answer_is_unknown(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "told",
     [
-        b'{"v": 1, "id": "-", "error": {"code": "internal", "text": "corolistener failed; its log says more"}}',
+        b'{"v": 1, "id": "-", "error": {"code": "internal", "text": "corolistener failed; check its log"}}',
         b'{"v": 1, "id": "-", "error": {"code": "failed", "text": "the disk"}}',
         b'{"v": 1, "id": "-", "result": {"verdict": "ok"}}',
         b'{"v": 1, "id": "-", "result": []}',
@@ -342,7 +342,7 @@ def test_nonsense(tmp_path: Path, line: bytes) -> None:
 
 
 def test_another_version(tmp_path: Path) -> None:
-    output = b'{"v": 2, "id": "", "error": {"code": "version", "text": "this corolistener speaks version 2"}}\n'
+    output = b'{"v": 2, "id": "", "error": {"code": "version", "text": "this corolistener supports version 2"}}\n'
     with (
         pretending(tmp_path, lambda connection: connection.sendall(output)) as client,
         pytest.raises(ProtocolError, match="speaks version 2, and this coroctl version 1"),

@@ -116,7 +116,7 @@ async def test_what_others_may_change_is_not_run(tmp_path: Path) -> None:
     await noted.wait(1)
     await told.close()
     assert noted.lines[0][1] == "hook-refused"
-    assert "may be changed by others than root" in str(noted.lines[0][2]["why"])
+    assert "is writable by users other than root" in str(noted.lines[0][2]["why"])
     assert not out.exists()
     put(folder, "10-open", f"touch {out}")
     folder.chmod(0o777)
@@ -124,7 +124,7 @@ async def test_what_others_may_change_is_not_run(tmp_path: Path) -> None:
     told.fire(Hook.DEMOTE)
     await noted.wait(2)
     await told.close()
-    assert str(noted.lines[1][2]["why"]).startswith(f"{folder} may be changed")
+    assert str(noted.lines[1][2]["why"]).startswith(f"{folder} is writable by users other than root")
     assert not out.exists()
 
 

@@ -153,7 +153,7 @@ async def test_former_units_are_freed_when_the_role_has_moved_although_the_first
     async def run(*words, timeout_s):
         calls.append(words[0])
         if len(calls) == 1:
-            raise ServiceError("systemd does not answer")
+            raise ServiceError("systemd is not responding")
         return 0, ""
 
     monkeypatch.setattr(systemctl, "run", run)
@@ -166,4 +166,4 @@ async def test_former_units_are_freed_when_the_role_has_moved_although_the_first
     assert (calls, len(list(tmp_path.iterdir()))) == ([], 2)
     keeper.serves(LeaseId(2, 2, 0, 0))
     assert [await keeper.look(tidy=True) for _ in range(3)] == [False, True, True]
-    assert (calls, warnings, list(tmp_path.iterdir())) == (["daemon-reload"] * 2, ["systemd does not answer"], [])
+    assert (calls, warnings, list(tmp_path.iterdir())) == (["daemon-reload"] * 2, ["systemd is not responding"], [])

@@ -192,7 +192,7 @@ async def test_an_expression_that_is_none_and_one_that_takes_for_ever(
             await log_lines(pair, LogWanted(LOG, grep="("), HERE)
         monkeypatch.setattr(node_info, "SILENCE_S", 1.0)
         beat = Beat()
-        with pytest.raises(ReaderError, match=r"has led to nothing for 1 s"):
+        with pytest.raises(ReaderError, match=r"has returned nothing for 1 s"):
             await log_lines(pair, LogWanted(LOG, grep="(a+)+$"), HERE)
         assert await beat.worst() < STALL_S
     assert children() == []
@@ -212,7 +212,7 @@ async def test_only_so_many_read_at_a_time_and_who_goes_makes_room(
     async with paired(tmp_path) as pair:
         follower = pair.here.log(HERE, LogWanted(LOG, follow=True))
         await anext(follower)
-        with pytest.raises(ReaderError, match="1 are reading here already"):
+        with pytest.raises(ReaderError, match="1 readers are already running"):
             await log_lines(pair, LogWanted(LOG), HERE)
         await follower.aclose()
         assert len(await log_lines(pair, LogWanted(LOG), HERE)) == 1
@@ -226,7 +226,7 @@ async def test_logs_under_way_leave_room_for_files(tmp_path: Path) -> None:
         for one in followers:
             await anext(one)
         assert (await pair.here._pull.look(THERE, About.LOAD, 5.0))["cores"] > 0
-        with pytest.raises(ReaderError, match="8 are reading here already"):
+        with pytest.raises(ReaderError, match="8 readers are already running"):
             await log_lines(pair, LogWanted(LOG))
         for one in followers:
             await one.aclose()
@@ -273,7 +273,7 @@ async def test_a_node_that_is_not_there(tmp_path: Path) -> None:
         [found] = (await pair.here.hosts([NOBODY]))["hosts"]
         assert found == {"node": NOBODY, "why": "it has no address in the node list"}
         await pair.server.close()
-        with pytest.raises(PullError, match=r"node 2: no corolistener answers there .127"):
+        with pytest.raises(PullError, match=r"node 2: its corolistener is unreachable .127"):
             await log_lines(pair, LogWanted(LOG))
 
 
@@ -287,7 +287,7 @@ async def test_what_is_no_log_is_not_passed_on(tmp_path: Path) -> None:
 
     async with paired(tmp_path) as pair:
         pair.server._serve = lies
-        with pytest.raises(ReaderError, match="no part of a log"):
+        with pytest.raises(ReaderError, match="not part of a log"):
             await log_lines(pair, LogWanted(LOG))
 
 
@@ -327,7 +327,7 @@ async def test_a_file_that_is_not_the_loaded_one_is_not_passed_on(tmp_path: Path
 
     async with paired(tmp_path) as pair:
         pair.server._serve = lies
-        with pytest.raises(PullError, match="another file"):
+        with pytest.raises(PullError, match="a file other than"):
             await pair.here.conf(THERE)
 
 

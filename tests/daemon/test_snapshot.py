@@ -9,7 +9,7 @@ import pytest
 
 from coroctl.catalogue import reasons
 from coroctl.daemon.facts import DeadMan, safety_warnings, warning
-from coroctl.decision.actions import Alarm, Log, LogEvent, RaiseAlarm, RenewDeadMan, Step
+from coroctl.decision.actions import Log, LogEvent, RaiseAlarm, RenewDeadMan, Step
 from coroctl.decision.events import CorosyncGone, DeadManCommitted, Heard, Membership, Tick
 from coroctl.decision.fast_path import was_taken
 from coroctl.decision.lease_types import AdvertisedState, Heartbeat, Identity, LeaseId, LeaseState, MessageId, Reason
@@ -285,7 +285,7 @@ def test_a_configuration_that_differs_is_shown_per_node() -> None:
 def test_alarms_until_they_are_over() -> None:
     node = Watched(lost=True)
     [alarm] = node.status()["alarms"]
-    assert (alarm["code"], alarm["alarm"]) == ("STATE_LOST", Alarm.STATE_LOST.value)
+    assert (alarm["code"], alarm["alarm"]) == ("STATE_LOST", "the state file is missing or damaged")
     assert alarm["since"] >= WALL
     node.state = node.state._replace(alarms=frozenset())
     assert node.status()["alarms"] == []

@@ -82,12 +82,12 @@ async def test_a_start_waits_and_tells_each_reason_once(
         f"{paths.conf}: there is no such file",
         f"{paths.conf}: no node of the nodelist has an address of this host",
     ]
-    assert heard.startswith(b"READY=1\nWATCHDOG=1\nSTATUS=waits to start, and looks again every 2 s: ")
+    assert heard.startswith(b"READY=1\nWATCHDOG=1\nSTATUS=waiting to start, retrying every 2 s: ")
 
 
 def test_a_name_that_is_not_known_is_told(paths: Paths) -> None:
     paths.conf.write_bytes(paths.conf.read_bytes().replace(b"localhost", b"n7..example"))
-    with pytest.raises(StartRefused, match=r"names that no name server knows: n7\.\.example"):
+    with pytest.raises(StartRefused, match=r"names that cannot be resolved: n7\.\.example"):
         check(paths.conf)
 
 
@@ -102,7 +102,7 @@ def test_within_its_lease_a_master_goes_on_by_its_last_sound_file(paths: Paths, 
     leased(paths, now_us() + LEASE_US)
     ready = check_within_lease(paths, refused.value)
     assert (ready.loaded.data, ready.node) == (sound, 7)
-    assert "going on by version 7" in ready.warnings[0]
+    assert "continuing with version 7" in ready.warnings[0]
     leased(paths, now_us())
     with pytest.raises(StartRefused):
         check_within_lease(paths, refused.value)

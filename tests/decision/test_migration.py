@@ -203,7 +203,7 @@ def test_a_target_that_never_knows_leaves_it_where_it_is() -> None:
     one.passes(READY_US / SECOND + 1)
     assert orders(one) == []
     assert (known(one).node, known(one).to) == (ME, NOBODY)
-    assert known(one).stayed == "node 2 is not heard, or does not follow the inventory"
+    assert known(one).stayed == "node 2 is unreachable, or does not follow the inventory"
 
 
 def begun() -> tuple[Holder, int]:

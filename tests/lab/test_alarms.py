@@ -106,7 +106,7 @@ def test_what_is_said_of_a_node_without_power_and_of_one_without_corolistener(la
     lab.wait("node3=left")
     try:
         stopped = answer(lab, "conf", "diff", "node:node2", CONF)
-        assert (stopped.returncode, "no corolistener answers there" in stopped.stderr) == (2, True), stopped.stderr
+        assert (stopped.returncode, "its corolistener is unreachable" in stopped.stderr) == (2, True), stopped.stderr
         dead = answer(lab, "conf", "diff", "node:node3", CONF)
         assert (dead.returncode, "it does not answer" in dead.stderr) == (2, True), dead.stderr
         log = answer(lab, "log", "--node", "node3")

@@ -206,10 +206,10 @@ def chosen(peers: Peers, answers: Mapping[NodeId, LoadedFile]) -> Choice:
     own, current = peers.loaded.identity, named_by_majority(peers, answers)
     newest = max((answer.loaded for answer in answers.values() if answer.distributed), default=own)
     if newest.version > (current or own).version:
-        wanted, why = newest, "is the newest that the nodes that answer have got as the cluster's"
+        wanted, why = newest, "is the newest cluster configuration on the reachable nodes"
     elif current is None:
-        keep = f"going on with this node's own file, {own}"
-        return Choice(None, (), f"no majority of the nodes tells which file it has loaded: {keep}")
+        keep = f"continuing with this node's own file, {own}"
+        return Choice(None, (), f"no majority of the nodes reports its loaded file: {keep}")
     else:
         wanted, why = current, "is loaded by a majority"
     if wanted == own:

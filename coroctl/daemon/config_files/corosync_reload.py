@@ -71,7 +71,7 @@ class Reloader:
         Raises NotReloaded.
         """
         if self._thread is not None and self._thread.is_alive():
-            raise NotReloaded("corosync has not answered the last reload yet: frozen or starved")
+            raise NotReloaded("corosync has not finished the previous reload: frozen or starved")
         failures: list[Exception] = []
         deadline = time.monotonic() + RELOAD_S
         self._thread = threading.Thread(target=_reload, args=(version, deadline, failures), daemon=True)

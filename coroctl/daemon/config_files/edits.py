@@ -41,7 +41,7 @@ def edited(data: bytes, edit: Edit, file: str = "corosync.conf", above: int = 0)
         case ChangeKind.NODE_ADD:
             document = _with_node(document, edit)
         case _:
-            raise EditRefused(f"{edit.verb.value} is no change of the loaded file")
+            raise EditRefused(f"{edit.verb.value} does not edit the loaded file")
     return _next_version(document, max(read_cluster(document).config_version, above)).render()
 
 
@@ -50,7 +50,7 @@ def restored(data: bytes, former: bytes, file: str = "corosync.conf", above: int
     document = Document.parse(former, file)
     version = read_cluster(Document.parse(data, file)).config_version
     if document.set("totem.config_version", str(version)).render() == data:
-        raise EditRefused(f"it differs from version {version}, which is loaded, in nothing but the number")
+        raise EditRefused(f"it differs from version {version}, which is loaded, only in its version number")
     return _next_version(document, max(version, above)).render()
 
 

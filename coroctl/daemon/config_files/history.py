@@ -94,7 +94,7 @@ class History:
         except ConfigError as error:
             raise HistoryError(f"file {number} of the history cannot be read: {error}") from error
         if not intact:
-            raise HistoryError(f"file {number} of the history is damaged: it is not what was kept")
+            raise HistoryError(f"file {number} of the history is damaged: its checksum is wrong")
         return data
 
     def find(self, identity: Identity) -> bytes | None:

@@ -83,18 +83,18 @@ class LocalFiles(StagedFile):
         if own.version == wanted.version and own != wanted:
             raise FilesError(
                 f"{self.conf} is another file of version {wanted.version} than the cluster's: compare them"
-                " (coroctl conf diff), and let this node take the cluster's (coroctl conf adopt)"
+                " (coroctl conf diff), and adopt the cluster's file (coroctl conf adopt)"
             )
 
     def examined(self, wanted: Identity, pulled: Pulled, source: NodeId, own: File | None) -> File:
         """Return a fetched file. FilesError unless it is `wanted` and may replace `own` (None: an operator agreed)."""
         if identity_of(pulled.data) != wanted:
-            raise FilesError(f"node {source} handed out another file than {wanted}")
+            raise FilesError(f"node {source} sent a file other than {wanted}")
         insist_sound(pulled.data, f"corosync.conf of node {source}")
         if own is not None and not pulled.known and not self.was_the_clusters(own.identity):
             raise FilesError(
-                f"{self.conf} never was the cluster's, and is not written over ({_difference(own, pulled)}):"
-                " compare them (coroctl conf diff), and let this node take the cluster's (coroctl conf adopt)"
+                f"{self.conf} was never the cluster's file, and is not overwritten ({_difference(own, pulled)}):"
+                " compare them (coroctl conf diff), and adopt the cluster's file (coroctl conf adopt)"
             )
         return File(wanted, pulled.data, pulled.actor or f"fetched from node {source}")
 
@@ -105,14 +105,14 @@ class LocalFiles(StagedFile):
         in_place = self.is_own(staged.identity)
         file = None if in_place else self.locate(staged.identity, candidate)
         if file is None and not in_place:
-            raise FilesError(f"{staged.identity} is not on this node any more")
+            raise FilesError(f"{staged.identity} is no longer on this node")
         self.stage(staged, file)
 
     def put_in_place(self, identity: Identity, candidate: File | None) -> Placed:
         """Make the file corosync.conf, durably."""
         file = self.locate(identity, candidate)
         if file is None:
-            raise FilesError(f"{identity} is not on this node any more")
+            raise FilesError(f"{identity} is no longer on this node")
         if self.is_own(identity):
             return Placed(None)
         problems = [self._keep_former()]

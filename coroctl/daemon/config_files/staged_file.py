@@ -106,7 +106,7 @@ class StagedFile:
             return Found(None, f"{self._entry} is damaged: {error}")
         if self.find(staged.identity) is not None or self._is_kept(staged.identity) or self._behind(staged.identity):
             return Found(staged)
-        return Found(None, f"{self._entry} names {staged.identity}, and {self.new} is another file, or none")
+        return Found(None, f"{self._entry} names {staged.identity}, and {self.new} is missing or differs")
 
     def stage(self, staged: Entry, file: File | None) -> None:
         """Store an entry and its file, durably. None: the file is corosync.conf itself."""
@@ -197,7 +197,7 @@ def _decoded(data: bytes) -> tuple[Entry, str]:
         entry = row["entry"] if row["format"] == _FORMAT else _former(row)
         return entry_from_json(entry), str(row["actor"])
     except (KeyError, TypeError, AttributeError, RecursionError) as error:
-        raise ValueError("it is no entry") from error
+        raise ValueError("it is not an entry") from error
 
 
 def _former(row: dict[str, Any]) -> dict[str, Any]:

@@ -106,9 +106,9 @@ class Files:
         try:
             pulled = await self._pull.find(wanted, own.identity, within_s)
         except PullError as error:
-            raise FilesError(f"{wanted} is neither in this node's history, nor in another one's: {error}") from error
+            raise FilesError(f"{wanted} is not in the history of any reachable node: {error}") from error
         if identity_of(pulled.data) != wanted:
-            raise FilesError(f"another file than {wanted} was handed out")
+            raise FilesError(f"a file other than {wanted} was received")
         return pulled.data
 
     async def serve(self, question: Question) -> Pulled | LoadedFile | None:
@@ -196,7 +196,7 @@ class Files:
         if own.identity != action.base:
             raise FilesError(
                 f"{conf} was changed by hand and is not what corosync has loaded:"
-                f" load it (corosync-cfgtool -R), or put the former one back ({self._state / 'conf'})"
+                f" load it (corosync-cfgtool -R), or restore the previous one ({self._state / 'conf'})"
             )
         if former:
             data = restored(own.data, former, str(conf), action.above)

@@ -118,7 +118,7 @@ class Connection(asyncio.Protocol):
         elif self._buffer and self._again is None and now - self._half_since > limits.half_line_s:
             self._refuse(Refused("timeout", f"the line did not end within {limits.half_line_s:g} s", fatal=True))
         elif not owed and not self._buffer and now - self._quiet_since > limits.idle_s:
-            self._refuse(Refused("timeout", f"nothing asked for {limits.idle_s:g} s", fatal=True))
+            self._refuse(Refused("timeout", f"no request for {limits.idle_s:g} s", fatal=True))
 
     def close(self) -> None:
         """Close the connection; what the client has not read is lost."""

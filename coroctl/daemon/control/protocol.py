@@ -112,7 +112,7 @@ def parse(line: bytes) -> Call:
         raise Refused("syntax", "a request is a JSON object", fatal=True)
     request = _id(said)
     if said.get("v") != VERSION or isinstance(said.get("v"), bool):
-        raise Refused("version", f"this corolistener speaks version {VERSION}", request, fatal=True)
+        raise Refused("version", f"this corolistener supports version {VERSION}", request, fatal=True)
     verb = VERBS.get(str(said.get("verb")))
     if verb is None:
         raise Refused("verb", f"unknown verb; known are {', '.join(VERBS)}", request)

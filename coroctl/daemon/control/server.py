@@ -246,7 +246,7 @@ class Sockets:
         actor = connection.actor._replace(stated=protocol.stated_origin_of(call))
         if not connection.control:
             self._change_requests.denied(kind.verb, actor)
-            raise Refused("denied", f"{kind.verb} is taken at {CONTROL} only")
+            raise Refused("denied", f"{kind.verb} is accepted only at {CONTROL}")
         request, forced = protocol.change_of(call, kind), protocol.forced_of(call)
 
         async def decided() -> dict[str, str]:
@@ -281,7 +281,7 @@ class Sockets:
             connection.send(protocol.error(Refused("failed", str(error), call.id)))
         except Exception:
             # A bug: answer, so that the client does not wait in vain; the loop's exception handler reports the error.
-            connection.send(protocol.error(Refused("internal", "corolistener failed; its log says more", call.id)))
+            connection.send(protocol.error(Refused("internal", "corolistener failed; check its log", call.id)))
             raise
         finally:
             connection.answered()

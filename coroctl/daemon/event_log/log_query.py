@@ -60,7 +60,7 @@ def log_wanted(row: Mapping[str, Any]) -> LogWanted:
     except ValueError:
         raise ArgumentError(f"name must be one of {', '.join(one.value for one in LogName)}") from None
     if name is LogName.EVENTS and any(row.get(key) for key in ("grep", "invert", "context", "follow")):
-        raise ArgumentError("name must be that of a file: events can be chosen by lines and since only")
+        raise ArgumentError("name must be a log file: events can only be selected by lines and since")
     return LogWanted(
         name,
         MOST_LINES if row.get("lines") is None else whole_number(row, "lines", 0, MOST_LINES),

@@ -107,9 +107,9 @@ def check_agent(agent: Path) -> str:
     except OSError as error:
         return f"{agent}: {error.strerror}"
     if not stat.S_ISREG(status.st_mode) or not status.st_mode & 0o111:
-        return f"{agent} is no program"
+        return f"{agent} is not a program"
     if status.st_uid != 0 or status.st_mode & 0o022:
-        return f"{agent} may be changed by others than root"
+        return f"{agent} is writable by users other than root"
     return ""
 
 
@@ -149,7 +149,7 @@ def _timeout(entry: Entry | None, file: str) -> int:
     if entry is None:
         return TIMEOUT_S
     if not re.fullmatch("[0-9]{1,100}", entry.value) or not 1 <= int(entry.value) <= 600:
-        raise ConfigError(file, entry.line, f"timeout_s {entry.value!r}: 1 to 600 seconds are expected")
+        raise ConfigError(file, entry.line, f"timeout_s {entry.value!r}: expected 1 to 600 seconds")
     return int(entry.value)
 
 
@@ -197,7 +197,7 @@ async def fence(node: NodeId, device: Device) -> Outcome:
         return Outcome(off=False, power=Power.UNKNOWN, why=_words("off", said, device), asked_at=0)
     asked_at = now_us()
     power, words = await status(node, device, unit)
-    why = {Power.OFF: "", Power.ON: "off was reported as done, but status says on"}.get(power, words)
+    why = {Power.OFF: "", Power.ON: "the agent reported success for off, but the status is still on"}.get(power, words)
     return Outcome(power is Power.OFF, power, why, asked_at)
 
 

@@ -44,7 +44,7 @@ def sections_of(data: bytes, file: str) -> dict[str, Section]:
         if head := _SECTION.fullmatch(line):
             word = _visible(head[1].strip(), file, number)
             if word in sections:
-                raise ConfigError(file, number, f"[{word}] stands in line {sections[word][''].line} already")
+                raise ConfigError(file, number, f"[{word}] is already defined in line {sections[word][''].line}")
             section = sections[word] = {"": Entry("", number)}
         elif section is None:
             _visible(" ".join(line.split()), file, number)
@@ -77,9 +77,9 @@ def _add(section: Section, line: str, file: str, number: int) -> None:
         _visible(" ".join(key.split()), file, number)
         raise ConfigError(file, number, "`key = value` or [NODE] is expected")
     if key in section:
-        raise ConfigError(file, number, f"{key} stands in line {section[key].line} already")
+        raise ConfigError(file, number, f"{key} is already set in line {section[key].line}")
     if key in _NOT_THEIRS:
-        raise ConfigError(file, number, f"{key} cannot be set: corolistener says what is done")
+        raise ConfigError(file, number, f"{key} cannot be set: corolistener chooses the action")
     before, tab, after = value.partition("\t")
     is_quoted = before.startswith('"') and before.count('"') == 1
     if tab and not is_quoted and after.lstrip().startswith(("#", ";")):  # no value has a tab
@@ -90,7 +90,7 @@ def _add(section: Section, line: str, file: str, number: int) -> None:
 def _visible(text: str, file: str, number: int) -> str:
     """Return the text. Raises ConfigError if it has a character that cannot be seen."""
     if is_garbled(text):
-        raise ConfigError(file, number, "this is no UTF-8 text; save the file as UTF-8")
+        raise ConfigError(file, number, "this is not UTF-8 text; save the file as UTF-8")
     if what := invisible(text):
         raise ConfigError(file, number, f"this line has {what}")
     return text

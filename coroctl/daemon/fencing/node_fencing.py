@@ -105,7 +105,7 @@ class NodeFencing:
             text = "no quorum: if an earlier run has left the watchdog armed, this node will be reset"
             self._note("watchdog-not-opened", text=text)
         elif not self._disarmed.is_set():
-            self._note("watchdog-left-armed", text="no majority could be told: this node will be reset")
+            self._note("watchdog-left-armed", text="no majority could be notified: this node will be reset")
 
     async def close(self) -> None:
         """Stop feeding, and following agents: one that goes on does no harm, and its result is not reported.

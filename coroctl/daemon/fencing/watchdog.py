@@ -148,15 +148,15 @@ def _prepared(descriptor: int, path: str, timeout_s: int) -> Armed:
         # The program that reads the FIFO counts in the place of hardware, and knows the timeout.
         return Armed(descriptor, timeout_s * 1_000_000, "FIFO", timeout_s * 1_000_000)
     if not stat.S_ISCHR(status.st_mode):
-        raise WatchdogError(f"{path}: this is no watchdog")
+        raise WatchdogError(f"{path}: this is not a watchdog device")
     try:
         options, _, identity = INFO.unpack(fcntl.ioctl(descriptor, WDIOC_GETSUPPORT, bytes(INFO.size)))
     except OSError as error:
-        raise WatchdogError(f"{path}: this is no watchdog ({error.strerror})") from None
+        raise WatchdogError(f"{path}: this is not a watchdog device ({error.strerror})") from None
     name = identity.partition(b"\0")[0].decode("ascii", "replace")
     driver = examine(name, status.st_rdev, magic_close=bool(options & WDIOF_MAGICCLOSE))
     if driver.objection:
-        raise WatchdogError(f"{path}: {driver.objection}: it protects nothing")
+        raise WatchdogError(f"{path}: {driver.objection}: it offers no protection")
     timeout_us = _set_timeout(descriptor, path, timeout_s)
     os.write(descriptor, FEED)  # The IPMI driver starts its timer with the first feed.
     return Armed(descriptor, timeout_us, name, timeout_us * driver.timeouts, driver.nowayout)
@@ -199,7 +199,7 @@ def _why_not(error: OSError) -> str:
         case errno.EBUSY:
             return "another program uses it (systemd's RuntimeWatchdogSec, Proxmox VE's watchdog-mux, sbd, watchdog)"
         case errno.ENXIO:
-            return "nobody reads this FIFO"
+            return "this FIFO has no reader"
         case _:
             return error.strerror or str(error)
 

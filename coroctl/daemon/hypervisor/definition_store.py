@@ -240,7 +240,7 @@ class DefinitionStore:
         if not pending or name in self._leaving:
             return ()
         try:
-            if await self._driver.look(f"look at {name}", lambda session: session.migrates(name)):
+            if await self._driver.look(f"inspect {name}", lambda session: session.migrates(name)):
                 return ()
             await self._driver.change("add snapshot records to", name, partial(libvirt_metadata.add_records, pending))
         except (HypervisorError, HypervisorUnknown) as error:

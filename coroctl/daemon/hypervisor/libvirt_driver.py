@@ -228,7 +228,7 @@ class Libvirt:
             if former is None:
                 break
             if not await _answered(former.answer, deadline):
-                raise HypervisorError(f"{what}: not begun, for libvirtd has not answered yet: {former.what}")
+                raise HypervisorError(f"{what}: not started, because libvirtd is still busy with: {former.what}")
         answer = self._begin_thread(what, lambda: _made(what, partial(work, session)))
         key = name, verb == MIGRATE
         self._calls[key] = _Call(what, answer)  # type: ignore[arg-type]
@@ -281,7 +281,7 @@ class Libvirt:
             self._stale.clear()
             self._opening = self._begin_thread("connect", self._make_session())
         if not await _answered(self._opening, self._loop.time() + BRIEF_S):
-            raise HypervisorAway(f"libvirtd does not answer ({self._uri})")
+            raise HypervisorAway(f"libvirtd is not responding ({self._uri})")
         opening, self._opening = self._opening, None
         return opening.result()
 
@@ -319,9 +319,9 @@ class Libvirt:
             self._take_in(await self._read(partial(session.read_each, stale)))
 
     async def _read(self, work: Callable[[], T]) -> T:
-        answer = self._begin_thread("look", partial(_made, "look at the machines", work))
+        answer = self._begin_thread("look", partial(_made, "list the VMs", work))
         if not await _answered(answer, self._loop.time() + BRIEF_S):
-            raise HypervisorAway(f"libvirtd has not told within {BRIEF_S:g} s what runs here")
+            raise HypervisorAway(f"libvirtd has not listed its VMs within {BRIEF_S:g} s")
         try:
             return answer.result()
         except HypervisorUnknown as error:

@@ -48,7 +48,7 @@ def translate(error: Any, what: str) -> CoroctlError:
     if error.get_error_domain() in _LOST:
         return HypervisorUnknown(f"{what}: the connection failed before an answer came ({said})")
     if error.get_error_code() in _REFUSED:
-        return HypervisorError(f"{what}: libvirt does not let us ({said})")
+        return HypervisorError(f"{what}: libvirt denied access ({said})")
     causes = (text.format(*found.groups()) for pattern, text in _CAUSES if (found := re.search(pattern, said)))
     if cause := next(causes, None):
         return HypervisorError(f"{what}: {cause}")
@@ -59,7 +59,7 @@ def translate(error: Any, what: str) -> CoroctlError:
 def away(error: Any, uri: str) -> str:
     said = one_line(error.get_error_message() or str(error))
     if "No such file" in said or "Connection refused" in said:
-        return f"libvirtd does not run here ({said})"
+        return f"libvirtd is not running ({said})"
     return f"no connection to {uri}: {said}"
 
 

@@ -1,6 +1,6 @@
 """One connection to libvirt.
 
-Its methods block for as long as libvirtd does not answer, may be called from any thread, and raise libvirt's own
+Its methods block for as long as libvirtd is not responding, may be called from any thread, and raise libvirt's own
 errors, which `libvirt_errors` explains. Changes are reported from libvirt's event thread.
 """
 
@@ -64,7 +64,7 @@ class Session:
 
     def _closed(self, _connection: Any, reason: int, _: Any) -> None:
         silent = reason == self._virt.VIR_CONNECT_CLOSE_REASON_KEEPALIVE
-        self._lost("libvirtd does not answer" if silent else "libvirtd closed the connection")
+        self._lost("libvirtd is not responding" if silent else "libvirtd closed the connection")
 
     def _heard(self, _connection: Any, domain: Any, _event: int, _detail: int, _: Any) -> None:
         self._changed(domain.name())
@@ -237,7 +237,7 @@ class Session:
     def settled(self, name: str) -> State:
         """Return the VM's state after all earlier changes, such as a start: the query of its job waits for them."""
         if self.migrates(name):
-            raise HypervisorError(f"look at {name}: a migration of it is under way")
+            raise HypervisorError(f"inspect {name}: a migration of it is under way")
         domain = self.find(name)
         return State.OFF if domain is None else self._state(domain)
 

@@ -112,7 +112,7 @@ class VmWatch:
             missing |= await self._driver.look("look up networks and pools", partial(libvirt_metadata.missing, objects))
         lacking = {name: [one.what for one in found if one in missing] for name, found in required.items()}
         return {
-            name: (f"it would not start there, for lack of {', '.join(what)}",)
+            name: (f"it would not start there, because these are missing: {', '.join(what)}",)
             for name, what in lacking.items()
             if what
         }
@@ -136,7 +136,7 @@ class VmWatch:
                 await self.refresh(name)
         except (HypervisorError, HypervisorUnknown) as error:
             if self._driver.is_connected():
-                self._of_own[name] = (f"changes of its definition are not noticed: {error}",)
+                self._of_own[name] = (f"changes to its definition cannot be detected: {error}",)
         finally:
             self._reading.discard(name)
         if name not in self._own:

@@ -83,7 +83,7 @@ def operation(line: str | bytes) -> Operation:
         case [str(name), list(values), *rest] if name in CHANGES:
             epoch, seq, wall_s, actor = read_exact(tuple[int, int, int, str], rest)
             return Operation(Position(epoch, seq), read_exact(CHANGES[name], values), wall_s, actor)
-    raise JsonError("a line is no operation")
+    raise JsonError("a line is not an operation")
 
 
 # The whole inventory
@@ -175,5 +175,5 @@ def _inflated(data: bytes) -> bytes:
     except zlib.error as error:
         raise JsonError(f"it cannot be unpacked: {error}") from error
     if not inflating.eof or inflating.unused_data:
-        raise JsonError("it is cut short, or too long")
+        raise JsonError("it is truncated, or too long")
     return found

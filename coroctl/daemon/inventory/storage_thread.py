@@ -178,7 +178,7 @@ class StorageThread:
         except FileNotFoundError:
             pass
         except (OSError, ValueError) as error:
-            why = f"{self._folder / NOTES}: {error}; VMs that were paused below quorum stay paused"
+            why = f"{self._folder / NOTES}: {error}; VMs that were paused on loss of quorum stay paused"
             kept = kept._replace(remembered_problem=why)
         return kept
 

@@ -41,7 +41,7 @@ class Nft:
         if code == 0:
             return ""
         first = error.strip().partition("\n")[0].removeprefix("Error: ")
-        return first[:_LONGEST_REASON] or f"libnftables answered {code}"
+        return first[:_LONGEST_REASON] or f"libnftables returned {code}"
 
     def listing(self, what: str, *, elements: bool = True) -> str:
         """Return what `nft list ...` prints; empty if the object does not exist."""

@@ -33,7 +33,7 @@ class Places:
 
     def __enter__(self) -> None:
         if self._taken >= self._most:
-            raise ReaderError(f"{self._most} are reading here already: try again later")
+            raise ReaderError(f"{self._most} readers are already running on this node: try again later")
         self._taken += 1
 
     def __exit__(self, *_: object) -> None:
@@ -61,9 +61,9 @@ async def read_by(module: str, argument: str, silence_s: float) -> AsyncGenerato
                 return
             yield line[:-1]
     except TimeoutError:
-        raise ReaderError(f"reading it has led to nothing for {silence_s:g} s") from None
+        raise ReaderError(f"the reader has returned nothing for {silence_s:g} s") from None
     except ValueError:
-        raise ReaderError("what was read makes no sense") from None
+        raise ReaderError("the reader's output is malformed") from None
     finally:
         await _end(process)
 

@@ -60,11 +60,11 @@ class HostMeter:
         try:
             await asyncio.wait_for(self._looked.wait(), FIRST_S)
         except TimeoutError:
-            raise ReaderError(f"a look at the host has led to nothing for {FIRST_S:g} s") from None
+            raise ReaderError(f"no host statistics were returned for {FIRST_S:g} s") from None
         if self._latest is None:
-            raise ReaderError(self._why or "the host cannot be looked at")
+            raise ReaderError(self._why or "the host's statistics cannot be read")
         if loop.time() - self._latest_at > STALE_S:
-            raise ReaderError("looking at the host hangs: a disk, or systemd")
+            raise ReaderError("reading the host's statistics hangs: check the disks and systemd")
         return self._latest
 
     async def close(self) -> None:

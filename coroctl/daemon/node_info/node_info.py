@@ -85,7 +85,7 @@ class NodeInfo:
                             return
         except PullError as error:
             raise PullError(f"node {node}: {error}") from error
-        raise ReaderError(f"node {node}: the log broke off")
+        raise ReaderError(f"node {node}: the log transfer was interrupted")
 
     async def hosts(self, nodes: Collection[NodeId]) -> dict[str, Any]:
         """Return data about each node's host, or why it is unknown; in bounded time."""
@@ -100,7 +100,7 @@ class NodeInfo:
         loaded_file = await self._pull.loaded(node, PEER_S)
         pulled = await self._pull.pull(node, loaded_file.loaded, own.identity, PEER_S)
         if identity_of(pulled.data) != loaded_file.loaded:
-            raise PullError(f"node {node} has handed out another file than the one that it has loaded")
+            raise PullError(f"node {node} sent a file other than the one that it has loaded")
         return _as_conf(node, loaded_file.loaded, pulled.data)
 
     async def fit(self, node: NodeId) -> Fit:
@@ -178,7 +178,7 @@ async def fit_of(service: ServiceSet | None) -> Fit:
     except ServiceError as error:
         return Fit("", str(error))
     except TimeoutError:
-        return Fit("", "systemd does not answer")
+        return Fit("", "systemd is not responding")
     return Fit(next((problem.text for problem in service.problems() if problem.fault is Fault.BAD_UNIT), ""))
 
 
@@ -196,5 +196,5 @@ def _checked(piece: bytes) -> bool:
     except (ValueError, KeyError, TypeError, RecursionError):
         good = False
     if not good:
-        raise ReaderError("what came is no part of a log")
+        raise ReaderError("the response is not part of a log")
     return said.get("last") is True

@@ -93,7 +93,7 @@ def load_keys(path: str | Path) -> tuple[Key, ...]:
     except FileNotFoundError as error:
         raise KeyFileError(name, "there is no key", _COPY) from error
     except OSError as error:
-        hint = ": this is no key file" if error.errno == errno.EFBIG else ""
+        hint = ": this is not a key file" if error.errno == errno.EFBIG else ""
         raise KeyFileError(name, f"{error.strerror or error}{hint}") from error
     keys = parse_keys(data, name)
     if problem:
@@ -109,7 +109,7 @@ def parse_keys(data: bytes, name: str) -> tuple[Key, ...]:
     if not secrets_found:
         raise KeyFileError(name, "there is no key in it", f"move it away, then {_COPY}")
     if len(secrets_found) > KEYS_MAX:
-        raise KeyFileError(name, f"it has {len(secrets_found)} keys; {KEYS_MAX} are the limit")
+        raise KeyFileError(name, f"it has {len(secrets_found)} keys; the limit is {KEYS_MAX}")
     keys = tuple(make_key(secret) for secret in dict.fromkeys(secrets_found))
     if len({key.id for key in keys}) < len(keys):
         raise KeyFileError(name, "two keys have the same fingerprint", "make another one with `coroctl keygen --force`")
@@ -130,14 +130,14 @@ def _insist_on_key_file(path: Path) -> None:
     except ValueError as error:
         raise KeyFileError(str(path), f"{error}; nothing was changed") from error
     if data.strip() and b"coroctl-key-1" not in data:
-        raise KeyFileError(str(path), "this is no key file of corolistener; nothing was changed")
+        raise KeyFileError(str(path), "this is not a key file of corolistener; nothing was changed")
 
 
 def _secret(line: str, number: int, name: str) -> bytes:
     found = _LINE.fullmatch(line)
     if found is None:  # the line is not shown: it may be almost a key
         remedy = "expected coroctl-key-1: and 64 hexadecimal digits, as `coroctl keygen` writes it"
-        raise KeyFileError(name, f"line {number} is no key", remedy)
+        raise KeyFileError(name, f"line {number} is not a key", remedy)
     return bytes.fromhex(found[1])
 
 
@@ -178,7 +178,7 @@ def write(path: str | Path, keys: Sequence[Key], *, replace: bool) -> None:
             beside.unlink(missing_ok=True)
         atomic_files.sync_directory(target.parent)
     except FileExistsError as error:
-        remedy = "`--rotate` replaces it on all nodes; `--force` only here, which cuts this node off from the others"
+        remedy = "`--rotate` replaces it on all nodes; `--force` only here, which isolates this node from the others"
         raise KeyFileError(str(path), "there is a key already", remedy) from error
     except OSError as error:
         raise KeyFileError(str(path), error.strerror or str(error)) from error

@@ -201,7 +201,7 @@ class Digest:
         except ValueError:
             data = b""
         if len(data) != 32 or data.hex() != value:
-            raise WireError("", "it is no sha256 in hexadecimal digits")
+            raise WireError("", "it is not a SHA-256 in hexadecimal digits")
         return data
 
     def read(self, data: bytes, at: int) -> tuple[str, int]:

@@ -270,12 +270,12 @@ def _decoded(opened: Opened) -> tuple[Event, tuple[int, ForPeople] | None]:
                 for_people, at = ForPeople(hears=None), _WALL.size
             heartbeat = decode_heartbeat(opened.body[at:], opened.version)
             if (heartbeat.sender, heartbeat.incarnation) != (opened.sender, opened.incarnation):
-                raise WireError("sender", "another one than it was sealed by")
+                raise WireError("sender", "differs from the authenticated header")
             return Heard(heartbeat), (_WALL.unpack_from(opened.body)[0], for_people)
         case Type.REQUEST:
             request = decode(REQUEST, opened.body)
             if request.origin != opened.sender:
-                raise WireError("origin", "another one than it was sealed by")
+                raise WireError("origin", "differs from the authenticated header")
             return Relayed(opened.sender, request), None
         case Type.ANSWER:
             return Answered(decode(ANSWER, opened.body)), None

@@ -83,8 +83,8 @@ class Reason(Enum):
     FORGED = "it is damaged or forged"
     STRANGER = "its source is not an address of the node that it names, or that node is not in the nodelist"
     OWN_ID = "another node uses this node's id"
-    REPLAYED = "it came before"
-    MALFORMED = "it is sealed well, but makes no sense"
+    REPLAYED = "it is a replay"
+    MALFORMED = "it is authentic, but malformed"
 
 
 class Rejected(NamedTuple):
@@ -144,7 +144,7 @@ class Sealer:
     def seal(self, what: Type, body: bytes, version: int = VERSION) -> bytes:
         """Return `body` as a datagram with the next counter. Raises ValueError if it has more than BODY_MAX bytes."""
         if len(body) > BODY_MAX:
-            raise ValueError(f"a body of {len(body)} bytes; {BODY_MAX} are the limit")
+            raise ValueError(f"a body of {len(body)} bytes; the limit is {BODY_MAX}")
         self._counter += 1
         header = _HEADER.pack(
             _MAGIC,
@@ -233,7 +233,7 @@ def seal_blob(key: Key, cluster_name: str, label: str, data: bytes) -> bytes:
     A blob can be replayed: a receiver that needs a fresh one chooses a part of the label itself, such as a nonce.
     """
     if len(data) > DATA_MAX:
-        raise ValueError(f"{len(data)} bytes; {DATA_MAX} are the limit")
+        raise ValueError(f"{len(data)} bytes; the limit is {DATA_MAX}")
     nonce = secrets.token_bytes(12)
     header = _BLOB_HEADER.pack(_BLOB_MAGIC, _BLOB_VERSION, key.id, nonce)
     return header + _blob_cipher(key, cluster_name).encrypt(nonce, data, header + _text(label))
@@ -242,12 +242,12 @@ def seal_blob(key: Key, cluster_name: str, label: str, data: bytes) -> bytes:
 def open_blob(keys: Sequence[Key], cluster_name: str, label: str, blob: bytes) -> bytes:
     """Decrypt a blob that `seal_blob` made with one of the keys for this cluster and label. SealError says why not."""
     if len(blob) < _BLOB_HEADER.size + _TAG_SIZE:
-        raise SealError(f"a sealed answer was cut short ({len(blob)} bytes)")
+        raise SealError(f"an encrypted response is truncated ({len(blob)} bytes)")
     if len(blob) > BLOB_MAX:
-        raise SealError(f"a sealed answer has {len(blob)} bytes; {BLOB_MAX} are the limit")
+        raise SealError(f"an encrypted response has {len(blob)} bytes; the limit is {BLOB_MAX}")
     magic, version, key_id, nonce = _BLOB_HEADER.unpack_from(blob)
     if magic != _BLOB_MAGIC:
-        raise SealError("whoever answered is not a corolistener")
+        raise SealError("the response is not from a corolistener")
     if version != _BLOB_VERSION:
         raise SealError(f"the answer has version {version} of its format; this daemon understands {_BLOB_VERSION}")
     key = next((one for one in keys if one.id == key_id), None)

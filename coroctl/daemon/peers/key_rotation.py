@@ -85,7 +85,7 @@ async def _insist_on_order(
     if missing := sorted(silent.keys() & set(map(peers.name, nodes))):
         remedy = "start corolistener there, or add --without NODE for each node that is off"
         lines = (f"  {name}: {silent[name]}" for name in missing)
-        raise RotationError("\n".join([f"nothing was changed now, for these nodes do not answer; {remedy}", *lines]))
+        raise RotationError("\n".join([f"nothing was changed, because these nodes are unreachable; {remedy}", *lines]))
     if found[peers.name(peers.node)] != _fingerprints(peers.keys):
         raise RotationError("corolistener has not read this node's key file yet: run `systemctl reload corolistener`")
     here = steps.index(_fingerprints(peers.keys)) if _fingerprints(peers.keys) in steps else len(steps)
@@ -93,7 +93,7 @@ async def _insist_on_order(
         f"{name} ({' '.join(keys)})" for name, keys in sorted(found.items()) if keys not in steps[here : here + 2]
     ]:
         raise RotationError(
-            f"nothing was changed now, for these nodes have other keys than this one: {', '.join(strange)}. If --rotate"
+            f"nothing was changed, because these nodes have different keys: {', '.join(strange)}. If --rotate"
             " was interrupted on another node, where a file authkey.new is left, run it there again. Else copy the key"
             " file that has the most keys to all nodes, and run `systemctl reload corolistener` on each"
         )
@@ -111,4 +111,4 @@ async def _give(peers: Peers, nodes: Sequence[NodeId], keys: Sequence[Key], befo
             if found == _fingerprints(keys):
                 continue
             why = f"its keys are {' '.join(found)}"
-        raise RotationError(f"stopped at {peers.name(node)}: {why}. Repeat the same command on this node to go on")
+        raise RotationError(f"stopped at {peers.name(node)}: {why}. Repeat the same command on this node to continue")

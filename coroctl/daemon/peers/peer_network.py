@@ -195,7 +195,7 @@ class PeerNetwork:
         missing = self._transport.links.missing() if self._transport is not None else {}
         unusable = tuple(f"link {link} is not usable: {why}" for link, why in missing.items())
         names = sorted(self._not_found & self._unknown()) if self._not_found else ()
-        unknown = tuple(f"{name} is not known to any name server: nobody is heard there" for name in names)
+        unknown = tuple(f"{name} cannot be resolved, so that address is unreachable" for name in names)
         closed = (f"other nodes cannot fetch changes by TCP: {self._not_listening}",) if self._not_listening else ()
         restart = f"corolistener still uses port {self._port}: restart it on all nodes to use port {self._next_port}"
         outdated = (restart,) if self._next_port != self._port else ()

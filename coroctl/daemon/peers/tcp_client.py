@@ -93,7 +93,7 @@ class PullClient:
         try:
             return await self._ask(source, Question(wanted, own, ""), within_s or PULL_S, tcp_protocol.pulled)
         except PullError as error:
-            raise PullError(f"node {source} did not hand out {wanted}: {error}") from error
+            raise PullError(f"node {source} did not send {wanted}: {error}") from error
 
     async def find(self, wanted: Identity, own: Identity, within_s: float | None = None) -> Pulled:
         """Ask all nodes at once for the file `wanted`. If none returns it, PullError lists what each one answered."""
@@ -184,7 +184,7 @@ class PullClient:
         except Closed:
             return
         except TimeoutError:
-            raise PullError(f"it has said nothing for {SILENCE_S:g} s") from None
+            raise PullError(f"it has sent nothing for {SILENCE_S:g} s") from None
         except OSError as error:
             raise PullError(_system_says(error)) from error
         finally:
@@ -280,7 +280,7 @@ class PullClient:
 def _summed_up(failures: Sequence[Failure]) -> PullError:
     why = "; ".join(str(failure) for failure in failures)
     if all(one.refused for one in failures):
-        return NobodyThere(f"no corolistener answers there ({why})")
+        return NobodyThere(f"its corolistener is unreachable ({why})")
     return PullError(f"it does not answer ({why})" if all(one.silent for one in failures) else why)
 
 

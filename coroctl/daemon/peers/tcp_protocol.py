@@ -119,10 +119,10 @@ async def receive(reader: asyncio.StreamReader, limit: int) -> bytes:
     try:
         (length,) = _LENGTH.unpack(await reader.readexactly(_LENGTH.size))
         if length > limit:
-            raise PullError(f"{length} bytes were announced; {limit} are the limit")
+            raise PullError(f"{length} bytes were announced; the limit is {limit}")
         return await reader.readexactly(length)
     except asyncio.IncompleteReadError as error:
-        raise Closed("the connection was closed before everything was said") from error
+        raise Closed("the connection was closed before the message was complete") from error
 
 
 # In the blob: a question is one JSON object. An answer has a JSON object in its first line, then the file, if any.
@@ -156,9 +156,9 @@ def question(data: bytes) -> Question:
         keys = _new_keys(row["keys"]) if about is About.KEYS and "keys" in row else None
         return Question(wanted, _identity(row["own"]), _text(row["nonce"], 64), about, log, position, vm, keys)
     except KeyError as error:
-        raise PullError(f"a question without {error}") from error
+        raise PullError(f"a request without {error}") from error
     except (ValueError, AttributeError, ArgumentError) as error:
-        raise PullError(f"a question that makes no sense: {error}") from error
+        raise PullError(f"a malformed request: {error}") from error
 
 
 def answer_bytes(found: Pulled | LoadedFile | Fit | Json | None) -> bytes:
@@ -181,7 +181,7 @@ def answer_bytes(found: Pulled | LoadedFile | Fit | Json | None) -> bytes:
 def loaded_file(data: bytes) -> LoadedFile:
     row = _row(data.partition(b"\n")[0])
     if "loaded" not in row:
-        raise PullError("it cannot tell which file it has loaded")
+        raise PullError("it cannot report which file it has loaded")
     return LoadedFile(_identity(row["loaded"]), row.get("distributed") is True, row.get("known") is True)
 
 
@@ -205,7 +205,7 @@ def pulled(data: bytes) -> Pulled:
     if row.get("found") is not True:
         raise PullError("it has no such file (any more)")
     if len(rest) > SIZE_MAX:
-        raise PullError(f"the file has {len(rest)} bytes; {SIZE_MAX} are the limit")
+        raise PullError(f"the file has {len(rest)} bytes; the limit is {SIZE_MAX}")
     return Pulled(rest, row.get("known") is True, _text(row.get("actor", ""), ACTOR_MAX))
 
 
@@ -213,9 +213,9 @@ def _row(data: bytes) -> dict[str, Any]:
     try:
         row = json.loads(data)
     except (ValueError, RecursionError) as error:
-        raise PullError("what came is no JSON") from error
+        raise PullError("the message is not JSON") from error
     if not isinstance(row, dict):
-        raise PullError("what came is no JSON object")
+        raise PullError("the message is not a JSON object")
     return row
 
 
@@ -223,7 +223,7 @@ def _position(value: object) -> Position:
     match value:
         case [int(epoch), int(seq)] if 0 <= epoch < 1 << 63 and 0 <= seq < 1 << 63:
             return Position(epoch, seq)
-    raise PullError("what came is no position")
+    raise PullError("the message is not a position")
 
 
 def _new_keys(value: object) -> NewKeys:
@@ -231,17 +231,17 @@ def _new_keys(value: object) -> NewKeys:
         case [[_, *_] as secrets, [*instead_of]] if all(re.fullmatch("[0-9a-f]{64}", str(one)) for one in secrets):
             return NewKeys(tuple(map(str, secrets)), tuple(_text(one, 8) for one in instead_of))
         case _:
-            raise PullError("what came are no keys")
+            raise PullError("the message has no keys")
 
 
 def _identity(value: object) -> Identity:
     match value:
         case [int(version), str(digest)] if 0 <= version < 1 << 64 and len(digest) == 64:
             return Identity(version, digest)
-    raise PullError("what came is no identity of a file")
+    raise PullError("the message does not identify a file")
 
 
 def _text(value: object, limit: int) -> str:
     if not isinstance(value, str) or len(value) > limit:
-        raise PullError("what came is no short text")
+        raise PullError("the message is not a short text")
     return value

@@ -42,7 +42,7 @@ def numeric(address: str, port: int) -> Target:
     try:
         [(family, _, _, _, name), *_] = socket.getaddrinfo(address, port, type=socket.SOCK_DGRAM, flags=flags)
     except ValueError as error:  # text that cannot even be a host name
-        raise OSError(errno.EINVAL, "this is no address") from error
+        raise OSError(errno.EINVAL, "this is not an IP address") from error
     return Target(family, name)
 
 

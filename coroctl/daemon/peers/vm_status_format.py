@@ -37,7 +37,7 @@ class VmStatusFormat:
         reports = tuple(one for one in found if isinstance(one, Report))
         notices = tuple(one for one in found if isinstance(one, Notice))
         if (*map(_report_row, reports), *map(_notice_row, notices)) != rows:
-            raise WireError("reports", "the notices are not as they are written")
+            raise WireError("reports", "the notices are not in canonical form")
         return VmStatus(**fields, reports=reports, notices=notices), end
 
 

@@ -105,7 +105,7 @@ class Nodes:
             raise WireError("", f"more than {NODES_MAX} nodes")
         value = tuple(NodeId(node) for first, last in spans for node in range(first, last + 1))
         if self.write(value) != data[at:end]:
-            raise WireError("", "the spans are not as they are written")
+            raise WireError("", "the spans are not in canonical form")
         return value, end
 
 
@@ -126,7 +126,7 @@ class Votes:
         found, end = BY_VOTES.read(data, at)
         value = tuple(sorted((node, votes) for votes, nodes in found for node in nodes))
         if self.write(value) != data[at:end]:
-            raise WireError("", "the votes are not as they are written")
+            raise WireError("", "the votes are not in canonical form")
         return value, end
 
 

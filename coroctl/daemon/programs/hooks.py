@@ -144,7 +144,7 @@ def objection(program: Path) -> str:
     except OSError as error:
         return f"{program.parent}: {error.strerror}"
     if status.st_uid != 0 or status.st_mode & 0o022:
-        return f"{program.parent} may be changed by others than root"
+        return f"{program.parent} is writable by users other than root"
     return check_agent(program)
 
 

@@ -88,7 +88,7 @@ async def failure(target: Target) -> str:
         source = _source_for(target.address)
         if source == target.address:
             return (
-                f"{target.address} is configured on this slave, too, so its own clients fail: ip address del it there"
+                f"{target.address} is configured on this standby, too, so its own clients fail: ip address del it there"
             )
         codes = await asyncio.gather(*(_error_of(target.address, port) for port in target.ports))
         failed = [(port, code) for port, code in zip(target.ports, codes, strict=True) if code in _OF_THE_PATH]
@@ -104,7 +104,7 @@ async def failure(target: Target) -> str:
 def _cause(port: int, code: int) -> str:
     if code == errno.ETIMEDOUT:
         return f"port {port} does not answer: a firewall drops it, or the master has no route back (cloud_mask)"
-    return f"port {port}: {os.strerror(code).lower()}: nothing listens on the address, or a firewall rejects it"
+    return f"port {port}: {os.strerror(code).lower()}: nothing listens on the virtual IP, or a firewall rejects it"
 
 
 async def _error_of(address: str, port: int) -> int:

@@ -66,9 +66,7 @@ def is_overridden(unit: Unit) -> bool:
 
 
 def unheeded(unit: Unit) -> str:
-    return (
-        f"{unit.Id} does not heed {_path(unit.Id)}: remove the drop-in that replaces it or has an empty ExecCondition="
-    )
+    return f"{unit.Id} ignores {_path(unit.Id)}: remove the drop-in that replaces it or has an empty ExecCondition="
 
 
 def _is_loaded(unit: Unit) -> bool:

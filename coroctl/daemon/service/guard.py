@@ -176,7 +176,7 @@ def _act(folder: str, facts: Facts, daemon: str, dead: set[int]) -> None:
     took_ms = (time.monotonic() - began) * 1000
     print(
         f"guard: the lease ended {late_ms} ms ago and was neither renewed nor cleaned up: "
-        f"processes killed: {len(dead)} of {daemon}, {len(manager)} of {' '.join(facts.units) or 'no manager'}; "
+        f"processes killed: {len(dead)} of {daemon}, {len(manager)} of {' '.join(facts.units) or 'no service'}; "
         f"address {facts.address or '-'} {'removed' if dropped else 'was not there'}; {took_ms:.0f} ms",
         file=sys.stderr,
         flush=True,

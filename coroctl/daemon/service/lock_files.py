@@ -115,7 +115,7 @@ def _supplant(directory: int, name: str) -> tuple[Stranger, ...]:
         _unlink(directory, fresh)
         raise
     _unlink(directory, fresh)
-    raise OSError(errno.EBUSY, f"somebody keeps putting a directory at {name}")
+    raise OSError(errno.EBUSY, f"another process keeps creating a directory at {name}")
 
 
 def _remove(directory: int, name: str) -> tuple[Stranger, ...]:
@@ -128,7 +128,7 @@ def _remove(directory: int, name: str) -> tuple[Stranger, ...]:
             _shove_away(directory, name)
         else:
             return tuple(sorted(found))
-    raise OSError(errno.EBUSY, f"somebody keeps putting a directory at {name}")
+    raise OSError(errno.EBUSY, f"another process keeps creating a directory at {name}")
 
 
 def _shove_away(directory: int, name: str) -> None:

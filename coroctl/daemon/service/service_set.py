@@ -173,7 +173,9 @@ class ServiceSet:
                 self._expected, self._stopper.stuck = set(self.found.names), {}
                 for name in self.found.listed:
                     if expired(before) or (self.shared_disk and not self._owner.may_mount()):
-                        raise TooLate(f"{name}: start refused: the lease has ended, or a former master is awaited")
+                        raise TooLate(
+                            f"{name}: start refused: the lease has ended, or a former master has not stopped yet"
+                        )
                     if ends != self._ends:
                         raise ServiceError(f"{name}: start refused: it was to be stopped meanwhile")
                     self._permit()

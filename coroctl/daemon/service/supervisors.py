@@ -52,9 +52,7 @@ class Systemd:
 
     def waits(self, why: str) -> bool:
         """Report that this process lives, but cannot begin its work until `why` is over."""
-        return self._send(
-            f"READY=1\nWATCHDOG=1\nSTATUS=waits to start, and looks again every 2 s: {' '.join(why.split())}"
-        )
+        return self._send(f"READY=1\nWATCHDOG=1\nSTATUS=waiting to start, retrying every 2 s: {' '.join(why.split())}")
 
     def stopping(self) -> bool:
         return self._send("STOPPING=1")

@@ -150,7 +150,7 @@ async def run(*words: str, timeout_s: float | None) -> tuple[int, str]:
         async with asyncio.timeout(timeout_s):
             output, _ = await process.communicate()
     except TimeoutError:
-        raise ServiceError(f"systemd does not answer: systemctl {words[0]}") from None
+        raise ServiceError(f"systemd is not responding: systemctl {words[0]}") from None
     finally:
         if process.returncode is None:
             process.kill()

@@ -100,7 +100,7 @@ def _at_boot(member: Member) -> str:
         remedy = f"remove its link from /etc/systemd/system/{member.boot}.wants"
     else:
         remedy = f"systemctl disable {name}"
-    return f"{name} is enabled at boot, and would start on a slave: {remedy}"
+    return f"{name} is enabled at boot, and would start on a standby: {remedy}"
 
 
 def _escapes(member: Member, found: Members) -> Iterator[str]:

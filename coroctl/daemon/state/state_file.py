@@ -66,7 +66,7 @@ def newest(data: bytes) -> Document:
     if len(data) != 2 * SLOT:
         document = decode(data)
         if document.number:
-            raise Unreadable("damaged: the file was cut short")
+            raise Unreadable("damaged: the file is truncated")
         return document
     found, problems = [], []
     for at in (0, SLOT):
@@ -140,7 +140,7 @@ class StateWriter:
         if self._last is None:
             self._worker.begin(partial(self._write, number, record), self._post_event)
         else:
-            asyncio.get_running_loop().call_soon(self._post_event, StoreFailed(number, "the daemon is ending"))
+            asyncio.get_running_loop().call_soon(self._post_event, StoreFailed(number, "corolistener is stopping"))
 
     async def write_again(self) -> None:
         """Write the last record again, since the cluster's key and so the state's tag changed. Wait for the attempt."""

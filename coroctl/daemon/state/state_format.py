@@ -77,7 +77,7 @@ def decode(data: bytes) -> Document:
     row.pop("sha256", None)
     # Compare all bytes, and so the checksum too: a bit that flipped in a blank is as bad a sign as any other.
     if _sealed(row) != data:
-        raise Unreadable("damaged: the checksum does not fit the content")
+        raise Unreadable("damaged: the checksum does not match the content")
     try:
         counted = read_exact(int, row["number"]) if version == FORMAT else 0
         record = _record(row["record"]) if version == FORMAT else _former_record(row["record"])

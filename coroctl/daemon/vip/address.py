@@ -151,7 +151,7 @@ class Address:
             raise AddressError(f"{what}: create it, or set cloud_ip_dev") from None
 
     def _failed(self, what: str, error: OSError) -> AddressError:
-        reason = "it takes CAP_NET_ADMIN" if error.errno == errno.EPERM else os.strerror(error.errno or 0)
+        reason = "this requires CAP_NET_ADMIN" if error.errno == errno.EPERM else os.strerror(error.errno or 0)
         return AddressError(f"{self.address}/{self.prefix} {what} on {self.device}: {reason}")
 
 

@@ -103,7 +103,9 @@ class DeadManTables:
             if not failed:
                 break
         else:
-            raise DeadManError(f"the dead-man's rules for {self.address} on {self.device} were refused: {failed}")
+            raise DeadManError(
+                f"the dead-man switch's rules for {self.address} on {self.device} were refused: {failed}"
+            )
         self._installed = {family: self._listing(family) for family in FAMILIES}
 
     def renew(self, number: int, until: int) -> bool:

@@ -48,7 +48,7 @@ def objection(ctx: StepContext, request: Request) -> str:
         return f"{requests.MOVED_ON}: the file is {wanted}"
     if wanted == ctx.files.loaded.identity:
         return "this node has that file already"
-    return "no other node that is heard has that file" if member.source_of(ctx, wanted) == NOBODY else ""
+    return "no reachable node has that file" if member.source_of(ctx, wanted) == NOBODY else ""
 
 
 def follow(ctx: StepContext, adopting: Adoption) -> None:

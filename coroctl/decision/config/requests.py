@@ -28,7 +28,7 @@ PATIENCE_US = 20 * SECOND
 REMEMBERED = 4096
 """Answers to keep, more than come within PATIENCE_US: if one is lost, the repeated request must not be judged anew."""
 MOVED_ON = "changed since you looked"
-REMOVED = "this node was removed from the cluster before the answer came: look on another node"
+REMOVED = "this node was removed from the cluster before the outcome was known: check on another node"
 READ_ONLY = "Proxmox VE owns corosync.conf: make the change in /etc/pve/corosync.conf, and raise config_version"
 
 
@@ -46,7 +46,7 @@ def asked(ctx: StepContext, request: Request) -> None:
         return
     target = holder(ctx)
     if target is None:
-        answer_operator(ctx, Answer(request.id, Verdict.REFUSED, "there is no holder that could do it"))
+        answer_operator(ctx, Answer(request.id, Verdict.REFUSED, "no node holds the lease"))
         return
     node, lease_id, incarnation = target
     addressed = request._replace(origin=ctx.instance.node, addressed=(lease_id, incarnation))
@@ -77,7 +77,7 @@ def follow_up(ctx: StepContext, *, beat: bool) -> None:
     target = holder(ctx)
     for request, until in ctx.operations.pending_requests:
         if target is None or target[1:] != request.addressed:
-            why = REMOVED if removed(ctx) else "the holder was lost before it answered"
+            why = REMOVED if removed(ctx) else "the lease holder became unreachable before it responded"
             end_request(ctx, Answer(request.id, Verdict.UNKNOWN, why))
         elif ctx.now >= until:
             end_request(ctx, Answer(request.id, Verdict.UNKNOWN, f"no answer within {PATIENCE_US // SECOND} s"))
@@ -136,24 +136,24 @@ def objection(ctx: StepContext, request: Request) -> str:
     """Return why a request is refused; empty if it is not."""
     settings, lease_id = ctx.files.settings, ctx.claim.lease_id
     if lease_id is None or request.term != lease_id.term:
-        return f"{MOVED_ON}: the term is another one"
+        return f"{MOVED_ON}: the term has changed"
     if request.edit.verb in KEEP_THE_FILE:
         return ""
     if settings.read_only:
         return READ_ONLY
     if request.identity != settings.identity:
-        return f"{MOVED_ON}: the configuration is another one"
+        return f"{MOVED_ON}: the configuration has changed"
     known = settings.member(request.edit.node) is not None
     if "node" in request.edit.verb.arguments and known is (request.edit.verb is ChangeKind.NODE_ADD):
-        return "that node is in the list" if known else "no such node"
+        return "that node is already in the node list" if known else "no such node"
     if request.edit.verb is ChangeKind.NODE_REMOVE and former_holders.waits(ctx):
         # Once the node is not in the file any more, no fence agent can be asked about it.
         if request.edit.node == ctx.instance.node:
             return "with takeover_waits or a shared disk the master is not removed: promote another node first"
         if request.edit.node in former_holders.waited_for(ctx):
-            return "the cluster address waits until that node is surely silent: see coroctl confirm-dead"
+            return "the failover waits until that node is known to be down: see coroctl confirm-dead"
     if request.edit.verb is ChangeKind.PROMOTE and settings.failback and not request.despite_failback:
-        return "failback is on: a promotion makes that node the preferred one for good"
+        return "failback is on: a promotion makes that node the preferred master permanently"
     why = rollout.why_not_now(ctx)
     return f"{MOVED_ON}: {why}" if why else ""
 

@@ -187,11 +187,11 @@ def is_known(ctx: StepContext) -> bool:
 def why_not_now(ctx: StepContext) -> str:
     """Return why no change can begin now; empty if one can."""
     if not ctx.operations.settled:
-        return "the new holder is still settling what the former one has left"
+        return "the new lease holder is still completing its predecessor's change"
     if ctx.operations.change is not None:
         return "another change is under way"
     if ctx.files.loaded.identity != ctx.decided.identity:
-        return "the holder's file is not the cluster's"
+        return "the lease holder has not loaded the cluster's file"
     return "" if is_known(ctx) else "the last change is not yet known to a majority"
 
 
@@ -213,9 +213,9 @@ def edited(ctx: StepContext, number: int, identity: Identity, settings: Settings
     after = settings.entry
     why = ""
     if identity.version <= own.version or own != ctx.decided.identity:
-        why = "the configuration has moved on"
+        why = "the configuration has changed meanwhile"
     elif not peers.voters_of(ctx, after.votes).has_majority({*ctx.heard, ctx.instance.node}):
-        why = "the nodes that are heard would be no majority"
+        why = "the reachable nodes would not be a majority"
     elif after.votes != ctx.decided.votes and (former := peers.of_release_0_1(ctx)):
         why = f"node {former} runs release 0.1: upgrade it before the nodes or their votes are changed"
     if why:
@@ -254,7 +254,7 @@ def advance(ctx: StepContext, change: Change, entry: Entry) -> None:
             ctx.claim = ctx.claim._replace(forced=change.edit.node)
         conclude(ctx, change, Verdict.OK, "")
     elif ctx.is_due(change.since + LOAD_US):
-        conclude(ctx, change, Verdict.UNKNOWN, "it is decided, and a majority has not loaded it")
+        conclude(ctx, change, Verdict.UNKNOWN, "the change is committed, but a majority has not loaded it yet")
 
 
 def costs_the_role(ctx: StepContext) -> bool:
@@ -332,8 +332,8 @@ def why_not_accepted(ctx: StepContext, entry: Entry, after: Settings) -> str:
     missing = members_without(ctx, accepted(ctx, entry), after)
     if missing:
         names = ", ".join(str(node) for node in sorted(missing))
-        return f"not stored in time by node{'s' if len(missing) > 1 else ''} {names}: coroctl events says why there"
-    return "who has stored it is no majority of the nodes, as they are or as they would be"
+        return f"not stored in time by node{'s' if len(missing) > 1 else ''} {names}: check coroctl events there"
+    return "the nodes that stored it are not a majority of both the old and the new node list"
 
 
 def conclude(ctx: StepContext, change: Change, verdict: Verdict, why: str) -> None:

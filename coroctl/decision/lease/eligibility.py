@@ -70,7 +70,7 @@ def lacks_guard(ctx: StepContext) -> bool:
 
 
 def lacks_systemd(ctx: StepContext) -> bool:
-    """Return True if systemd does not answer. A node that claims or holds the lease is exempt: it was the best."""
+    """Return True if systemd is not responding. A node that claims or holds the lease is exempt: it was the best."""
     return not ctx.environment.systemd_answers and ctx.claim.lease_state not in CLAIMS
 
 

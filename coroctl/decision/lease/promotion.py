@@ -82,7 +82,7 @@ def go_on(ctx: StepContext) -> None:
     role_change, refused_since = ctx.role_change, ctx.dead_man.refused_since
     if refused_since and not role_change.demoting and ctx.now >= refused_since + ctx.claim.lease_us:
         # The address was silent for a whole lease.
-        step_down(ctx, "the kernel refuses to open the dead-man")
+        step_down(ctx, "the kernel refuses to renew the dead-man switch")
     elif not role_change.steps:
         finish(ctx)
     elif role_change.number:
@@ -171,7 +171,7 @@ def failed(ctx: StepContext, number: int, step: Step, why: str) -> None:
 
 
 def restart_service(ctx: StepContext, why: str) -> None:
-    """Start the service again, or step down: after three starts, and at once if systemd does not answer.
+    """Start the service again, or step down: after three starts, and at once if systemd is not responding.
 
     A start that has used up its time limit is repeated only if no other node can serve. It is killed, not stopped.
     """

@@ -60,11 +60,11 @@ class Refusal(Enum):
     STARTED = "this node has just started, or has lost its state (L9)"
     STORING = "the last vote is not on disk yet"
     STAGING = "an entry is on its way to the disk"
-    PROMISED = "the promise to another holder still holds"
+    PROMISED = "the promise to another holder is still in force"
     OTHER_VOTES = "the candidate counts by other votes"
     NOT_LISTED = "the candidate is not one of the cluster's nodes"
     GIVEN_UP = "the lease was given up"
-    NOT_BEST = "a better node is heard"
+    NOT_BEST = "a better node is reachable"
 
 
 def answer(ctx: StepContext, survey: Survey, node: NodeId, lease_id: LeaseId) -> Grant | Refusal:

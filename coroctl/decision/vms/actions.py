@@ -5,7 +5,7 @@ Each action with a number ends in exactly one event with that number, in bounded
 
 from __future__ import annotations
 
-from enum import Enum
+from enum import Enum, auto
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -190,17 +190,17 @@ class Log(NamedTuple):
 
 
 class Alarm(Enum):
-    """What an operator must look at. The detail of each alarm begins with the node or the VM."""
+    """A problem that needs an operator. The name is its code; catalogue/alarms/daemon.py has its sentence."""
 
-    STORE = "the inventory cannot be stored"
-    BEHIND = "a replica of the inventory does not follow"
-    UNOPENED = "the inventory cannot be opened"
-    COMMAND = "the hypervisor did not do as it was told"
-    NOT_PLACED = "no node could start a VM"
-    NOT_STORED = "the inventory does not have a VM's changed definition"
-    NOT_RECOVERED = "a lost node's VMs are not recovered"
-    FENCING = "a node could not be fenced"
-    NOT_FENCED = "a node was reported as off, and is not"
+    STORE = auto()
+    BEHIND = auto()
+    UNOPENED = auto()
+    COMMAND = auto()
+    NOT_PLACED = auto()
+    NOT_STORED = auto()
+    NOT_RECOVERED = auto()
+    FENCING = auto()
+    NOT_FENCED = auto()
 
 
 class RaiseAlarm(NamedTuple):

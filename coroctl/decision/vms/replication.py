@@ -288,7 +288,7 @@ def why_not(ctx: VmStepContext) -> str:
     known_weight, all_weight = weight(ctx, facts.replicas - unheard - lost), weight(ctx, facts.replicas)
     if ctx.inventory.position > NOTHING and (known_weight > rest or all_weight <= rest):
         return ""
-    return f"its replica may have more, and it is not heard: node {', '.join(map(str, sorted(unheard)))}"
+    return f"a node that may have a newer replica is unreachable: node {', '.join(map(str, sorted(unheard)))}"
 
 
 def weight(ctx: VmStepContext, nodes: frozenset[NodeId]) -> int:

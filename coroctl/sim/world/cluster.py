@@ -138,7 +138,7 @@ class Cluster:
         sim_node.note(f"{action.event.value}{detail}{took}")
 
     def alarm_raised(self, sim_node: SimNode, action: RaiseAlarm) -> None:
-        sim_node.note(f"ALARM {action.alarm.value}{f': {action.detail}' if action.detail else ''}")
+        sim_node.note(f"ALARM {action.alarm.name}{f': {action.detail}' if action.detail else ''}")
 
     def address_changed(self, sim_node: SimNode) -> None:
         """After a change of a node's address or dead-man, record whether the address answers there."""

@@ -150,9 +150,9 @@ class SimVmCore:
                 words = (event.value, name, f"node {node}" if node else "", detail)
                 sim_node.note(" ".join(word for word in words if word))
             case actions.RaiseAlarm(alarm, about, detail):
-                sim_node.note("ALARM " + ": ".join(word for word in (alarm.value, about, detail) if word))
+                sim_node.note("ALARM " + ": ".join(word for word in (alarm.name, about, detail) if word))
             case actions.EndAlarm(alarm, about):
-                sim_node.note(f"over: {alarm.value}{f': {about}' if about else ''}")
+                sim_node.note(f"over: {alarm.name}{f': {about}' if about else ''}")
             case _:
                 raise TypeError(action)
 

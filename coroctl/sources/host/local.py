@@ -118,7 +118,7 @@ def disks(folders: Iterable[str]) -> tuple[Disk, ...]:
 
 
 def services_of(units: Iterable[str]) -> tuple[tuple[Service, ...], str]:
-    """Return the units' states, and the reason if systemd does not answer."""
+    """Return the units' states, and the reason if systemd is not responding."""
     command = ["systemctl", "show", "--property=Id,LoadState,ActiveState,SubState", "--", *units]
     try:
         output_of_systemctl = output(command, ASK_S)

@@ -297,7 +297,7 @@ async def test_a_lost_master_makes_it_unknown(tmp_path: Path, monkeypatch: Any) 
 
         monkeypatch.setattr(served, "post_event", too_late)
         outcome = await asyncio.to_thread(client.change, "machine-adopt", TWO, preflight.seen, {"machine": "a"})
-        assert (outcome.verdict, outcome.why) == ("unknown", "the holder was lost before it answered")
+        assert (outcome.verdict, outcome.why) == ("unknown", "the lease holder became unreachable before it responded")
         await until(lambda: master(cluster) == TWO)
 
 

@@ -194,8 +194,8 @@ async def test_one_node_that_was_there_when_it_was_decided_is_enough() -> None:
             nodes[N9].history.keep(newer, "priority of node 9 to 101, by node 9 itself")
             assert await cluster.fetch()
         assert cluster.node.conf.read_bytes() == newer
-        assert "have got as the cluster's" in cluster.said[0]
-        assert "n13: no corolistener answers there (10.0.0.13: connection refused)" in cluster.said[0]
+        assert "newest cluster configuration" in cluster.said[0]
+        assert "n13: its corolistener is unreachable (10.0.0.13: connection refused)" in cluster.said[0]
 
 
 @in_namespace
@@ -212,7 +212,7 @@ async def test_nobody_is_there() -> None:
     with clustered() as cluster:
         assert not await cluster.fetch()
         assert cluster.node.conf.read_bytes() == cluster.base
-        assert "going on with this node's own file" in cluster.said[0]
+        assert "continuing with this node's own file" in cluster.said[0]
 
 
 @in_namespace

@@ -132,13 +132,13 @@ def test_a_former_file_is_the_next_version() -> None:
 
 
 def test_a_file_that_is_loaded_is_not_restored() -> None:
-    with pytest.raises(EditRefused, match="in nothing but the number"):
+    with pytest.raises(EditRefused, match="only in its version number"):
         restored(changed("config_version: 7", "config_version: 12"), GOOD)
 
 
 @pytest.mark.parametrize("verb", [ChangeKind.RESTORE, ChangeKind.ADOPT])
 def test_what_is_no_change_of_the_loaded_file(verb: ChangeKind) -> None:
-    with pytest.raises(EditRefused, match="is no change of the loaded file"):
+    with pytest.raises(EditRefused, match="does not edit the loaded file"):
         edited(GOOD, Edit(verb, NodeId(0)))
 
 

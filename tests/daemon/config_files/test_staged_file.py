@@ -192,9 +192,9 @@ def test_a_staged_file_that_is_gone_or_another_one(staged_file: StagedFile) -> N
     staged_file.stage(entry(1, V8.identity), V8)
     staged_file.new.write_bytes(OTHER8.data)
     assert staged_file.staged().staged is None
-    assert "is another file, or none" in staged_file.staged().problem
+    assert "is missing or differs" in staged_file.staged().problem
     staged_file.new.unlink()
-    assert "is another file, or none" in staged_file.staged().problem
+    assert "is missing or differs" in staged_file.staged().problem
 
 
 def test_every_damaged_byte_of_a_ballot_is_noticed(tmp_path: Path, staged_file: StagedFile) -> None:

@@ -228,7 +228,7 @@ async def test_a_file_that_never_was_the_clusters_is_not_written_over(tmp_path: 
     async with two(tmp_path, V8, OTHER7) as (_, node):
         node.files.handle(FetchFile(1, identity_of(V8), N9))
         why = await node.failure()
-        assert "never was the cluster's, and is not written over" in why
+        assert "was never the cluster's file, and is not overwritten" in why
         assert "node 9: prio: '41' -> '40', totem.config_version: '7' -> '8'" in why
         assert "\n" not in why
 
@@ -248,7 +248,7 @@ async def test_a_file_with_errors_is_neither_handed_out_nor_taken(tmp_path: Path
     async with two(tmp_path, deadly) as (other, node):
         other.history.keep(GOOD, FOUND)
         node.files.handle(FetchFile(1, identity_of(deadly), N9))
-        assert "did not hand out" in await node.failure()
+        assert "did not send" in await node.failure()
         node.conf.with_name("corosync.conf.new").write_bytes(deadly)
         node.files.handle(FetchFile(2, identity_of(deadly), N9))
         node.files.handle(StageFile(3, entry(identity_of(deadly))))
@@ -275,14 +275,14 @@ async def test_adopting_a_file_with_errors_is_refused(tmp_path: Path) -> None:
     broken = changed("cloud_ip: 10.0.0.100", "cloud_ip: 127.0.0.1", V8)
     async with two(tmp_path, broken, OTHER7) as (_, node):
         node.files.handle(FetchFile(1, identity_of(broken), N9, adopted=True))
-        assert "did not hand out" in await node.failure()
+        assert "did not send" in await node.failure()
 
 
 async def test_a_former_file_that_is_not_here_is_not_restored(tmp_path: Path) -> None:
     async with one(tmp_path) as node:
         edit = Edit(ChangeKind.RESTORE, NodeId(0), text=f"6 {'ab' * 32}")
         node.files.handle(EditFile(1, edit, identity_of(GOOD)))
-        assert "6:abababab is neither in this node's history, nor in another one's" in await node.failure()
+        assert "6:abababab is not in the history of any reachable node" in await node.failure()
 
 
 async def test_a_former_file_is_found_on_another_node(tmp_path: Path) -> None:
@@ -290,7 +290,7 @@ async def test_a_former_file_is_found_on_another_node(tmp_path: Path) -> None:
     async with two(tmp_path, GOOD) as (other, node):
         other.history.keep(former, "anna")
         assert await node.files.find(identity_of(former)) == former
-        with pytest.raises(FilesError, match="node 9 did not hand out 5:abababab"):
+        with pytest.raises(FilesError, match="node 9 did not send 5:abababab"):
             await node.files.find(Identity(5, "ab" * 32))
 
 
@@ -310,7 +310,7 @@ async def test_a_former_file_is_found_by_its_version_and_sha256(tmp_path: Path) 
 async def test_what_is_loaded_is_told_with_what_is_remembered(tmp_path: Path) -> None:
     async with two(tmp_path, V8, V9) as (other, node):
         node.client.own = identity_of(V9)
-        with pytest.raises(PullError, match="cannot tell which file"):
+        with pytest.raises(PullError, match="cannot report which file"):
             await node.client.loaded(N9, DEADLINE_S)
         other.files.has_loaded(identity_of(V8))
         assert await node.client.loaded(N9, DEADLINE_S) == LoadedFile(identity_of(V8), distributed=False, known=False)
@@ -348,7 +348,7 @@ async def test_the_file_in_place_is_staged_without_a_copy(tmp_path: Path) -> Non
 async def test_what_is_not_here_cannot_be_staged(tmp_path: Path) -> None:
     async with one(tmp_path) as node:
         node.files.handle(StageFile(1, entry(identity_of(V8))))
-        assert "is not on this node any more" in await node.failure()
+        assert "is no longer on this node" in await node.failure()
         assert node.files.staged() == Found(None)
 
 
@@ -365,7 +365,7 @@ async def test_without_a_state_directory_nothing_is_staged(tmp_path: Path) -> No
 async def test_what_is_not_here_cannot_be_loaded(tmp_path: Path) -> None:
     async with one(tmp_path) as node:
         node.files.handle(LoadFile(1, identity_of(V8)))
-        assert "is not on this node any more" in await node.failure()
+        assert "is no longer on this node" in await node.failure()
         assert node.conf.read_bytes() == GOOD
 
 

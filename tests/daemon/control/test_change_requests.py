@@ -273,7 +273,7 @@ async def test_failback_is_a_check_of_its_own(tmp_path: Path) -> None:
 
 async def test_the_role_is_not_taken_from_a_master_whose_systemd_hangs(tmp_path: Path) -> None:
     async with simulated(tmp_path) as cluster:
-        text = "systemd does not answer"
+        text = "systemd is not responding"
         cluster.served[ONE].warnings = (Trouble(text, code=NO_SYSTEMD),)
         cluster.served[TWO].told = {"alarms": {ONE: ((NO_SYSTEMD, text),)}}
         for at in (ONE, TWO):

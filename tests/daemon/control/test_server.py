@@ -315,7 +315,7 @@ async def test_who_may_only_look_and_asks_for_a_change_is_told_to_the_desk(tmp_p
     async with serving(tmp_path) as daemon, connected(daemon) as peer:
         claimed = {"user": "eve", "origin": "192.0.2.7"}
         answer = await peer.ask(verb="promote", claimed=claimed, **CHANGE)
-        assert answer["error"] == {"code": "denied", "text": "promote is taken at control.sock only"}
+        assert answer["error"] == {"code": "denied", "text": "promote is accepted only at control.sock"}
         [(verb, actor)] = daemon.refused
         assert (verb, actor.uid, actor.stated.user) == ("promote", os.getuid(), "eve")
         assert daemon.asked.empty()

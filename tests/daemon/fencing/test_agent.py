@@ -95,15 +95,15 @@ def test_status_alone_switches_nothing_off(make_device: Callable[[str], Device])
 @pytest.mark.parametrize(
     ("program", "power", "why"),
     [
-        ("#!/bin/sh\ncat >/dev/null; exit 0", Power.ON, "status says on"),
+        ("#!/bin/sh\ncat >/dev/null; exit 0", Power.ON, "the status is still on"),
         ("#!/bin/sh\ncat >/dev/null; echo no route; exit 1", Power.UNKNOWN, "off ended with 1: no route"),
         ("#!/bin/sh\ncat >/dev/null; exit 2", Power.UNKNOWN, "off ended with 2"),
         ("#!/bin/sh\ngrep -q action=off && exit 0; exit 7", Power.UNKNOWN, "status ended with 7"),
         ("#!/bin/sh\ngrep -q action=off && exit 0; kill -9 $$", Power.UNKNOWN, "status was not called or did not end"),
-        ("#!/bin/sh\nexit 0", Power.ON, "status says on"),
-        ("no program at all", Power.UNKNOWN, "Exec format error"),
+        ("#!/bin/sh\nexit 0", Power.ON, "the status is still on"),
+        ("not a program at all", Power.UNKNOWN, "Exec format error"),
     ],
-    ids=["lies", "fails", "off is 2", "status fails", "status dies", "reads nothing", "no program"],
+    ids=["lies", "fails", "off is 2", "status fails", "status dies", "reads nothing", "not a program"],
 )
 def test_everything_else_proves_nothing(
     make_device: Callable[[str], Device], program: str, power: Power, why: str
@@ -172,5 +172,5 @@ def test_an_agent_that_failed_to_print_its_metadata_is_asked_again(make_device: 
 def test_an_agent_that_others_could_change_is_not_run(make_device: Callable[[str], Device]) -> None:
     device = make_device(HONEST)
     device.agent.chmod(0o777)
-    assert "others than root" in run_fence(device).why
+    assert "other than root" in run_fence(device).why
     assert not Path(f"{device.agent}.asked").exists()

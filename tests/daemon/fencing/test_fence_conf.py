@@ -90,8 +90,8 @@ def test_parameters_get_into_no_traceback() -> None:
         (b"ip = 1", 1, "a section is expected first"),
         (b"[n7]\nagent = fence_x\nip", 3, "`key = value`"),
         (b"[n7]\nagent = fence_x\n9ip = 1", 3, "`key = value`"),
-        (b"[n7]\nagent = fence_x\nip = 1\nip = 2", 4, "ip stands in line 3 already"),
-        (b"[n7]\nagent = fence_x\n[n7]", 3, "stands in line 1 already"),
+        (b"[n7]\nagent = fence_x\nip = 1\nip = 2", 4, "ip is already set in line 3"),
+        (b"[n7]\nagent = fence_x\n[n7]", 3, "is already defined in line 1"),
         (b"[n7]\nagent = fence_x\n[7]\nagent = fence_x", 3, "by its other name"),
         (b"\n[n7]\nip = 1", 2, "names no agent"),
         (b"[n7]\nagent = ipmi", 2, "fence_... or an absolute path"),
@@ -99,7 +99,7 @@ def test_parameters_get_into_no_traceback() -> None:
         (b"[n7]\nagent = fence_x\naction = on", 3, "action cannot be set"),
         (b"[n7]\nagent = fence_x\ntimeout_s = 0", 3, "1 to 600 seconds"),
         (b"[n7]\nagent = fence_x\ntimeout_s = 1e9", 3, "1 to 600 seconds"),
-        (b"[n7]\nagent = fence_x\nip = \xff", 3, "no UTF-8"),
+        (b"[n7]\nagent = fence_x\nip = \xff", 3, "not UTF-8"),
         (b"[n7]\nagent = fence_x\nip = a\x00b", 3, "control characters"),
         (b"[n7]\nagent = fence_x\npassword = a\xc2\xa0b", 3, "a no-break space"),
         (b"[n7]\nagent = fence_x\npassword = a\tb", 3, "a tab"),
@@ -160,9 +160,9 @@ def test_who_else_could_change_the_agent(tmp_path: Path) -> None:
     assert "No such file" in check_agent(agent)
     agent.write_text("")
     agent.chmod(0o644)
-    assert "no program" in check_agent(agent)
+    assert "not a program" in check_agent(agent)
     agent.chmod(0o777)
-    assert "others than root" in check_agent(agent)
+    assert "other than root" in check_agent(agent)
     agent.chmod(0o755)
     assert not check_agent(agent)
-    assert "no program" in check_agent(tmp_path)
+    assert "not a program" in check_agent(tmp_path)

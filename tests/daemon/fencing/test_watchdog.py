@@ -150,7 +150,7 @@ def test_a_reader_that_went_is_told_once(fifo: Fifo) -> None:
 
 @pytest.mark.parametrize(
     ("name", "why"),
-    [("none", "No such file"), ("file", "no watchdog"), ("/dev/null", "no watchdog"), ("fifo", "nobody reads")],
+    [("none", "No such file"), ("file", "not a watchdog"), ("/dev/null", "not a watchdog"), ("fifo", "has no reader")],
 )
 def test_what_is_not_armed(tmp_path: Path, name: str, why: str) -> None:
     (tmp_path / "file").write_text("")

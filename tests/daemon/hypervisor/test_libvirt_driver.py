@@ -184,8 +184,8 @@ async def test_a_machine_that_obeys_is_stopped_within_its_grace() -> None:
 
 async def test_without_a_libvirtd_it_is_gone_and_says_so(tmp_path: Path) -> None:
     async with connected(f"qemu+unix:///system?socket={tmp_path}/nobody") as (hypervisor, heard):
-        await heard.gone("libvirtd does not run here")
-        with pytest.raises(HypervisorAway, match=r"^start vm1: libvirtd does not run here"):
+        await heard.gone("libvirtd is not running")
+        with pytest.raises(HypervisorAway, match=r"^start vm1: libvirtd is not running"):
             await hypervisor.start("vm1")
         assert len(heard.all) == 1
 
@@ -198,7 +198,7 @@ async def test_a_libvirtd_that_accepts_and_says_nothing_is_gone(
         silent.bind(str(tmp_path / "sock"))
         silent.listen()
         async with connected(f"qemu+unix:///system?socket={tmp_path}/sock") as (_, heard):
-            await heard.gone("libvirtd does not answer")
+            await heard.gone("libvirtd is not responding")
             # One attempt, however long it takes: each hangs on a thread of its own.
             attempts = [thread.name for thread in threading.enumerate() if thread.name == "libvirt: connect"]
             assert len(attempts) == 1

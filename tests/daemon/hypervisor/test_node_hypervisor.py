@@ -266,7 +266,7 @@ async def test_networks_pools_and_secrets_are_looked_up(monkeypatch: pytest.Monk
         side.begin()
         await received.until(lambda: received.seen("test"))
         (warning,) = await side.lacks("web", NEEDS.format(UUID))
-        assert warning.endswith(f"for lack of network other, storage pool other, secret {UUID}")
+        assert warning.endswith(f"because these are missing: network other, storage pool other, secret {UUID}")
         monkeypatch.setattr(libvirt.virConnect, "networkLookupByName", no_daemon)
         (warning,) = await side.lacks("web", NEEDS.format(UUID))
         assert "network default, network other, storage pool other" in warning

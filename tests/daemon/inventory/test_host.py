@@ -109,10 +109,10 @@ class House:
         self.told.append(action.event.value)
 
     def vm_alarm_raised(self, action: RaiseAlarm) -> None:
-        self.told.append(f"alarm {action.alarm.value}: {action.detail}")
+        self.told.append(f"alarm {action.alarm.name}: {action.detail}")
 
     def vm_alarm_ended(self, action: EndAlarm) -> None:
-        self.told.append(f"over {action.alarm.value}")
+        self.told.append(f"over {action.alarm.name}")
 
     def submit(self, number: int, _record: PersistentState) -> None:
         self.loop.call_soon(self.core_loop.post_event, Stored(number))

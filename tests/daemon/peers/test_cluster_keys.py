@@ -74,13 +74,13 @@ def test_corosyncs_own_key_is_one_key(tmp_path: Path, size: int) -> None:
         (b"# only words\n", "no key in it"),
         (b"\x80" * 127, "127 binary bytes"),
         (b"\x80" * 4097, "4097 binary bytes"),
-        (b"x" * 200, "line 1 is no key"),
-        (ONE[:-1], "line 1 is no key"),
-        (ONE.upper(), "line 1 is no key"),
-        (f"# c\n{ONE} {TWO}", "line 2 is no key"),
-        (ONE.replace("-1:", "-2:"), "line 1 is no key"),
+        (b"x" * 200, "line 1 is not a key"),
+        (ONE[:-1], "line 1 is not a key"),
+        (ONE.upper(), "line 1 is not a key"),
+        (f"# c\n{ONE} {TWO}", "line 2 is not a key"),
+        (ONE.replace("-1:", "-2:"), "line 1 is not a key"),
         ("\n".join(f"coroctl-key-1:{n:064x}" for n in range(KEYS_MAX + 1)), "9 keys"),
-        (b"#" * 70_000, "more than 65536 bytes: this is no key file"),
+        (b"#" * 70_000, "more than 65536 bytes: this is not a key file"),
     ],
 )
 def test_what_is_no_key_is_refused_with_its_reason(tmp_path: Path, content: bytes | str, reason: str) -> None:
@@ -173,10 +173,10 @@ def test_an_existing_key_is_replaced_only_on_demand(tmp_path: Path) -> None:
 @as_root
 def test_no_other_file_is_replaced_or_judged_by_its_owner(tmp_path: Path) -> None:
     path = written(tmp_path, "127.0.0.1 localhost\n", 0o644)
-    with pytest.raises(KeyFileError, match="no key file of corolistener; nothing was changed"):
+    with pytest.raises(KeyFileError, match="not a key file of corolistener; nothing was changed"):
         write_new(path, replace=True)
     assert path.read_text() == "127.0.0.1 localhost\n"
-    with pytest.raises(KeyFileError, match="line 1 is no key"):
+    with pytest.raises(KeyFileError, match="line 1 is not a key"):
         load_keys(path)
 
 

@@ -347,7 +347,7 @@ async def test_a_bad_datagram_is_dropped_counted_and_warned_about_once(name: str
         first, *rest = one.warned
         assert first[0] == TWO
         assert first[1].startswith("a datagram from 127.0.1.2 was dropped: ")
-        assert all("came before" in text for _, text in rest)
+        assert all("is a replay" in text for _, text in rest)
 
 
 async def test_from_an_address_that_is_nobodys() -> None:

@@ -230,9 +230,9 @@ def test_a_blob_is_for_one_cluster_and_one_label(cluster: str, label: str, words
 def test_what_is_wrong_with_a_blob_is_said() -> None:
     blob = seal_blob(KEY, "c", "l", b"data")
     changes = {
-        "cut short": blob[:30],
+        "truncated": blob[:30],
         "limit": blob + bytes(BLOB_MAX),
-        "not a corolistener": b"HTTP" + blob[4:],
+        "not from a corolistener": b"HTTP" + blob[4:],
         "version 9 of its format": blob[:4] + b"\x09" + blob[5:],
         f"fingerprint {FOREIGN.fingerprint}": seal_blob(FOREIGN, "c", "l", b"data"),
         "damaged": blob + b"\0",

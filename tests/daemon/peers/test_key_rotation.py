@@ -122,7 +122,7 @@ async def test_a_new_key_comes_to_all_nodes_and_nobody_is_deaf_meanwhile() -> No
 async def test_a_node_that_is_off_stops_it_before_anything_is_changed() -> None:
     async with cluster(*NODES[:2]) as made:
         [old] = load_keys(made.file(NODES[2]))
-        with pytest.raises(RotationError, match=r"nothing was changed.*\n  node 3: no corolistener answers there"):
+        with pytest.raises(RotationError, match=r"nothing was changed.*\n  node 3: its corolistener is unreachable"):
             await made.rotate()
         assert load_keys(made.file(NODES[1])) == (old,)
         await made.rotate(without=frozenset({NODES[2]}))
@@ -151,7 +151,7 @@ async def test_keys_of_which_nobody_knows_the_order_are_left_alone() -> None:
         with pytest.raises(RotationError, match="has not read this node's key file"):
             await made.rotate()
         await made.there[NODES[0]].reread_keys()
-        with pytest.raises(RotationError, match=r"other keys than this one: node 2 .*, node 3 "):
+        with pytest.raises(RotationError, match=r"different keys: node 2 .*, node 3 "):
             await made.rotate()
         assert made.file(NODES[0]).read_bytes() == two
         for node in NODES[1:]:
@@ -168,7 +168,7 @@ async def test_a_node_that_was_left_out_and_is_back_keeps_an_interrupted_rotatio
         with pytest.raises(RotationError, match="stopped at node"):
             await made.rotate(without=frozenset({NODES[2]}))
         await made.switch_on(NODES[2])
-        with pytest.raises(RotationError, match=r"other keys than this one: node 3 "):
+        with pytest.raises(RotationError, match=r"different keys: node 3 "):
             await made.rotate()
         made.file(NODES[2]).write_bytes(made.file(NODES[1]).read_bytes())
         await made.there[NODES[2]].reread_keys()

@@ -104,7 +104,7 @@ async def test_too_large_a_file_is_no_answer() -> None:
         return Pulled(b"#" * (SIZE_MAX + 1), known=False, actor="")
 
     async with served(serve) as server:
-        with pytest.raises(PullError, match="262145 bytes; 262144 are the limit"):
+        with pytest.raises(PullError, match="262145 bytes; the limit is 262144"):
             await client(server).pull(N2, WANTED, OWN)
 
 
@@ -122,15 +122,15 @@ async def test_the_server_is_told_what_the_asker_has() -> None:
 
 async def test_a_file_that_it_has_not() -> None:
     async with served() as server:
-        with pytest.raises(PullError, match=r"node 2 did not hand out 9:00000000: 127\.0\.0\.1: it has no such file"):
+        with pytest.raises(PullError, match=r"node 2 did not send 9:00000000: 127\.0\.0\.1: it has no such file"):
             await client(server).pull(N2, Identity(9, "0" * 64), OWN)
 
 
 async def test_another_key_and_another_cluster_get_nothing() -> None:
     async with served() as server:
-        with pytest.raises(PullError, match="closed before everything was said"):
+        with pytest.raises(PullError, match="closed before the message was complete"):
             await client(server, key=b"o" * 32).pull(N2, WANTED, OWN)
-        with pytest.raises(PullError, match="closed before everything was said"):
+        with pytest.raises(PullError, match="closed before the message was complete"):
             await client(server, cluster="other").pull(N2, WANTED, OWN)
         await refused(server, 2)
 
@@ -139,7 +139,7 @@ async def test_keys_change_while_it_serves() -> None:
     async with served() as server:
         asker = client(server)
         server.change_keys([OTHER_KEY])
-        with pytest.raises(PullError, match="closed before everything was said"):
+        with pytest.raises(PullError, match="closed before the message was complete"):
             await asker.pull(N2, WANTED, OWN)
         asker.change_keys([OTHER_KEY])
         assert await asker.pull(N2, WANTED, OWN) == FOUND
@@ -186,7 +186,7 @@ async def test_nobody_there_is_told_from_silence(*, running: bool) -> None:
         server.configure({})
         if not running:
             await server.close()
-        with pytest.raises(NobodyThere, match=r"no corolistener answers there \(127\.0\.0\.1: "):
+        with pytest.raises(NobodyThere, match=r"its corolistener is unreachable \(127\.0\.0\.1: "):
             await asker.loaded(N2, DEADLINE_S)
 
 
@@ -216,12 +216,12 @@ async def test_what_the_system_says_is_told_without_what_python_makes_of_it(monk
 
 async def test_nobody_there_and_nobody_known() -> None:
     lonely = PullClient([KEY], "cluster", OWN)
-    with pytest.raises(PullError, match=r"node 2 did not hand out .*: it has no address in the node list"):
+    with pytest.raises(PullError, match=r"node 2 did not send .*: it has no address in the node list"):
         await lonely.pull(N2, WANTED, OWN)
     with socket.create_server(("127.0.0.1", 0)) as listening:
         free = listening.getsockname()[1]
     lonely.configure({N2: ("127.0.0.1",)}, free)
-    with pytest.raises(PullError, match=r"node 2 did not hand out 7:\w{8}: no corolistener answers there"):
+    with pytest.raises(PullError, match=r"node 2 did not send 7:\w{8}: its corolistener is unreachable"):
         await lonely.pull(N2, WANTED, OWN)
 
 
@@ -395,7 +395,7 @@ async def test_a_former_answer_fits_no_other_question() -> None:
 @pytest.mark.parametrize("blob", [b"", b"\0", b"\xff\xff\xff\xff", framed(b"short"), framed(b"x" * 100)])
 async def test_a_junk_answer_is_an_error(blob: bytes) -> None:
     async with answering(blob) as made:
-        with pytest.raises(PullError, match="node 2 did not hand out"):
+        with pytest.raises(PullError, match="node 2 did not send"):
             await made.pull(N2, WANTED, OWN)
 
 

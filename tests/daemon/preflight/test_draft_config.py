@@ -58,7 +58,7 @@ async def test_a_change_of_one_setting() -> None:
     [
         (Edit(ChangeKind.PRIORITY, N9, 1_000_001, "asked"), "above 1000000"),
         (Edit(ChangeKind.NODE_REMOVE, NodeId(8)), "no node with nodeid 8"),
-        (restore(GOOD), "in nothing but the number"),
+        (restore(GOOD), "only in its version number"),
         (Edit(ChangeKind.RESTORE, NOBODY, text="2 cd"), "nobody has 2:cd"),
         (Edit(ChangeKind.RESTORE, NOBODY, text="nonsense"), "nobody has 0:"),
     ],

@@ -60,7 +60,7 @@ class Pair:
 
 
 @pytest.mark.parametrize(
-    "fit", [Fit(""), Fit("vmmgr.service cannot be started: not-found"), Fit("", "systemd does not answer")]
+    "fit", [Fit(""), Fit("vmmgr.service cannot be started: not-found"), Fit("", "systemd is not responding")]
 )
 async def test_what_the_other_node_says(tmp_path: Path, fit: Fit) -> None:
     pair = Pair(tmp_path, fit)
@@ -92,7 +92,7 @@ async def test_this_node_answers_others_as_itself_and_no_service_is_not_a_missin
 async def test_a_daemon_that_does_not_know_the_question(tmp_path: Path) -> None:
     pair = Pair(tmp_path, None)
     await pair.start()
-    with pytest.raises(PullError, match="no short text"):
+    with pytest.raises(PullError, match="not a short text"):
         await pair.pull.fit(THERE, 1.0)
-    assert "no short text" in (await pair.here.fit(THERE)).why
+    assert "not a short text" in (await pair.here.fit(THERE)).why
     await pair.server.close()

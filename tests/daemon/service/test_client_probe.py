@@ -21,7 +21,7 @@ async def test_each_failure_has_its_likely_cause():
         assert await failure(Target(NEIGHBOUR, DEVICE, ())) == ""
         assert "port 80: connection refused" in await failure(Target(NEIGHBOUR, DEVICE, (80,)))
         assert f"no ARP reply on {DEVICE}" in await failure(Target("10.9.0.77", DEVICE, ()))
-        assert "configured on this slave" in await failure(Target(OWN, DEVICE, (80,)))
+        assert "configured on this standby" in await failure(Target(OWN, DEVICE, (80,)))
         ip("nft add table inet t")
         ip("nft add chain inet t in { type filter hook input priority 0 ; policy drop ; }")
         assert "a firewall drops it" in await failure(Target(NEIGHBOUR, DEVICE, (80,)))

@@ -84,7 +84,7 @@ async def test_a_program(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
     assert await check_failure(str(put(folder, "well", "exit 0"))) == ""
     assert "ended with 3: no answer" in await check_failure(str(put(folder, "ill", "echo no answer; exit 3")))
     for program in (put(folder, "open", "exit 0", 0o777), folder / "none", folder / "no folder" / "none"):
-        with pytest.raises(CheckUnusableError, match=r"others than root|No such file"):
+        with pytest.raises(CheckUnusableError, match=r"other than root|No such file"):
             await check_failure(str(program))
 
 

@@ -198,7 +198,7 @@ async def test_each_number_ends_once_in_order_and_on_the_loop(tmp_path: Path) ->
     assert loaded.record == RECORD._replace(counter=30)
     assert (tmp_path / "state.json").stat().st_mode & 0o777 == 0o600
     store.submit(31, RECORD)
-    assert await asyncio.wait_for(events.get(), 100) == (StoreFailed(31, "the daemon is ending"), here)
+    assert await asyncio.wait_for(events.get(), 100) == (StoreFailed(31, "corolistener is stopping"), here)
 
 
 async def test_what_could_not_be_read_back_is_not_written(tmp_path: Path) -> None:

@@ -133,7 +133,7 @@ def test_an_ordinary_lab_has_it_and_runs_nothing_of_it(make_lab: MakeLab) -> Non
     assert plain.run("node1", "systemctl", "show", "-P", "Restart", "corosync") == "no\n"
     assert plain.run("node1", "head", "-1", "/usr/local/bin/coroctl") == f"#!{installation.PYTHON} -I\n"
     plain.run("node1", "systemctl", "start", DAEMON)
-    Served(plain, "node1").wait_status("waits to start", "coroctl keygen")
+    Served(plain, "node1").wait_status("waiting to start", "coroctl keygen")
     assert "coroctl keygen" in plain.run("node1", "journalctl", "-u", DAEMON, "-o", "cat", "-q")
 
 
@@ -175,7 +175,7 @@ def test_killed_while_somebody_edits_the_file_a_master_keeps_its_lease(master: S
     finally:
         master.tell("sh", "-c", f"cat /root/kept > {CONF}")
     said_since = master.journal(DAEMON).removeprefix(said)
-    assert "going on by version" in said_since
+    assert "continuing with version" in said_since
     assert master.pid(MANAGER) == manager
     assert master.has_address()
 
@@ -189,11 +189,11 @@ def test_a_start_waits_for_names_and_for_this_nodes_address(master: Served) -> N
 
     late.tell("sh", "-c", "cp /etc/hosts /root/hosts && grep localhost /root/hosts > /etc/hosts")
     late.tell("systemctl", "restart", DAEMON, timeout_s=60)
-    late.wait_status("waits to start", "no name server knows", own.name, other.name)
+    late.wait_status("waiting to start", "cannot be resolved", own.name, other.name)
 
     late.tell("ip", "address", "del", f"{own.addresses[0]}/24", "dev", "eth0")
     late.tell("sh", "-c", f"grep {own.name} /root/hosts >> /etc/hosts")
-    late.wait_status("no node of the nodelist has an address of this host", f"no name server knows: {other.name}")
+    late.wait_status("no node of the nodelist has an address of this host", f"cannot be resolved: {other.name}")
     late.tell("ip", "address", "add", f"{own.addresses[0]}/24", "brd", "+", "dev", "eth0")
 
     lab.until(lambda: f"names-unknown names={other.name}" in late.journal(DAEMON), 60, "it to start without the other")

@@ -186,7 +186,7 @@ async def test_a_frozen_corosync_ends_a_load_in_time_and_the_next_one_at_once(
         node.files.handle(LoadFile(3, identity))
         assert "frozen or starved" in (await node.event(FileFailed)).why
         node.files.handle(LoadFile(4, identity))
-        assert "has not answered the last reload yet" in (await node.event(FileFailed)).why
+        assert "has not finished the previous reload" in (await node.event(FileFailed)).why
     monkeypatch.undo()
     await_whole()
     # The call that was left behind ends with the thaw; from then on a load goes through again.

@@ -98,7 +98,7 @@ async def test_restarted_by_systemd_it_asks_for_the_lease_again(units):
 
 async def test_without_systemd_it_has_ended_only_if_no_start_was_permitted(units, monkeypatch):
     async def silent(*words, **_limit):
-        raise ServiceError(f"systemd does not answer: systemctl {words[0]}")
+        raise ServiceError(f"systemd is not responding: systemctl {words[0]}")
 
     service = await one(units, SLEEP)
     await kill(service)
@@ -328,7 +328,7 @@ async def test_a_shared_disk_is_not_mounted_before_the_core_has_waited(units, mo
     service = await one(units, SLEEP)
     units.owner.cleared = False
     units.write({UNIT: f"[Unit]\nRequiresMountsFor=/srv/t1\n{SLEEP}", MOUNT: TMPFS.format("t1")})
-    with pytest.raises(TooLate, match="a former master is awaited"):
+    with pytest.raises(TooLate, match="a former master has not stopped yet"):
         await service.start(0, 60)
     assert service.shared_disk
     assert not units.owner.permits
@@ -348,7 +348,7 @@ async def test_a_condition_of_the_operators_own_is_welcome_unless_it_replaces_ou
     await service.start(0, 60)
     await service.stop(60)
     units.write({override: "[Service]\nExecCondition=\n"})
-    with pytest.raises(ServiceError, match="does not heed"):
+    with pytest.raises(ServiceError, match="ignores"):
         await service.start(0, 60)
     await service.hold_back()
     assert not service.is_stale, "systemd was reloaded for nothing"

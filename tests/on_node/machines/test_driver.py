@@ -189,7 +189,7 @@ async def test_a_frozen_qemu_holds_up_nobody_else(monkeypatch: pytest.MonkeyPatc
         with pytest.raises(HypervisorUnknown):
             await node.hypervisor.pause(NAME)
         await node.hypervisor.define(NAME, Path(f"/etc/libvirt/qemu/{NAME}.xml").read_text())
-        with pytest.raises(HypervisorError, match="not begun, for libvirtd has not answered yet: pause vm1"):
+        with pytest.raises(HypervisorError, match="not started, because libvirtd is still busy with: pause vm1"):
             await node.hypervisor.pause(NAME)
         assert not any(isinstance(one, Gone) for one in node.told)
         os.kill(qemu(), signal.SIGCONT)

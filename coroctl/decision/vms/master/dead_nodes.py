@@ -261,7 +261,7 @@ def fenced(ctx: VmStepContext, event: Fenced) -> None:
         ctx.log(LogEvent.FENCED, node=node, detail=f"{took_s:.1f} s")
         failed(ctx, node, "fenced", f"fenced by its agent in {took_s:.1f} s")
         return
-    why = event.why or "it gave a sign of life after it was said to be off"
+    why = event.why or "it sent a heartbeat after the agent reported it as off"
     back_off = min(RETRY_US << min(call.failures, 10), RETRY_MAX_US)
     after = Call(0, call.begun, call.failures + 1, ctx.now + back_off, why)
     ctx.fences = ctx.fences._replace(calls={**ctx.fences.calls, node: after})
@@ -308,9 +308,9 @@ def confirm(ctx: VmStepContext, request: VmRequest) -> None:
     """D4: an operator confirms that a node is dead. Refuse that while there is any sign that the node lives."""
     node = request.node
     if node == ctx.instance.node or not is_lost(ctx, node):
-        requests.refuse(ctx, request, "it is alive: corosync lists it, or it has been heard just now")
+        requests.refuse(ctx, request, "it is alive: corosync lists it, or it has just sent a heartbeat")
     elif ctx.now < signed_at(ctx, node) + ctx.facts.promise_us and node in message_ids_of(ctx):
-        requests.refuse(ctx, request, "it is alive: another node has heard it just now")
+        requests.refuse(ctx, request, "it is alive: another node has just received a heartbeat from it")
     else:
         failed(ctx, node, "confirmed", "confirmed dead by an operator", request.actor)
         if replication.leads(ctx):

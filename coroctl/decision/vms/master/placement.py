@@ -122,7 +122,7 @@ def place(ctx: VmStepContext, vm: ManagedVm, hosts: list[Host]) -> None:
     if not fitting:
         # A node that has just failed to start the VM takes none until it has removed the definition.
         if not vm.tried or retries.is_due(ctx, vm):
-            retries.wait_for(ctx, vm, f"no node has {vm.memory_mib} MiB free" if hosts else "no node can be given VMs")
+            retries.wait_for(ctx, vm, f"no node has {vm.memory_mib} MiB free" if hosts else "no node can accept VMs")
         return
     able = [one for one in fitting if one.node not in vm.tried]
     if not able and not retries.is_due(ctx, vm):

@@ -59,7 +59,7 @@ def requested(ctx: VmStepContext, request: VmRequest) -> None:
         ctx.do(Answer(request.origin, known))
         return
     if not ctx.facts.is_master:
-        refuse(ctx, request, "there is no master that could do it")
+        refuse(ctx, request, "there is no master")
     elif master.opened or (request.verb is ChangeKind.CONFIRM_DEAD and request.node in ctx.facts.unreleased):
         begin(ctx, request)
     else:
@@ -96,7 +96,7 @@ def begin(ctx: VmStepContext, request: VmRequest) -> None:
     elif request.verb is ChangeKind.VM_MOVE:
         move(ctx, request, known)
     else:
-        refuse(ctx, request, "the master does not know how")
+        refuse(ctx, request, "the master does not support this request")
 
 
 def wait(ctx: VmStepContext, request: VmRequest, position: Position) -> None:
@@ -124,11 +124,11 @@ def unfit(ctx: VmStepContext, node: NodeId, vm: ManagedVm) -> str:
 def misfit(vm: ManagedVm, node: NodeId, vm_status: VmStatus | None, epoch: int, *, suspended: bool) -> str:
     """Return why a node with that VM status cannot be given a VM; empty if it can. `epoch`: the epoch in force."""
     if vm.node == node:
-        return "it is there"
+        return "it is already on that node"
     if live_migration.under_way(vm):
         return f"a live migration takes it to node {vm.to}"
     if vm_status is None:
-        return "the master does not hear that node"
+        return "that node is unreachable from the master"
     if vm_status.free_mib < 0:
         return "that node has no hypervisor"
     if suspended:
@@ -137,7 +137,7 @@ def misfit(vm: ManagedVm, node: NodeId, vm_status: VmStatus | None, epoch: int, 
         return "that node has not caught up with the inventory"
     # A copy that has arrived has its memory already.
     enough = vm_status.free_mib >= vm.memory_mib or (vm.seen is Seen.LEFT and node == vm.to)
-    return "" if enough else "that node has not enough free memory"
+    return "" if enough else "that node does not have enough free memory"
 
 
 def may_have_leftover(vm: ManagedVm, node: NodeId, vm_status: VmStatus) -> bool:
@@ -158,7 +158,7 @@ def adopt(ctx: VmStepContext, request: VmRequest, known: ManagedVm | None) -> No
     if known is not None and known.node not in (request.node, NOBODY):
         refuse(ctx, request, f"a VM of that name is managed, and node {known.node} has it")
     elif vm_status_of(ctx, request.node) is None:
-        refuse(ctx, request, "the master does not hear that node")
+        refuse(ctx, request, "that node is unreachable from the master")
     else:
         number = ctx.number()
         ctx.master = ctx.master._replace(reading=(*ctx.master.reading, AdoptionRead(number, request)))
@@ -175,7 +175,7 @@ def read(ctx: VmStepContext, event: DomainRead) -> None:
     if not replication.leads(ctx):
         refuse(ctx, request, "the master has changed")
     elif known is not None and (known.uuid != domain.uuid or known.node != request.node):
-        refuse(ctx, request, "a VM of that name is managed, and it is not that one")
+        refuse(ctx, request, "a different VM of that name is already managed")
     else:
         wanted = Wanted.OFF if domain.seen is Seen.OFF else Wanted.RUNNING
         fresh = ManagedVm(domain.name, domain.uuid, event.xml, request.node, wanted, domain.seen, request.node)
@@ -235,7 +235,7 @@ def answer_waiting(ctx: VmStepContext) -> None:
         elif ctx.replica.acknowledged >= waiting.position:
             end(ctx, waiting.request, Verdict.OK)
         elif ctx.now >= waiting.since + PATIENCE_US:
-            nodes = ", ".join(map(str, replication.behind(ctx, waiting.position))) or "none is heard"
+            nodes = ", ".join(map(str, replication.behind(ctx, waiting.position))) or "none is reachable"
             end(ctx, waiting.request, Verdict.UNKNOWN, f"not stored yet by the replicas of all nodes: {nodes}")
         else:
             ctx.wake_at(waiting.since + PATIENCE_US)

@@ -49,7 +49,7 @@ def departs(ctx: VmStepContext, vm: ManagedVm) -> bool:
 def waits(ctx: VmStepContext, vm: ManagedVm) -> bool:
     """Return True if the target or the inventory is not ready yet. After READY_US the migration has failed."""
     if not is_ready(ctx, vm):
-        why = f"node {vm.to} is not heard, or does not follow the inventory"
+        why = f"node {vm.to} is unreachable, or does not follow the inventory"
     elif definitions.differs(ctx, vm):
         why = "the master has not stored its changed definition"
     else:
@@ -75,7 +75,7 @@ def stay(ctx: VmStepContext, name: str, why: str) -> None:
     """M6 (c): record that the migration has failed and why; it is not tried again for this request."""
     known = ctx.local.departures.get(name)
     if known is not None and not known.stayed:
-        failed = known._replace(stayed=shortened(why) or "for no reason that is known")
+        failed = known._replace(stayed=shortened(why) or "for an unknown reason")
         ctx.local = ctx.local._replace(departures={**ctx.local.departures, name: failed})
         ctx.log(LogEvent.STAYED, name, detail=failed.stayed)
 

@@ -277,7 +277,7 @@ def test_the_key_is_exchanged_on_all_nodes(cluster: Cluster) -> None:
     marks = cluster.marks()
     keep(cluster, master, ["coroctl-key-1:none"])
     cluster.lab.run(master, "systemctl", "reload", "corolistener")
-    assert "line 1 is no key" in cluster.wait_line(master, "keys-unusable", since=marks)
+    assert "line 1 is not a key" in cluster.wait_line(master, "keys-unusable", since=marks)
     keep(cluster, master, [new])
     cluster.finish(silence_ms=200, answered=(master,))
 

@@ -143,7 +143,7 @@ HOLD_UP = pytest.mark.parametrize("hold_up", [stopped_systemd, flooded_systemd])
 
 def wait_until_all_warn(cluster: Cluster, name: str, *, warn: bool = True) -> None:
     def warns(at: str) -> bool:
-        return f"{name}: systemd does not answer" in cluster.lab.ask(at, "coroctl", "check", "-v").stdout
+        return f"{name}: systemd is not responding" in cluster.lab.ask(at, "coroctl", "check", "-v").stdout
 
     until(lambda: all(warns(at) is warn for at in cluster.lab.names), 60, "all nodes to know whether systemd answers")
 

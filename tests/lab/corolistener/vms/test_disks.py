@@ -207,7 +207,7 @@ def test_a_disk_that_other_nodes_lack_is_a_warning_and_a_failed_move_keeps_the_s
     )
     lab.until(lambda: "disk vdb is not in its persistent definition" in alarms(vm_cluster, there), 60, "a warning")
     vm.shell(f"virsh attach-disk vm3 {local} vdb --config")
-    warning = f"vm3 on {there}: it would not start there, for lack of disk {local}"
+    warning = f"vm3 on {there}: it would not start there, because these are missing: disk {local}"
     lab.until(lambda: warning in alarms(vm_cluster, here), 60, "a warning")
     assert warning in " ".join(lab.run(here, "coroctl", "vm", "adopt", "vm3", here, "--dry-run").split())
     assert not vm_cluster.order("vm", "move", "vm3", there)
