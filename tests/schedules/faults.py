@@ -418,7 +418,8 @@ def service_ends(cluster: Cluster, fault: Fault) -> None:
 
 def report_service(cluster: Cluster, sim_node: Node, incarnation: int) -> None:
     """Report the end of the service again and again, as a master's daemon does, until it runs or the role is gone."""
-    if incarnation == sim_node.incarnation and sim_node.holds() and not sim_node.service_runs:
+    resuming = sim_node.state is not None and sim_node.state.claim.resumed and sim_node.state.role_change.serving
+    if incarnation == sim_node.incarnation and (sim_node.holds() or resuming) and not sim_node.service_runs:
         sim_node.deliver(ServiceLost("it has ended"))
         cluster.timeline.after(SERVICE_LOST_AGAIN_US, report_service, cluster, sim_node, incarnation)
 
