@@ -106,7 +106,10 @@ def _wait_replicas(lab: Lab) -> None:
 
 
 def _wait_master_and_replicas(lab: Lab) -> None:
-    _wait_replicas(lab)
+    def follow() -> bool:
+        return not any(lab.ask(name, "coroctl", "postgresql", "status").returncode for name in lab.names)
+
+    until(follow, 180, "all replicas to follow", every_s=1)
     wait_master(lab)
 
 
