@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import contextlib
 import fcntl
+import functools
 import hashlib
 import importlib.util
 import os
@@ -164,6 +165,7 @@ def mount_overlay(folder: Path, lower: tuple[str, ...], target: Path) -> None:
     run(["mount", "-t", "overlay", "overlay", "-o", layers_, str(target)])
 
 
+@functools.cache
 def python() -> Path:
     """Return the host's own Python if it has this version and can make environments; else the one that runs this."""
     if _SYSTEM_PYTHON.exists() and sys.version_info[:2] == _version(_SYSTEM_PYTHON):

@@ -94,7 +94,10 @@ def bare(action: Action) -> Action:
     return action._replace(heartbeat=action.heartbeat._replace(echo={})) if isinstance(action, Send) else action
 
 
-ORDINARY = [random_schedule.draw(seed) for seed in range(0, 60, 4)]
+ORDINARY = [
+    pytest.param(random_schedule.draw(seed), marks=() if seed % 12 == 8 else pytest.mark.slow)
+    for seed in range(0, 60, 4)
+]
 HALTED = [fence_schedule.draw_halted(seed) for seed in (7010, 7016)]
 
 

@@ -13,7 +13,7 @@ from tests.schedules.mutations import BUDGET
 from tests.simulator.fault_types import Fault, Kind
 
 BATCH = 10
-BATCHES = 2
+BATCHES = 1
 """`make test` draws these; test_soak goes on with the seeds behind them."""
 
 KEPT = {
@@ -107,7 +107,12 @@ OF_NODES = ("PRIORITY", "PROMOTE", "SUSPEND", "RESUME")
 
 @pytest.mark.thorough
 @pytest.mark.parametrize(
-    ("seed", "verbs"), [(0, OF_NODES), (1, OF_NODES), (2, OF_NODES), (3, (*OF_NODES, "RESTORE", "ADOPT"))]
+    ("seed", "verbs"),
+    [
+        *(pytest.param(seed, OF_NODES, marks=pytest.mark.slow) for seed in (0, 1)),
+        (2, OF_NODES),
+        (3, (*OF_NODES, "RESTORE", "ADOPT")),
+    ],
 )
 def test_a_thousand_operator_commands_amid_faults(seed: int, verbs: tuple[str, ...]) -> None:
     """P3. The third seed loses answers to a clone: what was done is not refused when asked again."""

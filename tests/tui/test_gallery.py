@@ -43,6 +43,8 @@ WALKS = [
     ("80x24-sixteen", DARK, True),
     ("80x24-unknown", Profile(), True),
 ]
+MARKS = {"80x24": (), **dict.fromkeys(("200x60", "80x24-sixteen", "80x24-unknown"), pytest.mark.slow)}
+"""The other walks are `thorough`."""
 DIGEST = sha256(CONF.encode()).hexdigest()
 THERE = LoadedFile(CONF.replace("prio: 100", "prio: 50").replace("    token: 1000000000\n", "").encode(), 8)
 """What the other nodes have loaded."""
@@ -71,7 +73,7 @@ def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
 
 @pytest.mark.parametrize(
     ("walk", "profile", "acts"),
-    [pytest.param(*one, marks=pytest.mark.thorough if number else (), id=one[0]) for number, one in enumerate(WALKS)],
+    [pytest.param(*one, marks=MARKS.get(one[0], pytest.mark.thorough), id=one[0]) for one in WALKS],
 )
 async def test_walk(
     walk: str,

@@ -175,6 +175,7 @@ def test_sending_without_a_group_is_refused() -> None:
         cpg.mcast_joined(b"x")
 
 
+@pytest.mark.slow
 def test_ten_thousand_messages_while_gc_runs(cpg: Cpg) -> None:
     seen: list[bytes] = []
     before = gc.get_threshold()

@@ -144,6 +144,7 @@ def test_row_28_the_address_is_removed_by_somebody_else(cluster: Cluster) -> Non
     assert cluster.leases() == leases
 
 
+@pytest.mark.slow
 def test_an_ordinary_users_connections_hold_no_change_up(cluster: Cluster) -> None:
     master = settled_master(cluster)
     user_at = cluster.best(without=master)
@@ -181,6 +182,7 @@ def test_a_change_does_not_wait_for_a_node_whose_corosync_is_stopped(cluster: Cl
     cluster.finish(answered=(master,))
 
 
+@pytest.mark.slow
 def test_only_root_can_take_a_stopped_daemons_port_and_then_every_node_warns(cluster: Cluster) -> None:
     master, lab = settled_master(cluster), cluster.lab
     slave = cluster.best(without=master)
