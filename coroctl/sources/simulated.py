@@ -6,13 +6,13 @@ where VMs run; corosync, network, nodes and hypervisors are simulated.
 
 from __future__ import annotations
 
-import re
 import threading
 import time
 from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
 from coroctl.control.change import Report, Step
 from coroctl.control.config_progress import NodeReport
@@ -25,12 +25,13 @@ from coroctl.model import Link, Mastership, Node, NodeId, NodeStatus, Snapshot, 
 from coroctl.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
 from coroctl.preflight.preflight import run_checks
 from coroctl.sim.clock import MS, SECOND
-from coroctl.sim.world.cluster import Cluster, Line, edited
+from coroctl.sim.world.cluster import Cluster, edited
 from coroctl.sim.world.hypervisor import sim_vm
 from coroctl.sources.corolistener.snapshot import snapshot_of
 from coroctl.sources.corolistener.vms import VmList, from_json
 from coroctl.sources.feed import Update
 from coroctl.sources.snapshot_diff import Observation
+from coroctl.status.event_details import Logged, describe
 from coroctl.status.facts import Facts, Votes
 from coroctl.status.recent_history import RecentHistory
 from coroctl.status.report import status
@@ -64,20 +65,9 @@ SETTLE_S = 30.0
 """How long a change is followed."""
 
 MASTERSHIP = Mastership(address="10.0.0.100/32", device="eth0", service="vmmgr.service")
-_SENTENCES = (
-    (r"the address is silent", Severity.WARNING, "{node} releases the virtual IP"),
-    (r"the address answers", Severity.OK, "{node} has the virtual IP"),
-    (r"the manager runs", Severity.INFO, "the service runs on {node}"),
-    (r"fenced node (\d+) (.*)", Severity.WARNING, "node{0} was fenced in {1}"),
-    (r"recovered (\S+)", Severity.OK, "{0} was restarted on {node}"),
-    (r"machine-paused (\S+)", Severity.WARNING, "{0} is paused on {node}"),
-    (
-        r"machine-granted (\S+) node (\d+) an operator moves it",
-        Severity.INFO,
-        "{0} moves to node{1}: an operator moves it",
-    ),
-)
-"""What the console tells of the simulator's log, in sentences; the other lines only matter in a scenario's log."""
+_NAMES = {NodeId(number): f"node{number}" for number in range(1, len(PRIOS) + 1)}
+_SHOWN = events.HISTORY | {"recovered", "machine-paused", "machine-granted"}
+"""The events that the console lists; the others are only in the log."""
 
 
 class Act(NamedTuple):
@@ -146,7 +136,7 @@ class Simulated:
         self._log = log
         self._lock = threading.Lock()
         """The cluster belongs to whoever has it: the thread that lets its time pass, or one that asks for a change."""
-        self._lines: list[Line] = []
+        self._seen: list[Observation] = []
         self._is_told = True
         """Whether the story goes on; it ends with the user's first change."""
         self._vms: Known | None = None
@@ -194,18 +184,17 @@ class Simulated:
         begin, verdict, why = time.monotonic(), "", ""
         with self._lock:
             self._is_told = False
-            seen = len(self._lines)
+            seen = len(self._seen)
             at = _observer(self._cluster).node
             ident = self._cluster.ask(at, operation.action, operation.node, operation.value or 0, name=operation.vm)
         while (took := time.monotonic() - begin) < SETTLE_S:
             with self._lock:
-                lines, latest = self._lines[seen:], self._latest
-            seen += len(lines)
-            for line in lines:
-                if line.text.startswith(f"answered {ident} "):
-                    verdict, _, why = line.text.removeprefix(f"answered {ident} ").partition(": ")
-                elif (change := _change(line)) is not None:
-                    tell(Step(took, change.text))
+                fresh, latest, answer = self._seen[seen:], self._latest, self._cluster.outcomes.get(ident)
+            seen += len(fresh)
+            verdict, why = (answer.verdict.value, answer.why) if answer else ("", "")
+            for one in fresh:
+                if one.code in _SHOWN or one.code == "master":
+                    tell(Step(took, one.text))
             nodes = latest.snapshot.nodes if latest else ()
             is_loaded = all(one.current is not False for one in nodes)
             master = latest.snapshot.master if latest else None
@@ -225,7 +214,7 @@ class Simulated:
     def _run(self) -> None:
         due = time.monotonic()
         updates = show(self._cluster, lambda: self._is_told)
-        self._cluster.listeners.append(self._heard)
+        self._cluster.recorders.append(self._recorded)
         while True:
             with self._lock:
                 self._latest = update = next(updates)
@@ -237,9 +226,9 @@ class Simulated:
             if self._stopping.wait(max(0.0, due - now)):
                 return
 
-    def _heard(self, line: Line) -> None:
-        self._lines.append(line)
-        self._log(f"{time.strftime('%b %d %H:%M:%S')} {f'node{line.node}' if line.node else 'cluster'} {line.text}\n")
+    def _recorded(self, node: NodeId, action: Logged) -> None:
+        self._seen.append(_observed(node, action))
+        self._log(f"{time.strftime('%b %d %H:%M:%S')} {_NAMES[node]} {_observed(node, action, with_name=False).text}\n")
 
 
 def populated(seed: int = 1) -> Cluster:
@@ -263,20 +252,20 @@ def show(cluster: Cluster, is_told: Callable[[], bool] = lambda: True) -> Iterat
 
     The caller waits between the steps.
     """
-    lines: list[Line] = []
+    seen: list[Observation] = []
     histories = {node: RecentHistory() for node in cluster.sim_nodes}
-    cluster.listeners.append(lines.append)
+    cluster.recorders.append(lambda node, action: seen.append(_observed(node, action)))
     cluster.start()
     cluster.run(WARM_UP_S * SECOND)
-    lines.clear()
+    seen.clear()
     while True:
         steps = 0
         for act in (*STORY, Act(ENCORE_S, "", lambda _cluster: None)):
             while steps * STEP_S < act.at:
                 cluster.run(int(STEP_S * 1000) * MS)
                 steps += 1
-                notes = tuple(change for line in lines if (change := _change(line)) is not None)
-                lines.clear()
+                notes = tuple(one for one in seen if one.code in _SHOWN)
+                seen.clear()
                 yield Update(snapshot(cluster, histories), time.monotonic(), notes)
             if act.text and is_told():
                 act.happens(cluster)
@@ -288,12 +277,11 @@ def still() -> Snapshot:
     return next(show(populated())).snapshot
 
 
-def _change(line: Line) -> Observation | None:
-    """Return a line of the log as a sentence; None if nobody needs it."""
-    for pattern, level, sentence in _SENTENCES:
-        if found := re.fullmatch(pattern, line.text):
-            return Observation(level, sentence.format(*found.groups(), node=f"node{line.node}"))
-    return None
+def _observed(node: NodeId, action: Logged, *, with_name: bool = True) -> Observation:
+    event, details = describe(action)
+    row = events.row_of(event, details)
+    text = events.sentence(row, details, _NAMES, _NAMES[node] if with_name else "")
+    return Observation(row.severity, text, code=row.code)
 
 
 def snapshot(cluster: Cluster, histories: Mapping[NodeId, RecentHistory] | None = None) -> Snapshot:

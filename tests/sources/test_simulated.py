@@ -55,18 +55,18 @@ def test_machines_of_a_lost_node_run_elsewhere_and_one_is_moved_back(story: list
     told = [note.text for update in story for note in update.notes]
     for name in ("db", "mail", "web1"):
         assert f"{name} was restarted on node3" in told
-    assert sum("was fenced in" in text for text in told) == 2
+    assert sum("was fenced" in text for text in told) == 2
     machinery = story[-1].snapshot.vm_summary
     assert machinery is not None
     assert (machinery.managed, len(machinery.failures), machinery.recovery) == (len(VMS), 2, ())
-    assert "db moves to node1: an operator moves it" in told
+    assert "db assigned to node1: moved by an operator" in told
 
 
 def test_the_story_and_what_the_core_says_are_told(story: list[Update]) -> None:
     told = [note.text for update in story for note in update.notes]
     for act in STORY:
         assert act.text in told
-    assert "node2 has the virtual IP" in told
+    assert any(text.startswith("node2 lost the lease: ") for text in told)
 
 
 def test_never_two_masters(story: list[Update]) -> None:
@@ -111,7 +111,7 @@ def test_a_user_can_promote_a_node_and_the_story_ends() -> None:
     latest = feed.latest()
     feed.stop()
     assert report.done, report
-    assert "node3 has the virtual IP" in [step.text for step in steps]
+    assert "node3 is master" in [step.text for step in steps]
     assert latest is not None
     assert latest.snapshot.master == 3
     assert all(link.connected for node in latest.snapshot.nodes for link in node.links)
@@ -127,7 +127,7 @@ def test_after_the_last_node_was_suspended_no_report_says_that_it_serves() -> No
         ask = OperationRequest(ChangeKind.SUSPEND, NodeId(number))
         told.append(feed.carry_out(ask, feed.preflight(ask), lambda _: None).sentence.partition(". ")[2])
     feed.stop()
-    assert told == ["", "Now node2 serves", "Now no master is heard"]
+    assert told == ["", "Now node2 serves", "Now no reachable node is master"]
 
 
 def test_a_report_has_the_steps_of_its_own_action_and_what_every_node_has_loaded_then() -> None:
@@ -147,5 +147,5 @@ def test_a_report_has_the_steps_of_its_own_action_and_what_every_node_has_loaded
         assert all(node.current for node in report.nodes)
         told.append(steps)
     feed.stop()
-    assert told == [["backup is paused on node3", "web3 is paused on node3"], []]
-    assert any("machine-paused web3" in line for line in logged)
+    assert told == [["node3 paused backup", "node3 paused web3"], []]
+    assert any("node3 paused web3" in line for line in logged)

@@ -51,7 +51,8 @@ def sentence(row: Row, details: Mapping[str, Any], names: Names, who: str = "") 
         "reason": reason_of(details),
         "alarm": _alarm(text, names) if row.code in ("alarm", "alarm-over") else None,
     }
-    return fill(row.sentence if who else row.sentence.removeprefix("{who}").lstrip(": "), fields, names)
+    said = fill(row.sentence if who else row.sentence.removeprefix("{who}").lstrip(": "), fields, names)
+    return said if said.isprintable() else "".join(one if one.isprintable() else ascii(one)[1:-1] for one in said)
 
 
 def reason_of(details: Mapping[str, Any]) -> str:

@@ -23,6 +23,7 @@ from coroctl.decision.lease_types import Identity
 from coroctl.decision.mutation_flags import NO_MUTATION
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request
 from coroctl.decision.settings import Member, Settings, renumbered
+from coroctl.decision.vms.actions import Log as VmLog
 from coroctl.decision.vms.mutation_flags import NO_MUTATION as NO_VM_MUTATION
 from coroctl.model import NodeId
 from coroctl.sim.clock import MS, SECOND, Clock, Timeline
@@ -62,7 +63,10 @@ class Cluster:
         self.network = Network(self.timeline, self.random)
         self.hypervisors = hypervisors
         self.events: list[Line] = []
-        self.listeners: list[Callable[[Line], None]] = []
+        self.outcomes: dict[str, Answer] = {}
+        """The answers to operators, by request ID."""
+        self.recorders: list[Callable[[NodeId, Log | VmLog], None]] = []
+        """They get the events that a node's daemon would record."""
         self.template = settings
         self.files: dict[Identity, File] = {settings.identity: File(settings)}
         self.made = 0
@@ -126,13 +130,15 @@ class Cluster:
         return next((sim_node for sim_node in self.sim_nodes.values() if sim_node.holds()), None)
 
     def note(self, node: NodeId, text: str) -> None:
-        """Record what happened at a node (0: to the whole cluster), and pass it to the listeners."""
-        line = Line(self.timeline.now, node, text)
-        self.events.append(line)
-        for listener in self.listeners:
-            listener(line)
+        """Record what happened at a node (0: to the whole cluster)."""
+        self.events.append(Line(self.timeline.now, node, text))
+
+    def record(self, node: NodeId, action: Log | VmLog) -> None:
+        for recorder in self.recorders:
+            recorder(node, action)
 
     def logged(self, sim_node: SimNode, action: Log) -> None:
+        self.record(sim_node.node, action)
         took = f" ({action.took_us / 1000:.0f} ms)" if action.took_us else ""
         detail = "" if action.detail is None else f" {getattr(action.detail, 'value', action.detail)}"
         sim_node.note(f"{action.event.value}{detail}{took}")
@@ -168,6 +174,7 @@ class Cluster:
         return request_of(sim_node, edit, ident)
 
     def answer(self, sim_node: SimNode, answer: Answer) -> None:
+        self.outcomes[answer.id] = answer
         why = f": {answer.why}" if answer.why else ""
         sim_node.note(f"answered {answer.id} {answer.verdict.value}{why}")
 

@@ -147,6 +147,7 @@ class SimVmCore:
             case actions.StepFailed(number, step, why):
                 sim_node.deliver(Failed(number, step, why))
             case actions.Log(event, name, node, detail):
+                sim_node.cluster.record(sim_node.node, action)
                 words = (event.value, name, f"node {node}" if node else "", detail)
                 sim_node.note(" ".join(word for word in words if word))
             case actions.RaiseAlarm(alarm, about, detail):

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from coroctl.catalogue.events import reason_of
 from coroctl.model import NodeId
 from coroctl.sources.history.members import Membership
-from coroctl.sources.history.values import Happening, Past, Period, Record, State
+from coroctl.sources.history.values import Happening, Past, Period, PeriodState, Record
 
 NOTICED_S = 0.1
 """A shorter silence is a planned one, which no connection notices."""
@@ -52,7 +52,7 @@ class Address:
         if self._holder is not None:
             self._silenced(self._past.until)
         elif self._since is not None:
-            self.periods.append(Period(self._since, self._past.until, State.SILENT))
+            self.periods.append(Period(self._since, self._past.until, PeriodState.SILENT))
 
     def _take(self, record: Record) -> None:
         if record.event in STEPS:
@@ -97,12 +97,12 @@ class Address:
         if self._since is not None:
             begin = self._since if silent_s is None else at - silent_s
             if at - begin >= NOTICED_S:
-                self.periods.append(Period(begin, at, State.SILENT))
+                self.periods.append(Period(begin, at, PeriodState.SILENT))
         self._holder, self._since = node, at
 
     def _silenced(self, at: float) -> None:
         assert self._since is not None
-        self.periods.append(Period(self._since, max(at, self._since), State.SERVES, self._holder))
+        self.periods.append(Period(self._since, max(at, self._since), PeriodState.SERVES, self._holder))
         self._holder, self._since = None, at
 
     def _promoted(self, record: Record) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from coroctl.model import NodeId
-from coroctl.sources.history.values import Happening, Latency, Past, Period, Record, State
+from coroctl.sources.history.values import Happening, Latency, Past, Period, PeriodState, Record
 
 TOGETHER_S = 90.0
 """Both ends of a link notice its failure within this time."""
@@ -66,7 +66,7 @@ def link_events(past: Past) -> tuple[list[Happening], list[Period]]:
         ends = {"node": nodes[0]} if len(nodes) == 1 else {"nodes": sorted(nodes)}
         code, seconds = ("link/down", None) if ended is None else ("link/was-down", ended - one.begin)
         happenings.append(past.derived(one.begin, code, one.records, link=one.link, seconds=seconds, **ends))
-        periods += [Period(one.begin, ended or past.until, State.TROUBLE, node) for node in nodes]
+        periods += [Period(one.begin, ended or past.until, PeriodState.TROUBLE, node) for node in nodes]
     return happenings, periods
 
 

@@ -10,7 +10,7 @@ from itertools import groupby, pairwise
 from typing import NamedTuple
 
 from coroctl.model import NodeId
-from coroctl.sources.history.values import Happening, Past, Period, Record, State
+from coroctl.sources.history.values import Happening, Past, Period, PeriodState, Record
 
 SPLIT_S = 10.0
 """Both parts of a cluster that breaks in two form their memberships within this time."""
@@ -73,9 +73,11 @@ def member_periods(past: Past, rings: Sequence[Membership]) -> Iterator[Period]:
     # Nodes that boot are alone at first: that does not mean that the others were lost before.
     rings = rings[next((place for place, ring in enumerate(rings) if ring.quorate), 0) :]
     for node in past.names:
-        yield from _runs([(ring.at, State.JOINED if node in ring.nodes else State.LOST) for ring in rings], past, node)
+        yield from _runs(
+            [(ring.at, PeriodState.JOINED if node in ring.nodes else PeriodState.LOST) for ring in rings], past, node
+        )
         told = [record for record in past.records if record.node == node and record.event in ROLES]
-        roles = [(one.at, State.SUSPENDED if _is_suspended(past, one) else None) for one in told]
+        roles = [(one.at, PeriodState.SUSPENDED if _is_suspended(past, one) else None) for one in told]
         yield from _runs(roles, past, node)
 
 
@@ -83,7 +85,7 @@ def _is_suspended(past: Past, record: Record) -> bool:
     return record.text("role") == "suspended" or (record.event == "suspended" and not past.starts(record))
 
 
-def _runs(changes: Sequence[tuple[float, State | None]], past: Past, node: NodeId) -> Iterator[Period]:
+def _runs(changes: Sequence[tuple[float, PeriodState | None]], past: Past, node: NodeId) -> Iterator[Period]:
     """Yield a period for each run of equal states; none for None."""
     runs = [next(same) for _, same in groupby(changes, key=lambda one: one[1])]
     for (begin, state), end in zip(runs, [*(at for at, _ in runs[1:]), past.until], strict=False):

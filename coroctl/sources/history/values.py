@@ -82,7 +82,7 @@ class Happening(NamedTuple):
     """Its row in the catalogue of events."""
 
 
-class State(Enum):
+class PeriodState(Enum):
     """What a time line shows of a period."""
 
     SERVES = "serves"
@@ -98,7 +98,7 @@ class Period(NamedTuple):
 
     begin: float
     end: float
-    state: State
+    state: PeriodState
     node: NodeId | None = None
     """The node that serves; for the lines of nodes, the node that the line is about."""
 

@@ -10,7 +10,7 @@ import time
 from typing import TYPE_CHECKING
 
 from coroctl.catalogue.row import Severity
-from coroctl.sources.history.values import State
+from coroctl.sources.history.values import PeriodState
 from coroctl.tui.presenters.times import moment
 from coroctl_widgets import Cell, Column, Note, Row, Timeline, Tone
 from coroctl_widgets.time_lines import Lane, Mark, Period, Sample
@@ -29,12 +29,12 @@ LEAST_TOP_US = 5000
 WARNING, ALARM = Cell("WARNING", Tone.WARN, badge=True), Cell("CRITICAL", Tone.BAD, badge=True)
 _BADGES = {Severity.WARNING: WARNING, Severity.CRITICAL: ALARM}
 _MARKS = {
-    State.SERVES: Mark.HELD,
-    State.SILENT: Mark.SILENT,
-    State.JOINED: Mark.WELL,
-    State.SUSPENDED: Mark.SUSPENDED,
-    State.LOST: Mark.LOST,
-    State.TROUBLE: Mark.TROUBLE,
+    PeriodState.SERVES: Mark.HELD,
+    PeriodState.SILENT: Mark.SILENT,
+    PeriodState.JOINED: Mark.WELL,
+    PeriodState.SUSPENDED: Mark.SUSPENDED,
+    PeriodState.LOST: Mark.LOST,
+    PeriodState.TROUBLE: Mark.TROUBLE,
 }
 COLUMNS = (Column("time", "Time", 12), Column("level", "", 10), Column("what", "Event", 20, grow=1))
 BRIEF = (Column("time", "", 9), Column("level", "", 10), Column("what", "", 20, grow=1))
@@ -53,7 +53,7 @@ def _lanes(story: Story) -> Sequence[Lane]:
     lanes = [Lane("virtual IP", tuple(served))] if story.address else []
     for node, name in names.items():
         periods = [one for one in story.nodes if one.node == node]
-        if len(names) <= MOST_NODES or any(one.state is not State.JOINED for one in periods):
+        if len(names) <= MOST_NODES or any(one.state is not PeriodState.JOINED for one in periods):
             lanes.append(Lane(name, tuple(Period(one.begin, one.end, _MARKS[one.state]) for one in periods)))
     samples = tuple(Sample(*one) for one in story.latencies)
     top = max([LEAST_TOP_US, *(one.value for one in samples)])

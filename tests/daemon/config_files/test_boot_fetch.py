@@ -260,7 +260,7 @@ async def test_a_file_of_this_nodes_own_is_not_written_over() -> None:
         async with cluster.running(n9=newer, n13=newer):
             assert not await cluster.fetch()
         assert cluster.node.conf.read_bytes() == cluster.base
-        assert "never was the cluster's" in cluster.said[-1]
+        assert "was never the cluster's" in cluster.said[-1]
 
 
 @in_namespace

@@ -58,7 +58,7 @@ class House:
 
     def enter(self) -> None:
         found = Start(ALONE, 5, SETTINGS, now_us(), 99, PersistentState(), None, frozenset({ALONE}), quorate=True)
-        self.core_loop.begin(found, lambda _: LeaseTools(self, self, self, self, self, self.host))  # type: ignore[arg-type]
+        self.core_loop.begin(found, lambda _: LeaseTools(self, self, self, self, self, self.host, self))  # type: ignore[arg-type]
         state = self.core_loop.state
         assert state is not None
         self.host.begin(self.keeper.load(), state, lost=False)

@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from coroctl.catalogue.row import Severity, lasting, listed
 from coroctl.model import NodeId
 from coroctl.sources.history.read import read_past, summarised
-from coroctl.sources.history.values import Happening, History, Past, Record, State
+from coroctl.sources.history.values import Happening, History, Past, PeriodState, Record
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -47,7 +47,7 @@ def told(*records: Record, since: float = 0.0) -> list[str]:
     return [one.text for one in summarised(past(*records, since=since)).happenings]
 
 
-def periods(story: Story, node: NodeId) -> list[tuple[float, float, State]]:
+def periods(story: Story, node: NodeId) -> list[tuple[float, float, PeriodState]]:
     return [(one.begin, one.end, one.state) for one in story.nodes if one.node == node]
 
 
@@ -74,17 +74,17 @@ def test_a_node_is_lost_and_another_takes_over() -> None:
     ]
     story = summarised(past(*records))
     assert [(one.state, one.node) for one in story.address] == [
-        (State.SERVES, ONE),
-        (State.SILENT, None),
-        (State.SERVES, TWO),
+        (PeriodState.SERVES, ONE),
+        (PeriodState.SILENT, None),
+        (PeriodState.SERVES, TWO),
     ]
     assert (story.address[1].begin, story.address[1].end) == (101 - 2.1042, 101)
     assert periods(story, ONE) == [
-        (5, 100.002, State.JOINED),
-        (100.002, 500.001, State.LOST),
-        (500.001, END, State.JOINED),
+        (5, 100.002, PeriodState.JOINED),
+        (100.002, 500.001, PeriodState.LOST),
+        (500.001, END, PeriodState.JOINED),
     ]
-    assert periods(story, TWO) == [(5, END, State.JOINED)]
+    assert periods(story, TWO) == [(5, END, PeriodState.JOINED)]
 
 
 def test_who_was_master_is_known_from_votes_if_that_node_cannot_tell() -> None:
@@ -128,7 +128,7 @@ def test_a_planned_hand_over() -> None:
         "switchover from node1 to node3; virtual IP down for 0.031 s",
     )
     assert [one.event for one in happening.records] == ["hand-over", "step", "step", "master"]
-    assert [one.state for one in summarised(past(*records)).address] == [State.SERVES, State.SERVES], (
+    assert [one.state for one in summarised(past(*records)).address] == [PeriodState.SERVES, PeriodState.SERVES], (
         "nobody has noticed"
     )
 
@@ -139,16 +139,16 @@ def test_nobody_serves_under_the_lease_of_another_node() -> None:
         past(*START, record(TWO, 100, "claimed"), record(TWO, 101, "lease"), record(TWO, 102, "coordinator"))
     )
     assert [(one.begin, one.end, one.state) for one in story.address] == [
-        (5, 101, State.SERVES),
-        (101, END, State.SILENT),
+        (5, 101, PeriodState.SERVES),
+        (101, END, PeriodState.SILENT),
     ]
 
 
 def test_a_sample_without_a_master_ends_the_service_of_one_that_told_nothing() -> None:
     story = summarised(past(*START, members(TWO, 900, "1.8", "1 2 3", role="slave")))
-    assert [(one.end, one.state) for one in story.address] == [(900, State.SERVES), (END, State.SILENT)]
+    assert [(one.end, one.state) for one in story.address] == [(900, PeriodState.SERVES), (END, PeriodState.SILENT)]
     cut_off = summarised(past(*START, members(TWO, 900, "1.8", "1 2 3", "no", role="suspended")))
-    assert [(one.end, one.state) for one in cut_off.address] == [(END, State.SERVES)]
+    assert [(one.end, one.state) for one in cut_off.address] == [(END, PeriodState.SERVES)]
 
 
 def test_what_is_so_for_days_is_known_without_any_event() -> None:
@@ -179,7 +179,7 @@ def test_nodes_that_boot_are_alone_at_first() -> None:
         "the cluster has quorum",
     ]
     story = summarised(past(*alone, *everywhere(3, "1.9", "1 2 3")))
-    assert {one.state for one in story.nodes} == {State.JOINED}
+    assert {one.state for one in story.nodes} == {PeriodState.JOINED}
 
 
 def test_who_shuts_a_node_down_does_not_lose_it() -> None:
@@ -329,7 +329,7 @@ def test_whatever_the_nodes_send(records: list[Record], since: float) -> None:
     assert all(one.text.isprintable() and one.text for one in story.happenings)
     assert all(one.begin <= one.end <= END for one in (*story.address, *story.nodes))
     assert all(one.begin <= one.end <= END for one in story.latencies)
-    served = [one for one in story.address if one.state is State.SERVES]
+    served = [one for one in story.address if one.state is PeriodState.SERVES]
     assert all(one.end <= other.begin for one, other in pairwise(served)), "two masters"
 
 
@@ -360,7 +360,7 @@ def test_a_real_failover() -> None:
         "node2 was suspended by root",
         "node2 was resumed by root",
     ]
-    assert [one.node for one in story.address if one.state is State.SERVES] == [ONE, TWO, THREE]
+    assert [one.node for one in story.address if one.state is PeriodState.SERVES] == [ONE, TWO, THREE]
 
 
 class Nodes:
