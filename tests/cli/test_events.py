@@ -98,7 +98,7 @@ async def test_following(tmp_path: Path) -> None:
         seen = [await asyncio.wait_for(process.stdout.readline(), DEADLINE_S)]
         daemon.event_log.event("alarm", 2, text="line\nbreak \x1b[2J")
         seen.append(await asyncio.wait_for(process.stdout.readline(), DEADLINE_S))
-        assert seen[0].endswith(b"info node1 1 before\n")
+        assert seen[0].endswith(b"notice node1 1 before\n")
         assert b"alert node1 2 alarm" in seen[1]
         assert b"\x1b" not in seen[1]
         await daemon.sockets.close()
