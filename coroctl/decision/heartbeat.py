@@ -6,7 +6,6 @@ nodes would by themselves; a node that does not hear the holder sends every hear
 
 In a large cluster most datagrams go from one voter to another. While there is a holder, they only keep the two heard
 (L4). So the voters of a large cluster take turns when they answer a holder: docs/lease.md, "Heartbeats between voters".
-In a small cluster they take turns in answering the holder itself, which needs only a majority: "Answers to the holder".
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from coroctl.decision.actions import Send
 from coroctl.decision.config import requests
 from coroctl.decision.lease import voter
 from coroctl.decision.lease.duplicate_nodeids import established
-from coroctl.decision.lease_types import CLAIMS, NOBODY, AdvertisedState, Heartbeat, LeaseId, LeaseState, MessageId
+from coroctl.decision.lease_types import CLAIMS, NOBODY, AdvertisedState, Heartbeat, LeaseState, MessageId
 from coroctl.decision.replicas import own_copy
 from coroctl.decision.state import HeartbeatState
 
@@ -60,50 +59,24 @@ def send_again(ctx: StepContext) -> None:
 
 
 def left_out_of_answer(ctx: StepContext) -> frozenset[NodeId]:
-    """Return the nodes that do not get this voter's answer to a beat of its holder."""
-    vote, settings = ctx.disk.durable.vote, ctx.files.settings
-    slow = settings.heartbeat_us > min(settings.lease_us // LEAST_BEATS, LONGEST_BEAT_US)
-    if vote is None or slow or ctx.instance.stopping:
-        return frozenset()
-    odd_beat = ctx.peers[vote.node].sequence // holders_beat(ctx) % 2 == 1
-    if len(ctx.files.voters.weights) > SMALL_CLUSTER_VOTERS:
-        return voters_left_out(ctx, odd_beat=odd_beat) - {vote.node}
-    return frozenset({vote.node} if is_answer_needless(ctx, vote, odd_beat=odd_beat) else ())
+    """Return the nodes that do not get this voter's answer to a beat of its holder.
 
-
-def voters_left_out(ctx: StepContext, *, odd_beat: bool) -> frozenset[NodeId]:
-    """Return on one beat the nodes with a higher nodeid than this node, on the next beat those with a lower one.
-
+    On one beat these are the nodes with a higher nodeid than this node, on the next beat those with a lower one.
     Holders, and nodes that have just started, are never among them.
     """
+    vote, settings = ctx.disk.durable.vote, ctx.files.settings
+    slow = settings.heartbeat_us > min(settings.lease_us // LEAST_BEATS, LONGEST_BEAT_US)
+    if vote is None or slow or ctx.instance.stopping or len(ctx.files.voters.weights) <= SMALL_CLUSTER_VOTERS:
+        return frozenset()
+    odd_beat = ctx.peers[vote.node].sequence // holders_beat(ctx) % 2 == 1
     return frozenset(
         node
         for node, advertised in ctx.heard.items()
         if (node > ctx.instance.node) is odd_beat
+        and node != vote.node
         and advertised.lease_state is not LeaseState.HOLDER
         and established(ctx, ctx.peers[node])
     )
-
-
-def is_answer_needless(ctx: StepContext, vote: LeaseId, *, odd_beat: bool) -> bool:
-    """Return True if the holder got this node's answer to the beat before, and others renew its lease on this beat."""
-    holder, voters = ctx.peers[vote.node], ctx.files.voters
-    if not ctx.heartbeat.only_answered or holder.echoed != ctx.heartbeat.sequence or not established(ctx, holder):
-        return False
-    in_turn = sorted(voters.weights.keys() - {vote.node})[int(odd_beat) :: 2]
-    if ctx.instance.node in in_turn:
-        return False
-    with_vote = [node for node in in_turn if node in ctx.heard and ctx.heard[node].vote == vote]
-    in_touch = {
-        node for node in with_vote if echoes_lately(ctx, node, vote.node) and echoes_lately(ctx, vote.node, node)
-    }
-    return voters.has_majority(in_touch | {vote.node})
-
-
-def echoes_lately(ctx: StepContext, node: NodeId, other: NodeId) -> bool:
-    """Return True if `node` echoes a heartbeat of `other` that is less than two beats older than the newest one."""
-    echo, _ = ctx.peers[node].echo_and_hello
-    return other in echo and ctx.peers[other].sequence - echo[other].sequence < 2 * holders_beat(ctx)
 
 
 def holders_beat(ctx: StepContext) -> int:
@@ -128,7 +101,7 @@ def send(ctx: StepContext, advertised: AdvertisedState, *, regular: bool, only_a
     if advertised.vote is not None:
         get_all_echoes.add(advertised.vote.node)
     left_out = left_out_of_answer(ctx) if only_answers else frozenset()
-    ctx.heartbeat = HeartbeatState(sequence, ctx.now + interval_us, advertised, only_answers)
+    ctx.heartbeat = HeartbeatState(sequence, ctx.now + interval_us, advertised)
     heartbeat = Heartbeat(
         ctx.instance.node,
         ctx.instance.incarnation,

@@ -324,8 +324,6 @@ class HeartbeatState(NamedTuple):
     """When this node sent its newest heartbeat (lease_types.Heartbeat.sequence)."""
     due: int = 0
     advertised: AdvertisedState | None = None
-    only_answered: bool = False
-    """True if the newest heartbeat was sent only to answer a beat of the holder."""
 
 
 class State(NamedTuple):

@@ -9,7 +9,7 @@ import pytest
 from coroctl.decision import heartbeat
 from coroctl.decision.actions import Send
 from coroctl.decision.events import ConfigurationLoaded, Heard, Stop, Tick, Uplink
-from coroctl.decision.lease_types import Heartbeat, LeaseId, LeaseState, MessageId
+from coroctl.decision.lease_types import Heartbeat, LeaseId, LeaseState
 from tests.decision.build import INCARNATION, ME, SETTINGS, THREE, TWO, Node, advertised, claim, voted
 
 if TYPE_CHECKING:
@@ -157,63 +157,6 @@ def test_the_holder_and_whoever_gets_the_vote_hear_whom_else_this_node_hears(mon
     assert THREE in told.whole
 
 
-@pytest.fixture
-def one_of_two_voters(settled: Node, monkeypatch: pytest.MonkeyPatch) -> Node:
-    """In a small cluster it follows node 2, for which node 3 votes, too."""
+def test_in_a_small_cluster_every_node_gets_every_answer(settled: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.undo()
-    left_out(settled, TWO, holding())
-    return settled
-
-
-def answers(
-    node: Node, beats: int, *, echoed: bool = True, other_vote: LeaseId | None = LEASE_ID, deaf: NodeId | None = None
-) -> list[bool]:
-    """Whether the holder gets the answer to each of so many beats. `echoed`: it gets what is sent to it.
-
-    `deaf` is the holder or the other voter, if it does not hear the other one of the two.
-    """
-    found, known = [], node.message_id()
-    for _ in range(beats):
-        of_holder = MessageId(INCARNATION, 1 if deaf == THREE else node.now)
-        of_voter = MessageId(INCARNATION, 1 if deaf == TWO else node.now)
-        other = Heartbeat(THREE, INCARNATION, node.now, {ME: known, TWO: of_holder}, {}, advertised(vote=other_vote))
-        node.feed(Heard(other), 0)
-        beat = Heartbeat(TWO, INCARNATION, node.now + HOLDERS_BEAT, {ME: known, THREE: of_voter}, {}, holding())
-        [sent] = [one for one in node.feed(Heard(beat), HOLDERS_BEAT) if isinstance(one, Send)]
-        assert THREE not in sent.left_out
-        found.append(TWO not in sent.left_out)
-        known = node.message_id() if found[-1] and echoed else known
-    return found
-
-
-def test_the_holder_gets_every_other_answer_while_another_voter_gives_the_rest(one_of_two_voters: Node) -> None:
-    assert answers(one_of_two_voters, 7)[1:] in ([True, False] * 3, [False, True] * 3)
-
-
-def test_the_holder_gets_every_answer_if_it_needs_it_for_a_majority(one_of_two_voters: Node) -> None:
-    assert all(answers(one_of_two_voters, 4, other_vote=None))
-
-
-@pytest.mark.parametrize("deaf", [TWO, THREE], ids=["holder", "other voter"])
-def test_the_holder_gets_every_answer_if_it_is_cut_from_the_other_voter(one_of_two_voters: Node, deaf: NodeId) -> None:
-    assert all(answers(one_of_two_voters, 5, deaf=deaf))
-
-
-def test_the_holder_gets_every_answer_after_one_was_lost(one_of_two_voters: Node) -> None:
-    assert all(answers(one_of_two_voters, 5, echoed=False)[1:])
-
-
-@pytest.mark.parametrize("beats_before", [2, 3], ids=["one turn", "the other turn"])
-def test_the_holder_gets_the_answer_after_a_beat_was_lost(one_of_two_voters: Node, beats_before: int) -> None:
-    answers(one_of_two_voters, beats_before)
-    assert sent(one_of_two_voters.feed(Tick(), BEAT))
-    assert answers(one_of_two_voters, 1) == [True]
-
-
-@pytest.mark.parametrize("beats_before", [2, 3], ids=["one turn", "the other turn"])
-def test_a_holder_that_was_just_started_gets_every_answer(one_of_two_voters: Node, beats_before: int) -> None:
-    answers(one_of_two_voters, beats_before)
-    peers = one_of_two_voters.state.peers
-    started = peers[TWO]._replace(since=one_of_two_voters.now)
-    one_of_two_voters.state = one_of_two_voters.state._replace(peers={**peers, TWO: started})
-    assert all(answers(one_of_two_voters, 3))
+    assert [left_out(settled, TWO, holding()) for _ in range(4)] == [[set()]] * 4

@@ -65,10 +65,8 @@ def test_voters_take_turns_and_all_speak_to_everybody_when_the_master_is_gone() 
         assert spoke.count(other) >= 2
 
 
-@pytest.mark.parametrize(
-    ("nodes", "off", "answers"), [(3, 0, 1), (3, 1, 1), (4, 0, 2.5), (5, 0, 2), (5, 2, 2), (7, 0, 6)]
-)
-def test_the_holder_gets_few_answers_and_renews_its_lease_on_every_beat(nodes: int, off: int, answers: float) -> None:
+@pytest.mark.parametrize(("nodes", "off", "answers"), [(3, 0, 2), (3, 1, 1), (5, 0, 4), (5, 2, 2), (7, 0, 6)])
+def test_the_holder_gets_every_answer_and_renews_its_lease_on_every_beat(nodes: int, off: int, answers: float) -> None:
     cluster = Noted(nodes)
     cluster.start()
     cluster.run(8 * SECOND)
