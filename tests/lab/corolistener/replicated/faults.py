@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 WAIT_S = 180
 DATA = "var/lib/postgresql/*/main"
+HISTORIES = f"{DATA}/pg_wal/*.history"
 _DROP_WAL = (
     "add table inet lag; add chain inet lag input { type filter hook input priority 0; }; "
     "add rule inet lag input iifname eth0 tcp sport 5432 drop"
@@ -148,9 +149,16 @@ def lagging_successor(database: Database) -> None:
 def second_failure_during_the_promotion(database: Database) -> None:
     database.wait_all_follow()
     lab, random = database.lab, database.random
+    known = max(path.name for path in database.files(database.master, HISTORIES))
     lab.kill(database.master)
     confirmed = until(lambda: next(filter(database.is_confirmed, database.standbys), None), WAIT_S, "a successor")
-    database.let_time_pass(1.5)
+
+    def opened() -> bool:
+        return any(path.name > known for name in database.standbys for path in database.files(name, HISTORIES))
+
+    if random.random() < 0.75:
+        until(opened, WAIT_S, "a new timeline", every_s=0.005)
+    database.let_time_pass(random.choice([0.05, 0.5]))
     lab.kill(confirmed if random.random() < 0.75 else next(name for name in database.standbys if name != confirmed))
     # The two nodes that run now decide without the one that may have opened a timeline.
     lab.start(database.master)
@@ -160,17 +168,18 @@ def second_failure_during_the_promotion(database: Database) -> None:
 def second_failure_during_the_rewind(database: Database) -> None:
     database.wait_all_follow()
     former = database.master
-    database.lab.part([former], database.standbys)
+    database.lab.part([former], database.standbys)  # its clients' commits stay unacknowledged, and must be undone
     database.wait_failover()
     database.wait_commits()
     database.lab.heal()
 
-    def rebuilding() -> bool:
+    def rewinding_or_done() -> bool:
         notes = [path.read_text() for path in database.files(former, "run/postgresql/coroctl/note")]
-        return any(note.startswith("rebuilding") or f"following {database.master}" in note for note in notes)
+        done = any(f"following {database.master}" in note for note in notes)
+        return done or bool(database.files(former, f"{DATA}.coroctl/incomplete"))
 
-    until(rebuilding, WAIT_S, f"{former} to rejoin")
-    database.let_time_pass(1.5)
+    until(rewinding_or_done, WAIT_S, f"{former} to rejoin", every_s=0.01)
+    database.let_time_pass(0.3)
     database.lab.kill(database.random.choice([former, database.master]))
 
 

@@ -1,0 +1,68 @@
+"""docs/recipes/postgresql-replicated.md as printed, on nodes whose databases are in use."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import pytest
+
+from tests.lab.recipes import page
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from tests.lab.lab import Lab
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
+
+RECIPE = "postgresql-replicated"
+SECRET = "/etc/corolistener/postgresql.secret"  # noqa: S105 - a path
+STANDBY = "coroctl-postgresql-standby.service"
+INSTALL = """\
+version=$(ls /usr/lib/postgresql | sort -n | tail -n 1)
+chown postgres: /etc/postgresql /var/lib/postgresql
+pg_createcluster --port 5432 $version main -- --no-sync
+systemctl daemon-reload
+systemctl start postgresql@$version-main
+"""
+"""What the package does when it is installed."""
+
+
+def sql(lab: Lab, name: str, statement: str) -> str:
+    return lab.run(name, "runuser", "-u", "postgres", "--", "psql", "-XqAt", "-c", statement).strip()
+
+
+@pytest.fixture(scope="module")
+def lab() -> Iterator[Lab]:
+    with page.lab_with(RECIPE, set_up=False) as made:
+        for name in made.names:
+            made.run(name, "sh", "-ec", INSTALL, timeout_s=120)
+            sql(made, name, f"CREATE TABLE origin AS SELECT '{name}' AS node")
+        page.follow(made, RECIPE)
+        for name in made.names:
+            made.until(lambda name=name: not made.ask(name, "coroctl", "postgresql", "status").returncode, 120, name)
+        yield made
+
+
+def test_the_first_database_is_kept_and_the_others_are_set_aside(lab: Lab) -> None:
+    page.wait_check(lab, "node1", 0)
+    assert [sql(lab, name, "TABLE origin") for name in lab.names] == ["node1"] * 3
+    aside = [lab.run(name, "find", "/var/lib/postgresql", "-name", "main.replaced-*").split() for name in lab.names]
+    assert list(map(len, aside)) == [0, 1, 1]
+    assert "password" not in lab.run("node1", "cat", "/etc/corosync/corosync.conf")
+
+
+def test_the_primary_is_in_the_service_and_debians_units_start_no_server(lab: Lab) -> None:
+    cgroups = sql(lab, "node1", "SELECT pg_read_file('/proc/self/cgroup')")
+    assert "/coroctl-postgresql.service" in cgroups
+    lab.ask("node2", "sh", "-c", f"systemctl stop {STANDBY}; systemctl restart postgresql 'postgresql@*'")
+    assert "disabled" in lab.ask("node2", "sh", "-c", "pg_ctlcluster $(ls /etc/postgresql) main start 2>&1").stdout
+    assert "postgresql@" not in lab.run("node2", "ps", "-e", "-o", "unit")
+    page.wait_check(lab, "node1", 0)
+
+
+def test_a_replica_that_cannot_follow_is_an_alarm(lab: Lab) -> None:
+    lab.run("node3", "sh", "-ec", f"cp {SECRET} /root/secret; printf '%064d' 0 > {SECRET}; systemctl restart {STANDBY}")
+    page.wait_check(lab, "node1", 1, "node3", "password authentication failed")
+    lab.run("node3", "sh", "-ec", f"cat /root/secret > {SECRET}")
+    page.wait_check(lab, "node1", 0)
