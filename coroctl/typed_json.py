@@ -49,19 +49,19 @@ class _Field(NamedTuple):
 
 def plain(value: Any) -> Any:
     """Return what `json.dumps` can write, and `read` turns into the same value again."""
-    if type(value) in _PLAIN:
-        return value
-    if isinstance(value, Enum):
-        return value.value
-    if isinstance(value, Mapping):
-        return {key: plain(item) for key, item in value.items()}
-    if not hasattr(value, "_fields"):
-        return [plain(item) for item in value]
     kind: Any = type(value)
-    return {
-        key: dict(item) if is_pairs else item if type(item) in _PLAIN else plain(item)
-        for (key, is_pairs), item in zip(_keys(kind), value, strict=True)
-    }
+    if kind in _PLAIN:
+        return value
+    if not hasattr(kind, "_fields"):
+        if isinstance(value, Mapping):
+            return {key: plain(item) for key, item in value.items()}
+        return value.value if isinstance(value, Enum) else [plain(item) for item in value]
+    keys, with_pairs = _keys(kind)
+    is_flat = _PLAIN.issuperset(map(type, value))  # a status of 64 nodes has 4,000 of these
+    row = dict(zip(keys, value if is_flat else map(plain, value), strict=True))
+    for key in with_pairs:
+        row[key] = dict(row[key])
+    return row
 
 
 def parse(data: str | bytes) -> Any:
@@ -100,8 +100,9 @@ def _fields(kind: type) -> tuple[_Field, ...]:
 
 
 @cache
-def _keys(kind: type) -> tuple[tuple[str, bool], ...]:
-    return tuple((field.key, dict in _marks(field.kind)) for field in _fields(kind))
+def _keys(kind: type) -> tuple[list[str], list[str]]:
+    """Return all keys, and those whose pairs make an object."""
+    return [field.key for field in _fields(kind)], [field.key for field in _fields(kind) if dict in _marks(field.kind)]
 
 
 def _marks(kind: Any) -> tuple[object, ...]:

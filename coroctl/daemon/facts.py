@@ -11,7 +11,7 @@ from coroctl.daemon.service.unit_checks import Fault
 from coroctl.decision.lease_types import NOBODY, Reason
 from coroctl.model import Mastership, Node, NodeId, NodeStatus, Trouble
 from coroctl.status import fenced_nodes
-from coroctl.status.facts import NO_SYSTEMD, Facts, Votes
+from coroctl.status.facts import NO_SYSTEMD, DaemonFacts, Votes
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -66,9 +66,9 @@ class Observed(Protocol):
     node_info: NodeInfo
 
 
-def facts_of(daemon: Observed) -> Facts:
+def facts_of(daemon: Observed) -> DaemonFacts:
     cluster, view = daemon.file.now.cluster, daemon.view
-    return Facts(
+    return DaemonFacts(
         cluster_name=cluster.cluster_name,
         nodes={node.nodeid: node for node in _nodes(daemon)},
         mastership=_mastership(daemon),

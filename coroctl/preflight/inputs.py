@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from coroctl.changes import ChangeKind
 from coroctl.decision.vms.inventory import EMPTY, Inventory
 from coroctl.model import label
-from coroctl.status.facts import NO_SYSTEMD, Facts
+from coroctl.status.facts import NO_SYSTEMD, DaemonFacts
 
 if TYPE_CHECKING:
     from coroctl.control.preflight import Seen
@@ -96,7 +96,7 @@ class LookedUp(NamedTuple):
 
 class Subject(NamedTuple):
     ctx: StepContext
-    facts: Facts
+    facts: DaemonFacts
     plan: Plan
     seen: Seen | None
     looked_up: LookedUp

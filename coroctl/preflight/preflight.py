@@ -26,7 +26,7 @@ from coroctl.preflight.inputs import FailoverForecast, Known, LookedUp, Plan, Su
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
 
-    from coroctl.status.facts import Facts
+    from coroctl.status.facts import DaemonFacts
 
 WHOLE = frozenset({ChangeKind.RESTORE, ChangeKind.ADOPT})
 """Changes that replace the file as a whole."""
@@ -39,7 +39,7 @@ VERBS = {
 
 
 def run_checks(
-    state: State, now: int, facts: Facts, plan: Plan, seen: Seen | None, looked_up: LookedUp, known: Known | None
+    state: State, now: int, facts: DaemonFacts, plan: Plan, seen: Seen | None, looked_up: LookedUp, known: Known | None
 ) -> PreflightResult:
     """Run all checks, and describe the effects. `now` is the daemon's clock, in microseconds.
 

@@ -32,7 +32,7 @@ from coroctl.sources.corolistener.vms import VmList, from_json
 from coroctl.sources.feed import Update
 from coroctl.sources.snapshot_diff import Observation
 from coroctl.status.event_details import Logged, describe
-from coroctl.status.facts import Facts, Votes
+from coroctl.status.facts import DaemonFacts, Votes
 from coroctl.status.recent_history import RecentHistory
 from coroctl.status.report import status
 from coroctl.status.vms import inventory_json, summary_json
@@ -324,13 +324,13 @@ def _known(node: SimNode) -> Known | None:
     return None if vm_state is None or lease is None else Known(vm_state, facts_of(lease, _clock(node)))
 
 
-def _facts(node: SimNode, past: RecentHistory | None = None) -> Facts:
+def _facts(node: SimNode, past: RecentHistory | None = None) -> DaemonFacts:
     """Return what the daemon adds to the core's state."""
     members = node.cluster.files[node.loaded].settings.members
     present = sum(one.votes for one in members if node.state and one.node in node.state.environment.members)
     total = sum(one.votes for one in members)
     known = _known(node)
-    return Facts(
+    return DaemonFacts(
         "VMmanager",
         {one.node: numbered(one.node) for one in members},
         MASTERSHIP,

@@ -27,7 +27,7 @@ class Votes(NamedTuple):
     ring_id: str = ""
 
 
-class Facts(NamedTuple):
+class DaemonFacts(NamedTuple):
     """What the core does not know. The daemon fills it in."""
 
     cluster_name: str

@@ -51,7 +51,7 @@ class Contact(NamedTuple):
     """Since when the peer has given that reason."""
 
 
-class Service(NamedTuple):
+class ServingLease(NamedTuple):
     """The lease id of the master, and since when this node has known it."""
 
     lease_id: LeaseId
@@ -64,7 +64,7 @@ class RecentHistory:
 
     def __init__(self) -> None:
         self.contacts: dict[NodeId, Contact] = {}
-        self.service: Service | None = None
+        self.service: ServingLease | None = None
         self.unserved_at: float | None = None
         """Since when no node that is heard serves, in seconds since 1970; None if one does."""
         self.alarms: dict[Alarm, tuple[float, str]] = {}
@@ -150,7 +150,7 @@ class RecentHistory:
         if lease_id is None:
             self.service = None
         elif self.service is None or self.service.lease_id != lease_id:
-            self.service = Service(lease_id, wall)
+            self.service = ServingLease(lease_id, wall)
 
 
 def serves(advertised: AdvertisedState) -> bool:

@@ -21,7 +21,7 @@ from coroctl.status.replica_report import replica_of
 from coroctl.typed_json import Json, plain
 
 if TYPE_CHECKING:
-    from coroctl.status.facts import Facts
+    from coroctl.status.facts import DaemonFacts
 
 SCHEMA = 1
 """Increased when a key changes its meaning or is removed."""
@@ -31,7 +31,7 @@ MASTERSHIP_ELSEWHERE = ("dead_man", "warning_details", "alarm_details", "change"
 """Keys of the model that schema 1 has in another place or form. All others are sent as they are."""
 
 
-def status(state: State, now: int, facts: Facts) -> Json:
+def status(state: State, now: int, facts: DaemonFacts) -> Json:
     """Return the whole report, with plain JSON values only. `now` is the daemon's clock in microseconds."""
     ctx = StepContext(state, now, 0)
     peers.find_heard(ctx)
@@ -95,13 +95,13 @@ def visible(state: State) -> tuple[object, ...]:
     )
 
 
-def _known(ctx: StepContext, facts: Facts) -> list[NodeId]:
+def _known(ctx: StepContext, facts: DaemonFacts) -> list[NodeId]:
     """Return every node of the loaded list, every present or former member, and this node."""
     configured = {member.node for member in ctx.files.settings.members}
     return sorted(configured | ctx.environment.members | facts.past.seen | {ctx.instance.node})
 
 
-def _node(ctx: StepContext, facts: Facts, node: NodeId, holder: Holder | None) -> Node:
+def _node(ctx: StepContext, facts: DaemonFacts, node: NodeId, holder: Holder | None) -> Node:
     """Return the node with what follows from the core's state."""
     own = node == ctx.instance.node
     advertised = ctx.heard.get(node)
@@ -128,7 +128,7 @@ def _node(ctx: StepContext, facts: Facts, node: NodeId, holder: Holder | None) -
     )
 
 
-def _node_row(ctx: StepContext, facts: Facts, node: Node) -> Json:
+def _node_row(ctx: StepContext, facts: DaemonFacts, node: Node) -> Json:
     """Return the node, and the keys that only the socket has."""
     own = node.nodeid == ctx.instance.node
     advertised = ctx.heard.get(node.nodeid)
@@ -156,13 +156,13 @@ def _barred(ctx: StepContext, node: NodeId) -> Reason | None:
     return ctx.heard[node].reason if node in ctx.heard else None
 
 
-def _fenced_at(ctx: StepContext, facts: Facts, node: NodeId) -> int | None:
+def _fenced_at(ctx: StepContext, facts: DaemonFacts, node: NodeId) -> int | None:
     """Return when the node was fenced, by this daemon or one that it hears, if it has been off since."""
     told = fenced_nodes.from_alarms(alarm for peer in ctx.heard for alarm in facts.alarms.get(peer, ()))
     return facts.fenced.get(node, told.get(node))
 
 
-def _hears(ctx: StepContext, facts: Facts, node: NodeId) -> tuple[Reachability, ...] | None:
+def _hears(ctx: StepContext, facts: DaemonFacts, node: NodeId) -> tuple[Reachability, ...] | None:
     """Return which nodes `node` hears; None if this node has not heard `node` for a lease, so that this is unknown."""
     lease = ctx.files.settings.lease_us
     silent = facts.reachability.get(ctx.instance.node, {}).get(node)
@@ -173,7 +173,7 @@ def _hears(ctx: StepContext, facts: Facts, node: NodeId) -> tuple[Reachability, 
     return tuple(Reachability(peer, row[peer] // 1000) for peer in sorted(row) if peer in listed)
 
 
-def _status(ctx: StepContext, facts: Facts, node: NodeId) -> NodeStatus:
+def _status(ctx: StepContext, facts: DaemonFacts, node: NodeId) -> NodeStatus:
     if ctx.environment.gone_at:
         return NodeStatus.UNKNOWN
     if node in ctx.environment.members:
@@ -181,7 +181,7 @@ def _status(ctx: StepContext, facts: Facts, node: NodeId) -> NodeStatus:
     return facts.statuses.get(node) or (NodeStatus.LEFT if node in facts.past.seen else NodeStatus.ABSENT)
 
 
-def _corosync(ctx: StepContext, facts: Facts) -> Json:
+def _corosync(ctx: StepContext, facts: DaemonFacts) -> Json:
     lost = bool(ctx.environment.gone_at)
     return {
         "connected": not lost,
@@ -193,7 +193,7 @@ def _corosync(ctx: StepContext, facts: Facts) -> Json:
     }
 
 
-def _mastership(facts: Facts, holder: Holder | None) -> Mastership:
+def _mastership(facts: DaemonFacts, holder: Holder | None) -> Mastership:
     """Return the mastership with what follows from the core's state: the lease, and since when who serves."""
     service = facts.past.service
     serving = holder is not None and holder.serving
@@ -209,7 +209,7 @@ def _mastership(facts: Facts, holder: Holder | None) -> Mastership:
     return facts.mastership._replace(master=holder.node if holder and serving else None, since=since, lease=lease)
 
 
-def _safety(ctx: StepContext, facts: Facts) -> Json:
+def _safety(ctx: StepContext, facts: DaemonFacts) -> Json:
     """Report what protects the cluster if this process freezes."""
     left = ctx.dead_man.until - ctx.now
     return {
@@ -222,7 +222,7 @@ def _safety(ctx: StepContext, facts: Facts) -> Json:
     }
 
 
-def _configuration(ctx: StepContext, facts: Facts) -> Json:
+def _configuration(ctx: StepContext, facts: DaemonFacts) -> Json:
     files, own, decided = ctx.files, ctx.files.loaded, ctx.decided
     conflict = own.identity.version == decided.identity.version and own.identity != decided.identity
     return {
@@ -243,7 +243,7 @@ def _alarm(code: str, detail: str) -> Json:
     return {"code": code, "alarm": reported(code), "detail": detail}
 
 
-def _alarms(state: State, facts: Facts) -> list[Json]:
+def _alarms(state: State, facts: DaemonFacts) -> list[Json]:
     rows = []
     for alarm in sorted(state.alarms, key=lambda alarm: alarm.name):
         since, detail = facts.past.alarms.get(alarm, (None, ""))

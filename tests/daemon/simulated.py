@@ -21,7 +21,7 @@ from coroctl.preflight.inputs import Draft, Fit, Known, Lookup
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import edited
 from coroctl.sources.simulated import MASTERSHIP, numbered
-from coroctl.status.facts import Facts, Votes
+from coroctl.status.facts import DaemonFacts, Votes
 from coroctl.status.recent_history import RecentHistory
 from coroctl.status.report import status
 from coroctl.status.vms import inventory_json, summary_json
@@ -104,13 +104,13 @@ class Served:
     def clock(self) -> int:
         return self.sim_node.clock.read(self._cluster.timeline.now)
 
-    def facts(self) -> Facts:
+    def facts(self) -> DaemonFacts:
         members = self._settings().members
         present = sum(
             member.votes for member in members if self.state and member.node in self.state.environment.members
         )
         total = sum(one.votes for one in members)
-        return Facts(
+        return DaemonFacts(
             "VMmanager",
             {one.node: numbered(one.node) for one in members},
             MASTERSHIP._replace(warnings=self.warnings),

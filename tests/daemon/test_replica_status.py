@@ -14,7 +14,7 @@ from coroctl.decision.actions import Alarm
 from coroctl.decision.replicas.types import DataPosition
 from coroctl.model import Node, NodeId, NodeStatus, ReplicaHealth
 from coroctl.sources.corolistener.snapshot import snapshot_of
-from coroctl.status.facts import Facts, Votes
+from coroctl.status.facts import DaemonFacts, Votes
 from coroctl.status.replica_report import ReplicaReport
 from coroctl.status.report import status
 from coroctl.tui.presenters.overview import replica_lag
@@ -32,7 +32,7 @@ def snapshot(commands: str, *reports: ReplicaReport, at: int = 2) -> Snapshot:
     sim_node = cluster.sim_nodes[NodeId(at)]
     assert sim_node.state is not None
     waiting = (node for node, one in cluster.sim_nodes.items() if one.state and Alarm.POSITIONS in one.state.alarms)
-    facts = Facts(
+    facts = DaemonFacts(
         "c",
         nodes={node: Node(node, f"n{node}", "", NodeStatus.UNKNOWN) for node in cluster.sim_nodes},
         votes=Votes(len(sim_node.state.environment.members), 2, 3),

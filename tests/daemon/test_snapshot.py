@@ -17,7 +17,7 @@ from coroctl.decision.settings import SECOND, Member
 from coroctl.model import Mastership, NodeId, NodeStatus
 from coroctl.sim import clock as sim_clock
 from coroctl.sources.simulated import numbered
-from coroctl.status.facts import Facts, Votes
+from coroctl.status.facts import DaemonFacts, Votes
 from coroctl.status.recent_history import RecentHistory
 from coroctl.status.report import status, visible
 from tests.decision.build import ALL, INCARNATION, ME, SETTINGS, THREE, TWO, Node, advertised
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 WALL = 1_700_000_000.0
 T = LeaseId(4, TWO, 9, 99)
-FACTS = Facts(
+FACTS = DaemonFacts(
     "VMmanager",
     {node: numbered(node)._replace(name=f"n{node}") for node in (ME, TWO, THREE)},
     Mastership(address="10.0.0.100/32", dead_man="nftables"),

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from coroctl.model import Failure, NodeId, VmSummary, Wait
-from coroctl.sources.corolistener.vms import Move, VmList, VmView
+from coroctl.sources.corolistener.vms import LastMove, VmList, VmView
 from tests.alarms.build import NOW, ONE, THREE, TWO
 
 FAILED = Failure(THREE, "fenced by its agent in 3.1 s", NOW - 60, 2)
 LOST = Wait(THREE, "confirm-dead: no fencing is configured", None, "", by_hand=True)
 VM_SUMMARY = VmSummary(7, (LOST,), (FAILED,), ())
-RECOVERED = Move(None, TWO, "recovered", NOW - 56)
+RECOVERED = LastMove(None, TWO, "recovered", NOW - 56)
 VM_LIST = VmList(
     (
         VmView("db", TWO, "running", "running", TWO, 4096, None, (), RECOVERED, live=False, stayed=""),
@@ -24,7 +24,7 @@ VM_LIST = VmList(
             512,
             None,
             (),
-            Move(THREE, None, FAILED.why, FAILED.at),
+            LastMove(THREE, None, FAILED.why, FAILED.at),
             live=False,
             stayed="",
         ),
@@ -39,7 +39,7 @@ VM_LIST = VmList(
             256,
             None,
             (ONE, TWO),
-            Move(TWO, None, "its start failed", NOW),
+            LastMove(TWO, None, "its start failed", NOW),
             live=False,
             stayed="",
         ),

@@ -10,7 +10,7 @@ from textual.geometry import Region
 from coroctl.alarms.links import reachability
 from coroctl.control.client import Silent
 from coroctl.model import Load, MissingData, NodeStatus, Snapshot
-from coroctl.sources.host.types import Disk, Host, Service, Traffic
+from coroctl.sources.host.types import DiskUsage, Host, Traffic, UnitState
 from coroctl.tui.screens.alarms import Alarms
 from coroctl.tui.screens.links import Links
 from coroctl.tui.screens.node import NodeScreen
@@ -50,13 +50,13 @@ MACHINE = Host(
     memory_used=11 << 30,
     memory_total=32 << 30,
     swap_used=1 << 30,
-    disks=(Disk("/", 20 << 30, 100 << 30), Disk("/var/log", 95 << 30, 100 << 30)),
+    disks=(DiskUsage("/", 20 << 30, 100 << 30), DiskUsage("/var/log", 95 << 30, 100 << 30)),
     traffic=(Traffic("eth0", 1.2e6, 3.4e5, 0), Traffic("eth1", None, None, 7)),
     services=(
-        Service("corosync.service", "active", "running"),
-        Service("corolistener.service", "active", "running"),
-        Service("corolistener-guard.service", "missing", "dead"),
-        Service("vmmgr.service", "failed", "failed"),
+        UnitState("corosync.service", "active", "running"),
+        UnitState("corolistener.service", "active", "running"),
+        UnitState("corolistener-guard.service", "missing", "dead"),
+        UnitState("vmmgr.service", "failed", "failed"),
     ),
     trouble="",
 )

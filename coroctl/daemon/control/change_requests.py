@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from coroctl.decision.state import State
     from coroctl.model import NodeId
     from coroctl.status.event_details import Value
-    from coroctl.status.facts import Facts
+    from coroctl.status.facts import DaemonFacts
 
 FAILBACK = "failback"
 """The check whose override is also passed on to the lease holder."""
@@ -43,7 +43,7 @@ class DaemonParts(NamedTuple):
     name: str
     core: CoreLoop
     event_log: EventLog
-    facts: Callable[[], Facts]
+    facts: Callable[[], DaemonFacts]
     fit: Callable[[NodeId], Awaitable[Fit]]
     """Asks a node for the state of its service, in bounded time. Never raises."""
     answer_to: Callable[[str], asyncio.Future[Answer]]

@@ -15,7 +15,7 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.state.atomic_files import overwrite, read, replace
-from coroctl.daemon.state.state_format import Document, Unreadable, decode, encode
+from coroctl.daemon.state.state_format import StateDocument, Unreadable, decode, encode
 from coroctl.daemon.worker_thread import WorkerThread
 from coroctl.decision.events import Stored, StoreFailed
 
@@ -58,7 +58,7 @@ def load(path: Path, node: NodeId, clusters: Collection[str]) -> Loaded:
     return Loaded(record)
 
 
-def newest(data: bytes) -> Document:
+def newest(data: bytes) -> StateDocument:
     """Return the newest whole document of a state file. Raises Unreadable if there is none.
 
     Release 0.1 wrote one document as the whole file.
@@ -87,13 +87,13 @@ class StateFile:
         self._path = path
         self._node = node
         self._cluster = cluster
-        self._last: Document | None = None
+        self._last: StateDocument | None = None
         """The last document that is known to be on the disk. The next one goes to the other slot."""
 
     def write(self, record: PersistentState) -> None:
         """Write the record; it is on the disk on return. Raises OSError, or ValueError if it cannot be stored."""
         last = self._last or self._find()
-        document = Document(last.number + 1 if last is not None else 1, self._node, record, self._cluster())
+        document = StateDocument(last.number + 1 if last is not None else 1, self._node, record, self._cluster())
         data = encode(document)
         at = 0 if document.number % 2 else SLOT  # the last document is in the other slot
         if last is not None and self._path.exists():
@@ -110,7 +110,7 @@ class StateFile:
             with suppress(OSError):
                 self.write(last.record)
 
-    def _find(self) -> Document | None:
+    def _find(self) -> StateDocument | None:
         """Return the document that an earlier daemon has left; None if the file must be created anew."""
         try:
             data = read(self._path)

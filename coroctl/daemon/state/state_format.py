@@ -33,7 +33,7 @@ class Unreadable(ValueError):
     """The bytes are not what `encode` writes; the text gives the reason."""
 
 
-class Document(NamedTuple):
+class StateDocument(NamedTuple):
     """A record and what the state file stores with it."""
 
     number: int
@@ -44,7 +44,7 @@ class Document(NamedTuple):
     """The cluster's tag; empty if release 0.1 wrote the document."""
 
 
-def encode(document: Document) -> bytes:
+def encode(document: StateDocument) -> bytes:
     """Return one line of JSON that has the format's number, and a sha256 of all the rest.
 
     Raises ValueError if a value is out of range, so that nothing is ever written that cannot be read back.
@@ -68,7 +68,7 @@ def encode(document: Document) -> bytes:
     return data
 
 
-def decode(data: bytes) -> Document:
+def decode(data: bytes) -> StateDocument:
     """Return the document. Raises Unreadable if a single byte is not as `encode` writes it."""
     row = _parse(data)
     version = row.get("format")
@@ -81,7 +81,7 @@ def decode(data: bytes) -> Document:
     try:
         counted = read_exact(int, row["number"]) if version == FORMAT else 0
         record = _record(row["record"]) if version == FORMAT else _former_record(row["record"])
-        return Document(counted, read_exact(SomeNode, row["node"]), record, str(row.get("cluster", "")))
+        return StateDocument(counted, read_exact(SomeNode, row["node"]), record, str(row.get("cluster", "")))
     except (KeyError, TypeError, ValueError) as error:
         raise Unreadable(f"damaged: {error}") from None
 

@@ -11,7 +11,7 @@ from coroctl.model import NodeId
 from coroctl.typed_json import read
 
 
-class Move(NamedTuple):
+class LastMove(NamedTuple):
     """A VM was assigned to another node, or lost its node."""
 
     source: Annotated[NodeId | None, "from"]
@@ -40,7 +40,7 @@ class VmView(NamedTuple):
     moving_to: NodeId | None
     failed_on: tuple[NodeId, ...]
     """The nodes that failed to start the VM since it last ran."""
-    last_move: Move | None
+    last_move: LastMove | None
     live: bool
     """Whether the VM is moving by live migration."""
     stayed: str | None

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from coroctl.errors import ModuleMissing
 from coroctl.model import Snapshot
-from coroctl.sources.host.types import Disk, Host, Service, Traffic
+from coroctl.sources.host.types import DiskUsage, Host, Traffic, UnitState
 from coroctl.sources.run_command import ProgramFailed, output
 
 _MISSING: ModuleMissing | None = None
@@ -105,19 +105,19 @@ def _devices(addresses: frozenset[str]) -> set[str]:
     }
 
 
-def disks(folders: Iterable[str]) -> tuple[Disk, ...]:
+def disks(folders: Iterable[str]) -> tuple[DiskUsage, ...]:
     """Return the disks that hold the folders, each disk once. Folders that do not exist are skipped."""
-    found: dict[int, Disk] = {}
+    found: dict[int, DiskUsage] = {}
     for folder in folders:
         try:
             device, usage = Path(folder).stat().st_dev, psutil.disk_usage(folder)
         except OSError:
             continue  # some folders exist only on nodes with corolistener
-        found.setdefault(device, Disk(folder, usage.used, usage.total))
+        found.setdefault(device, DiskUsage(folder, usage.used, usage.total))
     return tuple(found.values())
 
 
-def services_of(units: Iterable[str]) -> tuple[tuple[Service, ...], str]:
+def services_of(units: Iterable[str]) -> tuple[tuple[UnitState, ...], str]:
     """Return the units' states, and the reason if systemd is not responding."""
     command = ["systemctl", "show", "--property=Id,LoadState,ActiveState,SubState", "--", *units]
     try:
@@ -127,7 +127,9 @@ def services_of(units: Iterable[str]) -> tuple[tuple[Service, ...], str]:
     return tuple(_service(block) for block in output_of_systemctl.strip().split("\n\n") if block), ""
 
 
-def _service(block: str) -> Service:
+def _service(block: str) -> UnitState:
     keys = dict(line.partition("=")[::2] for line in block.splitlines())
     missing = keys.get("LoadState") == "not-found"
-    return Service(keys.get("Id", ""), "missing" if missing else keys.get("ActiveState", ""), keys.get("SubState", ""))
+    return UnitState(
+        keys.get("Id", ""), "missing" if missing else keys.get("ActiveState", ""), keys.get("SubState", "")
+    )

@@ -9,7 +9,7 @@ from coroctl.model import NodeId
 from coroctl.typed_json import JsonError, read
 
 
-class Disk(NamedTuple):
+class DiskUsage(NamedTuple):
     """The disk that holds a folder; sizes in bytes."""
 
     folder: str
@@ -27,7 +27,7 @@ class Traffic(NamedTuple):
     """Errors and drops in both directions since the device came up."""
 
 
-class Service(NamedTuple):
+class UnitState(NamedTuple):
     """A systemd unit. `state` is systemd's ActiveState, or "missing" if the unit is not installed."""
 
     unit: str
@@ -45,9 +45,9 @@ class Host(NamedTuple):
     """Bytes, without memory that can be freed."""
     memory_total: int
     swap_used: int
-    disks: tuple[Disk, ...]
+    disks: tuple[DiskUsage, ...]
     traffic: tuple[Traffic, ...]
-    services: tuple[Service, ...]
+    services: tuple[UnitState, ...]
     trouble: str
     """Why `services` is empty; empty if it is not."""
     uptime: float = 0.0

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from coroctl.model import Node, NodeId, Snapshot
-    from coroctl.sources.host.types import Host, Service, Traffic
+    from coroctl.sources.host.types import Host, Traffic, UnitState
 
 GIB = 1 << 30
 FULL = 0.9
@@ -167,7 +167,7 @@ def services(host: Host) -> tuple[Note, ...]:
     return tuple(found)
 
 
-def _service(service: Service) -> Note:
+def _service(service: UnitState) -> Note:
     name = service.unit.removesuffix(".service")
     if service.state == "failed":
         return line("", f"{name} has FAILED: journalctl -u {name}", Tone.BAD)

@@ -10,7 +10,7 @@ from coroctl.model import NodeId
 from coroctl.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
 from coroctl.preflight.preflight import refusal, run_checks
 from coroctl.sim.clock import SECOND
-from coroctl.status.facts import Facts
+from coroctl.status.facts import DaemonFacts
 from tests.schedules.scenario import build, parse
 
 COMMANDS = """
@@ -34,12 +34,12 @@ def test_it_is_neither_refused_nor_called_needless(vms: str, asked: int) -> None
     plan = Plan(Edit(ChangeKind.CONFIRM_DEAD, NodeId(1)), NodeId(1), settings, settings.identity)
     known = Known(sim_node.vm_core.state, facts_of(sim_node.state, now))
     looked_up = LookedUp(Draft(), Fit("", "not asked"), Lookup())
-    found = run_checks(sim_node.state, now, Facts("c"), plan, None, looked_up, known)
+    found = run_checks(sim_node.state, now, DaemonFacts("c"), plan, None, looked_up, known)
     assert (refusal(found, ()), found.nothing) == ("", "")
     (danger,) = (one.text for one in found.effects if "is not dead" in one.text)
     assert "the service may run twice" in danger
     with_disk = sim_node.state._replace(environment=sim_node.state.environment._replace(shared_disk=True))
-    found = run_checks(with_disk, now, Facts("c"), plan, None, looked_up, known)
+    found = run_checks(with_disk, now, DaemonFacts("c"), plan, None, looked_up, known)
     assert any("may mount the service's shared disk" in one.text for one in found.effects)
     cluster.ask(NodeId(asked), ChangeKind.CONFIRM_DEAD, NodeId(1))
     cluster.run(10 * SECOND)

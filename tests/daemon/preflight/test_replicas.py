@@ -14,7 +14,7 @@ from coroctl.model import NodeId, ReplicaHealth
 from coroctl.preflight.inputs import Draft, Fit, LookedUp, Lookup, Plan
 from coroctl.preflight.preflight import refusal, run_checks
 from coroctl.sim.world.cluster import edited
-from coroctl.status.facts import Facts
+from coroctl.status.facts import DaemonFacts
 from coroctl.status.replica_report import ReplicaReport
 from tests.schedules.scenario import build, parse
 
@@ -51,7 +51,7 @@ def preflight(
     plan = Plan(edit, edit.node, edited(settings, edit) or settings, settings.identity)
     reports = {NodeId(1): following(0), NodeId(3): following(0), **({NodeId(2): second} if second else {})}
     now, looked_up = sim_node.clock.read(cluster.timeline.now), LookedUp(Draft(), Fit(""), Lookup())
-    return run_checks(sim_node.state, now, Facts("c", replicas=reports), plan, None, looked_up, None)
+    return run_checks(sim_node.state, now, DaemonFacts("c", replicas=reports), plan, None, looked_up, None)
 
 
 def check(found: PreflightResult, name: str) -> tuple[Verdict, str]:

@@ -11,7 +11,7 @@ from coroctl.model import NodeId
 from coroctl.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
 from coroctl.preflight.preflight import run_checks
 from coroctl.sim.clock import SECOND
-from coroctl.status.facts import Facts
+from coroctl.status.facts import DaemonFacts
 from tests.schedules.scenario import build, parse
 
 
@@ -28,5 +28,7 @@ def test_only_the_targets_warning_about_that_vm_is_shown() -> None:
     known = Known(asked.vm_core.state, facts_of(asked.state, now))
     for target, warnings in ((NodeId(2), ["a on node 2: no disk"]), (NodeId(3), [])):
         plan = Plan(Edit(ChangeKind.VM_MOVE, target, text="a"), target, settings, settings.identity)
-        found = run_checks(asked.state, now, Facts("c"), plan, None, LookedUp(Draft(), Fit("", ""), Lookup()), known)
+        found = run_checks(
+            asked.state, now, DaemonFacts("c"), plan, None, LookedUp(Draft(), Fit("", ""), Lookup()), known
+        )
         assert [one.reason for one in found.checks if one.verdict is Verdict.WARN] == warnings

@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 
 from coroctl.daemon.state import state_file as store
 from coroctl.daemon.state.state_file import SLOT
-from coroctl.daemon.state.state_format import Document, Unreadable, decode, encode
+from coroctl.daemon.state.state_format import StateDocument, Unreadable, decode, encode
 from coroctl.decision.events import Stored, StoreFailed
 from coroctl.decision.lease_types import (
     INHERITED,
@@ -54,7 +54,7 @@ RECORD = PersistentState(
     trusted=False,
     decided=Entry(Ballot(41, 12, 1), Identity(8, "ab" * 32), ((NODE, 1), (NodeId(9), 2)), (NodeId(9),)),
 )
-GOOD = encode(Document(5, NODE, RECORD))
+GOOD = encode(StateDocument(5, NODE, RECORD))
 RELEASE_0_1 = b"""\
 {"format":1,"node":7,"record":{"counter":12,"vote":[41,9,4611686018427387904,77],"promise_us":2200000,\
 "given_up":[40,7,5,6],"floor":3,"lists":[[[7,1],[9,2]],[[7,1]]]},"sha256":"9fe71b04fb3175a2f103ed7e37af22bf47fda41d236a1aa1c21e5d8f8d992618"}
@@ -76,8 +76,8 @@ former = st.builds(FormerHolders, numbers, st.lists(tenures.filter(bool), max_si
 records = st.builds(PersistentState, numbers, tenures, numbers, tenures, numbers, st.booleans(), entries, former)
 
 
-@given(st.builds(Document, numbers, nodes, records, st.just("") | st.just("ab" * 8)))
-def test_what_is_written_is_read(document: Document) -> None:
+@given(st.builds(StateDocument, numbers, nodes, records, st.just("") | st.just("ab" * 8)))
+def test_what_is_written_is_read(document: StateDocument) -> None:
     assert decode(encode(document)) == document
 
 
