@@ -68,7 +68,7 @@ class Gone(NamedTuple):
 
 
 class Links(NamedTuple):
-    """The state of the links to the members; empty if this corosync or its transport does not tell it."""
+    """The state of the links to the members; empty if this corosync or its transport does not report it."""
 
     latencies: Mapping[tuple[NodeId, int], int | None]
     """For each node and number of a link: knet's running average in microseconds; None while the link is down."""

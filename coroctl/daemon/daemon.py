@@ -62,7 +62,7 @@ if TYPE_CHECKING:
 
 BEATS_A_WATCHDOG = 4
 BEAT_AGAIN_S = 0.01
-"""Seconds until a sign of life is sent again if systemd did not take it: any local user can fill its queue."""
+"""Seconds until a keep-alive is sent again if systemd did not take it: any local user can fill its queue."""
 SHORT_OF = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
 END_S = 20
 """Most seconds that a clean shutdown takes, apart from stopping the service."""
@@ -339,7 +339,7 @@ class Daemon:
         self.reporter.note("node-check-fails" if error else "node-check-passes", why=error)
 
     def _share_alarms(self) -> None:
-        """Have the next heartbeats tell the other nodes this node's alarms and warnings."""
+        """Include this node's alarms and warnings in the next heartbeats."""
         self._shared_alarms, self._share_at = dict(self.recent_history.alarms), clock.now_us() + WARNINGS_US
         alarms = ((alarm.name, detail) for alarm, (_, detail) in self._shared_alarms.items())
         # One warning of each code is enough: a heartbeat should fit into one packet.

@@ -87,7 +87,7 @@ class Master:
         self._has_struck = False
         """True from the kill until the next start."""
         self.shared_disk = bool(config.service) and self._former.shared_disk
-        """Whether the service mounts a block device, as the core was told."""
+        """Whether the service mounts a block device, as reported to the core."""
         self._run_file = RunFile(run_file)
         self._guard = guard
         self._note = note

@@ -93,7 +93,7 @@ class WorkerThread:
     def _make(self, one: _Call) -> None:
         try:
             answer = one.call()
-        except BaseException as error:  # noqa: BLE001 - it is the caller's, who is told
+        except BaseException as error:  # noqa: BLE001 - it is passed on to the caller
             on_loop(one.loop, one.failed, error)
             return
         if one.done is None:

@@ -147,7 +147,7 @@ class WriteRun(NamedTuple):
 
 
 class RenewDeadMan(NamedTuple):
-    """Let the address speak until `until`, and not a moment longer (L6). Ends in DeadManCommitted or DeadManRefused."""
+    """Allow traffic from the virtual IP until exactly `until` (L6). Ends in DeadManCommitted or DeadManRefused."""
 
     ticket: int
     until: int

@@ -39,7 +39,7 @@ class CorosyncGone(NamedTuple):
 
 
 class Uplink(NamedTuple):
-    """The carrier of the cluster address's device, and whether ping_target answers (True if none is configured)."""
+    """The carrier of the virtual IP's device, and whether ping_target answers (True if none is configured)."""
 
     carrier: bool
     ping: bool = True
@@ -149,7 +149,7 @@ class Late(NamedTuple):
 
 
 class AddressGone(NamedTuple):
-    """Another program removed the cluster address."""
+    """Another program removed the virtual IP."""
 
 
 class DeadManGone(NamedTuple):

@@ -181,7 +181,7 @@ class LeaseHolderState(NamedTuple):
     """After a hand-over, this node is not eligible until this time (L13)."""
     handed_to: NodeId = NOBODY
     clean: bool = False
-    """True if the service has surely stopped by the time that the hand-over is announced."""
+    """True if the service is certain to have stopped by the time that the hand-over is announced."""
     former_has_stopped: bool = False
     """True if the former holder has stopped its service and handed the role to this node, which need not wait then."""
     service_from: int = 0

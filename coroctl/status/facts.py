@@ -41,7 +41,7 @@ class DaemonFacts(NamedTuple):
     """Whether another process would kill the service if this process stopped running."""
     votes: Votes | None = None
     statuses: Mapping[NodeId, NodeStatus] = {}
-    """Each node's status as corosync reports it. For other nodes, `past.seen` tells whether they were ever members."""
+    """Each node's status as corosync reports it. For other nodes, `past.seen` shows whether they were ever members."""
     with_another_key: frozenset[NodeId] = frozenset()
     """The nodes that encrypt with a key that this node does not have."""
     reachability: Mapping[NodeId, Mapping[NodeId, int]] = {}

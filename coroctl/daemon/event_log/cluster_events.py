@@ -29,7 +29,7 @@ class ClusterEvents:
         state: Callable[[], Mapping[str, Value]],
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
-        """`state` returns what a sample tells of this node and of the master."""
+        """`state` returns what a sample records about this node and the master."""
         self._node = node
         self._note = note
         self._state = state

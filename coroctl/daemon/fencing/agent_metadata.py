@@ -43,7 +43,7 @@ async def objection(agent: Path, timeout_s: int) -> str:
 
 
 def objection_in(metadata: str, name: str) -> str:
-    """Return what speaks against an agent with this metadata; empty if nothing does, or if it lists no actions."""
+    """Return why an agent with this metadata is unusable; empty if it is usable, or lists no actions."""
     found = _ACTIONS.search(metadata)
     try:
         listed = ET.fromstring(found[0]) if found else None  # noqa: S314  (the output of a program that only root can change)

@@ -174,7 +174,7 @@ class NodeHypervisor:
         return next((one for one in shown if one.name == name), None)
 
     def _tell(self) -> None:
-        """Tell the VM core of the VMs and of the warnings, as far as they have changed."""
+        """Notify the VM core of the VMs and of the warnings, as far as they have changed."""
         if self._last is None:
             return
         shown: events.Hypervisor | events.HypervisorGone = events.HypervisorGone()

@@ -102,7 +102,7 @@ def _number(element: Element, attribute: str) -> int:
 
 
 def missing_on_host(wanted: set[Requirement]) -> set[Requirement]:
-    """Return the files and devices that surely do not exist. Blocks, on a hung NFS mount for ever."""
+    """Return the files and devices that are known not to exist. Blocks, on a hung NFS mount for ever."""
     usb = _usb_devices() if any(one.lookup is Lookup.USB for one in wanted) else set()
     return {
         one

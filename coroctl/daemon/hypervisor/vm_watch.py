@@ -162,7 +162,7 @@ def _stamps(names: frozenset[str]) -> dict[str, state_files.Stamp]:
 
 @lru_cache(maxsize=4096)
 def _requirements(xml: str) -> tuple[Requirement, ...]:
-    """Return what the XML requires; nothing if it is invalid, which a start will tell."""
+    """Return what the XML requires; nothing if it is invalid, which a start will report."""
     try:
         return requirements_of(xml)
     except (HypervisorError, ValueError):

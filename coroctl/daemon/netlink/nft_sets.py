@@ -69,7 +69,7 @@ class Elements:
         self._kernel = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, NETLINK_NETFILTER)
         self._kernel.bind((0, 0))
         self.port: int = self._kernel.getsockname()[0]
-        """The socket's netlink port, by which the kernel tells who has caused an event."""
+        """The socket's netlink port, by which the kernel identifies who has caused an event."""
         self._one_at_a_time = threading.Lock()
 
     def __del__(self) -> None:

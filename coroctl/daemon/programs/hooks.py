@@ -51,9 +51,9 @@ class Hook(Enum):
     """A VM of a failed node runs here."""
     ALARM = "alarm"
     RESOLVED = "resolved"
-    """An alarm is over. Only ``coroctl watch`` tells this."""
+    """An alarm is over. Only ``coroctl watch`` reports this."""
     CHANGE = "change"
-    """Anything else that has changed in the cluster. Only ``coroctl watch`` tells this."""
+    """Anything else that has changed in the cluster. Only ``coroctl watch`` reports this."""
 
 
 class Hooks:

@@ -51,7 +51,7 @@ async def run(
 ) -> Said:
     """Run a program to its end, with `given` on its standard input. Raises nothing.
 
-    systemd refuses a second program for a `unit` until the first one is surely over. With `quiet`, it does not log
+    systemd refuses a second program for a `unit` until the first one has ended. With `quiet`, it does not log
     that the unit starts and ends.
     """
     systemd = await asyncio.to_thread(SYSTEMD.is_dir)

@@ -1,4 +1,4 @@
-"""Tries the cluster address and the service's ports as a client does, from a node that is not the master.
+"""Tries the virtual IP and the service's ports as a client does, from a node that is not the master.
 
 The result is only shown to people. It never moves the role: the fault may as well be this node's.
 """

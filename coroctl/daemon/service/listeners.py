@@ -86,7 +86,7 @@ def outsiders(found: Members, address: str, ports: Collection[int], *, answering
         groups = {one.group for one in listening if one.port == port and _serves(one.address, address)}
         if groups and groups.isdisjoint(ours):
             outsider = Outsider(port, _path_of(min(groups), root))
-            # systemd makes the sockets of a service that it activates. A group that is gone tells nothing.
+            # systemd makes the sockets of a service that it activates. A group that is gone proves nothing.
             if outsider.group and not (activated and outsider.unit.endswith((".socket", "init.scope"))):
                 result.append(outsider)
         elif answering and not groups and ours.isdisjoint(one.group for one in listening) and not _is_apart(found):

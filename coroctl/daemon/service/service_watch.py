@@ -1,4 +1,4 @@
-"""Checks whether the service answers on the cluster address, and watches it while this node is master.
+"""Checks whether the service answers on the virtual IP, and watches it while this node is master.
 
 The kernel reports the end of a member's main process, and then systemd is asked. Decides nothing.
 """

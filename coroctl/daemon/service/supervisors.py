@@ -1,4 +1,4 @@
-"""Sends the daemon's signs of life to systemd (readiness, watchdog), checks that systemd answers, and wakes the guard.
+"""Sends the daemon's notifications to systemd (readiness, watchdog), checks that systemd answers, and wakes the guard.
 
 No call blocks. Knows neither the lease nor why messages are sent.
 """
@@ -36,7 +36,7 @@ class Systemd:
         path = values.get("NOTIFY_SOCKET", "")
         self._path = f"\0{path[1:]}" if path.startswith("@") else path
         self.watchdog_us = int(values.get("WATCHDOG_USEC") or 0)
-        """Microseconds that systemd waits for a sign of life; 0: for ever."""
+        """Microseconds that systemd waits for a keep-alive; 0: for ever."""
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_NONBLOCK) if path else None
 
     def ready(self) -> bool:
@@ -44,7 +44,7 @@ class Systemd:
         return self._send("READY=1")
 
     def alive(self) -> bool:
-        """Send a sign of life; systemd expects one every half of `watchdog_us`."""
+        """Send a keep-alive; systemd expects one every half of `watchdog_us`."""
         return self._send("WATCHDOG=1")
 
     def status(self, text: str) -> bool:
@@ -72,7 +72,7 @@ class Systemd:
         try:
             self._socket.sendto(state.encode(), self._path)
         except OSError:
-            # systemd is restarting itself, or its queue is full. The next sign of life makes up for it.
+            # systemd is restarting itself, or its queue is full. The next keep-alive makes up for it.
             return False
         return True
 

@@ -1,4 +1,4 @@
-"""Put the cluster address on its device, with a lifetime that the kernel counts down, and watch both.
+"""Put the virtual IP on its device, with a lifetime that the kernel counts down, and watch both.
 
 This module adds and removes one address with one mask on one device, by netlink. It leaves the node's other addresses
 alone. It knows nothing of leases: the caller sets the lifetime.
@@ -156,7 +156,7 @@ class Address:
 
 
 class AddressWatch:
-    """Report when the cluster address disappears without this daemon's doing, and when its device's carrier changes.
+    """Report when the virtual IP disappears without this daemon's doing, and when its device's carrier changes.
 
     `carrier` is called at start and on every change; a missing device has no carrier. `device_back` is called when
     another device has taken the name, and `moved` when neighbours may have to learn anew where the address is: the
@@ -225,7 +225,7 @@ class AddressWatch:
 def needs_route(address: str, prefix: int, others: Iterable[str]) -> bool:
     """Return True unless the address has no network, or the device's own addresses (`others`) have a wider one.
 
-    A narrower route would win whatever its metric, and make the cluster address the source of the node's own traffic.
+    A narrower route would win whatever its metric, and make the virtual IP the source of the node's own traffic.
     """
     ours = ipaddress.IPv4Address(address)
     wider = (one for one in map(ipaddress.IPv4Interface, others) if one.network.prefixlen < prefix)

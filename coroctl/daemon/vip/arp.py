@@ -1,4 +1,4 @@
-"""Announces the cluster address by gratuitous ARP, and notices other hosts that answer for it.
+"""Announces the virtual IP by gratuitous ARP, and notices other hosts that answer for it.
 
 All hosts then send their next packet for the address to this node. The frames are sent by AF_PACKET and pass the
 dead-man's chain at the device, which drops them unless the address may communicate. So this module needs to know

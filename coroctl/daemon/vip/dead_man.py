@@ -1,4 +1,4 @@
-"""The dead-man: nftables tables with which the kernel silences the cluster address by itself (L6).
+"""The dead-man: nftables tables with which the kernel silences the virtual IP by itself (L6).
 
 There are three tables named `corolistener`. Their rules drop what this node sends from the address, and what arrives
 here for the address, unless the address is an element of the table's set `lease`. That element has a timeout. Tickets
@@ -109,7 +109,7 @@ class DeadManTables:
         self._installed = {family: self._listing(family) for family in FAMILIES}
 
     def renew(self, number: int, until: int) -> bool:
-        """L6: let the address speak until the moment `until` of now_us(), or do nothing.
+        """L6: allow the virtual IP's traffic until the moment `until` of now_us(), or do nothing.
 
         This is safe however long the process is stopped in here: the kernel goes by the ticket, which was there before
         the clock was read.

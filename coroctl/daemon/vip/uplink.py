@@ -1,4 +1,4 @@
-"""Watch the uplink: whether the cluster address's device has carrier, and whether ping_target answers.
+"""Watch the uplink: whether the virtual IP's device has carrier, and whether ping_target answers.
 
 The core gets an event for each change. This module runs the one ping process; `AddressWatch` reports the carrier.
 """

@@ -83,5 +83,5 @@ def holds_back_release(ctx: StepContext) -> bool:
 
 
 def may_still_speak(ctx: StepContext) -> bool:
-    """Return True if the address may still speak, because the kernel has not confirmed a SILENCE_ADDRESS."""
+    """Return True if the virtual IP may still be live, because the kernel has not confirmed a SILENCE_ADDRESS."""
     return any(step is Step.SILENCE_ADDRESS for step, _ in ctx.role_change.cleaning)

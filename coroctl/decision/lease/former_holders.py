@@ -1,7 +1,7 @@
-"""Make a new master wait until every former holder has surely ended its work, where a lease alone is not enough.
+"""Make a new master wait until every former holder is known to have stopped, where a lease alone is not enough.
 
 When a holder waits. With `takeover_waits: fence`: a hypervisor can stop a node as a whole, and with it the node's clock
-and dead-man. When the node goes on, it may speak for up to P beside the next master. And if the service mounts a block
+and dead-man. When the node goes on, it may send for up to P beside the next master. And if the service mounts a block
 device: a former master's kernel writes to the file system until it is unmounted, whichever processes were killed.
 
 Who is waited for. A voter that grants another lease stores the one that it had voted for before, unless that was given
@@ -55,7 +55,7 @@ def may_mount(state: State) -> bool:
 
 
 def after_vote(record: PersistentState) -> FormerHolders:
-    """Return a voter's list once its vote is another one, or lost: the holder that it had voted for may still speak."""
+    """Return a voter's list once its vote is another one, or lost: the holder that it had voted for may still serve."""
     return record.former if record.vote is None else with_vote(record.former, record.vote)
 
 
@@ -131,7 +131,7 @@ def review(ctx: StepContext) -> None:
 
 
 def is_silent(ctx: StepContext, lease_id: LeaseId) -> bool:
-    """Return True if the holder of that lease surely uses neither the address nor the disk any more."""
+    """Return True if the holder of that lease is known to use neither the virtual IP nor the disk."""
     if lease_id.node == ctx.instance.node or lease_id == ctx.voter_state.given_up:
         return True
     advertised = ctx.heard.get(lease_id.node)

@@ -95,7 +95,7 @@ def go_on(ctx: StepContext) -> None:
 
 
 def may_begin(ctx: StepContext, step: Step) -> bool:
-    """Allow the address only if the dead-man lets it speak, the service only if the former one is surely dead (P1b)."""
+    """Allow the virtual IP only if the dead-man switch does, the service only if the former one is dead (P1b)."""
     if not holds(ctx) or former_holders.awaited(ctx):
         return False
     if step is Step.ADD_ADDRESS:
@@ -226,7 +226,7 @@ def address_gone(ctx: StepContext) -> None:
 
 
 def dead_man_gone(ctx: StepContext) -> None:
-    """Put the vanished table back: without it nothing silences the address. The next renewal lets the address speak."""
+    """Put the vanished table back: without it nothing blocks the virtual IP. The next renewal allows its traffic."""
     alarm_each_time(ctx, Alarm.GATE_GONE)
     ctx.dead_man = ctx.dead_man._replace(until=0, asked_at=0)
     cleanup.clean(ctx, (Step.RESTORE_DEAD_MAN,))

@@ -116,14 +116,14 @@ class Answer(NamedTuple):
 
 
 class StepDone(NamedTuple):
-    """Tell the lease core that its step is done."""
+    """Notify the lease core that its step is done."""
 
     number: int
     step: Step
 
 
 class StepFailed(NamedTuple):
-    """Tell the lease core that its step has failed."""
+    """Notify the lease core that its step has failed."""
 
     number: int
     step: Step
@@ -131,7 +131,7 @@ class StepFailed(NamedTuple):
 
 
 class Silenced(NamedTuple):
-    """Tell the lease core that a former holder surely does not use the cluster address any more (former_holders.py)."""
+    """Notify the lease core that a former holder surely does not use the virtual IP any more (former_holders.py)."""
 
     node: NodeId
 

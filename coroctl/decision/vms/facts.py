@@ -85,7 +85,7 @@ class Facts(NamedTuple):
     """Moves are live (`migration_uri` is set)."""
     recover_stopped: bool
     unreleased: frozenset[NodeId]
-    """On a holder: the nodes for whose fencing the cluster address waits (former_holders.py)."""
+    """On a holder: the nodes for whose fencing the virtual IP waits (former_holders.py)."""
     resumed_by: int
     """The number of this incarnation, if a former one had claimed the lease that it holds (L15); else 0."""
     quorum_since: int = 0

@@ -202,7 +202,7 @@ class WatchdogState(NamedTuple):
 
 
 class Fences(NamedTuple):
-    """What this node knows as holder of other nodes' life and death; and its own watchdog."""
+    """What this node, as holder, knows about the liveness of other nodes; and its own watchdog."""
 
     since: int = 0
     """When this holder began to look for signs of life."""

@@ -1,1 +1,1 @@
-"""What has happened: read from what all nodes have recorded, and told as sentences and time lines."""
+"""The event history: the records of all nodes, summarised as sentences and time lines."""

@@ -1,4 +1,4 @@
-"""Define the values of the history: recorded events, sentences about them, and the periods of time lines."""
+"""Define the types of the history: recorded events, their sentences, and the periods of time lines."""
 
 from __future__ import annotations
 

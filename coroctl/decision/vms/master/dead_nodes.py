@@ -1,4 +1,4 @@
-"""As master: find out which lost nodes are *clear*, that is, surely run no managed VM (D1 to D4), and fence them.
+"""As master: find out which lost nodes are *clear*, that is, known to run no managed VM (D1 to D4), and fence them.
 
 A node that is clear loses its VMs in the same step, by one operation (M2 b): being clear is never remembered.
 What counts as a sign of life is in signs_of_life.py.
@@ -67,7 +67,7 @@ WHY_MAX = 200
 
 
 def follow(ctx: VmStepContext) -> None:
-    """As master: recover or fence every lost node that has VMs, or for which the cluster address waits."""
+    """As master: recover or fence every lost node that has VMs, or for which the virtual IP waits."""
     if not replication.leads(ctx) and not (ctx.facts.is_master and ctx.facts.unreleased):
         ctx.fences = Fences(watchdog=ctx.fences.watchdog)
         for what, about in sorted(ctx.alarms, key=str):
@@ -174,7 +174,7 @@ def lost(ctx: VmStepContext, node: NodeId) -> None:
 
 
 def failed(ctx: VmStepContext, node: NodeId, cause: str, why: str, actor: str = "") -> None:
-    """Free the VMs of a node that surely runs nothing (D1 to D4) for other nodes, and stop waiting for its fencing.
+    """Free the VMs of a node that is known to be down (D1 to D4) for other nodes, and stop waiting for its fencing.
 
     `cause` selects the row of the event. `why` says the same in words, since the inventory stores it as text.
     """

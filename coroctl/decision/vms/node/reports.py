@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 def reports(ctx: VmStepContext) -> tuple[Report, ...]:
     """Return reports of this node's own VMs for which the inventory says otherwise, REPORTS_MAX at most.
 
-    Those that only tell of a changed definition come last: a master of an earlier release never takes them.
+    Those that only report a changed definition come last: a master of an earlier release never takes them.
     """
     found = [report for vm in owned(ctx) if (report := report_of(ctx, vm)) is not None]
     return tuple(sorted(found, key=lambda one: one.redefined and not one.given_up)[:REPORTS_MAX])
@@ -51,7 +51,7 @@ def report_of(ctx: VmStepContext, vm: ManagedVm) -> Report | None:
 
 
 def notices(master: MasterState, local: LocalVms) -> list[Notice]:
-    """Return all that this node has to tell operators about VMs, the worst first."""
+    """Return this node's notices about VMs, the worst first."""
     waiting = sorted((name, one) for name, one in master.unplaced.items() if one.why)
     return [*(Notice(name, one.why, unplaced=True, retry_s=one.retry_s) for name, one in waiting), *local.warnings]
 
