@@ -59,7 +59,7 @@ def _address_resources(config: MasterConfig, post_event: Callable[[Event], None]
     def device_back() -> None:
         """Handle a new device with the configured name: the dead-man's chain went with the old device."""
         note("device-back", device=config.device)
-        # As if the rules had been deleted: the core then restores them, and lets the address speak in the usual way.
+        # As if the rules had been deleted: the core then restores them, and allows the virtual IP as usual.
         post_event(DeadManGone())
 
     def conflict(mac: str) -> None:

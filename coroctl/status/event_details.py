@@ -32,8 +32,9 @@ def describe(action: Logged) -> tuple[str, Details]:
             return "alarm", _alarm(alarm) | _present(detail=detail)
         case vms.Log(vm_event, name, node, detail, fields):
             return vm_event.value, _present(machine=name, of=node, text=detail, **fields)
+        case vms.RaiseAlarm(vms.Alarm.NOT_RECOVERED, about, code):
+            return "alarm", _alarm(action.alarm) | {"about": about, "why": reasons.sentence(code), "cause": code}
         case vms.RaiseAlarm(vm_alarm, about, why):
-            why = reasons.sentence(why) if vm_alarm is vms.Alarm.NOT_RECOVERED else why
             return "alarm", _alarm(vm_alarm) | {"about": about, "why": why}
         case vms.EndAlarm(vm_alarm, about):
             return "alarm-over", _alarm(vm_alarm) | {"about": about}

@@ -15,7 +15,7 @@ from coroctl.catalogue import events
 from coroctl.catalogue.events.former import change_of, upgraded
 from coroctl.catalogue.events.observed import OBSERVED
 from coroctl.catalogue.events.recorded import IN_HISTORY, ONLY_IN_LOG
-from coroctl.catalogue.row import fields_of, fill
+from coroctl.catalogue.row import Severity, fields_of, fill
 from coroctl.changes import ChangeKind
 from coroctl.daemon.config_files.worker import _actor
 from coroctl.daemon.event_log.entries import SAMPLE
@@ -24,9 +24,11 @@ from coroctl.daemon.peers import change_author
 from coroctl.decision.actions import LogEvent
 from coroctl.decision.operator_requests import Edit
 from coroctl.decision.vms import actions as vms
+from coroctl.decision.vms.types import WaitsFor
 from coroctl.model import NodeId, Role
 from coroctl.sources.history.read import summarised
 from coroctl.sources.history.values import Past, Record
+from coroctl.status.event_details import describe
 from tests.catalogue.test_reasons import VALUES
 
 if TYPE_CHECKING:
@@ -102,6 +104,20 @@ def test_every_row_makes_a_sentence(code: str) -> None:
     assert "node 2" not in sentence
 
 
+@pytest.mark.parametrize(
+    ("waits_for", "severity", "end"),
+    [
+        (WaitsFor.AGENT, Severity.INFO, "the VMs of node1 wait for the fence agent to finish"),
+        (WaitsFor.CONFIRM, Severity.CRITICAL, ": node1 (waiting for confirm-dead: no fencing is configured)"),
+    ],
+)
+def test_a_recovery_that_waits(waits_for: WaitsFor, severity: Severity, end: str) -> None:
+    event, details = describe(vms.RaiseAlarm(vms.Alarm.NOT_RECOVERED, "1", waits_for.value))
+    row = events.row_of(event, details)
+    assert (row.severity, events.level_of(event, details).name) == (severity, "ALERT")
+    assert events.sentence(row, details, NAMES, "node2").endswith(end)
+
+
 def stored(release: str) -> list[tuple[NodeId, dict[str, Any]]]:
     """Return the events that the three nodes of a release have stored."""
     return [
@@ -138,10 +154,11 @@ def test_the_history_of_a_former_release(release: str) -> None:
         "the priority of node3 was set to 20 by root",
         "node3 was suspended by root",
         "vm1 on node1 is now managed",
-        "node2: the VMs of an offline node are not recovered yet: node1 (waiting for the fence agent to finish)",
+        "the priority of node2 was set to 101 by corolistener",
         "vm2 assigned to node1: live-migrated by an operator",
     } <= set(texts)
     assert sum(text.startswith("failover from node1 to node2") for text in texts) == 1
+    assert all(one.severity is not Severity.CRITICAL for one in found), "fencing that is under way is no alarm"
     assert sum(text.startswith("node1 was fenced, ") for text in texts) == 1
 
 

@@ -69,7 +69,7 @@ def _author(actor: str, origin: str) -> str:
     """Return ``root from 10.1.1.7``: the user as the kernel knew them; their name and origin as they claim."""
     user = re.match(r"uid (\d+)", actor)
     if user is None:
-        return ""
+        return "corolistener" if actor.endswith(" itself") else ""
     who = "root" if user[1] == "0" else f"uid {user[1]}"
     claimed, _, place = origin.partition(" from ")
     return f"{who} ({origin})" if claimed not in ("", who) else f"{who} from {place}" if place else who

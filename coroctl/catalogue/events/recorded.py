@@ -113,6 +113,7 @@ IN_HISTORY: Final = {
 """The history shows each of these events."""
 
 ONLY_IN_LOG: Final = {
+    LogLevel.ALERT: (Row("alarm/fence-agent", INFO, "the VMs of {about:node} wait for the fence agent to finish"),),
     LogLevel.WARNING: (
         Row("claim-failed", WARNING, "{who} got no majority[ for lease {tenure}]"),
         Row("step-failed", WARNING, "{who} failed to {step}"),

@@ -121,7 +121,7 @@ class DeadManTables:
         return self._elements.change(_ticket(Verb.CREATE, number))
 
     def let_speak(self, number: int, remaining_us: int) -> bool:
-        """L6: spend the ticket and let the address speak for `remaining_us`, rounded down to ms, or do nothing.
+        """L6: spend the ticket and allow the virtual IP for `remaining_us`, rounded down to ms, or do nothing.
 
         Return False if the ticket has expired, the tables are gone, or too little time remains: then nothing has
         changed.

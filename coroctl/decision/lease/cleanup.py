@@ -77,7 +77,7 @@ def needs_guard(ctx: StepContext) -> bool:
 
 
 def holds_back_release(ctx: StepContext) -> bool:
-    """Return True if a release would promise too much: the address may speak, or a shared disk may be mounted (L12)."""
+    """Return True if a release would promise too much: the virtual IP may be live, or a shared disk mounted (L12)."""
     mounts = ctx.environment.shared_disk and ctx.instance.mutation_flags.release_after_unmount
     return may_still_speak(ctx) or (mounts and is_killing(ctx))
 

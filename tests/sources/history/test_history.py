@@ -351,7 +351,7 @@ def test_a_real_failover() -> None:
     assert [one.text for one in story.happenings] == [
         "failover from node1 to node2; virtual IP down for 1.3 s (the virtual IP's interface is down)",
         "node2: a node did not store the new configuration: node1",
-        "the priority of node2 was set to 101",
+        "the priority of node2 was set to 101 by corolistener",
         "node1 went offline",
         "node1 came online",
         "corolistener started on node1",
