@@ -1,4 +1,4 @@
-"""Keep what a single snapshot cannot show: the recent latencies and loads, and when each alarm began.
+"""Keep what a single snapshot cannot show: the recent latencies, and when each alarm began.
 
 This is the only part of the alarms that keeps state. The caller passes times from any clock that does not jump.
 """
@@ -23,22 +23,19 @@ Wire = tuple[NodeId, int]
 """A link from this node: the other node, and the link's number."""
 
 SAMPLE_S: Final = 1.0
-LOAD_S: Final = 5.0
-"""How often corolisteners send their load."""
 SAMPLES: Final = 60
-"""How many latencies are kept per link, and how many loads per node."""
+"""How many latencies are kept per link."""
 
 
 class LinkSamples:
-    """The recent samples of every link from this node, and of every node's load."""
+    """The recent samples of every link from this node."""
 
     def __init__(self) -> None:
         self._latencies: dict[Wire, deque[int | None]] = {}
-        self._loads: dict[NodeId, deque[float | None]] = {}
-        self._sampled = self._loads_sampled = float("-inf")
+        self._sampled = float("-inf")
 
     def take(self, snapshot: Snapshot, at: float) -> None:
-        """Store the snapshot's values. Samples are at least SAMPLE_S (latency) or LOAD_S (load) apart."""
+        """Store the snapshot's latencies. Samples are at least SAMPLE_S apart."""
         links = {(node.nodeid, link.number): link for node in snapshot.nodes for link in node.links}
         sample = at - self._sampled >= SAMPLE_S and bool(links)
         if sample:
@@ -46,24 +43,10 @@ class LinkSamples:
             for wire, link in links.items():
                 latency = link.latency_us if link.connected else None
                 self._latencies.setdefault(wire, deque(maxlen=SAMPLES)).append(latency)
-        self._take_loads(snapshot, at)
-
-    def _take_loads(self, snapshot: Snapshot, at: float) -> None:
-        if at - self._loads_sampled < LOAD_S or not any(node.load for node in snapshot.nodes):
-            return
-        self._loads_sampled = at
-        for node in snapshot.nodes:
-            if node.load or node.nodeid in self._loads:
-                loads = self._loads.setdefault(node.nodeid, deque(maxlen=SAMPLES))
-                loads.append(node.load.average if node.load else None)
 
     def latencies(self, wire: Wire) -> tuple[int | None, ...]:
         """Return the link's last latencies in microseconds, the oldest first; None while the link was down."""
         return tuple(self._latencies.get(wire, ()))
-
-    def loads(self, node: NodeId) -> tuple[float | None, ...]:
-        """Return the node's last loads, the oldest first; None while the load was not known."""
-        return tuple(self._loads.get(node, ()))
 
 
 class Standing(NamedTuple):

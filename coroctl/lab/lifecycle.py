@@ -131,7 +131,7 @@ def up(wanted: Wanted, *, owner: Owner | None = None, timeout_s: float | None = 
 
 
 def _check(wanted: Wanted) -> None:
-    """Raise LabError if the wishes contradict each other, or the host lacks something for them."""
+    """Raise LabError if the options conflict, or the host lacks something for them."""
     if (wanted.lease_ms or wanted.heartbeat_ms) and (wanted.conf or not wanted.listener):
         raise LabError("--lease and --heartbeat need --corolistener; with --conf, set them in the file")
     if wanted.fencing and wanted.service not in catalog.SERVICES and (wanted.conf or not wanted.listener):

@@ -304,7 +304,7 @@ class Console(TerminalApp):
             self.post_message(Wanted(action, node.nodeid, label(node), node.prio))
         elif node is not None and (action is not None or step.opens == "node"):
             self.post_message(Opened(node.nodeid))
-        elif step.opens == "machines" or action is not None:  # the node of the action is in the cluster no more
+        elif step.opens == "machines" or action is not None:  # the node of the action was removed
             self.action_open("machines")
         elif step.opens in PLACES:
             self.action_open(step.opens)

@@ -30,10 +30,10 @@ class UserKeysScreen(Screen[T]):
     @property
     def _modal_binding_chain(self) -> list[tuple[DOMNode, BindingsMap]]:
         chain = super()._modal_binding_chain
-        wishes: Mapping[str, str] = getattr(self.app, "user_keys", {})
-        if not wishes:
+        custom: Mapping[str, str] = getattr(self.app, "user_keys", {})
+        if not custom:
             return chain
-        bound = [(node, list(self._rebound(node, bindings, wishes))) for node, bindings in chain]
+        bound = [(node, list(self._rebound(node, bindings, custom))) for node, bindings in chain]
         taken = {
             one.key
             for node, bindings in bound
@@ -45,7 +45,7 @@ class UserKeysScreen(Screen[T]):
             for node, bindings in bound
         ]
 
-    def _rebound(self, node: DOMNode, given: BindingsMap, wishes: Mapping[str, str]) -> Iterator[tuple[Binding, bool]]:
+    def _rebound(self, node: DOMNode, given: BindingsMap, custom: Mapping[str, str]) -> Iterator[tuple[Binding, bool]]:
         """Yield the node's bindings with the user's keys, and whether each wins over a default.
 
         A key that is the binding's default anyway does not win: Esc clears a filter before it leaves the screen. The
@@ -55,10 +55,10 @@ class UserKeysScreen(Screen[T]):
         done = set()
         for _, one in given:
             name = one.id or ""
-            if name not in wishes:
+            if name not in custom:
                 yield one, False
             if name not in done:
                 done.add(name)
                 names = (name, *(former for former, now in self.FORMER_KEYS.items() if now == name))
-                for key in (key for each in names if each in wishes for key in wishes[each].split(",")):
+                for key in (key for each in names if each in custom for key in custom[each].split(",")):
                     yield one.with_key(key), node is self.app or (name, key) not in defaults

@@ -88,24 +88,24 @@ def shown(key: str) -> str:
 
 
 def granted(bindings: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]]:
-    """Return the wishes (name -> keys, separated by commas) that are granted, and what is wrong, by name.
+    """Return the valid custom bindings (name -> keys, separated by commas), and the errors by name.
 
-    A default never stands in the way of a wish. Two wishes for one key are both granted, and reported if they meet.
+    A custom binding overrides a default. Two custom bindings of one key are both kept, and reported if they conflict.
     """
     known = catalogue()
     names = {key.name for key in known if key.name}
-    wishes, wrong = {}, {}
+    custom, wrong = {}, {}
     for name, keys in bindings.items():
         split = list(dict.fromkeys(_split(keys)))
         if name not in names:
             wrong[name] = f"there is no key named {quoted(name)}; see docs/keys.md"
         elif (bad := next((key for key in split if not _is_key(key)), None)) is not None:
-            wrong[name] = f"{quoted(bad)} is no key"
+            wrong[name] = f"{quoted(bad)} is not a key"
         elif "ctrl+c" in split and name != "quit":
             wrong[name] = "'ctrl+c' always quits"
         else:
-            wishes[name] = ",".join("comma" if key == "," else key for key in split)
-    return wishes, wrong | dict(_clashes(wishes, known))
+            custom[name] = ",".join("comma" if key == "," else key for key in split)
+    return custom, wrong | dict(_clashes(custom, known))
 
 
 def _split(keys: str) -> list[str]:
@@ -131,13 +131,13 @@ def _is_key(key: str) -> bool:
     return set(modifiers) <= _MODIFIERS and (last in _NAMED or len(last) == 1 or len(format_key(last)) == 1)
 
 
-def _clashes(wishes: Mapping[str, str], known: tuple[Key, ...]) -> Iterator[tuple[str, str]]:
-    """Yield each name whose key another wish has on the same screen, with a message. A default of both is no clash."""
+def _clashes(custom: Mapping[str, str], known: tuple[Key, ...]) -> Iterator[tuple[str, str]]:
+    """Yield each name whose key is also bound on the same screen, with a message. A shared default is allowed."""
     for place in reversed(list(PLACES)):
         defaults = {key.name: set(map(shown, key.keys)) for key in known if key.place in {place, EVERYWHERE}}
         first: dict[str, str] = {}
-        for name in (name for name in wishes if name in defaults):
-            for key in map(shown, wishes[name].split(",")):
+        for name in (name for name in custom if name in defaults):
+            for key in map(shown, custom[name].split(",")):
                 other = first.setdefault(key, name)
                 if other != name and key not in defaults[name] & defaults[other]:
                     yield name, f"{key!r} is given to {other}, too; only one of them gets it ({place})"

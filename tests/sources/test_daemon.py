@@ -208,3 +208,13 @@ def test_a_stream_that_freezes_is_noticed(tmp_path: Path, monkeypatch: pytest.Mo
                 assert listening.apply(ANSWERED).mastership is not None
         finally:
             listening.close()
+
+
+@pytest.mark.parametrize(("verb", "text"), [("priority", "set the priority of {} to 101"), ("suspend", "suspend {}")])
+def test_a_change_in_progress_names_its_node(verb: str, text: str) -> None:
+    picture = daemon_status()
+    picture["change"] = {"verb": verb, "node": 2, "value": 101, "request": "", "for_ms": 3200}
+    picture["nodes"][1]["name"] = "beta"
+    mastership = combined(ANSWERED, picture).mastership
+    assert mastership is not None
+    assert mastership.change == f"{text.format('beta')} (3 s)"

@@ -83,8 +83,8 @@ def test_no_two_bindings_of_one_place_have_one_name_and_two_meanings() -> None:
         ({"nodes": "n", "events": "e", "whole-log": "O", "next": "right", "previous": "left"}, {}),
         ({"links": "ctrl+c"}, {"links": "'ctrl+c' always quits"}),
         ({"link": "x"}, {"link": "there is no key named 'link'; see docs/keys.md"}),
-        ({"links": "hyper+x"}, {"links": "'hyper+x' is no key"}),
-        ({"links": ""}, {"links": "'' is no key"}),
+        ({"links": "hyper+x"}, {"links": "'hyper+x' is not a key"}),
+        ({"links": ""}, {"links": "'' is not a key"}),
         ({"links": "f5, ctrl+k"}, {}),
     ],
 )

@@ -241,7 +241,6 @@ async def test_without_corolistener_only_this_node_is_looked_at(stage: Stage) ->
 def test_picture_of_loads(snap_compare: Compare, stage: Stage) -> None:
     async def play(pilot: Pilot[None]) -> None:
         for average in (0.1, 0.9, 1.7, 15.2):
-            stage.console._current._samples._loads_sampled = float("-inf")
             loads = {ONE: Load(average, 2), TWO: Load(average / 10, 2)}
             nodes = tuple(node._replace(load=loads.get(node.nodeid)) for node in WELL.nodes)
             await stage.show(pilot, WELL._replace(nodes=nodes))

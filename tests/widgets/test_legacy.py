@@ -7,9 +7,8 @@ from textual.widget import Widget
 
 import coroctl_widgets
 from coroctl_widgets import Cell, Choice, Column, LiveTable, LogTail, LogView, Notes, Row, SheetDialog
-from coroctl_widgets.log.weights import weigher
 from coroctl_widgets.logfile.file import LogFile
-from coroctl_widgets.logfile.levels import Weight
+from coroctl_widgets.logfile.levels import Weight, weigh
 from tests.widgets.legacy_demos import DEMOS
 from tests.widgets.stage import Stage
 
@@ -113,4 +112,4 @@ async def test_a_log_view_takes_patterns_and_a_title(tmp_path):
     ],
 )
 def test_a_pattern_replaces_only_its_own_words(line, weight):
-    assert weigher(re.compile("oops"), None)(line) is weight
+    assert weigh(line, re.compile("oops")) is weight

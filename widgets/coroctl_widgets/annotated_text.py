@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 MARK: Final = "! "
 NO_MARK: Final = " " * len(MARK)
-"""MARK stands before a warning or an error, so that it is found without colours, too; NO_MARK before other remarks."""
+"""MARK precedes a warning or an error, so that it is visible without colours; NO_MARK precedes other remarks."""
 
 
 class Span(NamedTuple):
@@ -60,7 +60,7 @@ class AnnotatedText(RowList):
         Binding("enter", "select", "Open", show=False, id="open"),
         Binding("y", "copy", "Copy the line", show=False, id="copy"),
         Binding("n", "remark(1)", "Next finding", show=False, id="next-finding"),
-        Binding("N", "remark(-1)", "Finding before", show=False, id="previous-finding"),
+        Binding("N", "remark(-1)", "Previous finding", show=False, id="previous-finding"),
     ]
 
     def __init__(
@@ -68,9 +68,11 @@ class AnnotatedText(RowList):
         lines: Iterable[Numbered] = (),
         *,
         empty: str = "nothing to show",
+        name: str | None = None,
         id: str | None = None,  # noqa: A002 - Textual's name for it
+        classes: str | None = None,
     ) -> None:
-        super().__init__(id=id)
+        super().__init__(name=name, id=id, classes=classes)
         self._lines = tuple(lines)
         self._empty = empty
         self._rows: tuple[_Row, ...] = ()

@@ -36,7 +36,7 @@ _LETTERS: Final = {
     "W": ("█   █", "█ ▄ █", "█▀ ▀█"),
 }
 ROWS: Final = 3
-"""Lines of a large letter, and of the answers while all is well."""
+"""Lines of a large letter, and of the answers while there is no problem."""
 NARROW, WIDE = 60, 100
 """Below NARROW the answers stand under the badge. From WIDE on the margins have two cells."""
 GAP: Final = 2
@@ -192,7 +192,7 @@ class Band(LineWidget):
         return self._across(left, (*reason, now))
 
     def _answers(self) -> tuple[Line, ...]:
-        """Return who serves; since when, or what to do; how many votes are left. Beside them stand names and times."""
+        """Return who serves; since when, or what to do; how many votes are left. Names and times are at the right."""
         width, is_large = self.app.size.width, self.form is Form.LARGE
         is_narrow = width < NARROW and not is_large
         side = self._large(0) if is_large else self._badge()
@@ -222,7 +222,7 @@ class Band(LineWidget):
         return tuple(found)
 
     def _large(self, row: int) -> Line:
-        """Return a line of the large word. What is well is drawn on the band, trouble in a filled block."""
+        """Return a line of the large word. A good verdict is drawn on the band, a bad one in a filled block."""
         letters = [_LETTERS.get(letter, _LETTERS[" "]) for letter in self.value.word]
         text = " ".join(letter[row] for letter in letters) if 0 <= row < ROWS else ""
         width = max(BLOCK, sum(len(letter[0]) + 1 for letter in letters) + 3)
@@ -252,7 +252,7 @@ class Band(LineWidget):
         return found + [()] * (ROWS - len(found))
 
     def _corner(self) -> list[Line]:
-        """Return what stands at the right ends of the lines, each in the first one that has room for it.
+        """Return the texts at the right ends of the lines, each in the first one that has room for it.
 
         The first line keeps room for the first of them, or at least for its last piece: that is the age of old data.
         """

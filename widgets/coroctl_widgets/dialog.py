@@ -64,7 +64,7 @@ class ConfirmContent(NamedTuple):
     title: str
     remarks: tuple[Remark, ...] = ()
     corner: str = ""
-    """What stands at the right of the title, for example the command that does the same."""
+    """The text at the right of the title, for example the command that does the same."""
     entry: Entry | None = None
     accept: str = ""
     """What Enter does after the right text was typed; empty: Enter closes the dialog."""
@@ -74,7 +74,7 @@ class ConfirmContent(NamedTuple):
     more: tuple[Remark, ...] = ()
     """Remarks that the space bar shows and hides."""
     rest: tuple[Remark, ...] = ()
-    """Remarks that always stand below those of `more`."""
+    """Remarks that are always shown below those of `more`."""
     failed: bool = False
 
 
@@ -83,7 +83,7 @@ class ConfirmDialog(LineWidget, can_focus=True):
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "dismiss", "Cancel", id="cancel"),
-        Binding("enter", "go_on", "Go on", show=False, id="go-on"),
+        Binding("enter", "go_on", "Confirm", show=False, id="go-on"),
         Binding("down", "scroll(1)", "Down", show=False, id="down"),
         Binding("up", "scroll(-1)", "Up", show=False, id="up"),
         Binding("pagedown", "page(1)", "Page down", show=False, id="page-down"),

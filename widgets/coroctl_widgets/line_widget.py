@@ -34,7 +34,7 @@ class Dressed(Protocol):
 
 
 def rule(name: str, right: Iterable[Piece], width: int) -> Line:
-    """Return a title: its name, a thin line, and what stands at its right end."""
+    """Return a title: its name, a thin line, and the pieces at its right end."""
     right = tuple(Piece(neutral(text), styles) for text, styles in right if text)
     used = sum(cells(piece.text) for piece in right)
     name = fit(name, min(cells(neutral(name)), max(width - used - 4, 1)))
@@ -68,7 +68,7 @@ class LineWidget(Widget):
 
     @property
     def bar(self) -> Piece:
-        """What stands before the row under the cursor."""
+        """The marker before the row under the cursor."""
         return Piece("  " if self.has_focus and self.look.reverses else BAR, (Tone.PRESS.value, CURSOR))
 
     @abstractmethod

@@ -19,7 +19,7 @@ LABEL: Final = 10
 
 
 class Dot(NamedTuple):
-    """One thing. `name`: untrusted; `told`: whether the name stands below the sign."""
+    """One node. `name`: untrusted; `told`: whether the name is shown below the sign."""
 
     name: str
     sign: str
@@ -28,7 +28,7 @@ class Dot(NamedTuple):
 
 
 def _end(name: str) -> str:
-    """Return what tells a name from its neighbours in two cells: its number, else its last letters."""
+    """Return two cells that distinguish a name from its neighbours: its number, else its last letters."""
     end = name[-2:]
     return end[1:] if end[1:].isdigit() and not end[:1].isdigit() else end
 

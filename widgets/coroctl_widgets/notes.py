@@ -26,7 +26,7 @@ class Note(NamedTuple):
     text: str
     tone: Tone = Tone.NORMAL
     label: str = ""
-    """What stands before the text: see `tag`. Beside a badge, the text has no colour."""
+    """The label before the text: see `tag`. Beside a badge, the text has no colour."""
 
 
 class Notes(LineWidget):
@@ -97,7 +97,7 @@ def _is_badge(label: str, tone: Tone) -> bool:
 
 
 class Heading(LineWidget):
-    """The title of what stands below it. At its right end stand a count, or a key that leads further."""
+    """A section's title, with a count or a key at its right end."""
 
     DEFAULT_CSS = """
     Heading { height: 1; margin-top: 1; }

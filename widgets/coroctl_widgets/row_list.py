@@ -70,12 +70,14 @@ class RowList(LineWidget, can_focus=True):
 
     def on_mouse_scroll_down(self, event: events.MouseScrollDown) -> None:
         event.stop()
-        self._show_from(self._top + WHEEL, keep_cursor=False)
-        self.repaint()
+        self._scroll(WHEEL)
 
     def on_mouse_scroll_up(self, event: events.MouseScrollUp) -> None:
         event.stop()
-        self._show_from(self._top - WHEEL, keep_cursor=False)
+        self._scroll(-WHEEL)
+
+    def _scroll(self, by: int) -> None:
+        self._show_from(self._top + by, keep_cursor=False)
         self.repaint()
 
     def _show_from(self, top: int, *, keep_cursor: bool) -> None:

@@ -1,4 +1,4 @@
-"""A course of numbers as a bar for each sample."""
+"""A series of numbers, drawn as one bar per sample."""
 
 from __future__ import annotations
 

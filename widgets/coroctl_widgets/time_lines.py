@@ -39,7 +39,7 @@ class Mark(Enum):
 
     WELL = "well"
     HELD = "held"
-    """Somebody has what the line is about; the period's name says who."""
+    """The resource is active; the period's name is its owner."""
     TROUBLE = "trouble"
     SUSPENDED = "suspended"
     LOST = "lost"
@@ -73,7 +73,7 @@ class Period(NamedTuple):
 
 
 class Sample(NamedTuple):
-    """The highest value in a part of a course."""
+    """The highest value in a part of a graph."""
 
     begin: float
     end: float

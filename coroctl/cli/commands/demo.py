@@ -89,12 +89,12 @@ def _real(seconds: float | None) -> int:
 
 def hints(plan: Plan) -> list[str]:
     """Return instructions for breaking the cluster from a second terminal."""
-    faults = (f"{sys.argv[0]} lab {verb} --name {NAME} node1" for verb in ("kill", "cut", "freeze"))
+    faults = (f"{sys.argv[0]} lab {verb} --name {NAME} node1" for verb in ("kill", "cut"))
     return [
         f"node1 serves http://{plan.cloud_ip}:1500",
         "to cause a failover, run one of these as root:",
         *faults,
-        "lab start, heal and thaw undo them",
+        "lab start and lab heal undo them",
     ]
 
 

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 LOOK_S = 1.0
 OLD_LOOKS = 5
-"""What the first looks find may be older than this program: it is printed, and reported to nobody."""
+"""The first snapshots may show old problems: they are printed, but not sent to hooks or the webhook."""
 POST_S = 10.0
 """How long the webhook may take to answer."""
 AGAIN_S = 10.0
@@ -99,7 +99,7 @@ async def report(feed: Feed, program: Path | None, webhook: str | None) -> None:
     news, host = News(), os.uname().nodename
     hooks = Hooks(_complain, host, program) if program else None
     receiver = Webhook(webhook, host) if webhook else None
-    feed.start(lambda _update: None)  # `latest` tells the same, and also when corosync stops answering
+    feed.start(lambda _update: None)  # `latest` is polled, since it also detects a frozen corosync
     try:
         while True:
             latest = feed.latest()
@@ -130,7 +130,7 @@ class Event(NamedTuple):
 
 
 class News:
-    """Compares each look at the cluster with the ones before. Pure."""
+    """Compares each snapshot with the previous ones. Pure."""
 
     def __init__(self) -> None:
         self.alarms = StandingAlarms()
@@ -167,7 +167,7 @@ def _details(one: Standing) -> Mapping[str, str]:
 
 
 Identity = tuple[str, ...]
-"""What a receiver tells alarms apart by."""
+"""The labels by which a receiver identifies an alarm."""
 
 
 class Webhook:
@@ -190,7 +190,7 @@ class Webhook:
         self._trouble = ""
 
     def tell(self, news: News) -> None:
-        """Note what has changed, and begin a post if the receiver lacks something and no post is under way."""
+        """Note what has changed, and begin a post if the receiver lacks something and no post is in progress."""
         before = self._standing
         self._standing = {
             (one.alarm.code, one.alarm.severity.value, one.where, one.alarm.text): one

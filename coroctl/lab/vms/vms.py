@@ -55,7 +55,7 @@ Delegate=yes
 _GUESTS = """\
 [Unit]
 Description=Ends the machines of a coroctl lab node when it shuts down, as libvirt-guests does
-# libvirt orders the machines' own scopes before this target: they are not ended before.
+# libvirt orders the VMs' scopes before this target: they are not ended before.
 Wants=virt-guest-shutdown.target
 After=libvirtd.service virt-guest-shutdown.target
 
@@ -68,12 +68,12 @@ ExecStop=/bin/sh -c 'for one in $(virsh -q list --name); do virsh -q destroy $on
 """
 
 _LIBVIRTD = """\
-# The lab's bridge is nobody's network: nodes may migrate machines to each other.
+# The lab's bridge is private, so nodes may migrate VMs to each other.
 listen_tls = 0
 listen_tcp = 1
 auth_tcp = "none"
 auth_unix_rw = "none"
-# All nodes have this machine's BIOS, and would be one host.
+# All nodes have this host's BIOS, and would be one host.
 host_uuid_source = "machine-id"
 log_outputs = "2:stderr"
 """

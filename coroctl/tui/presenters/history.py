@@ -42,7 +42,7 @@ BRIEF = (Column("time", "", 9), Column("level", "", 10), Column("what", "", 20, 
 
 
 def timeline(history: History, now: float) -> Timeline:
-    """Return who served, which nodes were lost, suspended or in trouble, and the latency. No lanes without records."""
+    """Return lanes for the master, each node's state, and the latency; none without records."""
     lanes = _lanes(history.story) if history.story is not None else ()
     return Timeline("Last 24 hours", now - DAY_S, now, tuple(lanes))
 
@@ -95,7 +95,7 @@ def details(one: Happening) -> tuple[Note, ...]:
 
 
 def _record(record: Record) -> Note:
-    """Return the record as it stands in the node's log, but with the time of day only."""
+    """Return the record as it appears in the node's log, but with the time of day only."""
     clock = time.strftime("%H:%M:%S", time.localtime(record.at))
     return Note(" ".join(record.line.split(" ")[2:]), label=f"{clock}.{int(record.at % 1 * 1000):03}")
 

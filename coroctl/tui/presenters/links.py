@@ -73,11 +73,11 @@ def matrix(snapshot: Snapshot, width: int) -> Matrix:
     fitting = max((width - head.width - GAP) // (LEAST + GAP), 1)
     nodes, hidden = snapshot.nodes, ""
     if len(nodes) > fitting:
-        sick = _sick(nodes, {pair for pair, cell in cells.items() if cell.tone in (Tone.WARN, Tone.BAD)})
-        sick |= {node.nodeid for node in nodes if heard_by and node.nodeid not in heard_by}
-        first = sorted(nodes, key=lambda node: (node.nodeid not in sick, node.nodeid != snapshot.local))
+        faulty = _faulty(nodes, {pair for pair, cell in cells.items() if cell.tone in (Tone.WARN, Tone.BAD)})
+        faulty |= {node.nodeid for node in nodes if heard_by and node.nodeid not in heard_by}
+        first = sorted(nodes, key=lambda node: (node.nodeid not in faulty, node.nodeid != snapshot.local))
         nodes = tuple(first[:fitting])
-        hidden = f"{len(names) - fitting} {'healthy ' * (len(sick) <= fitting)}nodes are not shown"
+        hidden = f"{len(names) - fitting} {'healthy ' * (len(faulty) <= fitting)}nodes are not shown"
     wide = max(min(longest, (width - head.width - GAP) // max(len(nodes), 1) - GAP), LEAST)
     columns = (Column(str(one.nodeid), _ending(names[one.nodeid], wide), wide, Align.RIGHT) for one in nodes)
     rows = [
@@ -92,11 +92,11 @@ def _ending(name: str, width: int) -> str:
     return name if len(name) <= width else f"…{name[1 - width :]}"
 
 
-def _sick(nodes: tuple[Node, ...], bad: set[tuple[NodeId, NodeId]]) -> set[NodeId]:
-    """Return the nodes that are lost, those in `bad` pairs with most others, and both ends of the remaining pairs."""
+def _faulty(nodes: tuple[Node, ...], bad: set[tuple[NodeId, NodeId]]) -> set[NodeId]:
+    """Return offline nodes, those in `bad` pairs with most others, and both ends of the remaining pairs."""
     often = Counter(nodeid for pair in {frozenset(pair) for pair in bad} for nodeid in pair)
-    sick = {one.nodeid for one in nodes if one.status is not NodeStatus.JOINED or 2 * often[one.nodeid] > len(nodes)}
-    return sick | {nodeid for pair in bad if sick.isdisjoint(pair) for nodeid in pair}
+    faulty = {one.nodeid for one in nodes if one.status is not NodeStatus.JOINED or 2 * often[one.nodeid] > len(nodes)}
+    return faulty | {nodeid for pair in bad if faulty.isdisjoint(pair) for nodeid in pair}
 
 
 def _cell(snapshot: Snapshot, receiver: Node, sender: Node, heard_by: HeardBy, partition: Parted | None) -> Cell:

@@ -22,6 +22,7 @@ class Alarms(Page):
     """Enter opens the action or the screen that helps with the selected alarm."""
 
     PLACE = "Alarms"
+    AUTO_FOCUS = "#alarms"
 
     def __init__(self, view: View | None) -> None:
         super().__init__(view)
@@ -31,9 +32,6 @@ class Alarms(Page):
     def parts(self) -> ComposeResult:
         yield self._title
         yield self._alarms
-
-    def on_mount(self) -> None:
-        self._alarms.focus()
 
     def show(self, view: View) -> None:
         """Show the alarms of a new view."""

@@ -31,6 +31,7 @@ class ConfigurationScreen(Page):
     ]
 
     PLACE = "Config"
+    AUTO_FOCUS = "#file"
 
     CSS = """
     ConfigurationScreen #nodes { height: 4; max-height: 30%; }
@@ -51,9 +52,6 @@ class ConfigurationScreen(Page):
         yield Heading("This node's file")
         yield self._summary
         yield self._file
-
-    def on_mount(self) -> None:
-        self._file.focus()
 
     def show(self, view: View) -> None:
         """Show a new view. The file is read again only if it has changed."""

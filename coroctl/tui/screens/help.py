@@ -55,4 +55,3 @@ class HelpScreen(Page):
     def on_mount(self) -> None:
         step = f"{key_of(self, 'next-step')} next".strip()
         self._seen.show_lines(tuple(Note(line.format(next=step)) for line in SEEN))
-        self.query_one("#page").focus()

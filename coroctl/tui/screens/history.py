@@ -23,6 +23,7 @@ class HistoryScreen(Page):
     """A table that can be searched, filtered and sorted. Enter shows an event's details."""
 
     PLACE = "History"
+    AUTO_FOCUS = "#happenings"
 
     CSS = """
     #lines { margin-top: 1; }
@@ -40,9 +41,6 @@ class HistoryScreen(Page):
         yield Heading("Events")
         yield self._missing
         yield self._table
-
-    def on_mount(self) -> None:
-        self._table.focus()
 
     def show(self, view: View) -> None:
         """Show the history if there is something new, and move the time lines on once a minute."""

@@ -26,6 +26,7 @@ class Links(Page):
     """Enter opens a node, in both tables."""
 
     PLACE = "Links"
+    AUTO_FOCUS = "#matrix"
 
     CSS = """
     #matrix { height: 4; max-height: 50%; }
@@ -49,9 +50,6 @@ class Links(Page):
         yield self._legend
         yield self._links_title
         yield self._links
-
-    def on_mount(self) -> None:
-        self._matrix.focus()
 
     def show(self, view: View) -> None:
         super().show(view)

@@ -9,11 +9,10 @@ from textual.binding import Binding
 
 from coroctl.model import label
 from coroctl.sources.logs.explain import explain
-from coroctl.tui.presenters import log
-from coroctl.tui.presenters.log_line import REWORDED, Brief
+from coroctl.tui.presenters.log import REWORDED, Brief
 from coroctl.tui.screens.choice import Choice, ChoiceScreen
 from coroctl.tui.screens.page import Details, Page
-from coroctl_widgets import Keys, LogView
+from coroctl_widgets import Keys, LogView, Note, Tone
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -49,9 +48,6 @@ class LogScreen(Page):
         yield Keys(only=("corolistener", "corosync", "journal", "whose-log"))
         yield self._log
 
-    def on_mount(self) -> None:
-        self._log.focus()
-
     def show(self, view: View) -> None:
         super().show(view)
         self._brief.names = {node.nodeid: label(node) for node in view.snapshot.nodes}
@@ -59,8 +55,13 @@ class LogScreen(Page):
 
     @on(LogView.LineSelected)
     def open_line(self, message: LogView.LineSelected) -> None:
-        text = log.whole(message.text, explain(message.text))
-        self.app.push_screen(Details(self._view, "Log  ›  Line", text))
+        notes = [Note(message.text)]
+        if (found := explain(message.text)) is None:
+            notes += [Note(""), Note("coroctl has no explanation for this line", Tone.DIM)]
+        else:
+            for title, texts in (("Meaning", (found.means,)), ("Causes", found.causes), ("Next", found.next)):
+                notes += [Note(""), *(Note(text, label=" " if place else title) for place, text in enumerate(texts))]
+        self.app.push_screen(Details(self._view, "Log  ›  Line", tuple(notes)))
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Disable the keys of logs that the cluster does not have, and of the log that is shown."""

@@ -76,7 +76,6 @@ class NodeScreen(NodeActing):
         return label(node) if node else f"node {self._node}"
 
     def on_mount(self) -> None:
-        self.query_one("#page").focus()
         if self._look is not None:
             self.read_often(LOOK_S, self._look, self._show_host)
 

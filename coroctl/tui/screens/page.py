@@ -200,9 +200,6 @@ class Details(Page):
         with VerticalScroll(id="page"):
             yield self._notes
 
-    def on_mount(self) -> None:
-        self.query_one("#page").focus()
-
 
 class ActingScreen(Page):
     """A screen that offers actions. It posts a `Wanted` with the node's ID or the VM's name; the app does the rest."""

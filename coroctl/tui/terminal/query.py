@@ -1,7 +1,7 @@
 """Ask the terminal, once, for its background and for truecolor: ssh passes neither on.
 
 `ask` sends the question before Textual is imported, which takes longer than most answers. `answer` waits for at most
-WAIT_S since then. `without_answers` removes what arrives later, so that nobody seems to have typed it.
+WAIT_S since then. `Sieve` removes later replies, so that they are not taken for keys.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ _BEGUN: Final = re.compile("\x1b(?:][^\x07\x1b]*|P[^\x1b]*|\\[(?:\\?[\\d;]*)?)\x
 
 
 class Answer(NamedTuple):
-    """What the terminal has said."""
+    """The terminal's reply."""
 
     light: bool | None = None
-    """Whether its background is light; None if it did not say."""
+    """Whether its background is light; None if it did not report it."""
     truecolor: bool = False
 
 
@@ -56,7 +56,7 @@ def ask() -> None:
         termios.tcsetattr(0, termios.TCSANOW, quiet)
     except termios.error:
         return
-    atexit.register(answer)  # one that nobody has read would be typed into the shell
+    atexit.register(answer)  # an unread reply would be typed into the shell
     _question.sent_at = time.monotonic()
     sys.stdout.write(QUESTION)
     sys.stdout.flush()
@@ -77,7 +77,7 @@ def answer() -> Answer:
 
 
 def understood(text: str) -> Answer:
-    """Return what an answer says."""
+    """Parse the terminal's reply."""
     found = _BACKGROUND.search(text)
     shares = [int(part, 16) / (16 ** len(part) - 1) for part in found.groups()] if found else []
     light = (

@@ -9,7 +9,7 @@ import pytest
 
 from coroctl.control.client import Client
 from coroctl.model import NodeId
-from coroctl.tui.presenters.log_line import REWORDED, Brief
+from coroctl.tui.presenters.log import REWORDED, Brief
 from coroctl.tui.screens.log import LogScreen
 from coroctl.tui.screens.page import Details
 from coroctl_widgets import LogView

@@ -6,23 +6,23 @@ Knows nothing of what the lines say.
 
 from __future__ import annotations
 
-from abc import abstractmethod
 from itertools import zip_longest
-from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, ClassVar, Final
 
 from rich.cells import get_character_cell_size
 from rich.segment import Segment
 from textual.geometry import Region
 from textual.strip import Strip
-from textual.widget import Widget
 
-from coroctl_widgets.look import Tone
+from coroctl_widgets.line_widget import Line, LineWidget, Piece, Tone
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from rich.style import Style
 
+
+__all__ = ["CURSOR", "HEAD", "NAME", "STRONG", "Line", "Piece", "StyledLines", "changed"]
 
 STRONG: Final = "line--strong"
 HEAD: Final = "line--head"
@@ -42,14 +42,6 @@ _CLASSES: Final = {
 """The component class of each tone. Style sheets of other programs use these names."""
 
 
-class Piece(NamedTuple):
-    """Text that is already neutral, and the component classes that it is painted with."""
-
-    text: str
-    styles: tuple[str, ...] = ()
-
-
-Line: TypeAlias = tuple[Piece, ...]
 _BLANK = (" ", 0, ())
 
 
@@ -76,13 +68,11 @@ def changed(old: Line, new: Line) -> tuple[int, int] | None:
     return (differing[0], differing[-1] + 1) if differing else None
 
 
-class StyledLines(Widget):
+class StyledLines(LineWidget):
     """A widget of fixed size that paints lines; it never asks for a layout."""
 
     COMPONENT_CLASSES: ClassVar[set[str]] = {*_CLASSES.values(), STRONG, HEAD, CURSOR, NAME}
     """What lines may be painted with; text styles add up, so that they mean something without colours, too."""
-
-    ALLOW_SELECT = False
 
     DEFAULT_CSS = """
     StyledLines {
@@ -97,20 +87,6 @@ class StyledLines(Widget):
         &:focus > .line--cursor { color: $foreground; text-style: bold reverse; }
     }
     """
-
-    def __init__(
-        self,
-        *,
-        name: str | None = None,
-        id: str | None = None,  # noqa: A002 - Textual's name for it
-        classes: str | None = None,
-    ) -> None:
-        super().__init__(name=name, id=id, classes=classes)
-        self._painted: dict[int, Line] = {}
-
-    @abstractmethod
-    def line(self, y: int) -> Line:
-        """What line y says now."""
 
     def repaint(self) -> None:
         """Send the cells that no longer say what was painted; call it after every change."""

@@ -6,13 +6,13 @@ The owner reads the file; this knows its name, its lines, and the reason why the
 from __future__ import annotations
 
 from collections import deque
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
 
 from coroctl_widgets.legacy.follower import Follower
 from coroctl_widgets.legacy.lines import HEAD, Piece
-from coroctl_widgets.log.weights import weigher
-from coroctl_widgets.logfile.levels import Weight
+from coroctl_widgets.logfile.levels import Weight, weigh
 from coroctl_widgets.look import Tone
 from coroctl_widgets.text import cells, crop, fit, neutral
 
@@ -57,7 +57,7 @@ class LogTail(Follower):
         super().__init__(name=name, id=id, classes=classes)
         self._source = source
         self._reason = ""
-        self._weigh = weigher(bad, warn)
+        self._weigh = partial(weigh, bad=bad, warn=warn)
         self._lines: deque[LogLine] = deque(maxlen=bound)
         self._waiting: deque[LogLine] = deque(maxlen=bound)
         self._waited_for = 0

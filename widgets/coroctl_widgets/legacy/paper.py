@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl_widgets.legacy.lines import STRONG, Piece, StyledLines
 from coroctl_widgets.look import Tone
-from coroctl_widgets.text import cells, fit, neutral, split
+from coroctl_widgets.text import cells, fit, neutral, wrap
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -103,29 +103,8 @@ class Paper(StyledLines):
 
     def _wrapped(self, remark: Remark, width: int) -> Iterator[_Row]:
         indent = self._indent if remark.label else 0
-        lines = wrap(remark.text, max(1, width - indent)) or [""]
+        lines = wrap(" ".join(remark.text.split()), max(1, width - indent)) or [""]
         for number, text in enumerate(lines):
             label = remark.label if not number else ""
             lead = " " if indent and not label else ""
             yield _Row(label, lead + text, remark.tone, remark.strong)
-
-
-def wrap(text: str, width: int) -> list[str]:
-    """The text, neutral, in lines of at most that many cells; words are broken only where they are longer."""
-    lines: list[str] = []
-    current = ""
-    for word in neutral(text).split():
-        rest = word
-        if current and cells(current) + 1 + cells(rest) <= width:
-            current = f"{current} {rest}"
-            continue
-        if current:
-            lines.append(current)
-        while cells(rest) > width:
-            head, tail = split(rest, width)
-            if not head:
-                return [*lines, "…"]
-            lines.append(head)
-            rest = tail
-        current = rest
-    return [*lines, current] if current else lines

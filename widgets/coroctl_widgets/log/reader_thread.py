@@ -1,4 +1,4 @@
-"""The one thread on which a log is read: a disk that hangs holds up nobody else, and not the program's end either."""
+"""The thread that reads a log, so that a hanging disk blocks neither the screen nor the program's exit."""
 
 from __future__ import annotations
 

@@ -40,7 +40,7 @@ class Searches:
 
     def __init__(self, view: LogView, display: Display | None) -> None:
         self.doing = ""
-        """What is under way, in words; empty if nothing is."""
+        """What is in progress, in words; empty if nothing is."""
         self.complaint = ""
         """Why the last search or filter has no result; empty if there is no error."""
         self._view = view

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
+from functools import partial
 from typing import TYPE_CHECKING, ClassVar, Final, TypeVar, overload
 
 from textual.actions import SkipAction
@@ -20,8 +21,8 @@ from coroctl_widgets.log.painting import PROMPTS, LogLines, Status, StatusLine, 
 from coroctl_widgets.log.prompt import Editor
 from coroctl_widgets.log.reader_thread import Reader
 from coroctl_widgets.log.searches import Searches
-from coroctl_widgets.log.weights import weigher
 from coroctl_widgets.logfile.file import LogFile
+from coroctl_widgets.logfile.levels import weigh
 from coroctl_widgets.logfile.matching import Display, PatternError
 from coroctl_widgets.logfile.session import Session
 from coroctl_widgets.text import neutral
@@ -109,7 +110,7 @@ class LogView(Vertical):
         self._explain = explain
         self._opened = opened
         self._session = Session(path, opened)
-        self._lines = LogLines(path, brief, weigher(bad, warn))
+        self._lines = LogLines(path, brief, partial(weigh, bad=bad, warn=warn))
         self._status = StatusLine()
         self._lines.keys = self._take_key
         self._editor: Editor | None = None
@@ -133,7 +134,7 @@ class LogView(Vertical):
 
     @property
     def busy(self) -> bool:
-        """Whether a search or a filter is under way."""
+        """Whether a search or a filter is in progress."""
         return bool(self._searches.doing)
 
     def compose(self) -> ComposeResult:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 HEAD: Final = 16
-"""The number of bytes that tell a format."""
+"""The number of bytes that identify a format."""
 BLOCK: Final = 64 * 1024
 LONGEST_LINE: Final = 16 * 1024 * 1024
 """In characters. It is generous because a power failure can leave megabytes of zeros in a log."""
@@ -114,7 +114,7 @@ def _unpacked(stream: io.BufferedIOBase) -> tuple[bytes, Iterator[bytes]]:
 
 
 def _head(blocks: Iterator[bytes]) -> bytes:
-    """Take enough blocks to tell the format. A whole line is enough: on a terminal, no more may come for now."""
+    """Take enough blocks to identify the format. A whole line is enough: on a terminal, no more may come for now."""
     head = b""
     for block in blocks:
         head += block

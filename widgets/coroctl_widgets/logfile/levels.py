@@ -30,11 +30,11 @@ _LEVELS: Final = {
 }
 
 
-def weigh(text: str) -> Weight:
-    """Return the severity of a line: by the level that it states, else by the words in it."""
+def weigh(text: str, bad: re.Pattern[str] | None = None, warn: re.Pattern[str] | None = None) -> Weight:
+    """Return the severity of a line: by the level that it states, else by the usual words, or `bad` and `warn`."""
     stated = STATED.match(text)
     if stated is not None and stated[1] in _LEVELS:
         return _LEVELS[stated[1]]
-    if _BAD.search(text):
+    if (bad or _BAD).search(text):
         return Weight.BAD
-    return Weight.WARN if _WARN.search(text) else Weight.NORMAL
+    return Weight.WARN if (warn or _WARN).search(text) else Weight.NORMAL

@@ -44,7 +44,7 @@ class Cell(NamedTuple):
 
     @property
     def is_unknown(self) -> bool:
-        """Whether the cell tells nothing. Such cells are sorted last, in both directions."""
+        """Whether the cell has no value. Such cells are sorted last, in both directions."""
         return self.rank is None and self.text.strip() in UNKNOWN
 
 
@@ -63,7 +63,7 @@ class Place(NamedTuple):
 
 
 def telling(columns: tuple[Column, ...], rows: Sequence[Row]) -> tuple[Column, ...]:
-    """Return the columns; those that tell nothing in any of the rows are hidden, unless they always stay."""
+    """Return the columns; those without a value in any row are hidden, unless they always stay."""
     return tuple(
         column._replace(width=0) if column.drop and rows and all(row.cells[i].is_unknown for row in rows) else column
         for i, column in enumerate(columns)
