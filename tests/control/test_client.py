@@ -345,7 +345,7 @@ def test_another_version(tmp_path: Path) -> None:
     output = b'{"v": 2, "id": "", "error": {"code": "version", "text": "this corolistener supports version 2"}}\n'
     with (
         pretending(tmp_path, lambda connection: connection.sendall(output)) as client,
-        pytest.raises(ProtocolError, match="speaks version 2, and this coroctl version 1"),
+        pytest.raises(ProtocolError, match="supports version 2, and this coroctl version 1"),
     ):
         client.snapshot()
 

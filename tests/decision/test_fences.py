@@ -262,7 +262,7 @@ def test_nobody_is_confirmed_dead_who_lives() -> None:
     holder.known[THREE] = {TWO: MessageId(LIFE, holder.now)}
     holder.feed(Tick())
     verdict, why = confirm(holder, TWO)
-    assert (verdict, why) == (Verdict.REFUSED, "it is alive: another node has heard it just now")
+    assert (verdict, why) == (Verdict.REFUSED, "it is alive: another node has just received a heartbeat from it")
     assert holder.failed() == []
 
 

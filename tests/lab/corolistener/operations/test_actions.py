@@ -214,7 +214,7 @@ def test_without_quorum_it_is_refused(cluster: Cluster) -> None:
     cluster.lab.isolate(alone)
     cluster.lab.until(lambda: cluster.lab.ask(alone, "coroctl", "-l").returncode == 2, 30, f"{alone} to lose quorum")
     why = refused(cluster, alone, "promote", alone)
-    assert "quorate: corosync is not quorate here" in why
+    assert "quorate: this node is not quorate" in why
 
 
 def test_everybody_suspended_and_back(cluster: Cluster) -> None:
