@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import io
+import sys
 import time
 from collections.abc import Sequence
 
 from coroctl.conf.escape import plain
 
-__all__ = ["latency", "moment", "optional", "plain", "plural", "table"]
+__all__ = ["escape_unencodable", "latency", "moment", "optional", "plain", "plural", "table"]
 
 
 def table(header: Sequence[str], rows: Sequence[Sequence[str]], right: Sequence[int] = ()) -> list[str]:
@@ -43,3 +45,9 @@ def latency(microseconds: int | None) -> str:
 def optional(value: int | None) -> str:
     """Return the number, or ``-`` for None."""
     return "-" if value is None else str(value)
+
+
+def escape_unencodable() -> None:
+    """Make `print` escape the characters that the output's encoding lacks, instead of raising an error."""
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")

@@ -20,14 +20,13 @@ from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, label, named
 from coroctl.sources.snapshot_diff import Observation
 from coroctl.standing import standing
-from coroctl.tui.bell import Bell
 from coroctl.tui.messages import ActionEnded, Opened, ShellWanted, Stepped, Wanted
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import Choice, ChoiceScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import ActingScreen, Page, key_of, name_of
 from coroctl.tui.terminal_app import PLAIN, TerminalApp
-from coroctl.tui.view import Current
+from coroctl.tui.view import Bell, Current
 from coroctl_widgets import Note, Tone
 
 if TYPE_CHECKING:
@@ -179,7 +178,7 @@ class Console(TerminalApp):
             case "configuration":
                 screen = module.ConfigurationScreen(view, self.cluster)
             case _:
-                screen = module.SCREEN(view)
+                screen = getattr(module, f"{place.capitalize()}Screen")(view)
         assert isinstance(screen, Page)
         return screen
 

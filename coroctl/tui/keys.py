@@ -12,13 +12,13 @@ from textual.binding import Binding
 from textual.keys import Keys, format_key
 
 from coroctl.conf.escape import quoted
-from coroctl.tui.screens.alarms import Alarms
+from coroctl.tui.screens.alarms import AlarmsScreen
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import ChoiceScreen
 from coroctl.tui.screens.config_diff import Difference
 from coroctl.tui.screens.configuration import ConfigurationScreen
 from coroctl.tui.screens.history import HistoryScreen
-from coroctl.tui.screens.links import Links
+from coroctl.tui.screens.links import LinksScreen
 from coroctl.tui.screens.log import LogScreen
 from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
@@ -37,9 +37,9 @@ PLACES: Mapping[str, tuple[type[DOMNode], ...]] = {
     EVERYWHERE: (TerminalApp,),
     "overview": (Overview, LiveTable),
     "node": (NodeScreen,),
-    "links": (Links, LiveTable),
+    "links": (LinksScreen, LiveTable),
     "machines": (VmsScreen, LiveTable),
-    "alarms": (Alarms, AnnotatedText),
+    "alarms": (AlarmsScreen, AnnotatedText),
     "history": (HistoryScreen, LiveTable),
     "details": (Details,),
     "configuration": (ConfigurationScreen, AnnotatedText, LiveTable),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.alarms import alarms, judge
+from coroctl.alarms import Severity, alarms, judge
 from coroctl.alarms.samples import LinkSamples
 from coroctl.catalogue import reasons
 from coroctl.model import label
@@ -14,12 +14,14 @@ from coroctl.sources.snapshot_diff import changes
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from coroctl.alarms import Alarm, ClusterVerdict
-    from coroctl.model import Snapshot
+    from coroctl.alarms import Alarm, ClusterVerdict, Kind
+    from coroctl.model import NodeId, Snapshot
     from coroctl.sources.feed import Update
     from coroctl.sources.history.values import Story
     from coroctl.sources.snapshot_diff import Observation
 
+REST_S = 10.0
+"""The bell rings at most once in this time."""
 KEPT = 1000
 """The number of events that this console remembers having seen."""
 
@@ -90,3 +92,20 @@ def shortened(snapshot: Snapshot) -> Snapshot:
         if node.cause is not None and node.cause.code in reasons.ROWS:
             nodes[place] = node._replace(reason=reasons.sentence(*node.cause, labels))
     return snapshot._replace(nodes=tuple(nodes))
+
+
+class Bell:
+    """Rings for new critical alarms, but not for those that exist when the console starts."""
+
+    def __init__(self) -> None:
+        self._known: frozenset[tuple[Kind, NodeId | None]] | None = None
+        self._rung_at = float("-inf")
+
+    def due(self, alarms: Iterable[Alarm], now: float) -> bool:
+        """Return True if the bell must ring now. `now`: monotonic seconds."""
+        critical = frozenset((alarm.kind, alarm.node) for alarm in alarms if alarm.severity is Severity.CRITICAL)
+        known, self._known = self._known, critical
+        if known is None or not critical - known or now - self._rung_at < REST_S:
+            return False
+        self._rung_at = now
+        return True

@@ -19,7 +19,7 @@ from coroctl.tui.app import Console
 from coroctl.tui.presenters.change_dialog import HOPELESS, end_note, preflight_dialog, report_dialog, running_dialog
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import ChoiceScreen
-from coroctl.tui.screens.links import Links
+from coroctl.tui.screens.links import LinksScreen
 from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import ActingScreen
@@ -629,7 +629,7 @@ async def test_the_next_step_is_one_key_away(stand: Stand) -> None:
             await until(pilot, lambda: not isinstance(pilot.app.screen, ActionScreen))
         stand.feed.say(changed(THREE, SERVING, status=NodeStatus.LEFT))
         await pilot.press("escape", "x")
-        await until(pilot, lambda: isinstance(pilot.app.screen, Links))
+        await until(pilot, lambda: isinstance(pilot.app.screen, LinksScreen))
 
 
 @pytest.mark.parametrize(

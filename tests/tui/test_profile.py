@@ -10,11 +10,11 @@ from coroctl.alarms import Alarm, Kind, Severity
 from coroctl.model import NodeId, NodeStatus
 from coroctl.tui import keys
 from coroctl.tui.app import Console
-from coroctl.tui.bell import REST_S, Bell
 from coroctl.tui.profile import Profile
 from coroctl.tui.screens.history import HistoryScreen
-from coroctl.tui.screens.links import Links
+from coroctl.tui.screens.links import LinksScreen
 from coroctl.tui.screens.overview import Overview
+from coroctl.tui.view import REST_S, Bell
 from coroctl_widgets import Band, Keys, KeyTable, LiveTable
 from tests.alarms.build import NOW, THREE, WELL, changed
 from tests.tui.feeds import ByHand, console_of
@@ -50,7 +50,7 @@ async def test_a_key_may_be_another_one() -> None:
         await pilot.press("f", "n", "3", "enter")
         assert table.cursor_key == "3"
         await pilot.press("escape", "L")
-        assert isinstance(pilot.app.screen, Links)
+        assert isinstance(pilot.app.screen, LinksScreen)
 
 
 async def test_a_text_names_the_key_that_the_user_has_chosen() -> None:
@@ -118,7 +118,7 @@ async def test_the_users_key_wins_over_a_default_and_help_and_footer_say_so():
         assert "↓ Down" in listed
         assert "History" not in listed
         await pilot.press("escape", "j")
-        assert isinstance(pilot.app.screen, Links)
+        assert isinstance(pilot.app.screen, LinksScreen)
 
 
 async def test_a_default_keeps_its_key_where_the_users_action_is_not_available():
@@ -127,7 +127,7 @@ async def test_a_default_keeps_its_key_where_the_users_action_is_not_available()
         await stage.show(pilot, WELL, "j")
         assert pilot.app.screen.query_one(LiveTable).cursor_key == "2"
         await pilot.press("l")
-        assert isinstance(pilot.app.screen, Links)
+        assert isinstance(pilot.app.screen, LinksScreen)
         await pilot.press("l")
         assert isinstance(pilot.app.screen, Overview)
 
@@ -187,7 +187,7 @@ async def test_a_key_is_typed_as_on_the_keyboard_or_in_the_footer(typed: str, ke
     stage = staged(Profile(keys=wishes))
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, WELL, key)
-        assert isinstance(pilot.app.screen, Links)
+        assert isinstance(pilot.app.screen, LinksScreen)
 
 
 @pytest.mark.parametrize("typed", ["Ctrl+C", "^c"])

@@ -11,8 +11,8 @@ from coroctl.alarms.links import reachability
 from coroctl.control.client import Silent
 from coroctl.model import Load, MissingData, NodeStatus, Snapshot
 from coroctl.sources.host.types import DiskUsage, Host, Traffic, UnitState
-from coroctl.tui.screens.alarms import Alarms
-from coroctl.tui.screens.links import Links
+from coroctl.tui.screens.alarms import AlarmsScreen
+from coroctl.tui.screens.links import LinksScreen
 from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl_widgets import Band, LiveTable, Notes
@@ -118,7 +118,7 @@ async def look(pilot: Pilot[None]) -> None:
 
 
 async def test_every_screen_has_a_way_back_and_says_where_it_is(stage: Stage) -> None:
-    ways = (("l", Links, "Links"), ("a", Alarms, "Alarms"), ("enter", NodeScreen, "n1"))
+    ways = (("l", LinksScreen, "Links"), ("a", AlarmsScreen, "Alarms"), ("enter", NodeScreen, "n1"))
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, WELL)
         for key, screen, place in ways:

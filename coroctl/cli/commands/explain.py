@@ -13,8 +13,7 @@ from collections.abc import Iterator
 from typing import cast
 
 from coroctl.catalogue.manual import Article, articles_about
-from coroctl.cli.output import escape_unencodable
-from coroctl.cli.text import plain
+from coroctl.cli.text import escape_unencodable, plain
 from coroctl.errors import CoroctlError
 from coroctl.sources.logs.explain import as_logged, explain
 from coroctl_widgets.logfile.decoding import lines_of

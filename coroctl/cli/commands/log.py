@@ -12,8 +12,7 @@ import time
 from collections.abc import Collection
 from itertools import chain
 
-from coroctl.cli.output import escape_unencodable
-from coroctl.cli.text import plain
+from coroctl.cli.text import escape_unencodable, plain
 from coroctl.control.client import Client, Json
 from coroctl.control.operations import find_node
 from coroctl.model import Node, NodeId, Snapshot

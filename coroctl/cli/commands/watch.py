@@ -27,8 +27,7 @@ from coroctl.alarms import all_alarms
 from coroctl.alarms.samples import Standing, StandingAlarms
 from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
-from coroctl.cli.output import escape_unencodable
-from coroctl.cli.text import plain
+from coroctl.cli.text import escape_unencodable, plain
 from coroctl.daemon.programs.hooks import Hook, Hooks, objection, programs
 from coroctl.errors import CoroctlError
 from coroctl.sources.snapshot_diff import ALARMS, changes

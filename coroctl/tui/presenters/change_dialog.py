@@ -165,7 +165,7 @@ def _check(check: Check, force: frozenset[str]) -> Remark:
     mark, tone = _MARKS[check.verdict]
     if check.verdict is Verdict.FAIL and check.name in force:
         mark, tone = "FORCED", Tone.WARN
-    return Remark(f"{check.name.replace('machine', 'VM')}: {check.reason}", mark, tone)
+    return Remark(f"{topic(check.name)}: {check.reason}", mark, tone)
 
 
 def _command(operation: OperationRequest, preflight: PreflightResult) -> str:

@@ -225,9 +225,3 @@ def unavailable(snapshot: Snapshot, node: NodeId, error: object) -> str:
     if found is None or node == snapshot.local or found.heard_ms is None or found.heard_ms < SILENT_MS:
         return str(error)
     return f"last heartbeat {_ago(found.heard_ms)}; {error}"
-
-
-def elsewhere(node: Node) -> tuple[Note, ...]:
-    """Return the note for a node whose host cannot be measured from here."""
-    text = f"Services and load of {label(node)} are not available from here"
-    return (line("host", text, Tone.DIM),)

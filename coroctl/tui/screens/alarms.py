@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from coroctl.tui.view import View
 
 
-class Alarms(Page):
+class AlarmsScreen(Page):
     """Enter opens the action or the screen that helps with the selected alarm."""
 
     PLACE = "Alarms"
@@ -43,6 +43,3 @@ class Alarms(Page):
     def open_step(self, message: AnnotatedText.LineSelected) -> None:
         if self._view is not None and message.number <= len(self._view.alarms):
             self.post_message(Stepped(next_step(self._view.alarms[message.number - 1])))
-
-
-SCREEN = Alarms

@@ -62,6 +62,3 @@ class HistoryScreen(Page):
         if self._shown is not None:
             happening = self._shown[0].happenings[int(message.key)]
             self.app.push_screen(Details(self._view, "History  ›  Event", history.details(happening)))
-
-
-SCREEN = HistoryScreen

@@ -22,7 +22,7 @@ MARGINS = 6
 """Cells left and right of a table's columns."""
 
 
-class Links(Page):
+class LinksScreen(Page):
     """Enter opens a node, in both tables."""
 
     PLACE = "Links"
@@ -69,6 +69,3 @@ class Links(Page):
     def open_node(self, message: LiveTable.RowSelected) -> None:
         """Open the node of the row, or the one at the other end of the link."""
         self.post_message(Opened(NodeId(int(message.key.partition(".")[0]))))
-
-
-SCREEN = Links

@@ -92,7 +92,8 @@ class NodeScreen(NodeActing):
         self._warnings.show_lines(alarms.whole(alarm for alarm in view.alarms if alarm.node == self._node))
         self._show_links(view, node)
         if self._look is None:
-            self._show_services(node_facts.elsewhere(node))
+            text = f"Services and load of {label(node)} are not available from here"
+            self._show_services((node_facts.line("host", text, Tone.DIM),))
 
     def _show_links(self, view: View, node: Node) -> None:
         """Show all links if the node is the local one, else those between the local node and this one."""
