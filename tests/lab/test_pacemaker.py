@@ -35,5 +35,5 @@ def test_what_pacemaker_knows_is_told(lab: Lab) -> None:
     check = lab.ask("node1", "coroctl", "check", "-v")
     assert check.returncode == 1
     assert "[pacemaker.standby] node3 is in standby" in check.stdout
-    assert "[pacemaker.failed-action] an action failed: web_monitor_2000 on node" in check.stdout
+    assert "[pacemaker.failed-action] a resource action failed: web_monitor_2000 on node" in check.stdout
     assert "corolistener" not in check.stdout

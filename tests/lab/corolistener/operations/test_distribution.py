@@ -296,7 +296,7 @@ def test_a_node_with_another_key_says_so_and_the_others_do_too(cluster: Cluster)
 
     use([content_of([fresh_key()]).decode().splitlines()[-1]])
     wait_for(master, f"{slave}: its corolistener uses a different key")
-    wait_for(slave, "nobody heard here serves", f"{master}: its corolistener uses a different key")
+    wait_for(slave, "no reachable node serves", f"{master}: its corolistener uses a different key")
     cluster.checker.prove(lab.ask(slave, "coroctl", "check", "-v").stdout)
     use(right)
     assert cluster.settle() == master
