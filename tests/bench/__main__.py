@@ -10,7 +10,7 @@ from importlib import import_module
 from coroctl.errors import LabError
 
 PARTS = {
-    "contenders": "downtime after a power failure, and needless failovers, beside keepalived and Patroni",
+    "contenders": "downtime after a power failure, and spurious failovers, beside keepalived and Patroni",
     "console": "commands and console on a lab of 16 nodes",
     "nodes": "the console with 64 simulated nodes",
     "log": "a log of 1 GiB",

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 
     from tests.bench.set_ups import Contender
 
-HEAD = ("power failure of the master", "coroctl", "beside it", "ratio", "aim", "needless failovers under load")
+HEAD = ("The master loses power", "coroctl", "Beside it", "Ratio", "Target", "Spurious failovers under load")
 ROUNDS = 5
 LOAD_S = 60
 BUSY_PER_CORE = 8
@@ -56,10 +56,10 @@ class Pair(NamedTuple):
 
 
 PAIRS = (
-    Pair("haproxy, defaults", set_ups.HAPROXY, set_ups.KEEPALIVED, 0.45),
-    Pair("haproxy, both tuned: `lease_ms` 200, the shortest", set_ups.HAPROXY_TUNED, set_ups.KEEPALIVED_TUNED, 1.25),
-    Pair("the lab's page, which is started first; defaults", set_ups.PAGE, set_ups.KEEPALIVED, 0.55),
-    Pair(f"the page with `service_kill_ms` {set_ups.SHORT_KILL_MS}", set_ups.PAGE_SHORT_KILL, set_ups.KEEPALIVED, 0.55),
+    Pair("HAProxy, defaults", set_ups.HAPROXY, set_ups.KEEPALIVED, 0.45),
+    Pair("HAProxy, both tuned: `lease_ms` 200, the shortest", set_ups.HAPROXY_TUNED, set_ups.KEEPALIVED_TUNED, 1.25),
+    Pair("The lab's page, defaults", set_ups.PAGE, set_ups.KEEPALIVED, 0.55),
+    Pair(f"The page with `service_kill_ms` {set_ups.SHORT_KILL_MS}", set_ups.PAGE_SHORT_KILL, set_ups.KEEPALIVED, 0.55),
     Pair("PostgreSQL commits again", set_ups.POSTGRESQL, set_ups.PATRONI, 0.2),
 )
 
@@ -220,7 +220,7 @@ def _row(pair: Pair, ours: Running, theirs: Running) -> tuple[str, ...]:
         times(ours),
         f"{pair.theirs.name}: {times(theirs)}",
         f"{ratio:.2f}",
-        f"at most {pair.aim:.2f}" + ("" if round(ratio, 2) <= pair.aim else ": **missed**"),
+        f"≤ {pair.aim:.2f}" + ("" if round(ratio, 2) <= pair.aim else " (**missed**)"),
         f"coroctl {failovers(ours.under_load)}, {rival} {failovers(theirs.under_load)}",
     )
 

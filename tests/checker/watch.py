@@ -58,7 +58,7 @@ class Watch:
         self._real = RealService(plan, node, plan.service) if plan.service else None
         self._waited = 0
         group = _hierarchy() / plan.cgroup(node)
-        self._pressure = str(group / "cpu.pressure")
+        self._pressure = Pressure(str(group / "cpu.pressure"))
         self._group = str(group / "payload/system.slice" / service / "cgroup.procs")
 
     def look(self, now_us: Callable[[], int]) -> None:
@@ -115,6 +115,7 @@ class Watch:
         if self._joiner:
             self._joiner.kill()
             self._joiner.join()
+        self._pressure.close()
         self._leave()
 
     def count(self, now_us: Callable[[], int]) -> None:
@@ -126,12 +127,35 @@ class Watch:
         if processes != self._processes:
             self._processes = processes
             self._emit(ServiceProcesses(now_us(), self._node.name, processes))
-        waited = _waited_us(self._pressure)
+        waited = self._pressure.waited_us()
         if waited < self._waited:  # the node has booted again
             self._waited = 0
         if waited - self._waited >= _LEAST_WAIT_US:
             self._emit(Starved(now_us(), self._node.name, waited - self._waited))
             self._waited = waited
+
+
+class Pressure:
+    """A control group's cpu.pressure. It stays open, since opening it costs more than reading it."""
+
+    def __init__(self, path: str) -> None:
+        self._path = path
+        self._file: int | None = None
+
+    def waited_us(self) -> int:
+        """Return how long any process of the group has waited for a processor; 0 if the kernel does not count it."""
+        try:
+            if self._file is None:
+                self._file = os.open(self._path, os.O_RDONLY)
+            return int(os.pread(self._file, 256, 0).partition(b"total=")[2].partition(b"\n")[0] or 0)
+        except OSError:  # The group has gone with its node.
+            self.close()
+            return 0
+
+    def close(self) -> None:
+        if self._file is not None:
+            os.close(self._file)
+            self._file = None
 
 
 class Network:
@@ -242,11 +266,6 @@ def _hierarchy() -> Path:
 
 def _processes(path: str) -> int:
     return _read(path).count(b"\n")
-
-
-def _waited_us(path: str) -> int:
-    """Return how long any process of a control group has waited for a processor; 0 if the kernel does not count it."""
-    return int(_read(path).partition(b"total=")[2].partition(b"\n")[0] or 0)
 
 
 def _read(path: str) -> bytes:

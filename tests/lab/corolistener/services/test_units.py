@@ -87,6 +87,7 @@ def test_a_stopped_guard_comes_back_kills_the_service_and_lets_it_clean_up(clust
     cluster.order_of(cluster.finish(answered=(master, following)), master, following)
 
 
+@pytest.mark.slow
 def test_a_blocked_port_and_an_address_conflict_show_on_every_node_and_move_nothing(cluster):
     master, leases = cluster.settle(), cluster.leases()
     slave = cluster.best(without=master)
