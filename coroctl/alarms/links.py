@@ -65,7 +65,8 @@ def _link(node: Node, link: Link, usual: float | None) -> Iterator[Finding]:
         yield found("link" if others else "link/last", node.nodeid, others=others, **ends)
     if link.recent_failures - node.recent_departures >= FLAPS:  # A node that leaves takes its links down.
         yield found("flapping", node.nodeid, count=link.recent_failures, **ends)
-    latency = link.latency_us if link.connected else None
+    # knet reports a long-term average, which the late replies around a failure inflate for minutes.
+    latency = link.latency_us if link.connected and not link.recent_failures else None
     if latency is not None and usual is not None and latency >= max(SLOW_US, OUTLIER * usual):
         yield found("latency", node.nodeid, ms=round(latency / 1000, 1), median=round(usual / 1000, 1), **ends)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from difflib import get_close_matches
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.catalogue import alarms, events, reasons
@@ -37,5 +38,10 @@ def articles() -> Iterator[Article]:
 def articles_about(word: str) -> list[Article]:
     """Return the articles with this code, also as hooks and sockets spell it; for a kind of alarm, all of that kind."""
     code = word.strip().strip("[]").lower().replace("_", "-")
-    found = [one for one in articles() if one.code == code]
+    found = [one for one in articles() if one.code == code or one.code.startswith(f"{code}.")]
     return found or [one for one in articles() if code in one.code.split(".")]
+
+
+def codes_like(word: str) -> list[str]:
+    """Return the codes of which the word may be a misspelling, the most similar first."""
+    return get_close_matches(word.lower(), {one.code for one in articles()}, cutoff=0.8)

@@ -128,3 +128,23 @@ def test_a_line_is_answered_at_once_also_on_a_terminal_that_lacks_its_characters
         assert process.stdout.readline() == f"\\ufffd {KNOWN}\n".encode()
         process.communicate()
     assert process.returncode == 0
+
+
+def test_a_misspelt_code_gets_a_suggestion(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["explain", "margn"]) == 1
+    assert capsys.readouterr() == ("", "coroctl: no explanation is known; did you mean margin?\n")
+
+
+@pytest.mark.parametrize("code", ["failover.no-successor", "machines.paused", "quorum.device"])
+def test_a_kind_of_alarm_includes_its_codes(code: str, capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["explain", code.partition(".")[0]]) == 0
+    assert f"alarm {code} (" in capsys.readouterr().out
+
+
+def test_on_a_terminal_it_says_what_it_waits_for(
+    capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    type_in(monkeypatch, KNOWN.encode())
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    assert main(["explain"]) == 0
+    assert "end with Ctrl-D" in capsys.readouterr().err

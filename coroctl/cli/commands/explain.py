@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import cast
 
-from coroctl.catalogue.manual import Article, articles_about
+from coroctl.catalogue.manual import Article, articles_about, codes_like
 from coroctl.cli.text import escape_unencodable, plain
 from coroctl.errors import CoroctlError
 from coroctl.sources.logs.explain import as_logged, explain
@@ -37,6 +37,8 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     """Print the explanation of each line that is known. Returns 1 if none is. Raises CoroctlError for bad input."""
     escape_unencodable()
+    if args.line is None and sys.stdin is not None and sys.stdin.isatty():
+        print("Paste log lines, and end with Ctrl-D. To look up a code: coroctl explain CODE", file=sys.stderr)
     path = _path(args.line)
     if path is None and (articles := articles_about(args.line)):
         print("\n".join(json.dumps(one._asdict()) if args.json else _article(one) for one in articles))
@@ -47,7 +49,8 @@ def run(args: argparse.Namespace) -> int:
         if texts := [text for line in lines if (text := _text(line, counts, as_json=args.json, alone=alone))]:
             print("\n".join(texts), flush=True)
     if not counts:
-        print("coroctl: no explanation is known", file=sys.stderr)
+        similar = " or ".join(codes_like(args.line)) if alone else ""
+        print(f"coroctl: no explanation is known{similar and f'; did you mean {similar}?'}", file=sys.stderr)
     elif not args.json and (
         repeated := [f"{name} ({count} lines)" for name, count in counts.most_common() if count > 1]
     ):

@@ -86,7 +86,7 @@ def _votes(snapshot: Snapshot) -> str:
         return ""
     text = f"{quorum.present} of {quorum.expected} expected, quorum {quorum.needed}"
     if snapshot.can_lose is not None:
-        text += f", {plural(snapshot.can_lose, 'more node')} may fail"
+        text += f", {plural(snapshot.can_lose, 'node') if snapshot.can_lose else 'no node'} can fail safely"
     return f"{text}, flags {' '.join(quorum.flags)}" if quorum.flags else text
 
 
