@@ -14,6 +14,7 @@ from coroctl.postgresql.instance import TOOL_ENVIRONMENT, Instance, PostgresErro
 from coroctl.postgresql.timelines import Lineage, Tip
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from pathlib import Path
 
 _SEGMENT = re.compile(r"[0-9A-F]{24}")
@@ -59,9 +60,9 @@ def tip(instance: Instance) -> Tip:
     for number in known_timelines(instance):
         own = [instance.wal / name for name in names if int(name[:8], 16) == number]
         found = lineage(instance, number)
-        lsn = _last_record(instance, _last_run(own), found[-1].begin)
-        if lsn is not None:
-            return Tip(found, lsn)
+        for run in _runs(own):
+            if (lsn := _last_record(instance, run, found[-1].begin)) is not None:
+                return Tip(found, lsn)
     raise PostgresError(f"{instance.wal} has no valid WAL; `coroctl postgresql rebuild` copies the master's database")
 
 
@@ -75,16 +76,21 @@ def forget_later_timelines(instance: Instance, last: Tip) -> None:
             files.remove(history_file(instance, number))
 
 
-def _last_run(paths: list[Path]) -> list[_Segment]:
-    """Return the last segments that follow each other without a gap. Recycled and preallocated files do not count."""
+def _runs(paths: list[Path]) -> Iterator[list[_Segment]]:
+    """Yield the segments that follow each other without a gap, the last ones first.
+
+    Recycled and preallocated files do not count, but one kind cannot be recognized here: at a timeline switch, a piece
+    of the old timeline's unfinished last record can be recycled under its own segment number. No record begins in it.
+    """
     run: list[_Segment] = []
     for path in reversed(paths):
         segment = _written(path)
         if run and not (segment and segment.end == run[0].begin):
-            break
+            yield run
+            run = []
         if segment:
             run.insert(0, segment)
-    return run
+    yield run
 
 
 def _written(path: Path) -> _Segment | None:
@@ -108,6 +114,7 @@ def _last_record(instance: Instance, run: list[_Segment], begin: int) -> int | N
         return None
     files.sync(run[-1].path)
     for first in reversed(run[:-1] or run):
+        files.sync(first.path)
         start = timelines.format_lsn(max(first.begin, begin))
         span = (f"--path={instance.wal}", f"--start={start}", first.path.name, run[-1].path.name)
         complaint = _dump(instance, "--quiet", *span)[1]
