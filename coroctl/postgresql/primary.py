@@ -70,10 +70,10 @@ def _promote(instance: Instance, postmaster: Server) -> Cluster:
         wal.forget_later_timelines(instance, tip)
         files.write(wal.history_file(instance, tip.timeline.number), timelines.stamped(tip.timeline.history, term))
     configuration.write_for_primary(instance, known)
-    postmaster.start()
+    postmaster.start(hot_standby=False)
     postmaster.promote()
     _verify(instance, tip, term)
-    # No replica can log in before this, and so no commit is acknowledged.
+    # No replica that has answered for a new term can log in before this.
     verifier = _scram_verifier(upstream.password(instance, term))
     server.query(instance, _OPEN_TO_REPLICAS.format(role=upstream.ROLE, verifier=verifier))
     return known

@@ -57,7 +57,7 @@ def rewind(source: Source, postmaster: Server, tip: Tip) -> None:
         upstream.require_term(instance, master.term)
         files.write(upstream.incomplete(instance), f"the rewind from {master.name} is not complete")
     source.run(*arguments)
-    postmaster.start()
+    postmaster.start(hot_standby=True)
     # The node has no position yet, so its acknowledgements must not count.
     upstream.connect(instance, master, "coroctl_rewinding")
     if not source.watch.during(master, lambda: postmaster.has_status("ready"), _RECOVERY_S, every_s=_POLL_S):

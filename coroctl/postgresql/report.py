@@ -14,7 +14,8 @@ OK, FAILED, NO_COPY = 0, 1, 3
 _STATUS = """\
 SELECT pg_is_in_recovery(), current_setting('synchronous_standby_names'), (SELECT status FROM pg_stat_wal_receiver),
     CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
-        ELSE pg_current_wal_flush_lsn() END
+        ELSE pg_current_wal_flush_lsn() END,
+    CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END
 """
 
 
@@ -66,12 +67,18 @@ def status(instance: Instance) -> Answer:
         return Answer(FAILED, noted) if noted else Answer(NO_COPY, why)
     if not server.processes(instance):
         return Answer(FAILED, noted or "PostgreSQL is not running")
-    in_recovery, names, receiver, lsn = server.query(instance, _STATUS).split("|")
+    return _ask_server(instance, known, noted)
+
+
+def _ask_server(instance: Instance, known: cluster.Cluster, noted: str) -> Answer:
+    in_recovery, names, receiver, lsn, paused = server.query(instance, _STATUS).split("|")
     if in_recovery == "f":
         if not known.is_master:
             return Answer(FAILED, "PostgreSQL runs as a primary, but this node is not the master")
         if names != configuration.standby_names(known):
             return Answer(FAILED, f"synchronous_standby_names is '{names}': undo that with ALTER SYSTEM RESET")
+    elif paused == "t":
+        return Answer(FAILED, "WAL replay is paused: SELECT pg_wal_replay_resume()")
     elif known.master is None:
         return Answer(FAILED, "there is no master to follow")
     elif receiver != "streaming" or upstream.term_limit(instance) != known.master.term:

@@ -19,6 +19,15 @@ SEE_LOG = "check `journalctl -u 'coroctl-postgresql*'`"
 EXITED = f"PostgreSQL has exited: {SEE_LOG}"
 POLL_S = 0.005
 """PostgreSQL reports its state only in postmaster.pid; pg_ctl polls that, too, but every 100 ms."""
+_CONTROL = "global/pg_control"
+_LIMITS = {
+    "max_connections": "max_connections setting",
+    "max_locks_per_transaction": "max_locks_per_xact setting",
+    "max_prepared_transactions": "max_prepared_xacts setting",
+    "max_wal_senders": "max_wal_senders setting",
+    "max_worker_processes": "max_worker_processes setting",
+}
+"""The settings that must not be lower on a hot standby than on its primary, and their names in pg_controldata."""
 
 
 class PidFile(NamedTuple):
@@ -66,6 +75,12 @@ def query(instance: Instance, statements: str) -> str:
     return instance.run("psql", *PSQL, *target, given=statements)
 
 
+def _primarys_limits(instance: Instance) -> dict[str, int]:
+    """Return the limits of the primary whose WAL was replayed last."""
+    control = instance.control_data()
+    return {name: int(control[field]) for name, field in _LIMITS.items()}
+
+
 class Server:
     """Starts and stops the postmaster. It always starts in recovery, and so never writes to an old timeline."""
 
@@ -74,6 +89,8 @@ class Server:
         self._watch = watch
         self._locks = locks
         self._process: subprocess.Popen[bytes] | None = None
+        self._limits: dict[str, int] = {}
+        self._control_changed = 0
         signal.signal(signal.SIGHUP, lambda *_: reload(instance))
 
     @property
@@ -89,6 +106,13 @@ class Server:
     def is_standby(self) -> bool:
         return self.is_running and (self._instance.data / "standby.signal").exists()
 
+    def lacks_room(self) -> bool:
+        """Return True once if the primary has raised a limit above this standby's. Replay pauses until a restart."""
+        before, self._control_changed = self._control_changed, (self._instance.data / _CONTROL).stat().st_mtime_ns
+        if before == self._control_changed:
+            return False
+        return any(value > self._limits[name] for name, value in _primarys_limits(self._instance).items())
+
     def has_status(self, *wanted: str) -> bool:
         """Return True if postmaster.pid shows one of these states. Raises PostgresError if the server has ended."""
         if not self._process or not self.is_running:
@@ -101,7 +125,7 @@ class Server:
         if not self._watch.until(lambda: not processes(self._instance), 2, every_s=10 * POLL_S):
             raise PostgresError(f"another PostgreSQL server uses {self._instance.data}: stop it")
 
-    def start(self) -> None:
+    def start(self, *, hot_standby: bool) -> None:
         """Start the server with the configuration that was written last, and wait until it handles signals."""
         instance = self._instance
         self.check_alone()
@@ -109,8 +133,13 @@ class Server:
         (instance.data / "postmaster.pid").unlink(missing_ok=True)
         files.write(instance.data / "standby.signal", "")
         configuration.disable_overrides(instance)
-        config_file = f"config_file={configuration.main_file(instance)}"
-        command = instance.command("postgres", "-D", instance.config_file.parent, "-c", config_file)
+        options = ("-D", str(instance.config_file.parent), "-c", f"config_file={configuration.main_file(instance)}")
+        # With lower limits a hot standby does not start, and would never learn that the primary has lowered them, too.
+        self._limits = {
+            name: max(least, int(instance.run("postgres", "-C", name, *options)))
+            for name, least in (_primarys_limits(instance) if hot_standby else {}).items()
+        }
+        command = instance.command("postgres", *options, *(f"--{name}={value}" for name, value in self._limits.items()))
         environment = {name: value for name, value in os.environ.items() if name != "NOTIFY_SOCKET"}
         self._process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, pass_fds=self._locks)
         self._watch.until(lambda: self.has_status("starting", "standby", "ready"), float("inf"), every_s=POLL_S)

@@ -17,7 +17,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 CLUSTERS = Path("/etc/postgresql")
-OLDEST_VERSION = 14
+OLDEST_VERSION = 15
+"""Debian's configuration of earlier versions needs a stats_temp_directory that only pg_ctlcluster creates."""
 
 _HBA_BEGIN = "# coroctl: replication between the nodes. Keep these lines first."
 _HBA = f"""\

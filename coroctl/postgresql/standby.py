@@ -86,7 +86,7 @@ class Standby:
             raise PostgresError(server.EXITED)
         if self._unusable():
             self._postmaster.stop()
-        elif not self._postmaster.is_standby:
+        elif not self._postmaster.is_standby or self._postmaster.lacks_room():
             self._restart()
 
     def _restart(self) -> None:
@@ -98,7 +98,7 @@ class Standby:
             self._tip = wal.tip(self._instance)
             wal.forget_later_timelines(self._instance, self._tip)
         configuration.write_for_standby(self._instance)
-        self._postmaster.start()
+        self._postmaster.start(hot_standby=True)
 
     def _follow(self, source: Source, nodeid: int) -> str:
         """Stream from the master, after a rewind if that is needed. Return why a new copy is needed instead, or ""."""

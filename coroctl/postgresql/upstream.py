@@ -2,7 +2,7 @@
 
 The *term limit* is the highest term that the node has answered for or followed. It never falls. The walreceiver can log
 in only while its password file exists; that file is written for the master of exactly that term, and is removed before
-the limit rises. Each term has its own password, so a connection cannot reach the same host in another term.
+the limit rises. Each term has its own password, so a node cannot log in to a host that is still in an earlier term.
 """
 
 from __future__ import annotations

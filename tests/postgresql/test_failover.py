@@ -239,3 +239,45 @@ def test_lost_data_is_a_failure_until_an_operator_asks_for_a_copy(nodes):
     lost.ask("rebuild")
     lost.wait_following(master, 1)
     assert lost.numbers() == [1]
+
+
+def configure(nodes: tuple[Node, ...], line: str) -> None:
+    for node in nodes:
+        with node.instance.config_file.open("a") as file:
+            file.write(f"{line}\n")
+
+
+@slow
+def test_standbys_follow_a_master_that_has_lowered_or_raised_a_limit(nodes):
+    master, replica, other = nodes
+    for node in nodes:
+        node.stop()
+    configure(nodes, "max_worker_processes = 4")
+    master.promote(2)
+    replica.wait_following(master, 2)
+    master.insert(2)
+
+    configure((master,), "max_locks_per_transaction = 100")
+    master.promote(3)
+    for node in (replica, other):
+        node.wait_following(master, 3)
+    assert replica.sql("SHOW max_worker_processes") == "4"
+    replica.sql("SELECT pg_wal_replay_pause()")
+    replica.wait_status(1, "replay is paused")
+
+
+@slow
+def test_a_recycled_piece_of_an_unfinished_record_does_not_hide_a_timeline(nodes):
+    """At a timeline switch, PostgreSQL reuses the old timeline's later segments, in any order, as future ones."""
+    old, new, _ = nodes
+    assert new.position(2)
+    before = set(old.instance.wal.iterdir())
+    old.sql("SELECT pg_logical_emit_message(false, 'long', repeat('x', 4500000)); CHECKPOINT")
+    old.crash()
+    new.promote(2)
+    new.insert(2, acknowledged=False)
+    new.crash()
+    position = new.position(3)
+    piece = max(path for path in set(old.instance.wal.iterdir()) - before if path.read_bytes().count(b"x") > 10**6)
+    subprocess.run(["cp", "-p", piece, new.instance.wal / f"{3:08X}{piece.name[8:]}"], check=True)
+    assert new.position(3) == position

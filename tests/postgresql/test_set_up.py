@@ -38,7 +38,7 @@ def test_only_the_first_database_has_a_position_however_often_the_set_up_is_run(
         ((), None, "pg_createcluster"),
         (("15/main", "16/main"), None, "this node has 15/main, 16/main"),
         (("15/main",), "15/other", "this node has 15/main"),
-        (("13/main",), None, "14 or newer"),
+        (("14/main",), None, "15 or newer"),
     ],
 )
 def test_the_cluster_is_never_guessed(tmp_path, monkeypatch, clusters, chosen, complaint):
