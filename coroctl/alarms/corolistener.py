@@ -58,7 +58,10 @@ def mastership(snapshot: Snapshot) -> Iterator[Finding]:
 
 
 def _reported(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
-    """Yield the alarms and warnings of all daemons. A warning travels as its text; an unknown code is critical."""
+    """Yield the alarms and warnings of all daemons. A warning travels as its text.
+
+    Heartbeats do not distinguish warnings from alarms, so another node's unknown code is critical.
+    """
     own = [(snapshot.local, trouble) for trouble in (*mastership.alarms, *mastership.warnings)]
     others = [(one.nodeid, trouble) for one in snapshot.nodes for trouble in one.alarms]
     offline = {node.nodeid for node in snapshot.nodes if node.status is not NodeStatus.JOINED}
@@ -66,7 +69,8 @@ def _reported(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
         row = reported_row(trouble.code)
         if row is None:
             which = trouble.code.lower().replace("_", "-")
-            yield found("corolistener", node, detail=trouble.text, which=which, reported=True)
+            key = "corolistener/warning" if trouble in mastership.warnings else "corolistener"
+            yield found(key, node, detail=trouble.text, which=which, reported=True)
             continue
         fields = reported_fields(trouble.about or (trouble.what if row.impact > Impact.CRITICAL else ""))
         if row.key != "corolistener.not-staged" or not offline.issuperset(fields["nodes"] or (node,)):

@@ -29,6 +29,7 @@ from coroctl.model import (
     VmSummary,
     Wait,
 )
+from coroctl.sources.corosync.keys import reload_error
 from tests.alarms.build import NOW, ONE, SERVED, THREE, TWO, WELL, changed, found, link, only, with_reachability
 
 LEFT = changed(THREE, status=NodeStatus.LEFT, role=None, links=(), hears=None, eligible=None, heard_ms=9000)
@@ -378,6 +379,23 @@ def test_a_reload_that_corosync_has_refused_is_not_advised_again() -> None:
     alarm = only(refused, Kind.CONFIGURATION)
     assert alarm.text.endswith("still uses version 7: different address for link 0")
     assert "cfgtool" not in alarm.todo
+
+
+def test_a_refusal_without_a_message_is_named_and_the_advice_leads_to_its_cause() -> None:
+    error = reload_error({"config.reload_status": 7})
+    alarm = only(WELL._replace(configuration=Configuration("/f", 7, 8, ""), reload_error=error), Kind.CONFIGURATION)
+    assert alarm.text.endswith("still uses version 7: CS_ERR_INVALID_PARAM")
+    assert "journalctl -u corosync" in alarm.todo
+    assert reload_error({"config.reload_status": 1}) == reload_error({}) == ""
+
+
+@pytest.mark.parametrize(("code", "shown"), [("", "corolistener"), ("FROM_LATER", "corolistener.from-later")])
+def test_a_warning_of_another_release_stays_a_warning(code: str, shown: str) -> None:
+    trouble = Trouble("something is missing", code=code)
+    warning, alarm = (only(served(**{field: (trouble,)}), Kind.LISTENER) for field in ("warnings", "alarms"))
+    assert (warning.code, warning.severity) == (shown, Severity.WARNING)
+    assert (alarm.code, alarm.severity) == (shown, Severity.CRITICAL)
+    assert warning.text.endswith("something is missing")
 
 
 def test_nodes_that_load_a_new_file_are_no_alarm() -> None:

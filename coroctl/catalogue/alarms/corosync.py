@@ -85,8 +85,8 @@ ROWS = (
         "restore the previous file, or fix the error and reload with corosync-cfgtool -R"),
     Row("configuration/refused", DEGRADED,
         "corosync refused to reload {file} (version {version:int}), and still uses version {loaded:int}: {error}",
-        "restore the previous file. To change an address or the transport, stop corosync on all nodes before you"
-        " start it on any: a node that is restarted alone does not rejoin"),
+        "restore the previous file; journalctl -u corosync shows the cause. To change a link's address or transport,"
+        " stop corosync on all nodes before you start it on any: a node that is restarted alone does not rejoin"),
 
     Row("link/last", CRITICAL, "{node:node} is unreachable: link {link:int} is down, and no other link to it is up",
         f"check that it is running, then cable and switch ports{_ENDS}",

@@ -66,6 +66,7 @@ ROWS = (
         "check systemctl status corolistener; without it this node can neither vote nor be master"),
     Row("daemon/unreachable", DEGRADED, "{node:node}: {reason}",
         "on {node:node}: check systemctl status corolistener, the key (coroctl keygen --show), and the firewall"),
+    Row("corolistener/warning", DEGRADED, "{detail}", "check journalctl -u corolistener"),  # from another release
     Row("node.suspended", MINOR, "{node:node} is suspended and cannot take over",
         "when its maintenance is over, resume {node:node}", action="resume"),
     Row("clock/ahead", MINOR, "the clock of {node:node} is {skew:seconds} ahead of this node's",

@@ -53,9 +53,13 @@ def _node(nodeid: NodeId, conf: Mapping[str, Value], member: Mapping[str, Value]
 
 
 def reload_error(keys: Mapping[str, Value]) -> str:
-    """Return why corosync refused its last reload, from ``config.*``; empty if it did not. The status 1 is CS_OK."""
+    """Return why corosync refused its last reload, from ``config.*``; empty if it did not.
+
+    The status is a cs_error_t. Only corosync 3.1.9 and later have a message, and only for errors of knet.
+    """
     status = whole(keys.get("config.reload_status"), 1)
-    return "" if status == 1 else text(keys.get("config.reload_error_message")).strip() or f"error {status}"
+    name = "CS_ERR_INVALID_PARAM" if status == 7 else f"error {status}"
+    return "" if status == 1 else text(keys.get("config.reload_error_message")).strip() or name
 
 
 def _status(word: str) -> NodeStatus:
