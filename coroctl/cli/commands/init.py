@@ -22,7 +22,7 @@ from coroctl.conf.lint import blockers, lint
 from coroctl.conf.schema import PRIVILEGED_PORT, default_of
 from coroctl.daemon.node_config import Loaded, parsed
 from coroctl.daemon.service import listeners
-from coroctl.daemon.service.unit_checks import Fault, Problem, examine
+from coroctl.daemon.service.unit_checks import Fault, Problem, at_boot, examine
 from coroctl.errors import ConfigError, CoroctlError
 from coroctl.model import NodeId
 from coroctl.recipes import RECIPES
@@ -200,8 +200,8 @@ def _insist_guarded(found: Members, problems: list[Problem], *, forced: bool) ->
     """Show the problems of the members. The next steps disable the listed units, so those are no problem yet."""
     if found.refusal:
         raise Refused(found.refusal)
-    disabled = tuple(f"systemctl disable {name}" for name in found.listed)
-    left = [one for one in problems if one.fault is not Fault.STARTS_AT_BOOT or not one.text.endswith(disabled)]
+    disables = dict(at_boot(member) for member in found.members if member.boot)
+    left = [one for one in problems if disables.get(one) not in found.listed]
     for problem in left:
         print(f"warning: {plain(problem.text)}", file=sys.stderr)
     if not forced and any(problem.fault is Fault.UNGUARDED for problem in left):
@@ -212,7 +212,7 @@ def _agreed(question: str, *, yes: bool) -> bool:
     if yes:
         return True
     if not sys.stdin.isatty():
-        raise Refused("nobody can be asked, since standard input is no terminal: look with --dry-run, then give --yes")
+        raise Refused("cannot ask for confirmation without a terminal: review with --dry-run, then give --yes")
     return input(question).strip().lower() in {"y", "yes"}
 
 

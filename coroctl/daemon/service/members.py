@@ -34,6 +34,8 @@ class Member(NamedTuple):
     boot: str = ""
     """The unit through which the boot starts it, or its own name if it is enabled; empty if the boot does not."""
     shared_disk: bool = False
+    wanted: bool = False
+    """Whether it is a member because a listed target wants it."""
 
     @property
     def name(self) -> str:
@@ -81,6 +83,7 @@ class _Survey:
     def __init__(self) -> None:
         self._known: dict[str, Unit] = {}
         self._why: dict[str, str] = {}
+        self._wanted: set[str] = set()
         self._brings: dict[str, list[str]] = {}
         self.boot_mounts: list[str] = []
 
@@ -104,15 +107,18 @@ class _Survey:
         found = []
         for name in order:
             unit = self._known[name]
-            found.append(Member(unit, self._why[name], name in started, await self._boot(unit), _is_shared_disk(unit)))
+            why, boot = self._why[name], await self._boot(unit)
+            found.append(Member(unit, why, name in started, boot, _is_shared_disk(unit), name in self._wanted))
         return tuple(found)
 
     async def _add_parts(self, unit: Unit, *, wants: bool) -> None:
         parts = dict.fromkeys(sorted(names(unit.ConsistsOf)), f"part of {unit.Id}")
-        if wants:
-            parts |= {name: f"wanted by {unit.Id}" for name in sorted(unit.needs) if name.endswith(".service")}
-        for part, why in zip(await self.units(list(parts)), parts.values(), strict=True):
+        wanted = sorted(name for name in unit.needs if wants and name.endswith(".service"))
+        parts |= dict.fromkeys(wanted, f"wanted by {unit.Id}")
+        for part, (name, why) in zip(await self.units(list(parts)), parts.items(), strict=True):
             if part.LoadState == "loaded" and self._add(part, why, unit):
+                if name in wanted:
+                    self._wanted.add(part.Id)
                 await self._add_parts(part, wants=False)
 
     async def _add_mounts(self, unit: Unit) -> None:

@@ -82,25 +82,25 @@ def problems(found: Members) -> Iterator[Problem]:
         if drop_ins.is_overridden(unit):
             yield Problem(Fault.BAD_UNIT, drop_ins.unheeded(unit))
         if member.boot:
-            yield Problem(Fault.STARTS_AT_BOOT, _at_boot(member))
+            yield at_boot(member)[0]
         for text in _escapes(member, found):
             yield Problem(Fault.UNGUARDED, f"{unit.Id} {text}")
         if unit.PrivateTmp == "yes":
             yield Problem(Fault.NOTE, f"{unit.Id} has PrivateTmp=yes, and does not see the lock files")
 
 
-def _at_boot(member: Member) -> str:
-    name = member.name
+def at_boot(member: Member) -> tuple[Problem, str]:
+    """Return the problem of a member that the boot starts, and the unit to disable, if that is the remedy."""
+    name, unit, remedy = member.name, "", ""
     in_fstab = name.endswith(".mount") and Path(member.unit.FragmentPath).is_relative_to("/run/systemd/generator")
     if in_fstab and not member.boot.endswith(".service"):
         remedy = "give it the option noauto in /etc/fstab, and no automount"
-    elif not member.boot.endswith(".target"):
-        remedy = f"systemctl disable {member.boot}"
-    elif member.why.startswith("wanted"):
+    elif member.boot.endswith(".target") and member.wanted:
         remedy = f"remove its link from /etc/systemd/system/{member.boot}.wants"
     else:
-        remedy = f"systemctl disable {name}"
-    return f"{name} is enabled at boot, and would start on a standby: {remedy}"
+        unit = name if member.boot.endswith(".target") else member.boot
+    text = f"{name} is enabled at boot, and would start on a standby: {remedy or f'systemctl disable {unit}'}"
+    return Problem(Fault.STARTS_AT_BOOT, text), unit
 
 
 def _escapes(member: Member, found: Members) -> Iterator[str]:
