@@ -311,7 +311,7 @@ class Mastership(NamedTuple):
     service: str = ""
     """The systemd unit that the master runs; empty if none is configured."""
     dead_man: str = "none"
-    """What silences the cluster address if its node freezes: nftables, lifetime, or none (there is no address)."""
+    """What blocks the virtual IP if its node freezes: nftables, lifetime, or none (there is no address)."""
     warnings: Annotated[tuple[Trouble, ...], "warning_details"] = ()
     """Protections that are missing now."""
     alarms: Annotated[tuple[Trouble, ...], "alarm_details"] = ()

@@ -79,7 +79,7 @@ WantedBy=network-online.target
 
 _SERVICE = """\
 [Unit]
-Description=The manager of a coroctl lab: a web server that answers with the name of its node
+Description=The service of a coroctl lab: a web server that answers with the name of its node
 
 [Service]
 ExecStart={python} -IS {program}

@@ -24,7 +24,7 @@ ROOT = Path("/run/coroctl-lab")
 MAX_LABS = 128
 MAX_NODES = 99
 CLOUD_HOST = 200
-"""Last byte of the lab's cluster address; nodes have 1 to 99."""
+"""Last byte of the lab's virtual IP; nodes have 1 to 99."""
 
 _LAB_NAME = re.compile(r"[a-z][a-z0-9-]{0,19}")
 _NODE_NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9.-]{0,61}[A-Za-z0-9])?")

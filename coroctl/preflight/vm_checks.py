@@ -299,7 +299,7 @@ def _is_sure(subject: Subject) -> bool:
 
 
 def _is_awaited(subject: Subject) -> bool:
-    """Return True if the cluster address waits until this node is confirmed as dead, or fenced."""
+    """Return True if the virtual IP waits until this node is confirmed as dead, or fenced."""
     return subject.plan.verb is ChangeKind.CONFIRM_DEAD and subject.node in waited_for(subject.ctx)
 
 

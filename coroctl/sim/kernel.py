@@ -1,4 +1,4 @@
-"""Simulates a node's kernel as far as the cluster address is concerned: the address, and the dead-man before it (L6).
+"""Simulates a node's kernel as far as the virtual IP is concerned: the address, and the dead-man before it (L6).
 
 As measured on nftables: a ticket element lives 100 ms; the transaction that deletes the ticket and sets the lease
 element fails as a whole if the ticket has expired; elements expire by themselves, whatever is frozen. As measured on

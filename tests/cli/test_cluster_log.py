@@ -56,6 +56,6 @@ async def test_a_node_that_does_not_tell_its_log(shell: Path, capsys: pytest.Cap
     said = capsys.readouterr()
     assert said.out == "n1 | a line\n"
     assert said.err.splitlines() == [
-        "coroctl: n2 does not tell its log: it is gone",
+        "coroctl: n2 does not send its log: it is gone",
         "coroctl: n1 sent only the newest 10000 lines",
     ]

@@ -110,7 +110,7 @@ def test_what_is_said_of_a_node_without_power_and_of_one_without_corolistener(la
         dead = answer(lab, "conf", "diff", "node:node3", CONF)
         assert (dead.returncode, "it does not answer" in dead.stderr) == (2, True), dead.stderr
         log = answer(lab, "log", "--node", "node3")
-        assert "node3 does not tell its log: it does not answer" in log.stderr
+        assert "node3 does not send its log: it does not answer" in log.stderr
         [_, seen] = visit(lab, "node1", ("", "node3"), ("G enter", "› node node3|it does not answer"))
         assert re.search(r"host +no data: (last heartbeat [\d a-z]+ ago; )?it does not answer \(10\.77\.", seen)
         for said in (dead.stderr, log.stderr, seen):

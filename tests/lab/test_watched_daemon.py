@@ -224,7 +224,7 @@ def test_a_node_that_does_not_tell_its_log_holds_nobody_up(lab: Lab) -> None:
     lab.run("node3", "systemctl", "stop", "corolistener")
     answer = quickly(8, lambda: lab.ask("node2", "coroctl", "log", "--all-nodes", "--grep", "granted|master"))
     assert answer.returncode == 1
-    assert answer.stderr.startswith("coroctl: node3 does not tell its log: ")
+    assert answer.stderr.startswith("coroctl: node3 does not send its log: ")
     assert answer.stdout
     assert {line.split()[0] for line in answer.stdout.splitlines()} == {"node1", "node2"}
 

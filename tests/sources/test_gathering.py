@@ -75,7 +75,7 @@ async def test_a_node_that_does_not_tell_holds_nobody_up(tmp_path: Path) -> None
     async with telling(tmp_path, received):
         with await asyncio.to_thread(merged, tmp_path, [1, 4], complain=complaints.append) as log:
             assert (texts(log), log.cut, log.silent) == (["n1 | x"], {1}, {4})
-    assert complaints == ["n4 does not tell its log: it is gone"]
+    assert complaints == ["n4 does not send its log: it is gone"]
 
 
 async def test_who_follows_is_told_where_it_broke_off(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -94,18 +94,18 @@ async def test_who_follows_is_told_where_it_broke_off(tmp_path: Path, monkeypatc
     async with telling(tmp_path, received):
         with await asyncio.to_thread(merged, tmp_path, [1], follow=True) as log:
             lines = await asyncio.to_thread(until, log, "back")
-    assert lines == ["a", "b", "b, more", "--- n1 does not tell its log: gone ---", "b", "c", "back"]
+    assert lines == ["a", "b", "b, more", "--- n1 does not send its log: gone ---", "b", "c", "back"]
     assert asked == [None, 2.0]
 
 
 async def test_a_daemon_that_ends_and_comes_back(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(merge, "AGAIN_S", 0.05)
     with merged(tmp_path, [1], follow=True) as log:
-        assert texts(log) == ["--- n1 does not tell its log: no corolistener runs on this node ---"]
+        assert texts(log) == ["--- n1 does not send its log: no corolistener runs on this node ---"]
         for text in ("one", "two"):
             async with serving(tmp_path) as daemon:
                 daemon.node_info.pieces = [b'{"lines": [[1.5, "%s"]], "cut": false}' % text.encode(), b'{"lines": []}']
                 daemon.node_info.goes_on.clear()
                 await asyncio.to_thread(until, log, text)
-            ended = "--- n1 does not tell its log: corolistener closed the connection ---"
+            ended = "--- n1 does not send its log: corolistener closed the connection ---"
             await asyncio.to_thread(until, log, ended)

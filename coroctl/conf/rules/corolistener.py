@@ -1,4 +1,4 @@
-"""Check our own settings: the cluster address, timings, priorities, the web server's ports."""
+"""Check our own settings: the virtual IP, timings, priorities, the web server's ports."""
 
 from __future__ import annotations
 
@@ -72,7 +72,7 @@ def _local_networks(subject: Subject) -> set[IPv4Network]:
 
 @rule("cloud-ip-of-node")
 def _cloud_ip_of_node(subject: Subject) -> Iterator[Remark]:
-    """Report a cluster address that is a node's own: when it moves, the node loses its address."""
+    """Report a virtual IP that is a node's own: when it moves, the node loses its address."""
     found = _cloud_ip(subject)
     for node in subject.nodes if found else ():
         if any(link.same == str(found) for link in node.links):

@@ -178,7 +178,7 @@ class Libvirt:
         def work(session: Session) -> tuple[State, Domain | None]:
             return session.settled(name), session.read(name)
 
-        state, found = await self._call("look at", name, BRIEF_S, work)
+        state, found = await self._call("query", name, BRIEF_S, work)
         self._take_in({name: found})
         return state
 

@@ -84,7 +84,7 @@ def read_facts(path: Path) -> GuardFacts:
         facts = typed_json.read(GuardFacts, document, may_start=False)
     except (OSError, ValueError):
         return NO_FACTS
-    units = facts.units if "units" in document else (facts.service,)  # release 0.1 writes only "service"
+    units = facts.units if "units" in document else (facts.service,)  # earlier releases write only "service"
     return facts._replace(units=tuple(filter(None, units)))
 
 

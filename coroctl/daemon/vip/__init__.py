@@ -1,1 +1,1 @@
-"""The cluster address: its device, its dead-man, its announcements, and conflicts."""
+"""The virtual IP: its device, its dead-man, its announcements, and conflicts."""

@@ -33,7 +33,7 @@ _EARLY_US = 50_000
 
 
 class AddressError(CoroctlError):
-    """The cluster address could not be put on its device, or taken from it."""
+    """The virtual IP could not be put on its device, or taken from it."""
 
 
 class Address:

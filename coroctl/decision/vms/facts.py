@@ -75,7 +75,7 @@ class Facts(NamedTuple):
     stopping: bool
     """This daemon is stopping."""
     has_resources: bool
-    """The cluster address, the service or the lock file may be on this node, also while they are being removed."""
+    """The virtual IP, the service or the lock file may be on this node, also while they are being removed."""
     quorate: bool
     """This node has not lost quorum (eligibility.quorum_lost)."""
     sent_at: int

@@ -54,7 +54,7 @@ Delegate=yes
 
 _GUESTS = """\
 [Unit]
-Description=Ends the machines of a coroctl lab node when it shuts down, as libvirt-guests does
+Description=Stops the VMs of a coroctl lab node when it shuts down, as libvirt-guests does
 # libvirt orders the VMs' scopes before this target: they are not ended before.
 Wants=virt-guest-shutdown.target
 After=libvirtd.service virt-guest-shutdown.target
@@ -196,7 +196,7 @@ def files() -> dict[str, str]:
         "etc/libvirt/qemu.conf": _QEMU,
         "etc/systemd/system/libvirtd.service": _UNIT,
         "etc/systemd/system/libvirt-guests.service": _GUESTS,
-        "etc/systemd/system/virt-guest-shutdown.target": "[Unit]\nDescription=Shutdown of a node's machines\n",
+        "etc/systemd/system/virt-guest-shutdown.target": "[Unit]\nDescription=Shutdown of a node's VMs\n",
         # Debian's libvirt looks for this user whatever qemu.conf says.
         "etc/sysusers.d/coroctl-lab.conf": "u libvirt-qemu -\n",
     }

@@ -161,7 +161,7 @@ class MergedLog(MemoryFile):
         if log.node in self.silent:
             return
         self.silent.add(log.node)
-        problem = f"{self._names[log.node]} does not tell its log: {why.removeprefix(f'node {log.node}: ')}"
+        problem = f"{self._names[log.node]} does not send its log: {why.removeprefix(f'node {log.node}: ')}"
         if self._complain is not None:
             self._complain(problem)
         else:
