@@ -197,8 +197,10 @@ def test_only_root_can_take_a_stopped_daemons_port_and_then_every_node_warns(clu
         lab.run(slave, "systemctl", "start", "corolistener")
         until(lambda: warning() == set(lab.names), 60, "all nodes to warn")
         checked = lab.ask(master, "coroctl", "check", "-v").stdout
-        assert f"warning [corolistener.network] {slave}: other nodes cannot fetch changes" in checked
-        assert f"WARNING   {slave}: other nodes cannot fetch changes" in lab.run(master, "coroctl", "status")
+        assert f"warning [corolistener.network] {slave}: network problem: other nodes cannot fetch changes" in checked
+        assert f"WARNING   {slave}: network problem: other nodes cannot fetch changes" in lab.run(
+            master, "coroctl", "status"
+        )
         cluster.checker.prove(checked)
     until(lambda: not warning(), 60, "the warning to end")
     cluster.wait_eligible(slave)

@@ -130,7 +130,7 @@ def test_a_bad_unit_does_not_end_the_daemon(cluster):
     slave = next(name for name in cluster.lab.names if name != master)
     cluster.shell(slave, "printf '[Service]\\nExecCondition=\\n' > /etc/systemd/system/vmmgr.service.d/z.conf")
     cluster.shell(slave, "systemctl daemon-reload; systemctl restart corolistener")
-    wait_check(cluster, master, 1, f"{slave}: vmmgr.service ignores")
+    wait_check(cluster, master, 1, f"{slave}: the service cannot run here: vmmgr.service ignores")
     assert "ignores" in cluster.lab.run(slave, "coroctl", "conf", "lint")
     assert "ignores" in cluster.lab.ask(slave, "corolistener", "--check-config").stderr
     assert cluster.lab.run(slave, "systemctl", "show", "-P", "NRestarts", "corolistener").strip() == "0"
