@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import fcntl
 import os
 import select
@@ -82,6 +83,7 @@ class Watch:
             signal.signal(number, _terminate)
         with suppress(OSError):
             folder = os.open(instance.environment.parent, os.O_RDONLY)
+            atexit.register(os.close, folder)  # Python resets its handlers at the end, and SIGIO would kill it.
             fcntl.fcntl(folder, fcntl.F_NOTIFY, fcntl.DN_CREATE | fcntl.DN_DELETE | fcntl.DN_MULTISHOT)
 
     def until(self, condition: Callable[[], bool], timeout_s: float, *, every_s: float = _LOOK_S) -> bool:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.postgresql import timelines, upstream, wal
+from coroctl.postgresql import cluster, timelines, upstream, wal
 from coroctl.postgresql.instance import PSQL, Instance, PostgresError
 
 if TYPE_CHECKING:
     from coroctl.postgresql.cluster import Master, Watch
     from coroctl.postgresql.timelines import Lineage
 
+_STARTING_S = 2.0
 _DESCRIBE = """\
 SELECT timeline, encode(pg_read_binary_file('pg_wal/' || timeline || '.history'), 'hex'),
     (pg_control_system()).system_identifier, (pg_control_checkpoint()).timeline_id,
@@ -40,6 +41,8 @@ class Source(NamedTuple):
         return self.watch.run(self.master, upstream.password(self.instance, self.master.term), tool, target, *arguments)
 
     def describe(self) -> Description:
+        """Ask the master. One that is still starting gets some time first, which spares it failed logins."""
+        self.watch.during(self.master, lambda: cluster.read(self.instance).serving, _STARTING_S, every_s=_STARTING_S)
         row = self.run("psql", "--dbname", *PSQL, f"--command={_DESCRIBE}").rpartition("\n")[2]
         try:
             number, history, system, checkpoint, segment_size, oldest = row.split("|")

@@ -22,6 +22,8 @@ _PAGE_HEADER = struct.Struct("=8xQ")
 """The start of a page, as far as the page's own WAL location."""
 _LAST_GOOD = re.compile(r"error in WAL record at ([0-9A-F]+/[0-9A-F]+):")
 _LISTED = re.compile(r"\blsn: ([0-9A-F]+/[0-9A-F]+),")
+_LEAD_IN = 1 << 20
+"""The size of the smallest segments."""
 _NO_RECORD = "could not find a valid record after"
 
 
@@ -107,15 +109,16 @@ def _last_record(instance: Instance, run: list[_Segment], begin: int) -> int | N
     """Return the last record at or after `begin` that recovery would reach.
 
     PostgreSQL flushes a segment before it writes to the next one, so a power cut can leave holes only in the last. The
-    scan starts before that one, and further back if a long record leaves no start in the segment.
+    scan starts a little before that one, and further back if it finds no complete record.
     """
     run = [segment for segment in run if segment.end > begin]
     if not run:
         return None
     files.sync(run[-1].path)
-    for first in reversed(run[:-1] or run):
+    starts = [(segment, segment.end - _LEAD_IN) for segment in reversed(run[:-1])]
+    for first, lsn in (*starts, (run[0], run[0].begin)):
         files.sync(first.path)
-        start = timelines.format_lsn(max(first.begin, begin))
+        start = timelines.format_lsn(max(lsn, begin))
         span = (f"--path={instance.wal}", f"--start={start}", first.path.name, run[-1].path.name)
         complaint = _dump(instance, "--quiet", *span)[1]
         if found := _LAST_GOOD.search(complaint):

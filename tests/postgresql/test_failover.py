@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 import signal
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -71,6 +72,48 @@ def test_a_switchover_and_a_cold_start_need_no_rewind(nodes):
     third.wait_following(first, 3)
     assert third.numbers() == [1, 2]
     assert "rewinding" not in first.log() + third.log()
+
+
+def test_a_standby_ends_cleanly_while_corolistener_keeps_writing_its_files(fresh):
+    """It also starts, although its max_connections is lower than that of initdb."""
+    node = fresh[0]
+    node.set_up(first=True)
+    node.start("standby")
+    until(lambda: "ready to accept" in node.log(), WAIT_S, "the standby")
+    node.unit.terminate()
+    while node.unit.poll() is None:
+        node.learn(None)
+    assert node.unit.returncode == 0
+
+
+@slow
+def test_a_cancelled_wait_is_a_success_with_a_warning(nodes):
+    """The page warns of this."""
+    master, *others = nodes
+    for node in others:
+        node.stop()
+    cancel = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'"
+    with ThreadPoolExecutor() as pool:
+        command = master.psql("INSERT INTO numbers VALUES (2)")
+        waiting = pool.submit(as_user, "sh", "-c", '"$@" 2>&1', "sh", *command)
+        until(lambda: master.sql(cancel) == "t", WAIT_S, "the commit to wait", every_s=0.1)
+        assert "canceling wait for synchronous replication" in waiting.result()
+
+
+@slow
+def test_a_hole_in_the_last_segment_ends_the_position(nodes):
+    """A power cut can lose a page that was not flushed, and keep later ones."""
+    master, replica, _ = nodes
+    master.sql("SELECT pg_switch_wal()")
+    master.insert(2)
+    hole = timelines.parse_lsn(master.sql("SELECT pg_current_wal_lsn()")) + 20000
+    master.insert(*range(3, 2000))
+    replica.wait_following(master, 1)
+    replica.crash()
+    with (replica.instance.wal / f"{2:08X}{hole >> 20:016X}").open("r+b") as segment:
+        segment.seek(hole % 2**20)
+        segment.write(bytes(512))
+    assert hole - 200 < replica.position(2)[1] <= hole
 
 
 @slow

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 from contextlib import suppress
 from importlib import import_module
@@ -36,6 +37,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     if args.action == "setup":
         return _set_up(args)
+    gc.freeze()  # A failover waits for the end of these processes, and so for their last garbage collection.
     instance = Instance.load(args.settings)
     if args.action in ("primary", "standby"):
         return _serve(instance, args.action)
