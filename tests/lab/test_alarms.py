@@ -142,4 +142,4 @@ def test_the_screens_of_a_real_cluster(lab: Lab) -> None:
     assert "same version, other content" in conf
     assert "-# by hand" in difference
     assert "version 1, as loaded there" in difference
-    assert " notice " in log
+    assert re.search(r"\d\d\.\d{3} +node1  \w", log)

@@ -203,7 +203,7 @@ def test_roles(console: OperatorConsole) -> None:
     console.see("palette", "Priority node2")
     console.press(*"susp")
     console.see("palette-searched", "Suspend node2")
-    console.press("Down", "Enter")
+    console.press("Enter")
     console.see("palette-chosen", "Suspend node2", "What will happen")
     console.close()
 
