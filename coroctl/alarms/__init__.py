@@ -44,7 +44,9 @@ def folded(found: Sequence[Alarm]) -> tuple[Alarm, ...]:
 
 def explanation(alarm: Alarm, found: Sequence[Alarm]) -> Alarm | None:
     """Return the alarm that explains this one. It is never a milder one, so that folding does not hide a severity."""
-    return next((one for one in found if one.impact <= alarm.impact and one.explains(alarm)), None)
+    causes = (one for one in found if one.impact <= alarm.impact and one.explains(alarm))
+    first = next((one for one in found if (one.code, one.text) == (alarm.code, alarm.text)), alarm)
+    return next(causes, None if first == alarm else first)  # Each link of an unreachable node has the same alarm.
 
 
 def to_json(found: Sequence[Alarm]) -> list[dict[str, object]]:

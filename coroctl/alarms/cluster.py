@@ -59,6 +59,8 @@ def quorum(snapshot: Snapshot) -> Iterator[Finding]:
         key = "quorum/wait-for-all"
     elif conf and conf.problem and gone and len(gone) == len(snapshot.nodes) - 1:
         key = "quorum/bad-file"  # such as a wrong address of its own
+    elif (here := snapshot.node(snapshot.local)) and here.current is False and any(map(_is_heard, missing(snapshot))):
+        key = "quorum/outdated"  # such as a removed node that has returned
     numbers = vote._asdict() if vote else {}
     yield found(key, here=snapshot.local, nodes=gone, problem=conf and conf.problem, **numbers)
 
@@ -138,6 +140,10 @@ def missing(snapshot: Snapshot) -> list[Node]:
     ]
 
 
+def _is_heard(node: Node) -> bool:
+    return node.heard_ms is not None and node.heard_ms < HEARD_MS // 3  # not a node that has just died
+
+
 def nodes(snapshot: Snapshot) -> Iterator[Finding]:
     for node in missing(snapshot):
         if node.fenced_at is not None:
@@ -146,7 +152,7 @@ def nodes(snapshot: Snapshot) -> Iterator[Finding]:
             continue
         elif any(link.connected for link in node.links):
             yield found("node/link-up", node.nodeid)
-        elif node.heard_ms is not None and node.heard_ms < HEARD_MS // 3:  # not a node that has just died
+        elif _is_heard(node):
             yield found("node/host-up", node.nodeid)
         else:
             yield found("node" if node.status is NodeStatus.LEFT else "node/never-seen", node.nodeid)

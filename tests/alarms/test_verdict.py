@@ -170,9 +170,12 @@ def test_the_word_and_its_reason(snapshot: Snapshot, state: State, reason: str) 
     ("snapshot", "step"),
     [
         (WELL, None),
-        (ALL_SUSPENDED, NextStep("resume n1", "resume", ONE)),
-        (changed(TWO, **SUSPENDED), NextStep("when its maintenance is over, resume n2", "resume", TWO)),
-        (without(THREE), NextStep("check its power and network, then systemctl status corosync on it", "links", None)),
+        (ALL_SUSPENDED, NextStep("coroctl resume n1", "resume", ONE)),
+        (changed(TWO, **SUSPENDED), NextStep("when its maintenance is over: coroctl resume n2", "resume", TWO)),
+        (
+            without(THREE),
+            NextStep("check power and network of n3, then systemctl status corosync on it", "links", None),
+        ),
     ],
 )
 def test_the_next_step(snapshot: Snapshot, step: NextStep | None) -> None:

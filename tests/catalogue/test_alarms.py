@@ -76,7 +76,7 @@ def test_explain_prints_every_case_of_a_code_with_its_fields(capsys):
     assert main(["explain", "--json", "link"]) == 0
     cases = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
     assert [(one["code"], one["severity"]) for one in cases[:2]] == [("link", "critical"), ("link", "warning")]
-    assert cases[0]["fields"] == {"link": "int", "node": "node", "local": "text", "remote": "text"}
+    assert cases[0]["fields"] == {"node": "node", "local": "text", "remote": "text"}
 
 
 def test_explain_explains_a_repeated_line_once_and_counts_it(capsys):

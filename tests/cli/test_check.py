@@ -84,7 +84,7 @@ def test_what_to_do_is_told_if_asked_for() -> None:
     left = changed(THREE, status=NodeStatus.LEFT, heard_ms=None, links=())
     [margin] = check.details(alarms(left, NOW))
     assert margin.startswith(
-        "warning [margin] n3 is offline; one more failure stops the service. To do: check its power"
+        "warning [margin] n3 is offline; one more failure stops the service. To do: check power"
     )
 
 
@@ -157,7 +157,7 @@ def test_status_has_the_same_alarms_as_json() -> None:
         "reason": "n1 serves 10.0.0.100, but n3 is offline; one more failure stops the service",
         "since": NOW - 60,
         "next": {
-            "text": "check its power and network, then systemctl status corosync on it",
+            "text": "check power and network of n3, then systemctl status corosync on it",
             "opens": "links",
             "node": None,
         },

@@ -74,7 +74,7 @@ def test_a_node_that_fails_and_comes_back() -> None:
     assert list(lines) == [1, 7, 8, 10, 11]
     assert lines[1] == ["watching VMmanager through simulation"]
     assert "node1 went offline" in lines[7]
-    assert any(line.startswith("ALARM: node1 is offline. To do: check its power") for line in lines[8])
+    assert any(line.startswith("ALARM: node1 is offline. To do: check power") for line in lines[8])
     assert "node1 came online" in lines[10]
     assert "over: node1 is offline" in lines[11]
 

@@ -6,6 +6,7 @@ from coroctl.catalogue.alarms.row import AlarmRow as Row
 _START = "systemctl reset-failed corosync; systemctl start corosync"
 _NO_QUORUM = "[{here:node} has ]no quorum[: {present:int} of {expected:int} votes present, {needed:int} needed]"
 _OFFLINE = "node node/never-seen"
+_APART = f"{_OFFLINE} node/link-up node/host-up"
 _LINK = "link {link:int} to {node:node}"
 _ENDS = "[ ({local} to {remote})]"
 _STALE = "{node:node} has loaded configuration {version:int}, which is not the cluster's[ {current:int}]"
@@ -31,7 +32,11 @@ ROWS = (
         "check power and network of {nodes:nodes}; if the cluster runs there, check that it still lists this node",
         explains=f"{_OFFLINE} token.lost"),
     Row("quorum/bad-file", OUTAGE, _NO_QUORUM, "fix this node's corosync.conf first: {problem}",
-        explains=f"{_OFFLINE} token.lost configuration.error"),
+        explains=f"{_APART} token.lost configuration.error"),
+    Row("quorum/outdated", OUTAGE, f"{_NO_QUORUM}; other nodes are running, with a different configuration",
+        "run coroctl -l on another node; if it no longer lists this node: systemctl disable --now corolistener"
+        " corosync; otherwise run coroctl events here, which shows why their file is not loaded",
+        explains=f"{_APART} token.lost configuration/corolistener cut cut/one-way cut/both"),
     Row("quorum/wait-for-all", OUTAGE,
         "[{here:node} has ]no quorum: corosync waits until all nodes have been online at once",
         "start the other nodes[ ({nodes:nodes})]; if they are certainly powered off:"
@@ -60,14 +65,14 @@ ROWS = (
         "use three nodes with equal votes (coroctl node add)"),
 
     Row("node", DEGRADED, "{node:node} is offline",
-        "check its power and network, then systemctl status corosync on it"),
+        "check power and network of {node:node}, then systemctl status corosync on it"),
     Row("node/never-seen", DEGRADED, "{node:node} has been offline since corosync started on this node",
-        "check its power and network, then systemctl status corosync and /etc/corosync/authkey on it"),
-    Row("node/fenced", DEGRADED, "{node:node} was fenced at {at:clock}", "power it on"),
+        "check power and network of {node:node}, then systemctl status corosync and /etc/corosync/authkey on it"),
+    Row("node/fenced", DEGRADED, "{node:node} was fenced at {at:clock}", "power on {node:node}"),
     Row("node/link-up", DEGRADED, "{node:node} is not a member, although its link is up",
-        "check that it reaches every other node, and has the same corosync.conf and /etc/corosync/authkey"),
+        "check that {node:node} reaches every other node, and has the same corosync.conf and /etc/corosync/authkey"),
     Row("node/host-up", DEGRADED, "{node:node} is not a member, although its corolistener is running",
-        "check systemctl status corosync on it, and that it reaches every other node"),
+        "run coroctl status on {node:node}, and check that it reaches every other node"),
     Row("node.flapping", DEGRADED, "{node:node} left the cluster {count:int} times in 10 minutes",
         "unless it was restarted on purpose, check its links (coroctl links) and journalctl -u corosync on it"),
 
@@ -88,9 +93,9 @@ ROWS = (
         "restore the previous file; journalctl -u corosync shows the cause. To change a link's address or transport,"
         " stop corosync on all nodes before you start it on any: a node that is restarted alone does not rejoin"),
 
-    Row("link/last", CRITICAL, "{node:node} is unreachable: link {link:int} is down, and no other link to it is up",
-        f"check that it is running, then cable and switch ports{_ENDS}",
-        explains="flapping daemon/unreachable margin/service"),
+    Row("link/last", CRITICAL, "{node:node} is unreachable: all links to it are down",
+        f"check that {{node:node}} is running, then cable and switch ports{_ENDS}",
+        explains="flapping daemon/unreachable margin/service lease token.lost"),
     Row("link", DEGRADED, f"{_LINK} is down; {{others:count other link}} still up",
         f"check cable and switch ports{_ENDS}; ip -s link shows errors", explains="flapping"),
     Row("link.mtu", DEGRADED, f"{_LINK} carries packets of {{mtu:int}} bytes only, {{most:int}} to other nodes",

@@ -26,7 +26,7 @@ def test_the_advice_is_to_power_it_on() -> None:
     snapshot = changed(THREE, status=NodeStatus.LEFT, role=None, links=(), fenced_at=1_700_000_000)
     found = all_alarms(snapshot, 1_700_000_100)
     [alarm] = [one for one in found if one.kind is Kind.NODE]
-    assert (" was fenced at " in alarm.text, alarm.todo, alarm.code) == (True, "power it on", "node")
+    assert (" was fenced at " in alarm.text, alarm.todo, alarm.code) == (True, "power on n3", "node")
     step = judge(snapshot, found).next
     assert step is not None
-    assert step.text.endswith("power it on")
+    assert step.text.endswith("power on n3")

@@ -61,6 +61,6 @@ def test_a_master_that_is_cut_off_is_fenced_and_shown_as_fenced(cluster: Cluster
 
     lab.until(lambda: shown(following) and shown(third), 60, f"{master} to be shown as fenced")
     verdict = json.loads(lab.ask(third, "coroctl", "status", "--json").stdout)["verdict"]
-    assert verdict["next"]["text"].startswith(f"{master} was fenced at ")
-    assert verdict["next"]["text"] == "power it on"
+    assert f"{master} was fenced at " in verdict["reason"]
+    assert verdict["next"]["text"] == f"power on {master}"
     cluster.finish(answered=(master, following))
