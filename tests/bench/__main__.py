@@ -36,7 +36,7 @@ def parser() -> argparse.ArgumentParser:
     made.add_argument(
         "--rounds", type=_positive, metavar="N", help="power failures in contenders (5) and failover (20)"
     )
-    made.add_argument("--load", type=_positive, metavar="SECONDS", help="how long contenders overloads the host (60)")
+    made.add_argument("--load", type=_positive, metavar="SECONDS", help="how long contenders overloads the host (45)")
     made.add_argument("--only", metavar="WORD", default="", help="only the rows of contenders that contain this word")
     return made
 

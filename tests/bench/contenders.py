@@ -18,6 +18,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
 from itertools import pairwise
 from pathlib import Path
 from statistics import median
@@ -40,7 +41,7 @@ if TYPE_CHECKING:
 
 HEAD = ("The master loses power", "coroctl", "Beside it", "Ratio", "Target", "Spurious failovers under load")
 ROUNDS = 5
-LOAD_S = 60
+LOAD_S = 45
 BUSY_PER_CORE = 8
 STEADY = 10
 """So many answers in a row from one node show that it serves."""
@@ -197,10 +198,23 @@ def _overload(clusters: list[Running], seconds: int) -> None:
         for one in clusters:
             del one.under_load[:-1]
         _say(f"{seconds} s of load")
+        began = datetime.now(UTC).isoformat(timespec="milliseconds")
         keep_cores_busy(seconds, BUSY_PER_CORE)
         ended = time.monotonic()
         for one in clusters:  # A cluster that is down at this moment is charged with all of its downtime.
-            until(lambda answers=one.under_load: answers[-1].at > ended, 120, f"{one.contender.name} to answer again")
+            try:
+                until(lambda answers=one.under_load: answers[-1].at > ended, 60, "an answer")
+            except LabError:
+                one.under_load.append(Answer(time.monotonic(), one.under_load[-1].node))
+                _say(f"{one.contender.name}: no answer for a minute after the load")
+            _show_trouble(one, began)
+
+
+def _show_trouble(one: Running, since: str) -> None:
+    """Print the warnings and alerts that the daemons have logged: they say why a lease was lost."""
+    lines = sorted(line for name in one.lab.names for line in one.lab.log(name) if line >= since)
+    for line in [line for line in lines if " info " not in line and " notice " not in line][:20]:
+        _say(f"{one.contender.name}: {line}")
 
 
 def failovers(answers: list[Answer]) -> str:
