@@ -22,7 +22,7 @@ from coroctl.cli.commands import metrics
 from coroctl.cli.commands.metrics import exposition
 from coroctl.cli.main import main
 from coroctl.lab.host.run import until
-from coroctl.model import Availability, NodeStatus, Snapshot
+from coroctl.model import Availability, NodeStatus, Replica, ReplicaHealth, Snapshot
 from tests.alarms.build import NOW, THREE, TWO, WELL, changed, link
 
 if TYPE_CHECKING:
@@ -47,6 +47,16 @@ def test_names_of_the_official_exporter_have_right_values_with_knet() -> None:
     assert 'coroctl_link_failures_total{node_id="2",node="n2",link="0"} 3' in lines
     assert 'coroctl_link_latency_seconds{node_id="2",node="n2",link="1"} 0.0003' in lines
     assert 'coroctl_master{node_id="1",node="n1"} 1' in lines
+
+
+def test_a_replica_has_its_state_and_a_lag_if_that_is_known() -> None:
+    lagging = changed(TWO, replica=Replica(ReplicaHealth.FOLLOWING, 1, 100, 5000))
+    lines = shown(changed(THREE, lagging, replica=Replica(ReplicaHealth.NOT_FOLLOWING))).splitlines()
+    assert [line for line in lines if line.startswith("coroctl_replica")] == [
+        'coroctl_replica_lag_bytes{node_id="2",node="n2"} 5000',
+        'coroctl_replica_state{node_id="2",node="n2",state="following"} 1',
+        'coroctl_replica_state{node_id="3",node="n3",state="not-following"} 1',
+    ]
 
 
 def test_what_is_not_known_is_absent() -> None:

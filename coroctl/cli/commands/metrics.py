@@ -182,6 +182,11 @@ def _corolistener(snapshot: Snapshot) -> Iterable[Family]:
     yield Family("coroctl_eligible", "Whether the node could be master now", able)
     if told.lease is not None:
         yield Family("coroctl_lease_term", "Rises with every new lease", [({}, told.lease.term)])
+    copies = [(_node(one), one.replica) for one in snapshot.nodes if one.replica is not None]
+    lags = [(labels, one.lag_bytes) for labels, one in copies]
+    yield Family("coroctl_replica_lag_bytes", "How many bytes the node's copy lacks of the master's", lags)
+    states = [({**labels, "state": one.state.value}, 1) for labels, one in copies]
+    yield Family("coroctl_replica_state", "The state of the node's copy, as label", states)
 
 
 def _alarms(alarms: Sequence[Alarm], verdict: ClusterVerdict) -> Iterable[Family]:
