@@ -67,6 +67,7 @@ class ListenerConf(NamedTuple):
     service_check: str | None
     service_probe: bool
     standby_service: str | None
+    standby_stop_s: int
     start_order: str
     node_check: str | None
     node_check_interval_ms: int

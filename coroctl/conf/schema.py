@@ -259,6 +259,7 @@ SECTIONS: dict[str, dict[str, Key]] = {
         "service_probe": _switch("on"),
         "start_order": Key(Type.WORD, choices=("ip-first", "service-first"), default="ip-first"),
         "standby_service": Key(Type.UNIT),
+        "standby_stop_s": _number(1, 3600, 5, "s"),
         "node_check": Key(Type.CHECK),
         "node_check_interval_ms": _number(100, 60_000, 1000, "ms"),
         "node_check_timeout_ms": _number(100, 60_000, 2000, "ms"),

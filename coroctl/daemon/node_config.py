@@ -77,6 +77,7 @@ class MasterConfig(NamedTuple):
     service_check: str = ""
     """How to check that the service works: the path of a program, or an http address. Empty: no check."""
     standby_service: str = ""
+    standby_stop_s: int = 0
 
 
 def read(path: Path) -> Loaded:
@@ -154,6 +155,7 @@ def master_config_of(loaded: Loaded, node: NodeId) -> MasterConfig:
         service_kill_ms=listener.service_kill_ms,
         service_check=listener.service_check or "",
         standby_service=" ".join(unit_names(listener.standby_service or "")) if listener.service else "",
+        standby_stop_s=listener.standby_stop_s,
         ports=loaded.cluster.ihttpd_ports if listener.service and listener.cloud_ip else (),
         lock_dir=listener.lock_dir,
         ping_target=listener.ping_target or "",

@@ -60,7 +60,7 @@ class Standby:
         return (not self._is_down or self._kept is not None) and bool(config.standby_service or drop_ins.standbys())
 
     async def make_way(self, config: MasterConfig) -> None:
-        """Stop the units, and kill them after `service_stop_s`. Raises ServiceError if their end is not confirmed."""
+        """Stop the units, and kill them after `standby_stop_s`. Raises ServiceError if their end is not confirmed."""
         self._cancel()
         async with self._changing:
             if config.standby_service and not self._found.members:
@@ -140,7 +140,7 @@ class Standby:
         return all(member.unit.Result in ("success", "") for member in await self.states())
 
     async def _stop(self, names: Sequence[str], config: MasterConfig) -> None:
-        limits = ((config.service_stop_s, False), (config.service_kill_ms / 1000 + ANSWER_S, True))
+        limits = ((config.standby_stop_s, False), (config.service_kill_ms / 1000 + ANSWER_S, True))
         for timeout_s, force in limits if names else ():
             try:
                 async with asyncio.timeout(timeout_s):

@@ -28,7 +28,7 @@ ExecStopPost=/bin/sh -c 'echo -service >> /run/order'
 END
 systemctl daemon-reload
 """
-KEYS = "service: vmmgr.service\n  standby_service: replica.service\n  start_order: service-first\n  service_stop_s: 5"
+KEYS = "service: vmmgr.service\n  standby_service: replica.service\n  start_order: service-first"
 CYCLE = ["+standby", "-standby", "+service", "-service", "+standby"]
 
 
