@@ -55,8 +55,8 @@ class Standby:
 @pytest.fixture
 def standby(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Standby:
     monkeypatch.setattr(outside_program, "SYSTEMD", tmp_path / "no-systemd")
-    for name in ("EVERY_S", "SOON_S", "ALARM_US"):
-        monkeypatch.setattr(watch, name, 0)
+    for name, value in {"EVERY_S": 0, "SOON_S": 0, "ALARM_US": 0, "CALM_S": 0.01}.items():
+        monkeypatch.setattr(watch, name, value)
     return Standby(tmp_path)
 
 
@@ -140,8 +140,10 @@ async def test_lag_and_a_replica_that_does_not_follow_are_reported(standby: Stan
     standby.program("echo 5 1000")
     standby.watch.follow(standby.cluster, MASTER)
     assert await standby.event() == CaughtUp(5)
+    assert standby.watch.pause_s() == watch.CALM_S
     standby.program("echo 5 400")
     assert await standby.event() == CaughtUp(0)
+    assert standby.watch.pause_s() == watch.EVERY_S
     assert standby.reports[N9] == ReplicaReport(5, ReplicaHealth.FOLLOWING, DataPosition(5, 400), 600)
     standby.program("echo 5 1200")
     assert await standby.event() == CaughtUp(5)

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
     from coroctl.model import NodeId
 
 EVERY_S = 3.0
+CALM_S = 6.0
+"""The pause while this copy is the primary or has caught up. A call costs PostgreSQL's recipe 0.13 s of processor."""
 SOON_S = 1.0
 """The pause before the next `status` while a replica attaches to a new master."""
 ALARM_US = 15_000_000
@@ -118,10 +120,14 @@ class ReplicaWatch:
         while self._is_watched():
             self._changed.clear()
             await self._check()
-            attaching = not self._caught_up and now_us() < self._trouble_since + ALARM_US
             with suppress(TimeoutError):
-                await asyncio.wait_for(self._changed.wait(), SOON_S if attaching else EVERY_S)
+                await asyncio.wait_for(self._changed.wait(), self.pause_s())
         self._watching = False
+
+    def pause_s(self) -> float:
+        if self._caught_up:
+            return CALM_S
+        return SOON_S if now_us() < self._trouble_since + ALARM_US else EVERY_S
 
     async def _check(self) -> None:
         """Call `status` once. The master's position is taken before, so that later writes do not count as lag."""
