@@ -62,6 +62,8 @@ class MutationFlags(NamedTuple):
     """R7: no master opens a term below that of the data."""
     copies_by_decided_file: bool = True
     """R8: N and k are those of the cluster's configuration."""
+    vote_only_for_comparing: bool = True
+    """R9: a node that would not compare the copies gets no vote."""
 
 
 NO_MUTATION = MutationFlags()

@@ -78,7 +78,8 @@ def reason_of(ctx: StepContext, node: NodeId) -> Reason | None:
 
 def rank_after(ctx: StepContext, plan: Plan, node: NodeId) -> Rank:
     """Return a node's rank after the change; the lowest rank for a node that is not heard."""
-    eligibility = eligibility_of(_reason_after(ctx, plan, node)) if _counts(ctx, node) else Eligibility.NONE
+    counts = _counts(ctx, node) and not peers.skips_comparison(ctx, node)
+    eligibility = eligibility_of(_reason_after(ctx, plan, node)) if counts else Eligibility.NONE
     return (eligibility, peers.rank(ctx, node)[1] if eligibility else False, prio_after(plan, node), -node)
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.catalogue.row import listed, size
-from coroctl.changes import Check, Effect, Verdict
+from coroctl.changes import ChangeKind, Check, Effect, Verdict
+from coroctl.decision.lease.peers import skips_comparison
 from coroctl.model import ReplicaHealth
 from coroctl.preflight.failover_forecast import STAYS, surveyed_holder
 from coroctl.status.replica_report import awaited_by_holder, current_report, reading_of
@@ -21,6 +22,10 @@ if TYPE_CHECKING:
 def lag(subject: Subject) -> Iterator[Check]:
     """Check that the replica of the node that gets the role from a serving master has caught up (R6)."""
     gains, loses = subject.forecast.gains, subject.forecast.loses
+    if subject.plan.verb is ChangeKind.PROMOTE and skips_comparison(subject.ctx, subject.node):
+        text = f"{subject.name} ignores replica_position: upgrade coroctl there, and check its corosync.conf"
+        yield Check("replica", Verdict.FAIL, text, safety=True)
+        return
     if subject.ctx.files.settings.replica_sync is None or gains is None or loses is None:
         return
     problem, ends_by_itself = _problem(subject, gains)

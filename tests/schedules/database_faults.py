@@ -49,10 +49,19 @@ def data_term(cluster: Cluster, fault: Fault) -> None:
     copy_of(cluster, fault).log = (Record(int(fault.extra[0]), 0),)
 
 
+def earlier_release(cluster: Cluster, fault: Fault) -> None:
+    """Have a running daemon ignore `replica_position` until it restarts or loads another file."""
+    sim_node = cluster.sim_nodes[NodeId(fault.node)]
+    if (state := sim_node.state) is not None:
+        settings = state.files.settings._replace(replica_sync=None)
+        sim_node.state = state._replace(files=state.files._replace(settings=settings))
+
+
 BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.LAG: lag,
     Kind.POSITION_FAILS: position_fails,
     Kind.POSITION_SLOW: position_slow,
     Kind.DATA_LOST: data_lost,
     Kind.DATA_TERM: data_term,
+    Kind.EARLIER_RELEASE: earlier_release,
 }

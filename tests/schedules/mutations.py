@@ -38,6 +38,7 @@ DIRECTED = {
     "hand_over_when_caught_up": "rule-hand-over-when-caught-up",
     "terms_above_data": "rule-terms-above-data",
     "copies_by_decided_file": "rule-copies-by-decided-file",
+    "vote_only_for_comparing": "rule-vote-only-for-comparing",
 }
 """The scenario that was written for each rule; `coroctl.sim` finds its folder where the tests are."""
 

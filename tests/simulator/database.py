@@ -9,11 +9,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.events import CaughtUp, PositionFailed, PositionRead
-from coroctl.decision.replicas.types import DataPosition
+from coroctl.decision.replicas.types import ConfirmedMaster, DataPosition
 from coroctl.sim.clock import MS
 
 if TYPE_CHECKING:
-    from coroctl.decision.replicas.types import ConfirmedMaster
     from coroctl.model import NodeId
     from tests.simulator.cluster import Cluster
     from tests.simulator.node import Node
@@ -83,7 +82,9 @@ class Database:
     def open(self, sim_node: Node) -> None:
         """Start the service: open the term of the environment file in the data."""
         copy = self.copy(sim_node)
-        master = self.published(sim_node)
+        master, state = self.published(sim_node), sim_node.state
+        if state is not None and state.files.settings.replica_sync is None and state.claim.lease_id is not None:
+            master = ConfirmedMaster(sim_node.node, state.claim.lease_id.term, serving=False)  # an earlier release
         if master is None or master.term < copy.lowest_term or master.node != sim_node.node:
             copy.opened = 0  # It refuses to run as the primary.
             return

@@ -86,6 +86,7 @@ class Kind(Enum):
     POSITION_SLOW = "position-slow"
     DATA_LOST = "data-lost"
     DATA_TERM = "data-term"
+    EARLIER_RELEASE = "earlier-release"
 
 
 class Fault(NamedTuple):

@@ -222,6 +222,7 @@ REPLICA_STATUS = Record(
     reading=optional(Record(Reading, term=COUNT, position=DATA_POSITION)),
     able=FLAG,
     caught_up=COUNT,
+    compares=FLAG,
 )
 
 

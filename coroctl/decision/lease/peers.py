@@ -201,7 +201,7 @@ def end_alarms(ctx: StepContext) -> None:
 
 
 def another_may_serve(ctx: StepContext) -> bool:
-    return any(advertised.reason is None for advertised in ctx.heard.values())
+    return any(one.reason is None and not skips_comparison(ctx, node) for node, one in ctx.heard.items())
 
 
 def of_release_0_1(ctx: StepContext) -> NodeId:
@@ -234,12 +234,20 @@ def accepted_elsewhere(ctx: StepContext) -> Proposal | None:
     return top if top is not None and top.entry.ballot > newest_known(ctx) else None
 
 
+def skips_comparison(ctx: StepContext, node: NodeId) -> bool:
+    """Return True if a heard node would serve without comparing the copies: its release or file is too old (R9)."""
+    if ctx.files.settings.replica_sync is None or not ctx.instance.mutation_flags.vote_only_for_comparing:
+        return False
+    return node in ctx.heard and not ctx.heard[node].replica.compares
+
+
 def rank(ctx: StepContext, node: NodeId) -> Rank:
     """Return a node's rank. C6: a file bars no node, but nodes that have loaded the decided one go first."""
     decided = ctx.disk.wanted.decided.identity
     if node != ctx.instance.node:
         advertised = ctx.heard[node]
-        return (eligibility_of(advertised.reason), advertised.identity == decided, advertised.prio, -node)
+        eligibility = Eligibility.NONE if skips_comparison(ctx, node) else eligibility_of(advertised.reason)
+        return (eligibility, advertised.identity == decided, advertised.prio, -node)
     settings, holding = ctx.files.settings, ctx.claim.lease_state is LeaseState.HOLDER
     member = settings.member(node)
     # Only reasons against the address count for a holder; no other pushes it out.

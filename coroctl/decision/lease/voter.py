@@ -64,6 +64,7 @@ class Refusal(Enum):
     OTHER_VOTES = "the candidate counts by other votes"
     NOT_LISTED = "the candidate is not one of the cluster's nodes"
     GIVEN_UP = "the lease was given up"
+    NO_COMPARISON = "the candidate would not compare the copies of the data (R9)"
     NOT_BEST = "a better node is reachable"
 
 
@@ -87,6 +88,8 @@ def answer(ctx: StepContext, survey: Survey, node: NodeId, lease_id: LeaseId) ->
         return Refusal.NOT_LISTED
     if lease_id == ctx.voter_state.given_up:
         return Refusal.GIVEN_UP
+    if not holds and peers.skips_comparison(ctx, node):
+        return Refusal.NO_COMPARISON
     # The holder has its majority already: whether another node would be better is for the holder to decide (L13).
     return Grant(lease_id, advertised.promise_us) if holds or survey.best == node else Refusal.NOT_BEST
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import Alarm, ReadPosition
-from coroctl.decision.lease.peers import LEAP
+from coroctl.decision.lease import peers
 from coroctl.decision.lease_types import LeaseState, Reason
-from coroctl.decision.log import over
+from coroctl.decision.log import alarm, over
 from coroctl.decision.replicas.types import NO_STATUS, ConfirmedMaster, Reading, ReplicaState, ReplicaStatus
 from coroctl.decision.settings import MS
 
@@ -30,6 +30,8 @@ def follow(ctx: StepContext) -> None:
     if ctx.replica.asking_since and not (in_use and is_asking(ctx)):
         ctx.replica = ctx.replica._replace(asking_since=0, waits_for=(), abandoned=frozenset())
         over(ctx, Alarm.POSITIONS)
+    if in_use or ctx.replica.outdated:
+        report_outdated(ctx)
     if not in_use:
         ctx.replica = ReplicaState(running=True) if ctx.replica.running else _UNUSED
         return
@@ -43,6 +45,20 @@ def follow(ctx: StepContext) -> None:
             ctx.replica = ctx.replica._replace(reading=None, failed_at=0)
     elif asks and has_copy(ctx):
         answer(ctx, term)
+
+
+def report_outdated(ctx: StepContext) -> None:
+    """Raise an alarm about nodes of an earlier release: R9 cannot stop a majority of them, nor one that serves."""
+    outdated = tuple(
+        node
+        for node, advertised in sorted(ctx.heard.items())
+        if peers.skips_comparison(ctx, node) and advertised.identity == ctx.files.settings.identity and advertised.prio
+    )
+    if outdated != ctx.replica.outdated:
+        ctx.replica = ctx.replica._replace(outdated=outdated)
+        over(ctx, Alarm.NO_COMPARISON)
+        if outdated:
+            alarm(ctx, Alarm.NO_COMPARISON, " ".join(map(str, outdated)))
 
 
 def newest_holder(ctx: StepContext) -> tuple[int, bool, ConfirmedMaster | None]:
@@ -85,7 +101,7 @@ def answer(ctx: StepContext, term: int) -> None:
 
 def read(ctx: StepContext, term: int, position: DataPosition | None) -> None:
     """Keep the program's answer. A data term that no cluster can have reached counts as a failure."""
-    if position is not None and position.data_term > term + LEAP // 2:
+    if position is not None and position.data_term > term + peers.LEAP // 2:
         failed(ctx)
     else:
         ctx.replica = ctx.replica._replace(running=False, reading=Reading(term, position), failed_at=0)
@@ -142,4 +158,5 @@ def status(ctx: StepContext) -> ReplicaStatus:
         reading=replica.reading,
         able=able and not ctx.instance.stopping,
         caught_up=replica.caught_up,
+        compares=True,
     )

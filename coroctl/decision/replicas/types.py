@@ -41,6 +41,8 @@ class ReplicaStatus(NamedTuple):
     """The sender could be master if its data were the newest."""
     caught_up: int = 0
     """The term of the master that the sender's copy has caught up with (R6); 0 if it lags."""
+    compares: bool = False
+    """The sender would compare the copies before it serves (R9). Earlier releases cannot say so."""
 
 
 NO_STATUS = ReplicaStatus()
@@ -72,3 +74,5 @@ class ReplicaState(NamedTuple):
     waits_for: tuple[NodeId, ...] = ()
     abandoned: frozenset[NodeId] = frozenset()
     """The nodes whose data an operator has given up, for this one comparison."""
+    outdated: tuple[NodeId, ...] = ()
+    """The nodes that have loaded this node's file, but whose release ignores `replica_position` (R9)."""

@@ -90,7 +90,7 @@ readings = st.builds(Reading, counts, st.none() | st.builds(DataPosition, counts
 replicas = st.builds(
     ReplicaStatus,
     *(st.booleans(), st.booleans(), st.lists(nodes, max_size=3).map(tuple)),
-    *(st.none() | readings, st.booleans(), counts),
+    *(st.none() | readings, st.booleans(), counts, st.booleans()),
 )
 all_news = st.builds(
     AdvertisedState,

@@ -97,17 +97,23 @@ def test_two_upgrades_to_a_newer_protocol(cluster: Cluster, order: tuple[int, ..
     cluster.finish(silence_ms=LEASE_S * 1000)
 
 
+def unpack(commit: str, folder: Path) -> Path:
+    """Return the program of a release."""
+    archive = ["git", "-C", str(PROGRAM.parent), "archive", commit, "coroctl"]
+    found = subprocess.run(archive, env=GIT_ENVIRONMENT, capture_output=True, check=False)
+    if found.returncode:
+        pytest.skip(f"release {commit} is not here: {found.stderr.decode()}")
+    subprocess.run(["tar", "-x", "-C", folder], input=found.stdout, check=True)
+    return folder / "coroctl"
+
+
 @pytest.fixture
 def release_0_1(cluster: Cluster, tmp_path: Path) -> Iterator[None]:
     """All nodes begin with it, and without any state."""
-    archive = ["git", "-C", str(PROGRAM.parent), "archive", RELEASE_0_1, "coroctl"]
-    found = subprocess.run(archive, env=GIT_ENVIRONMENT, capture_output=True, check=False)
-    if found.returncode:
-        pytest.skip(f"release 0.1 is not here: {found.stderr.decode()}")
-    subprocess.run(["tar", "-x", "-C", tmp_path], input=found.stdout, check=True)
+    program = unpack(RELEASE_0_1, tmp_path)
     for name in cluster.lab.names:
         shutil.copytree(NFTABLES, installed(cluster, name).with_name("nftables"), dirs_exist_ok=True)
-    begin_with(cluster, tmp_path / "coroctl")
+    begin_with(cluster, program)
     yield
     begin_with(cluster, PROGRAM)
 

@@ -1,0 +1,74 @@
+"""node2 runs the last release, which knows neither node_check nor replica_position. The tests build on each other."""
+
+from __future__ import annotations
+
+import pytest
+
+from coroctl.lab.lifecycle import Wanted
+from tests.lab.corolistener.operations.test_upgrade import install, unpack
+from tests.lab.installing.test_rolling_upgrade import LAST_RELEASE
+from tests.lab.recipes.page import wait_check
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
+
+PROGRAMS = """
+cd /etc/corolistener
+printf '#!/bin/sh\\n[ ! -e /run/ill ]\\n' > check
+printf '#!/bin/sh\\necho 0 0\\n' > position
+chmod 755 check position
+"""
+
+
+@pytest.fixture(scope="module")
+def wanted():
+    return Wanted(lease_ms=4000)
+
+
+def add_key(cluster, line):
+    cluster.edit(lambda text: text.replace("service: vmmgr.service", f"service: vmmgr.service\n  {line}"))
+
+
+def promote(cluster, name, *, at):
+    """The request is refused while the master raises its priority."""
+    cluster.lab.until(
+        lambda: not cluster.lab.ask(at, "coroctl", "promote", name, "--yes", timeout_s=90).returncode, 90, "promote"
+    )
+    cluster.checker.wait_answer(name)
+    assert cluster.settle() == name
+    cluster.checker.prove(f"{name} was promoted")
+
+
+def test_the_role_moves_both_ways_without_the_new_keys(cluster, tmp_path):
+    cluster.lab.run("node2", "systemctl", "stop", "corolistener", "corolistener-guard", timeout_s=60)
+    install(cluster, "node2", unpack(LAST_RELEASE, tmp_path))
+    cluster.lab.run("node2", "systemctl", "start", "corolistener", timeout_s=60)
+    promote(cluster, "node2", at="node3")
+    promote(cluster, "node1", at="node2")
+    cluster.finish(answered=("node1", "node2", "node1"))
+
+
+def test_it_takes_over_from_a_master_that_fails_node_check(cluster):
+    for name in cluster.lab.names:
+        cluster.shell(name, PROGRAMS)
+    add_key(cluster, "node_check: /etc/corolistener/check\n  node_check_timeout_ms: 20000")
+    cluster.wait_eligible("node2")
+    for name in ("node3", "node1"):
+        cluster.shell(name, "touch /run/ill")
+        wait_check(cluster.lab, "node3", 1, "node_check fails", name)
+    cluster.checker.wait_answer("node2")
+    for name in ("node3", "node1"):
+        cluster.shell(name, "rm /run/ill")
+    promote(cluster, "node1", at="node3")
+    cluster.finish(answered=("node1", "node2", "node1"))
+
+
+def test_it_is_passed_over_with_replica_position(cluster):
+    assert cluster.best(without="node1") == "node2"
+    cluster.edit(lambda text: text.replace("replication: on", "").replace("prio:", "replication: on\n    prio:"))
+    add_key(cluster, "replica_position: /etc/corolistener/position")
+    wait_check(cluster.lab, "node3", 2, "an earlier release ignores replica_position", "node2")
+    assert "upgrade coroctl there" in cluster.lab.ask("node1", "coroctl", "promote", "node2", "--yes").stdout
+    cluster.shell("node1", "touch /run/ill")
+    cluster.checker.wait_answer("node3")
+    assert cluster.settle() == "node3"
+    assert cluster.lines("node3", "newest-data")
