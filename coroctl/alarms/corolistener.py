@@ -19,6 +19,7 @@ Reports = dict[tuple[NodeId | None, str], Finding]
 """What the daemons have raised, by node and key."""
 
 _TAKEOVER, _UNREACHABLE = "corolistener.takeover", "corolistener.unreachable"
+_NOT_FOLLOWING = ("failover.replica-not-following", "failover.replica-no-copy")
 
 
 def presence(snapshot: Snapshot) -> Iterator[Finding]:
@@ -48,6 +49,7 @@ def mastership(snapshot: Snapshot) -> Iterator[Finding]:
     yield from (one for one in raised if one.key not in (_TAKEOVER, _UNREACHABLE))
     if (master := snapshot.node(mastership.master)) is not None:
         yield from _unserved(snapshot, mastership, master, reports)
+        yield from _commits_wait(snapshot, mastership, master, reports)
     if (lease := mastership.lease) is not None and lease.age_ms > lease.lease_ms // 2:
         yield found("lease", lease.holder, age_ms=lease.age_ms, lease_ms=lease.lease_ms)
     if snapshot.quorate:
@@ -90,6 +92,23 @@ def _unserved(snapshot: Snapshot, mastership: Mastership, master: Node, reports:
         key = "manager.unreachable" if nodes == others else "manager.unreachable/some"
         detail = reports[nodes[0], _UNREACHABLE].fields["detail"]
         yield found(key, master.nodeid, nodes=nodes, address=mastership.address.partition("/")[0], detail=detail)
+
+
+def _commits_wait(snapshot: Snapshot, mastership: Mastership, master: Node, reports: Reports) -> Iterator[Finding]:
+    """Yield an alarm if fewer standbys are left than must acknowledge a commit.
+
+    A standby counts until it is offline or raises its own warning: it needs a moment to follow a new master, and it
+    goes on following without its corolistener.
+    """
+    standbys = [node for node in snapshot.nodes if node.replica is not None and node is not master]
+    missing = [
+        node.nodeid
+        for node in standbys
+        if (node.role is None and node.status is not NodeStatus.JOINED)
+        or any((node.nodeid, key) in reports for key in _NOT_FOLLOWING)
+    ]
+    if missing and len(standbys) - len(missing) < (mastership.replica_sync or 0):
+        yield found("manager.commits-wait", master.nodeid, nodes=missing)
 
 
 def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> Finding:

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 PRIMARY = ReplicaReport(1, ReplicaHealth.PRIMARY, DataPosition(1, 100), 0)
 
 
-def snapshot(commands: str, *reports: ReplicaReport, at: int = 2) -> Snapshot:
+def snapshot(commands: str, *reports: ReplicaReport, at: int = 2, stalled: tuple[int, ...] = ()) -> Snapshot:
     """Return what a client of node `at` reads. `reports` are those of the nodes 1, 2 and so on."""
     cluster = cluster_after(commands)
     sim_node = cluster.sim_nodes[NodeId(at)]
@@ -36,7 +36,8 @@ def snapshot(commands: str, *reports: ReplicaReport, at: int = 2) -> Snapshot:
         "c",
         nodes={node: Node(node, f"n{node}", "", NodeStatus.UNKNOWN) for node in cluster.sim_nodes},
         votes=Votes(len(sim_node.state.environment.members), 2, 3),
-        alarms=dict.fromkeys(waiting, (("POSITIONS", "1"),)),
+        alarms=dict.fromkeys(waiting, (("POSITIONS", "1"),))
+        | {NodeId(node): (("REPLICA_NOT_FOLLOWING", ""),) for node in stalled},
         replicas={NodeId(node): report for node, report in enumerate(reports, 1)},
     )
     return snapshot_of(json.loads(json.dumps(status(sim_node.state, sim_node.clock.read(cluster.timeline.now), facts))))
@@ -70,6 +71,16 @@ def test_a_missing_copy_would_block_a_failover() -> None:
     shown = snapshot(HEALTHY, PRIMARY, following(0), ReplicaReport(1, ReplicaHealth.NO_COPY))
     assert "a failover would have to wait: no usable copy on n3" in [one.text for one in alarms(shown, 0)]
     assert (shown.votes_can_lose, shown.can_lose) == (1, 0)
+
+
+@pytest.mark.parametrize(
+    ("commands", "warned", "missing"),
+    [(HEALTHY, (2,), ""), (THIRD_OFF, (), ""), (HEALTHY, (2, 3), "n2 and n3"), (THIRD_OFF, (2,), "n2 and n3")],
+)
+def test_commits_wait_without_a_working_standby(commands: str, warned: tuple[int, ...], missing: str) -> None:
+    shown = snapshot(commands, PRIMARY, following(0), following(0), at=1, stalled=warned)
+    first = [one.text for one in alarms(shown, 0)[:1] if one.code == "manager.commits-wait"]
+    assert first == [f"commits wait for a standby: there is no working replica on {missing}"] * bool(missing)
 
 
 def test_the_outage_names_the_node_whose_data_is_awaited() -> None:

@@ -46,6 +46,9 @@ ROWS = (
         "fix what the check tests on any node; the virtual IP moves to the first one that passes",
         explains="failover.node-check"),
     Row("manager.unreachable", OUTAGE, _UNREACHABLE, UNREACHABLE),
+    Row("manager.commits-wait", CRITICAL, "commits wait for a standby: there is no working replica on {nodes:nodes}",
+        "bring those nodes back, or fix their standby service; commits complete once enough replicas have caught up",
+        explains="failover.too-few-copies"),
     Row("manager.unreachable/some", IMPAIRED, _UNREACHABLE, UNREACHABLE),
 
     Row("failover.no-vote", CRITICAL, _NO_VOTE,
