@@ -15,8 +15,11 @@ _STATUS = """\
 SELECT pg_is_in_recovery(), current_setting('synchronous_standby_names'), (SELECT status FROM pg_stat_wal_receiver),
     CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
         ELSE pg_current_wal_flush_lsn() END,
-    CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END
+    CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused() END,
+    (SELECT now() - last_msg_receipt_time > nullif(current_setting('wal_receiver_timeout')::interval, '0')
+        FROM pg_stat_wal_receiver)
 """
+"""A walreceiver ends itself after wal_receiver_timeout without a message. One that hangs stays "streaming"."""
 
 
 class Answer(NamedTuple):
@@ -71,7 +74,7 @@ def status(instance: Instance) -> Answer:
 
 
 def _ask_server(instance: Instance, known: cluster.Cluster, noted: str) -> Answer:
-    in_recovery, names, receiver, lsn, paused = server.query(instance, _STATUS).split("|")
+    in_recovery, names, receiver, lsn, paused, hangs = server.query(instance, _STATUS).split("|")
     if in_recovery == "f":
         if not known.is_master:
             return Answer(FAILED, "PostgreSQL runs as a primary, but this node is not the master")
@@ -83,6 +86,8 @@ def _ask_server(instance: Instance, known: cluster.Cluster, noted: str) -> Answe
         return Answer(FAILED, "there is no master to follow")
     elif receiver != "streaming" or upstream.term_limit(instance) != known.master.term:
         return Answer(FAILED, noted or f"PostgreSQL does not stream from {known.master.name}: {server.SEE_LOG}")
+    elif hangs == "t":
+        return Answer(FAILED, "the walreceiver hangs: check this node's disk")
     end = timelines.parse_lsn(lsn)
     return Answer(OK, f"{timelines.term_at(wal.lineage(instance, wal.known_timelines(instance)[0]), end)} {end}")
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import signal
 import subprocess
@@ -324,3 +325,16 @@ def test_a_recycled_piece_of_an_unfinished_record_does_not_hide_a_timeline(nodes
     piece = max(path for path in set(old.instance.wal.iterdir()) - before if path.read_bytes().count(b"x") > 10**6)
     subprocess.run(["cp", "-p", piece, new.instance.wal / f"{3:08X}{piece.name[8:]}"], check=True)
     assert new.position(3) == position
+
+
+def test_a_walreceiver_that_hangs_does_not_count_as_following(nodes):
+    _, replica, _ = nodes
+    configure((replica,), "wal_receiver_timeout = 2s")
+    replica.sql("SELECT pg_reload_conf()")
+    receiver = int(replica.sql("SELECT pid FROM pg_stat_wal_receiver"))
+    os.kill(receiver, signal.SIGSTOP)
+    try:
+        replica.wait_status(1, "the walreceiver hangs")
+    finally:
+        os.kill(receiver, signal.SIGCONT)
+    replica.wait_status(0)
