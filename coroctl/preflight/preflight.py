@@ -180,6 +180,9 @@ def _address(subject: Subject) -> str:
     moves = f"{what} moves from {subject.label(loses)} to {subject.label(gains)}"
     if subject.without_systemd is not None:
         return f"{moves} when systemd answers on {subject.label(subject.without_systemd)}"
+    settings = subject.ctx.files.settings
+    if settings.replica_sync is not None or settings.service_first:
+        return f"{moves} {_when(subject)}; the downtime lasts until the service has started there"
     silence = (
         f"with a downtime of less than {SILENCE_MS / 1000:g} s"
         if subject.facts.mastership.address

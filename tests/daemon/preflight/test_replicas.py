@@ -110,3 +110,9 @@ def test_giving_up_reachable_data_must_be_forced() -> None:
     assert "is reachable, and has newer data" in refusal(found, ())
     assert (refusal(found, ("unreachable",)), found.gains) == ("", None)
     assert found.effects[0].text == "node 2 still waits for the data of node 1"
+
+
+def test_promote_promises_no_downtime_that_the_database_decides() -> None:
+    found = preflight(HEALTHY, ChangeKind.PROMOTE, 2, following(0))
+    (text,) = (one.text for one in found.effects if one.what == "address")
+    assert text.endswith("the downtime lasts until the service has started there")
