@@ -27,6 +27,19 @@ END
 fi
 """
 
+# Until the standbys have their copies, a failover waits for the first node.
+_WAIT_FOR_COPIES = """\
+followed='import json, sys
+states = {node["replica"]["state"] for node in json.load(sys.stdin)["nodes"] if node["replica"]}
+sys.exit("primary" not in states or not states <= {"primary", "following"})'
+for attempt in $(seq 120); do
+    if coroctl status --json | python3 -c "$followed"; then exit 0; fi
+    sleep 1
+done
+coroctl status
+exit 1
+"""
+
 RECIPE = Recipe(
     name="postgresql-replicated",
     summary="PostgreSQL with synchronous streaming replication; a failover loses no acknowledged commit",
@@ -58,5 +71,5 @@ RECIPE = Recipe(
         "`coroctl postgresql setup` stops PostgreSQL; corolistener starts it again.",
         "Give all nodes the same postgresql.conf and pg_hba.conf: they are not replicated.",
     ),
-    lab=InLab(packages="postgresql", port=5432, before=_IN_LAB),
+    lab=InLab(packages="postgresql", port=5432, before=_IN_LAB, after=_WAIT_FOR_COPIES),
 )
