@@ -107,7 +107,7 @@ def check_agent(agent: Path) -> str:
     except OSError as error:
         return f"{agent}: {error.strerror}"
     if not stat.S_ISREG(status.st_mode) or not status.st_mode & 0o111:
-        return f"{agent} is not a program"
+        return f"{agent} is not a program, or is not executable"
     if status.st_uid != 0 or status.st_mode & 0o022:
         return f"{agent} is writable by users other than root"
     return ""

@@ -57,7 +57,8 @@ class Check:
             return Result(Outcome.UNUSABLE, text)
         if code == 0:
             return Result(Outcome.YES)
-        why = f"{self._target} ended with {'no exit code' if code is None else code}: {text}".removesuffix(": ")
+        ending = "was killed" if code is None else f"ended with {code}"
+        why = f"{self._target} {ending}: {text}".removesuffix(": ")
         return Result(Outcome.NO if code == NO_CODE else Outcome.ERROR, why)
 
     def _request(self, timeout_s: float) -> Result:

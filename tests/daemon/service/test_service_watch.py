@@ -83,6 +83,7 @@ async def test_a_program(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
     folder = tmp_path / "checks"
     assert await check_failure(str(put(folder, "well", "exit 0"))) == ""
     assert "ended with 3: no answer" in await check_failure(str(put(folder, "ill", "echo no answer; exit 3")))
+    assert "killed was killed" in await check_failure(str(put(folder, "killed", "kill -9 $$")))
     for program in (put(folder, "open", "exit 0", 0o777), folder / "none", folder / "no folder" / "none"):
         with pytest.raises(CheckUnusableError, match=r"other than root|No such file"):
             await check_failure(str(program))
