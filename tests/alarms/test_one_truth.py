@@ -2,6 +2,7 @@
 
 import argparse
 import re
+from collections import defaultdict
 
 import pytest
 
@@ -25,7 +26,7 @@ def snapshots(name):
     commands = FOLDER / name / "commands"
     script = parse(commands.read_text(), str(commands))
     cluster = build(script)
-    histories = {node: RecentHistory() for node in cluster.sim_nodes}
+    histories = defaultdict(RecentHistory)  # A scenario may add nodes.
     for _ in range(MOMENTS):
         cluster.run(min(script.end, 100 * SECOND) // MOMENTS)
         running = [node.state for node in cluster.sim_nodes.values() if node.state is not None]
