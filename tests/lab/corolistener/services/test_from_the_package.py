@@ -16,7 +16,7 @@ from tests.lab.corolistener.cluster import Cluster, edit
 from tests.lab.corolistener.services.rounds import write_through_faults
 from tests.lab.installing import test_packages
 from tests.lab.installing.test_packages import DEB, INSTALL_S, copy
-from tests.lab.installing.test_setting_up import from_readme, lend_ssh, printed_steps, run
+from tests.lab.installing.test_setting_up import documented, lend_ssh, printed_steps, run
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -47,7 +47,7 @@ def without_corolistener(text: str) -> str:
 
 def initialise(lab: Lab, service: Service) -> None:
     """Type the README's command with this cluster's values and its fencing, and then the commands that it prints."""
-    command = from_readme("coroctl init")
+    command = documented("README.md", "coroctl init")
     values = {
         "cloud-ip": lab.plan.cloud_ip,
         "cloud-ip-dev": "eth0",
