@@ -10,7 +10,7 @@ from coroctl.model import NodeId
 from coroctl.typed_json import plain, read
 
 SILENCE_MS = 100
-"""Milliseconds: a planned hand-over keeps the address silent for less than this."""
+"""Milliseconds: a switchover blocks the virtual IP for less than this, unless it waits for the service."""
 
 
 class Seen(NamedTuple):

@@ -83,9 +83,7 @@ def test_no_name_breaks_the_line() -> None:
 def test_what_to_do_is_told_if_asked_for() -> None:
     left = changed(THREE, status=NodeStatus.LEFT, heard_ms=None, links=())
     [margin] = check.details(alarms(left, NOW))
-    assert margin.startswith(
-        "warning [margin] n3 is offline; one more failure stops the service. To do: check power"
-    )
+    assert margin.startswith("warning [margin] n3 is offline; one more failure stops the service. To do: check power")
 
 
 def test_a_known_state_can_be_ignored(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
