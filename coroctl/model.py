@@ -397,6 +397,39 @@ class ManagedNode(NamedTuple):
     """One word, such as ``online``, ``standby`` or ``unclean``; docs/status-json.md has them all."""
 
 
+class OtherNode(NamedTuple):
+    """A node of Pacemaker that has no ID of corosync: a remote node, a guest node, or one that was added by name."""
+
+    name: str
+    state: str
+
+
+class ManagedResource(NamedTuple):
+    """A resource of Pacemaker with all its instances, or an HA guest of Proxmox VE. Words: docs/status-json.md."""
+
+    name: str
+    kind: str
+    state: str
+    nodes: tuple[str, ...] = ()
+    """The names of the nodes on which it is active."""
+    promoted: tuple[str, ...] = ()
+    parent: str = ""
+    """The group or clone that contains it."""
+    agent: str = ""
+    cause: str = ""
+    """Why it does not run; `detail` has the failed action, the nodes or the resource that the cause is about."""
+    detail: str = ""
+
+    @property
+    def is_down(self) -> bool:
+        """Whether it should run, and is neither known to run nor on its way."""
+        return self.state in ("stopped", "failed", "unpromoted", "unknown")
+
+    @property
+    def unpromoted(self) -> tuple[str, ...]:
+        return tuple(name for name in self.nodes if name not in self.promoted)
+
+
 class Manager(NamedTuple):
     """What a cluster manager other than corolistener reports: Pacemaker, or Proxmox VE."""
 
@@ -406,6 +439,20 @@ class Manager(NamedTuple):
     nodes: tuple[ManagedNode, ...] = ()
     problems: tuple[tuple[str, str], ...] = ()
     """What is wrong beside the nodes' states: the second part of an alarm's code, and what it is about."""
+    resources: tuple[ManagedResource, ...] = ()
+    other_nodes: tuple[OtherNode, ...] = ()
+
+    @property
+    def tally(self) -> str:
+        """The number of resources in each state, such as ``1 stopped, 4 running``, with problems first."""
+        states = [one.state for one in sorted(self.resources, key=lambda one: not one.is_down)]
+        return ", ".join(f"{states.count(state)} {state}" for state in dict.fromkeys(states))
+
+    @property
+    def runs_nothing(self) -> bool:
+        """Whether some resource should run, and none does, apart from fence devices."""
+        services = [one for one in self.resources if one.kind != "fence-device" and one.state != "disabled"]
+        return bool(services) and all(one.state in ("stopped", "failed") for one in services)
 
     @property
     def summary(self) -> str:
@@ -479,7 +526,7 @@ class Snapshot(NamedTuple):
     vm_summary: Annotated[VmSummary | None, "machines"] = None
     """None if no corolistener reports it, or if no node manages VMs."""
     manager: Manager | None = None
-    """None if neither Pacemaker nor Proxmox VE runs on this node."""
+    """None if neither Pacemaker nor Proxmox VE is in use on this node, or if it cannot be read."""
     reload_error: str = ""
     """Why corosync refused the last reload; empty if it did not."""
 
@@ -536,6 +583,11 @@ class Snapshot(NamedTuple):
     def is_for_corolistener(self) -> bool:
         """Whether corolistener runs here, or is meant to: clusters of Pacemaker and Proxmox VE have no priorities."""
         return self.mastership is not None or any(node.prio is not None or node.role is not None for node in self.nodes)
+
+    @property
+    def has_manager(self) -> bool:
+        """Whether Pacemaker or Proxmox VE is in use here, even if it cannot be read."""
+        return self.manager is not None or any(gap.what == "manager" for gap in self.gaps)
 
     @property
     def daemon_gap(self) -> MissingData | None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.alarms import cluster, corolistener, links, vms
+from coroctl.alarms import cluster, corolistener, links, managers, vms
 from coroctl.alarms.alarm import Alarm, Kind, worded
 from coroctl.alarms.verdict import ClusterVerdict, NextStep, State, judge, next_step
 from coroctl.catalogue.alarms import ROWS
@@ -80,7 +80,7 @@ def _everything(snapshot: Snapshot, now: float) -> list[Alarm]:
         found += corolistener.presence(snapshot)
     found += corolistener.mastership(snapshot)
     found += vms.about_vms(snapshot, now)
-    found += cluster.manager(snapshot)
+    found += managers.manager(snapshot)
     found += cluster.margin(snapshot, found)
     names = {node.nodeid: label(node) for node in snapshot.nodes}
     return [worded(one, snapshot, names) for one in sorted(found, key=lambda one: _ORDER[one.key])]

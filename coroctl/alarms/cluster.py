@@ -1,4 +1,4 @@
-"""Find alarms about corosync itself (its process, votes, members and files), and of Pacemaker or Proxmox VE. Pure."""
+"""Find alarms about corosync itself: its process, votes, members and files. Pure."""
 
 from __future__ import annotations
 
@@ -27,7 +27,6 @@ _UNANSWERED: Final = {
     Availability.DENIED: "blind",
     Availability.UNUSABLE: "blind/unusable",
 }
-_MANAGERS: Final = {"Pacemaker": "pacemaker", "Proxmox VE": "proxmox"}
 _TAKES_A_VOTE: Final = ("quorum.expected", "node", "quorum.device", "daemon")
 """The codes of alarms that can be why no further node may fail."""
 
@@ -199,15 +198,3 @@ def starved(snapshot: Snapshot, now: float) -> Iterator[Finding]:
     """Yield an alarm if corosync recently did not get processor time."""
     if lately := [pause.ms for pause in snapshot.pauses or () if now - RECENT_S <= pause.at <= now + 1]:
         yield found("starved", snapshot.local, ms=max(lately), count=len(lately))
-
-
-def manager(snapshot: Snapshot) -> Iterator[Finding]:
-    """Yield the states of nodes, and the problems, that Pacemaker or Proxmox VE reports and that have a row."""
-    if (reported := snapshot.manager) is None:
-        return
-    states = ((one.state, one.name, one.node) for one in reported.nodes)
-    for which, name, node in (*states, *((which, about, None) for which, about in reported.problems)):
-        # Without quorum /etc/pve must be read-only.
-        key = f"{_MANAGERS.get(reported.name)}.{which}"
-        if key in ROWS and not (which == "read-only" and snapshot.quorate is False):
-            yield found(key, node, name=name)

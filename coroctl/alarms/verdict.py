@@ -23,11 +23,11 @@ class State(Enum):
     AT_RISK = "AT RISK"
     """The cluster works, but something is broken, or the next failure stops it."""
     DOWN = "DOWN"
-    """No reachable node serves, or no other node reaches the one that does."""
+    """No reachable node serves, or no other node reaches the one that does; or no resource of a manager runs."""
     NO_QUORUM = "NO QUORUM"
     """As DOWN, in a cluster without corolistener."""
     UNKNOWN = "UNKNOWN"
-    """Neither corosync nor corolistener reports anything on this node."""
+    """Neither corosync nor corolistener reports anything on this node, or the cluster manager cannot be read."""
 
 
 class NextStep(NamedTuple):
@@ -35,7 +35,7 @@ class NextStep(NamedTuple):
     opens: str
     """What helps with it in the console: the name of an action (``resume``) or of a screen; empty if nothing does.
 
-    The screens are ``node``, ``links``, ``configuration`` and ``machines``.
+    The screens are ``node``, ``links``, ``configuration``, ``machines`` and ``resources``.
     """
     node: NodeId | None
     """The node of that action or screen."""
@@ -89,6 +89,11 @@ def judge(snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict:
     worst = alarms[0]
     if state is State.SERVING and worst.impact is Impact.OUTAGE and worst.kind is Kind.SERVICE:
         return ClusterVerdict(State.DOWN, "", worst.text, None, next_step(worst))  # There is a master, but no service.
+    if state is State.QUORATE and worst.code == "blind.manager":
+        return ClusterVerdict(State.UNKNOWN, "", worst.text, None, next_step(worst))
+    is_managers = worst.kind in (Kind.PACEMAKER, Kind.PROXMOX) and worst.impact <= Impact.CRITICAL
+    if state is State.QUORATE and is_managers and snapshot.manager and snapshot.manager.runs_nothing:
+        state, fact = State.DOWN, ""
     if state in _WORKS and worst.impact < Impact.MINOR:
         state = State.AT_RISK
     trouble = (worst.brief or worst.text) + _elsewhere(worst, alarms)
@@ -118,6 +123,8 @@ def _fact(snapshot: Snapshot) -> tuple[State, str]:
 
 def next_step(alarm: Alarm) -> NextStep:
     opens = alarm.action or _SCREENS.get(alarm.kind) or ("node" if alarm.node is not None else "")
+    if "why" in alarm.finding.fields and alarm.kind in (Kind.PACEMAKER, Kind.PROXMOX):
+        opens = "resources"
     return NextStep(alarm.todo, opens, alarm.node)
 
 

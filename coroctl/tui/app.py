@@ -52,11 +52,19 @@ PLACES = {
     "history": ("History", "events on all nodes"),
     "links": ("Links", "connectivity between nodes, and this node's links"),
     "machines": ("VMs", "each VM's node and state, and pending recovery"),
+    "resources": ("Resources", "what Pacemaker or Proxmox VE runs where, and why not"),
     "log": ("Log", "search and follow the logs"),
     "alarms": ("Alarms", "active alarms, and what to do"),
     "configuration": ("Config", "corosync.conf, and the version on each node"),
 }
 """The name and description of each screen other than the overview."""
+
+
+def _places(view: View | None) -> set[str]:
+    """Return the screens that this cluster has. Those of VMs and of resources share a key, so it never has both."""
+    if view is None or view.snapshot.is_for_corolistener:
+        return PLACES.keys() - {"resources"}
+    return PLACES.keys() - ({"machines"} if view.snapshot.has_manager else {"machines", "resources"})
 
 
 class Console(TerminalApp):
@@ -121,7 +129,7 @@ class Console(TerminalApp):
         if self._bell.due(view.alarms, time.monotonic()) and self.profile.bell:
             self.bell()
         self._show_view(view)
-        if before is None or before.snapshot.is_for_corolistener != view.snapshot.is_for_corolistener:
+        if before is None or _places(before) != _places(view):
             for screen in (self._overview, *self._others()):
                 screen.refresh_bindings()  # actions and VMs are offered only where corolistener is meant to run
 
@@ -159,11 +167,10 @@ class Console(TerminalApp):
             self.switch_screen(self._screen_of(place))
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Disable the key of the screen that is open, and that of VMs where no corolistener manages any."""
+        """Disable the key of the screen that is open, and those of screens that this cluster does not have."""
         if action == "open" and self.screen_stack and isinstance(self.screen, Page):
             place, view = str(parameters[0]), self._current.view
-            has_vms = view is None or view.snapshot.is_for_corolistener
-            return PLACES[place][0] != self.screen.PLACE and (has_vms or place != "machines")
+            return PLACES[place][0] != self.screen.PLACE and place in _places(view)
         return super().check_action(action, parameters)
 
     def _screen_of(self, place: str) -> Page:

@@ -23,6 +23,7 @@ from coroctl.tui.screens.log import LogScreen
 from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import Details
+from coroctl.tui.screens.resources import ResourcesScreen
 from coroctl.tui.screens.vms import VmsScreen
 from coroctl.tui.terminal_app import TerminalApp
 from coroctl_widgets import AnnotatedText, ConfirmDialog, LiveTable, LogView
@@ -39,6 +40,7 @@ PLACES: Mapping[str, tuple[type[DOMNode], ...]] = {
     "node": (NodeScreen,),
     "links": (LinksScreen, LiveTable),
     "machines": (VmsScreen, LiveTable),
+    "resources": (ResourcesScreen, LiveTable),
     "alarms": (AlarmsScreen, AnnotatedText),
     "history": (HistoryScreen, LiveTable),
     "details": (Details,),

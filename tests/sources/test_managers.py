@@ -12,7 +12,7 @@ import pytest
 
 from coroctl.alarms import Kind, alarms
 from coroctl.cli.commands import status
-from coroctl.model import Manager, MissingData, NodeId
+from coroctl.model import Manager, MissingData, NodeId, NodeStatus, Snapshot
 from coroctl.sources.managers import pacemaker, proxmox, reader
 from coroctl.sources.managers.reader import ManagerReader
 from coroctl.sources.run_command import ProgramFailed
@@ -30,9 +30,16 @@ def recorded(name: str) -> Manager | None:
     return pacemaker.read((RECORDED / f"{name}.xml").read_text())
 
 
+def beside(manager: Manager | None) -> Snapshot:
+    """The cluster in which corosync agrees with the manager about the nodes that are offline."""
+    gone = {one.node for one in manager.nodes if one.state == "offline"} if manager else set()
+    nodes = tuple(one._replace(status=NodeStatus.LEFT) if one.nodeid in gone else one for one in PLAIN.nodes)
+    return PLAIN._replace(manager=manager, nodes=nodes)
+
+
 def told(manager: Manager | None, *, quorate: bool = True) -> dict[str, str]:
     """The cluster manager's alarms, by their codes."""
-    found = alarms(PLAIN._replace(manager=manager, quorate=quorate), NOW)
+    found = alarms(beside(manager)._replace(quorate=quorate), NOW)
     return {alarm.code: alarm.text for alarm in found if alarm.kind in (Kind.PACEMAKER, Kind.PROXMOX)}
 
 
@@ -178,7 +185,7 @@ def test_where_ha_has_no_vms_nothing_is_missing(pve: Proxmox) -> None:
     pve.manager(service_status={}, timestamp=1)
     pve.write("nodes/pve1/lrm_status", pve.lrm(state="wait_for_agent_lock"))
     found = pve.read()
-    assert found.summary.startswith("Proxmox VE: HA master pve2 (silent), fencing standby")
+    assert found.summary.startswith("Proxmox VE: HA master pve2 (idle), fencing standby")
     assert found.state_of(ONE) == "idle"
     assert told(found) == {}
     (pve.pve / "ha/manager_status").unlink()
@@ -191,7 +198,8 @@ def test_a_node_that_is_fenced(pve: Proxmox) -> None:
     assert list(told(pve.read())) == ["proxmox.fence", "proxmox.maintenance"]
     pve.manager(node_status={"pve1": "online", "pve2": "online", "pve3": "unknown"})
     found = pve.read()
-    assert (found.state_of(NodeId(3)), told(found)) == ("offline", {})
+    waits = "vm:103 is unavailable: waiting for pve3 to be fenced"
+    assert (found.state_of(NodeId(3)), told(found)) == ("offline", {"proxmox.resource-stopped": waits})
 
 
 def test_parts_of_ha_that_have_died(pve: Proxmox) -> None:
@@ -260,8 +268,8 @@ def test_an_answer_that_nobody_understands_is_a_gap() -> None:
 
 def test_where_people_see_it() -> None:
     shown = PLAIN._replace(manager=recorded("standby"))
-    assert "  manager   Pacemaker: DC node2, fencing on" in status.lines(shown)
-    assert [line.split()[-1] for line in status.lines(shown)[-4:]] == ["PACEMAKER", "online", "standby", "online"]
+    assert "  cluster   Pacemaker: DC node2, fencing on" in status.lines(shown)
+    assert [line.split()[-1] for line in status.lines(shown)[-8:-4]] == ["PACEMAKER", "online", "standby", "online"]
     position = [column.label for column in overview.columns(shown)].index("Pacemaker")
     assert [row.cells[position].text for row in overview.rows(view(shown))] == ["online", "standby", "online"]
     two = shown.node(TWO)

@@ -6,6 +6,8 @@ from coroctl.catalogue.alarms.row import AlarmRow as Row
 _START = "systemctl reset-failed corosync; systemctl start corosync"
 _NO_QUORUM = "[{here:node} has ]no quorum[: {present:int} of {expected:int} votes present, {needed:int} needed]"
 _OFFLINE = "node node/never-seen"
+_RESOURCES = "pacemaker.resource-stopped/quorum"
+_MANAGER = "pacemaker.stopped blind.manager"
 _APART = f"{_OFFLINE} node/link-up node/host-up"
 _LINK = "link {link:int} to {node:node}"
 _ENDS = "[ ({local} to {remote})]"
@@ -16,31 +18,34 @@ _RETRANSMITS = "this node retransmitted {count:int} messages in 10 minutes"
 
 # fmt: off
 ROWS = (
-    Row("corosync", CRITICAL, "{reason}", "check journalctl -u corosync, fix the cause, then systemctl start corosync"),
-    Row("corosync/bad-file", CRITICAL, "{reason}", "fix corosync.conf ({problem}), then systemctl start corosync"),
-    Row("corosync/outdated", CRITICAL, "{reason}", f"copy corosync.conf from a running node, then {_START}"),
+    Row("corosync", CRITICAL, "{reason}", "check journalctl -u corosync, fix the cause, then systemctl start corosync",
+        explains=_MANAGER),
+    Row("corosync/bad-file", CRITICAL, "{reason}", "fix corosync.conf ({problem}), then systemctl start corosync",
+        explains=_MANAGER),
+    Row("corosync/outdated", CRITICAL, "{reason}", f"copy corosync.conf from a running node, then {_START}", _MANAGER),
     Row("corosync/fetching", CRITICAL, "{reason}",
         "corolistener fetches the newer corosync.conf; if it cannot, coroctl events shows why (such as a full disk)"),
-    Row("corosync/updated", CRITICAL, "{reason}", f"corosync.conf has been updated since: {_START}"),
+    Row("corosync/updated", CRITICAL, "{reason}", f"corosync.conf has been updated since: {_START}", _MANAGER),
     Row("corosync/frozen", CRITICAL, "{reason}",
         "check the host's load and journalctl -u corosync; a restart takes this node out of the cluster"),
-    Row("blind", DEGRADED, "{reason}", "run coroctl as root, or as a member of group coroctl where corolistener runs"),
+    Row("blind", DEGRADED, "{reason}", "run coroctl as root, or as a member of group coroctl where corolistener runs",
+        explains="blind.manager"),
     Row("blind/unusable", DEGRADED, "{reason}", "install what is missing, or run coroctl on another node"),
 
-    Row("quorum", OUTAGE, _NO_QUORUM, "check expected_votes and the nodes' quorum_votes"),
+    Row("quorum", OUTAGE, _NO_QUORUM, "check expected_votes and the nodes' quorum_votes", explains=_RESOURCES),
     Row("quorum/offline", OUTAGE, f"{_NO_QUORUM}; offline: {{nodes:nodes}}",
         "check power and network of {nodes:nodes}; if the cluster runs there, check that it still lists this node",
-        explains=f"{_OFFLINE} token.lost"),
+        explains=f"{_OFFLINE} token.lost {_RESOURCES}"),
     Row("quorum/bad-file", OUTAGE, _NO_QUORUM, "fix this node's corosync.conf first: {problem}",
-        explains=f"{_APART} token.lost configuration.error"),
+        explains=f"{_APART} token.lost configuration.error {_RESOURCES}"),
     Row("quorum/outdated", OUTAGE, f"{_NO_QUORUM}; other nodes are running, with a different configuration",
         "run coroctl -l on another node; if it no longer lists this node: systemctl disable --now corolistener"
         " corosync; otherwise run coroctl events here, which shows why their file is not loaded",
-        explains=f"{_APART} token.lost configuration/corolistener cut cut/one-way cut/both"),
+        explains=f"{_APART} token.lost configuration/corolistener cut cut/one-way cut/both {_RESOURCES}"),
     Row("quorum/wait-for-all", OUTAGE,
         "[{here:node} has ]no quorum: corosync waits until all nodes have been online at once",
         "start the other nodes[ ({nodes:nodes})]; if they are certainly powered off:"
-        " corosync-cmapctl -s quorum.cancel_wait_for_all u8 1", explains=_OFFLINE),
+        " corosync-cmapctl -s quorum.cancel_wait_for_all u8 1", explains=f"{_OFFLINE} {_RESOURCES}"),
     Row("quorum.split", CRITICAL,
         "corosync needs only {needed:int} of {expected:int} votes: two partitions can be quorate (split brain)",
         "make sure that nothing runs twice; when all nodes are back: corosync-quorumtool -e {expected:int}"

@@ -10,6 +10,7 @@ from coroctl.alarms import alarms, all_alarms, folded, judge, under_way
 from coroctl.alarms import to_json as alarms_to_json
 from coroctl.alarms.cluster import described
 from coroctl.alarms.verdict import to_json as verdict_to_json
+from coroctl.catalogue.alarms.managers import why as why_not
 from coroctl.catalogue.replicas import lag
 from coroctl.cli import snapshot_output
 from coroctl.cli.text import moment, optional, plain, plural, table
@@ -57,6 +58,7 @@ def lines(snapshot: Snapshot) -> list[str]:
         ("config", _configuration(snapshot)),
         ("key", _key(snapshot)),
         ("cluster", plain(snapshot.manager.summary) if snapshot.manager else ""),
+        ("resources", plain(snapshot.manager.tally) if snapshot.manager else ""),
         *_mastership(snapshot),
         *(("ongoing", plain(one.text)) for one in under_way(snapshot, time.time())),
         *((one.severity.name, plain(f"{one.text} [{one.code}]")) for one in found),
@@ -66,6 +68,7 @@ def lines(snapshot: Snapshot) -> list[str]:
         *(f"  {name:<10}{text}" for name, text in facts if text),
         "",
         *_nodes(snapshot),
+        *_resources(snapshot),
         *(
             f"unknown: {gap.what}: {plain(gap.reason)}"
             for gap in snapshot.gaps
@@ -134,6 +137,21 @@ def _nodes(snapshot: Snapshot) -> list[str]:
     ]
     heading = (*header, *((manager.name.upper(),) if manager else ()), *(("WHY NOT MASTER",) if why else ()))
     return table(heading, rows, right=(0, 5, 6, 7, 8) if ours else (0, 4, 5, 6)) if rows else ["no nodes"]
+
+
+def _resources(snapshot: Snapshot) -> list[str]:
+    """Return the table of Pacemaker's resources or Proxmox VE's HA guests, after an empty line."""
+    rows = [
+        (
+            plain(one.name),
+            plain(f"{one.kind} {one.parent}".strip()),
+            plain(one.state),
+            plain(", ".join([*(f"{node} (promoted)" for node in one.promoted), *one.unpromoted])) or "-",
+            plain(why_not(one.cause, one.detail)) or "-",
+        )
+        for one in (snapshot.manager.resources if snapshot.manager else ())
+    ]
+    return ["", *table(("RESOURCE", "TYPE", "STATE", "NODES", "REASON"), rows)] if rows else []
 
 
 def _role(snapshot: Snapshot, node: Node) -> str:

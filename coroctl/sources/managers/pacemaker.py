@@ -1,53 +1,132 @@
-"""Ask Pacemaker who its DC is, what it thinks of each node, and what has failed: crm_mon tells it as XML."""
+"""Ask Pacemaker about its DC, nodes, resources and failures. `read` and `stopped` are pure."""
 
 from __future__ import annotations
 
+import time
+from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 from xml.etree import ElementTree
 
-from coroctl.model import ManagedNode, Manager, NodeId
+from coroctl.model import ManagedNode, Manager, NodeId, OtherNode
+from coroctl.sources.managers.pacemaker_resources import failure_text, resources
 from coroctl.sources.run_command import ProgramFailed, ProgramSilent, output
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping
     from xml.etree.ElementTree import Element
 
 NAME: Final = "Pacemaker"
 PROGRAM: Final = "/usr/sbin/crm_mon"
+CIBADMIN: Final = "/usr/sbin/cibadmin"
+CIB: Final = "var/lib/pacemaker/cib/cib.xml"
 DENIED: Final = 4
+USAGE: Final = 64
 NOT_CONNECTED: Final = 102
 """crm_mon's exit code, and the status in its XML, where Pacemaker does not run."""
 _STATES: Final = ("unclean", "offline", "pending", "standby", "maintenance")
 """The states of a node that is not simply online. The first one that applies says most."""
 
 
-def ask(timeout_s: float) -> Manager | None:
-    """Return what Pacemaker reports; None if it does not run on this node. Raises ProgramFailed."""
+def ask(timeout_s: float, root: Path = Path("/")) -> Manager | None:
+    """Return what Pacemaker reports; None if it is not in use on this node. Raises ProgramFailed."""
     if not Path(PROGRAM).exists():
         return None
+    deadline = time.monotonic() + timeout_s
     try:
-        return read(output([PROGRAM, "--output-as=xml", "-1"], timeout_s, good_codes=(0, DENIED, NOT_CONNECTED)))
+        text = output(
+            [PROGRAM, "--output-as=xml", "-1", "--inactive"], timeout_s, good_codes=(0, DENIED, USAGE, NOT_CONNECTED)
+        )
+        if "<pacemaker-result" not in text:  # before 2.0.3
+            text = output(
+                [PROGRAM, "--as-xml", "--inactive"], deadline - time.monotonic(), good_codes=(0, NOT_CONNECTED)
+            )
     except ProgramSilent:
         return Manager(NAME, (("answer", "none"),), problems=(("silent", ""),))
+    if (found := read(text) if "<" in text else None) is None:
+        return stopped(_stored_cib(root), is_enabled=any(root.glob("etc/systemd/system/*.wants/pacemaker.service")))
+    if _needs_configuration(found):
+        with suppress(ProgramFailed):  # What crm_mon has reported is still true.
+            query = [CIBADMIN, "--query", "--scope", "configuration"]
+            return read(text, output(query, deadline - time.monotonic()))
+    return found
 
 
-def read(text: str) -> Manager | None:
-    """Return what crm_mon's XML says; None if Pacemaker does not run. Raises ProgramFailed if it was not told."""
-    told = ElementTree.fromstring(text)  # noqa: S314 - crm_mon belongs to root
+def _stored_cib(root: Path) -> str | None:
+    try:
+        return (root / CIB).read_text(errors="replace")
+    except FileNotFoundError:
+        return ""
+    except OSError:
+        return None
+
+
+def _needs_configuration(found: Manager) -> bool:
+    """Whether the constraints or the cluster options can explain something that crm_mon does not."""
+    has_device = any(one.kind == "fence-device" for one in found.resources)
+    lacks_device = ("fencing", "on") in found.facts and not has_device
+    return lacks_device or any(one.cause == "unknown" for one in found.resources)
+
+
+def stopped(cib: str | None, *, is_enabled: bool) -> Manager | None:
+    """Return the state of a Pacemaker that does not run; None if it is unused. `cib`: the file; None if unreadable."""
+    if cib is not None and ("<primitive" in cib or "<bundle" in cib):
+        problem = "stopped", "has resources"
+    elif is_enabled:
+        problem = "stopped", "is enabled"
+    elif cib is None:
+        problem = "unreadable", f"/{CIB}"
+    else:
+        return None
+    return Manager(NAME, (("state", "stopped"),), problems=(problem,))
+
+
+def read(text: str, configuration: str = "") -> Manager | None:
+    """Return what crm_mon's XML says; None if Pacemaker does not run. Raises ProgramFailed if it reports an error.
+
+    `configuration`: that section of the CIB, if it was read.
+    """
+    told = _parsed(text)
     status = told.find("status")
-    if status is None or status.get("code") != "0":
+    if told.tag != "crm_mon" and (status is None or status.get("code") != "0"):
         if status is not None and status.get("code") == str(NOT_CONNECTED):
             return None
         raise ProgramFailed(f"{NAME}: {'no status' if status is None else status.get('message')}")
     dc = told.find("summary/current_dc[@present='true']")
     if dc is None:
         return Manager(NAME, (("DC", "none"),), problems=(("no-dc", ""),))
-    nodes = tuple(
-        ManagedNode(NodeId(int(node.get("id", ""))), node.get("name", ""), _state(node))
-        for node in told.iterfind("nodes/node[@type='member']")
-    )
-    return Manager(NAME, tuple(_facts(told, dc)), nodes, tuple(_problems(told, nodes)))
+    nodes, others = [], []
+    for node in told.iterfind("nodes/node"):
+        name, number = node.get("name", ""), node.get("id", "")
+        if node.get("type") == "member" and number.isdecimal():
+            nodes.append(ManagedNode(NodeId(int(number)), name, _state(node)))
+        else:
+            others.append(OtherNode(name, _state(node)))
+    states = {node.get("name", ""): _state(node) for node in told.iterfind("nodes/node")}
+    config = _parsed(configuration) if configuration else None
+    facts, problems = [*_facts(told, dc)], [*_problems(told, states)]
+    if config is not None and _lacks_fence_device(told, config):
+        facts.insert(2, ("fence devices", "none"))
+        problems.append(("no-fence-device", ""))
+    obstacle = next((which for which in ("stop-all", "no-fence-device") if (which, "") in problems), "")
+    if dc.get("with_quorum") == "false" and told.find("summary/cluster_options[@no-quorum-policy='ignore']") is None:
+        obstacle = obstacle or "quorum"
+    found = resources(told, config, states, obstacle)
+    return Manager(NAME, tuple(facts), tuple(nodes), tuple(problems), found, tuple(others))
+
+
+def _parsed(text: str) -> Element:
+    try:
+        return ElementTree.fromstring(text)  # noqa: S314 - Pacemaker belongs to root
+    except ElementTree.ParseError as error:
+        raise ProgramFailed(f"{NAME}: invalid XML: {error}") from None
+
+
+def _lacks_fence_device(told: Element, configuration: Element) -> bool:
+    """Whether fencing is enabled without a means for it. SBD with a watchdog alone needs no resource."""
+    watchdog = configuration.iterfind("crm_config//nvpair[@name='have-watchdog']")
+    has_watchdog = any(one.get("value", "").lower() in ("true", "yes", "on", "y", "1") for one in watchdog)
+    return _has_fencing(told) and not has_watchdog and configuration.find("resources//*[@class='stonith']") is None
 
 
 def _state(node: Element) -> str:
@@ -65,22 +144,22 @@ def _facts(told: Element, dc: Element) -> Iterator[tuple[str, str]]:
         yield "last fencing", f"{last.get('target')} {last.get('status')} {last.get('completed', '')[:16]}".rstrip()
 
 
-def _problems(told: Element, nodes: tuple[ManagedNode, ...]) -> Iterator[tuple[str, str]]:
+def _problems(told: Element, states: Mapping[str, str]) -> Iterator[tuple[str, str]]:
     """Yield what is wrong beside the nodes' states."""
     options = told.find("summary/cluster_options")
     if options is not None and options.get("maintenance-mode") == "true":
         yield "maintenance-mode", ""
+    if options is not None and options.get("stop-all-resources") == "true":
+        yield "stop-all", ""
     if not _has_fencing(told):
         yield "no-fencing", ""
-    for node in nodes:
-        events = (event for event in told.iterfind("fence_history/fence_event") if event.get("target") == node.name)
+    for name, state in states.items():
+        events = (event for event in told.iterfind("fence_history/fence_event") if event.get("target") == name)
         last = next((event for event in events if event.get("status") != "pending"), None)
-        if node.state == "unclean" and last is not None and last.get("status") == "failed":
-            yield "fencing-failed", node.name
+        if state == "unclean" and last is not None and last.get("status") == "failed":
+            yield "fencing-failed", name
     for failure in told.iterfind("failures/failure"):
-        ended = failure.get("exitstatus") if failure.get("status") == "complete" else failure.get("status")
-        what = failure.get("op_key") or failure.get("id")
-        yield "failed-action", f"{what} on {failure.get('node')}: {failure.get('exitreason') or ended}"
+        yield "failed-action", failure_text(failure)
 
 
 def _has_fencing(told: Element) -> bool:

@@ -1,16 +1,20 @@
-"""Read how Proxmox VE sees the cluster: /etc/pve itself, and the files that its HA manager keeps there."""
+"""Read how Proxmox VE sees the cluster: /etc/pve itself, and the files that its HA manager keeps there.
+
+`read` collects the files, and `parse` is a pure function of them.
+"""
 
 from __future__ import annotations
 
 import json
+import re
 import stat
 import time
 from collections.abc import Iterator, Mapping
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from coroctl.conf.cluster import identity
-from coroctl.model import ManagedNode, Manager, NodeId
+from coroctl.model import ManagedNode, ManagedResource, Manager, NodeId
 
 if TYPE_CHECKING:
     Json = Mapping[str, Any]
@@ -18,15 +22,36 @@ if TYPE_CHECKING:
 NAME: Final = "Proxmox VE"
 SILENT_S: Final = 30
 """A status of HA that is older than this comes from a daemon that is dead, as ``ha-manager status`` judges, too."""
-_LRM: Final = {"wait_for_agent_lock": "idle", "lost_agent_lock": "no-lock"}
-"""Shorter words for states of a node's local resource manager."""
+FIRST_MASTER_S: Final = 120
+"""After the first guest was added, HA may take this long to elect a master."""
+_INACTIVE: Final = ("stopped", "freeze", "error", "request_start")
+"""A node needs no lock for guests in these states."""
+_UNDER_WAY: Final = {"request_stop": "stopping", "migrate": "moving", "relocate": "moving"}
+_SECTION: Final = re.compile(r"^(vm|ct):[ \t]*(?:(?:vm|ct):)?(\d+)[ \t]*$((?:\n[ \t#].*)*)", re.MULTILINE)
+_REQUEST: Final = re.compile(r"^[ \t]+state[ \t]+(\w+)", re.MULTILINE)
+
+
+class Files(NamedTuple):
+    """What was read on a node. A file that is missing is empty."""
+
+    members: str
+    is_writable: bool
+    shared_conf: bytes
+    own_conf: bytes
+    manager_status: str
+    resources: str
+    resources_changed: float
+    """When ha/resources.cfg was written, by the same clock as `now`."""
+    lrm_status: Mapping[str, str]
+    """By the node's name."""
+    now: float
 
 
 def read(root: Path = Path("/")) -> Manager | None:
     """Return what Proxmox VE reports; None if this is no node of it. Raises PermissionError for ordinary users."""
     pve = root / "etc/pve"
     try:
-        members = json.loads((pve / ".members").read_text()).get("nodelist", {})
+        members = (pve / ".members").read_text()
         # Without quorum its file system takes the right to write away from all files and folders.
         is_writable = bool((pve / "nodes").stat().st_mode & stat.S_IWUSR)
     except PermissionError:
@@ -35,66 +60,131 @@ def read(root: Path = Path("/")) -> Manager | None:
         if not (root / "usr/bin/pvecm").exists():
             return None
         return Manager(NAME, (("/etc/pve", "not mounted"),), problems=(("not-mounted", ""),))
-    version, is_distributed = _configuration(pve / "corosync.conf", root / "etc/corosync/corosync.conf")
-    facts = [("/etc/pve", "writable" if is_writable else "read-only"), ("corosync.conf", version)]
-    problems = [] if is_distributed else [("corosync-conf", version)]
-    if not is_writable:  # what HA has written there is old
+    guests = pve / "ha/resources.cfg"
+    return parse(
+        Files(
+            members,
+            is_writable,
+            _content(pve / "corosync.conf"),
+            _content(root / "etc/corosync/corosync.conf"),
+            _content(pve / "ha/manager_status").decode(),
+            _content(guests).decode(errors="replace"),
+            guests.stat().st_mtime if guests.exists() else 0,
+            {node.name: _content(node / "lrm_status").decode() for node in (pve / "nodes").iterdir()},
+            time.time(),
+        )
+    )
+
+
+def _content(file: Path) -> bytes:
+    try:
+        return file.read_bytes()
+    except (FileNotFoundError, NotADirectoryError):
+        return b""
+
+
+def parse(files: Files) -> Manager:
+    """Return what the files say. Raises ValueError if one is not JSON."""
+    members = _json(files.members).get("nodelist", {})
+    version = f"version {identity(files.shared_conf).config_version}" if files.shared_conf else "none"
+    facts = [("/etc/pve", "writable" if files.is_writable else "read-only"), ("corosync.conf", version)]
+    problems = [] if files.shared_conf in (b"", files.own_conf) else [("corosync-conf", version)]
+    if not files.is_writable:  # what HA has written there is old
         return Manager(NAME, tuple(facts), problems=(("read-only", ""), *problems))
-    status = _read(pve / "ha/manager_status")
+    status, requests = _json(files.manager_status), _requests(files.resources)
+    services = status.get("service_status", {})
+    is_due = files.now - files.resources_changed > FIRST_MASTER_S
+    is_used = bool(services) or (is_due and any(request != "ignored" for request in requests.values()))
+    is_silent = _is_silent(status, files.now)
     nodes = tuple(
-        ManagedNode(NodeId(members[name]["id"]), name, _state(pve, name, word, is_online=bool(members[name]["online"])))
+        ManagedNode(NodeId(members[name]["id"]), name, _state(files, name, word, services, members[name]))
         for name, word in sorted(status.get("node_status", {}).items())
         if name in members
     )
-    return Manager(NAME, (*_ha(status), *facts), nodes, (*_problems(status), *problems))
+    gone = {one.name for one in nodes if one.state in ("offline", "fence")}
+    guests = tuple(
+        _guest(name, services.get(name, {}), requests.get(name, ""), gone, is_stale=is_used and is_silent)
+        for name in sorted({*services, *requests}, key=lambda name: (name[:3], len(name), name))
+    )
+    ha = _ha(status, is_silent=is_silent, is_used=is_used)
+    problems[:0] = _problems(status, has_no_master=is_used and is_silent)
+    return Manager(NAME, (*ha, *facts), nodes, tuple(problems), guests)
 
 
-def _configuration(shared: Path, own: Path) -> tuple[str, bool]:
-    """Return the version of the shared corosync.conf, and whether this node has the same file."""
-    if not shared.exists():
-        return "none", True
-    data = shared.read_bytes()
-    return f"version {identity(data).config_version}", own.exists() and own.read_bytes() == data
+def _requests(text: str) -> dict[str, str]:
+    """Return the state that ha/resources.cfg requests for each guest."""
+    return {
+        f"{kind}:{number}": found[1] if (found := _REQUEST.search(body)) else "started"
+        for kind, number, body in _SECTION.findall(text)
+    }
 
 
-def _ha(status: Json) -> Iterator[tuple[str, str]]:
+def _guest(name: str, service: Json, request: str, gone: set[str], *, is_stale: bool) -> ManagedResource:
+    """Return a guest. `service`: the HA master's entry, empty if it has none. `gone`: the nodes that have failed."""
+    word, node = service.get("state", ""), service.get("node", "")
+    guest, here = ManagedResource(name, name.partition(":")[0], "starting"), (node,) if node else ()
+    if request == "ignored":
+        return guest._replace(state="unmanaged")
+    if word == "error":
+        return guest._replace(state="failed", cause="error")
+    if request in ("stopped", "disabled") or (word == "stopped" and not request):
+        is_stopping = word in ("started", "request_stop")
+        return guest._replace(state="stopping", nodes=here) if is_stopping else guest._replace(state="disabled")
+    if is_stale:
+        return guest._replace(state="unknown", nodes=here, cause="no-master")
+    if word == "freeze":
+        return guest._replace(state="unmanaged", nodes=here, cause="frozen")
+    if word == "recovery":
+        return guest._replace(state="stopped", cause="recovery", detail=node)
+    if word == "fence" or node in gone:
+        return guest._replace(state="unknown", nodes=here, cause="fencing", detail=node)
+    is_running = word == "started" and service.get("running")
+    return guest._replace(state="running" if is_running else _UNDER_WAY.get(word, "starting"), nodes=here)
+
+
+def _ha(status: Json, *, is_silent: bool, is_used: bool) -> Iterator[tuple[str, str]]:
     master, disarm = status.get("master_node"), status.get("disarm")
     if not master:
-        yield "HA", "not used"
+        yield ("HA master", "none") if is_used else ("HA", "not used")
         return
-    is_silent = _is_silent(status)
-    yield "HA master", f"{master} (silent)" if is_silent else master
+    yield "HA master", f"{master} ({'silent' if is_used else 'idle'})" if is_silent else master
     yield "fencing", disarm["state"] if disarm else "standby" if is_silent else "armed"
 
 
-def _problems(status: Json) -> Iterator[tuple[str, str]]:
+def _problems(status: Json, *, has_no_master: bool) -> Iterator[tuple[str, str]]:
     services = status.get("service_status", {})
-    if services and _is_silent(status):  # without services nobody needs to be HA master
+    if has_no_master:
         yield "no-master", status.get("master_node", "")
     if status.get("disarm"):
         yield "disarmed", ""
     yield from (("service-error", name) for name, one in sorted(services.items()) if one.get("state") == "error")
 
 
-def _state(pve: Path, name: str, word: str, *, is_online: bool) -> str:
+def _state(files: Files, name: str, word: str, services: Json, member: Json) -> str:
     """Return the HA master's word about the node or, if all is well, what the node's own part of HA does."""
     if word not in ("online", "unknown"):
         return word
-    if not is_online:
+    if not member["online"]:
         return "offline"
-    own = _read(pve / "nodes" / name / "lrm_status")
-    if _is_silent(own):
-        return "silent"
-    state: str = own["state"]
-    return _LRM.get(state, state)
+    own = _json(files.lrm_status.get(name, ""))
+    if _is_silent(own, files.now):
+        return "silent" if services else "idle"
+    state: str = own.get("state", "unknown")
+    if state == "wait_for_agent_lock":
+        here = (one for one in services.values() if name in (one.get("node"), one.get("target")))
+        is_needed = any(one.get("state") not in _INACTIVE for one in here) and own.get("mode", "active") == "active"
+        return "waiting" if is_needed else "idle"
+    return "no-lock" if state == "lost_agent_lock" else state
 
 
-def _is_silent(status: Json) -> bool:
+def _is_silent(status: Json, now: float) -> bool:
     written: float = status.get("timestamp", 0)
-    return time.time() - written > SILENT_S
+    return now - written > SILENT_S
 
 
-def _read(file: Path) -> Json:
-    """Return the JSON object in a file of HA. Where HA was never used, the file is empty or missing."""
-    found: Json = json.loads((file.exists() and file.read_text()) or "{}")
+def _json(text: str) -> Json:
+    """Return the JSON object in a file. Where HA was never used, its files are empty or missing."""
+    found = json.loads(text or "{}")
+    if not isinstance(found, dict):
+        raise ValueError(f"{NAME}: a status file has no JSON object")  # noqa: TRY004 - as for any other bad JSON
     return found

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import os
 import threading
 import time
 from collections.abc import Callable
 from typing import Final
 
-from coroctl.model import Manager, MissingData, Snapshot
+from coroctl.model import ManagedNode, Manager, MissingData, Snapshot
 
 ANSWER_S: Final = 1.2
 """How long an answer may take."""
@@ -16,12 +17,25 @@ REPORT_S: Final = 0.2
 AGAIN_S: Final = 5.0
 """How long an answer is used. A question to Pacemaker takes 0.15 s, and one to Proxmox VE reads a few small files."""
 _GAP: Final = "manager"
+_SIGNS: Final = ("/usr/bin/pvecm", "/usr/sbin/crm_mon", "/etc/pve")
+"""Without any of these no cluster manager is installed. /etc/pve comes last, because it can hang."""
 
 
 def _ask(deadline: float) -> Manager | None:
     from coroctl.sources.managers import pacemaker, proxmox
 
     return proxmox.read() or pacemaker.ask(deadline - time.monotonic())
+
+
+def fitted(manager: Manager | None, snapshot: Snapshot) -> Manager | None:
+    """Return the manager with corosync's IDs for the nodes that it knows only by name. Pure."""
+    if manager is None or (snapshot.is_for_corolistener and "unreadable" in dict(manager.problems)):
+        return None  # Pacemaker is installed, neither runs nor is enabled, and corolistener does its job.
+    taken = {one.node for one in manager.nodes}
+    ids = {node.name: node.nodeid for node in snapshot.nodes if node.nodeid not in taken}
+    matched = (ManagedNode(ids[one.name], one.name, one.state) for one in manager.other_nodes if one.name in ids)
+    others = tuple(one for one in manager.other_nodes if one.name not in ids)
+    return manager._replace(nodes=(*manager.nodes, *matched), other_nodes=others)
 
 
 class ManagerReader:
@@ -39,6 +53,9 @@ class ManagerReader:
         if self._is_asking() or time.monotonic() - self._asked_at < AGAIN_S:
             return
         self._asked_at = time.monotonic()
+        if self._ask is _ask and not any(map(os.path.exists, _SIGNS)):
+            self._answer = None  # No thread, which a busy host could make late.
+            return
         self._thread = threading.Thread(target=self._run, name="asks the cluster manager", daemon=True)
         self._thread.start()
 
@@ -53,7 +70,7 @@ class ManagerReader:
         gaps = tuple(gap for gap in snapshot.gaps if gap.what != _GAP)
         if isinstance(answer, MissingData):
             return snapshot._replace(manager=None, gaps=(*gaps, answer))
-        return snapshot._replace(manager=answer, gaps=gaps)
+        return snapshot._replace(manager=fitted(answer, snapshot), gaps=gaps)
 
     def _is_asking(self) -> bool:
         return self._thread is not None and self._thread.is_alive()

@@ -59,6 +59,7 @@ class Page(UserKeysScreen[None]):
         Binding("h", "app.open('history')", "History", id="history"),
         Binding("l", "app.open('links')", "Links", id="links"),
         Binding("v", "app.open('machines')", "VMs", id="machines"),
+        Binding("v", "app.open('resources')", "Resources", id="resources"),
         Binding("o,O", "app.open('log')", "Log", id="log"),
         Binding("a", "app.open('alarms')", "Alarms", id="alarms"),
         Binding("c", "app.open('configuration')", "Config", id="configuration"),

@@ -1,0 +1,237 @@
+"""What Pacemaker and Proxmox VE run, what they should run and do not, and what `check` makes of it."""
+
+from __future__ import annotations
+
+import json
+import os
+from typing import TYPE_CHECKING
+
+import pytest
+
+from coroctl.alarms import State, alarms, all_alarms, judge
+from coroctl.cli.commands import check, status
+from coroctl.model import Manager, NodeId, Snapshot
+from coroctl.sources.managers import pacemaker
+from coroctl.sources.managers.reader import ManagerReader, fitted
+from coroctl.sources.snapshot_json import from_json, to_json
+from tests.alarms.build import NOW, WELL
+from tests.sources.test_managers import PLAIN, RECORDED, Proxmox, recorded
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+HEALTHY = (RECORDED / "healthy.xml").read_text()
+DEVICE = '<resources><primitive id="power" class="stonith"/></resources>'
+SETTLED = ('<last_update time="Mon Dec 21 12:00:06', '<last_update time="Mon Dec 21 12:30:00')
+
+
+def resource(name: str, node: str = "", agent: str = "ocf:heartbeat:Dummy", **more: str) -> str:
+    fields = {"role": "Started" if node else "Stopped", "active": str(bool(node)).lower(), "managed": "true", **more}
+    attributes = " ".join(f'{key}="{value}"' for key, value in fields.items())
+    where = f'<node name="{node}"/>' if node else ""
+    return f'<resource id="{name}" resource_agent="{agent}" {attributes}>{where}</resource>'
+
+
+def cluster(*resources: str, edits: tuple[tuple[str, str], ...] = (), configuration: str = "") -> Snapshot:
+    """A cluster with a fence device and these resources, half an hour after the last action."""
+    text = (
+        HEALTHY[: HEALTHY.index('<resource id="app"')] + "".join(resources) + HEALTHY[HEALTHY.index("</resources>") :]
+    )
+    for old, new in (SETTLED, *edits):
+        assert old in text
+        text = text.replace(old, new, 1)
+    return PLAIN._replace(manager=pacemaker.read(text, configuration))
+
+
+def checked(snapshot: Snapshot) -> tuple[int, list[str]]:
+    return check.code_of(all_alarms(snapshot, NOW)), [one.text for one in alarms(snapshot, NOW)]
+
+
+def states(manager: Manager | None) -> dict[str, str]:
+    assert manager is not None
+    return {one.name: one.state for one in manager.resources if one.name != "power"}
+
+
+def promotable(*roles: str, more: str = "") -> str:
+    instances = (resource("db", f"node{number}", role=role) for number, role in enumerate(roles, 1))
+    return f'<clone id="db-clone" multi_state="true" {more}>{"".join(instances)}{resource("db")}</clone>'
+
+
+def failure(status: str = "complete", reason: str = "none") -> tuple[str, str]:
+    action = 'op_key="web_start_0" task="start" node="node1" exitcode="5" exitstatus="not installed"'
+    return "<status ", f'<failures><failure {action} status="{status}" exitreason="{reason}"/></failures><status '
+
+
+def test_a_resource_that_runs_nowhere_decides_the_verdict() -> None:
+    alone, one_of_two = cluster(resource("web")), cluster(resource("web"), resource("mail", "node1"))
+    assert checked(alone) == (check.CRITICAL, ["web is not running: Pacemaker reports no cause"])
+    verdicts = [judge(one, alarms(one, NOW)) for one in (alone, one_of_two)]
+    assert [one.state for one in verdicts] == [State.DOWN, State.AT_RISK]
+    assert verdicts[0].next is not None
+    assert verdicts[0].next.opens == "resources"
+
+
+@pytest.mark.parametrize(
+    ("resources", "expected"),
+    [
+        (resource("web", target_role="Stopped"), {"web": "disabled"}),
+        (resource("web", managed="false"), {"web": "unmanaged"}),
+        (resource("web", orphaned="true"), {}),
+        (resource("web", "node1", failed="true", failure_ignored="true"), {"web": "running"}),
+        (resource("a", "node1", pending="Starting") + resource("b"), {"a": "starting", "b": "starting"}),
+        (
+            f'<group id="g">{resource("a", target_role="stopped")}{resource("b")}</group>',
+            {"a": "disabled", "b": "disabled"},
+        ),
+        (promotable("Promoted", "Unpromoted"), {"db": "running"}),
+        (promotable("Master", "Slave"), {"db": "running"}),
+        (promotable("Slave", more='target_role="Slave"'), {"db": "running"}),
+    ],
+)
+def test_what_is_wanted_or_under_way_is_no_alarm(resources: str, expected: dict[str, str]) -> None:
+    snapshot = cluster(resources)
+    assert (states(snapshot.manager), checked(snapshot)) == (expected, (check.OK, []))
+
+
+def test_between_a_stop_and_the_next_start_a_resource_is_starting() -> None:
+    assert states(recorded("standby")) == states(recorded("failed-action")) == {"app": "starting"}
+
+
+@pytest.mark.parametrize(("word", "reason"), [("complete", ""), ("Done", ""), ("complete", "none")])
+def test_one_failure_is_one_alarm(word: str, reason: str) -> None:
+    snapshot = cluster(f'<group id="g">{resource("web")}{resource("b")}</group>', edits=(failure(word, reason),))
+    assert checked(snapshot) == (check.CRITICAL, ["web is not running: web_start_0 on node1: not installed"])
+
+
+def test_a_clone_without_a_promoted_instance() -> None:
+    expected = ["no instance of db is promoted: Pacemaker reports no cause"]
+    assert checked(cluster(promotable("Unpromoted", "Unpromoted"))) == (check.CRITICAL, expected)
+
+
+def test_a_bundle_runs_where_its_container_does() -> None:
+    def bundle(inner: str) -> Snapshot:
+        container = resource("b-podman-0", "node2", "ocf::heartbeat:podman")
+        remote = resource("b-0", "node1", "ocf::pacemaker:remote")
+        return cluster(f'<bundle id="b"><replica id="0">{inner}{container}{remote}</replica></bundle>')
+
+    manager = bundle(resource("db", "b-0", role="Promoted")).manager
+    assert manager is not None
+    assert manager.resources[-1][:5] == ("b", "bundle", "running", ("node2",), ("node2",))
+    assert checked(bundle(resource("db")))[0] == check.CRITICAL
+
+
+@pytest.mark.parametrize(
+    ("constraint", "state"),
+    [
+        ('<rsc_colocation rsc="b" with-rsc="a" score="INFINITY"/>', "disabled"),
+        ('<rsc_colocation rsc="b" with-rsc="a" score="100"/>', "stopped"),
+        ('<rsc_order first="a" then="b"/>', "disabled"),
+        ('<rsc_order first="a" then="b" kind="Optional"/>', "stopped"),
+        (
+            '<rsc_order><resource_set><resource_ref id="a"/><resource_ref id="b"/></resource_set></rsc_order>',
+            "disabled",
+        ),
+    ],
+)
+def test_a_mandatory_constraint_passes_a_deliberate_stop_on(constraint: str, state: str) -> None:
+    configuration = f"<configuration>{DEVICE}<constraints>{constraint}</constraints></configuration>"
+    snapshot = cluster(resource("a", target_role="Stopped"), resource("b"), configuration=configuration)
+    assert states(snapshot.manager)["b"] == state
+
+
+def test_resources_that_need_each_other_do_not_hide_each_other() -> None:
+    both = '<rsc_order first="a" then="b"/><rsc_colocation rsc="a" with-rsc="b" score="INFINITY"/>'
+    snapshot = cluster(resource("a"), resource("b"), configuration=f"<c>{DEVICE}<constraints>{both}</constraints></c>")
+    assert checked(snapshot) == (check.CRITICAL, ["a is not running: Pacemaker reports no cause"])
+
+
+def test_fencing_needs_a_device_or_a_watchdog() -> None:
+    text = "Pacemaker starts no resources: fencing is enabled, but no fence device is configured"
+    assert checked(cluster(resource("web"), configuration="<configuration/>")) == (check.CRITICAL, [text])
+    sbd = '<configuration><crm_config><s><nvpair name="have-watchdog" value="true"/></s></crm_config></configuration>'
+    assert checked(cluster(resource("web", "node1"), configuration=sbd)) == (check.OK, [])
+
+
+def test_what_stops_all_resources_is_one_alarm() -> None:
+    snapshot = cluster(resource("web"), edits=(('stop-all-resources="false"', 'stop-all-resources="true"'),))
+    assert checked(snapshot) == (check.WARNING, ["Pacemaker runs no resources: stop-all-resources is set"])
+    snapshot = cluster(resource("web"), edits=(('with_quorum="true"', 'with_quorum="false"'),))
+    assert [one.code for one in alarms(snapshot._replace(quorate=False), NOW)] == ["quorum"]
+
+
+@pytest.mark.parametrize("kind", ["member", "remote"])
+def test_an_unclean_node_without_a_number(kind: str) -> None:
+    node = f'<node name="r1" id="r1" online="false" unclean="true" type="{kind}"/></nodes>'
+    snapshot = cluster(resource("web", "r1"), edits=(("</nodes>", node),))
+    assert checked(snapshot)[1] == ["r1 is unclean: its resources start nowhere else until it is fenced"]
+
+
+def test_a_node_is_matched_by_name_and_compared_with_corosync() -> None:
+    name = PLAIN.nodes[2].name
+    snapshot = cluster(edits=(('name="node3" id="3" online="true"', f'name="{name}" id="a-uuid" online="false"'),))
+    snapshot = snapshot._replace(manager=fitted(snapshot.manager, snapshot))
+    assert checked(snapshot) == (check.WARNING, [f"Pacemaker is not running on {name}, or has not joined yet"])
+
+
+def test_a_stopped_pacemaker_counts_if_it_is_in_use() -> None:
+    def code(base: Snapshot, cib: str | None, *, is_enabled: bool = False) -> int:
+        return checked(base._replace(manager=fitted(pacemaker.stopped(cib, is_enabled=is_enabled), base)))[0]
+
+    assert [code(PLAIN, cib) for cib in ("", "<primitive/>", None)] == [check.OK, check.CRITICAL, check.UNKNOWN]
+    assert [code(WELL, cib) for cib in ("", "<primitive/>", None)] == [check.OK, check.WARNING, check.OK]
+    assert code(PLAIN, "", is_enabled=True) == check.CRITICAL
+
+
+def test_a_manager_that_cannot_be_read_is_unknown() -> None:
+    snapshot = ManagerReader(lambda _deadline: recorded("denied")).add_to(PLAIN, wait=True)
+    assert checked(snapshot)[0] == check.UNKNOWN
+    assert judge(snapshot, alarms(snapshot, NOW)).state is State.UNKNOWN
+    assert checked(snapshot._replace(quorate=False))[0] == check.CRITICAL
+    assert checked(PLAIN._replace(manager=Manager("Pacemaker", (), problems=(("silent", ""),))))[0] == check.UNKNOWN
+
+
+def test_the_first_releases_of_2_0_have_another_option_and_root(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    old = HEALTHY.replace("pacemaker-result", "crm_mon").replace('<status code="0" message="OK"/>', "")
+    program = tmp_path / "crm_mon"
+    program.write_text(f"#!/bin/sh\n[ $1 = --as-xml ] || exit 64\ncat <<'END'\n{old}\nEND\n")
+    program.chmod(0o755)
+    monkeypatch.setattr(pacemaker, "PROGRAM", str(program))
+    assert states(pacemaker.ask(30)) == {"app": "running"}
+
+
+def test_status_and_its_json() -> None:
+    snapshot = cluster(promotable("Unpromoted", "Promoted"), resource("web"), edits=(failure(reason="a&#10;b"),))
+    db, web = status.lines(snapshot)[-2:]
+    assert db.split() == ["db", "promotable", "db-clone", "running", "node2", "(promoted),", "node1", "-"]
+    assert web.isprintable()
+    document = json.loads(json.dumps(to_json(snapshot)))
+    assert from_json(document).manager == snapshot.manager
+    del document["manager"]["resources"], document["manager"]["other_nodes"]
+    assert states(from_json(document).manager) == {}
+
+
+def test_the_guests_of_proxmox(tmp_path: Path) -> None:
+    pve = Proxmox(tmp_path)
+    words = {101: "started", 102: "stopped", 103: "migrate", 104: "recovery", 105: "stopped"}
+    pve.manager(service_status={f"vm:{n}": {"node": "pve3", "state": one, "running": 1} for n, one in words.items()})
+    pve.write("ha/resources.cfg", "vm: 102\n\tcomment x\n\tstate stopped\n\nvm: 105\n\nct: 7\n\tstate ignored\n")
+    assert list(states(pve.read()).values()) == ["unmanaged", "running", "disabled", "moving", "stopped", "starting"]
+    expected = ["vm:104 is not running: no node can take it over from pve3"]
+    assert checked(PLAIN._replace(manager=pve.read())) == (check.CRITICAL, expected)
+
+
+def test_ha_daemons_are_needed_only_for_guests(tmp_path: Path) -> None:
+    pve = Proxmox(tmp_path)
+    pve.write("nodes/pve3/lrm_status", pve.lrm(state="wait_for_agent_lock"))
+    assert pve.read().state_of(NodeId(3)) == "waiting"
+    pve.manager(service_status={}, timestamp=1)
+    pve.write("nodes/pve3/lrm_status", pve.lrm(timestamp=1))
+    assert checked(PLAIN._replace(manager=pve.read())) == (check.OK, [])
+    pve.write("ha/manager_status", "")
+    pve.write("ha/resources.cfg", "vm: 101\n")
+    assert checked(PLAIN._replace(manager=pve.read())) == (check.OK, [])
+    os.utime(pve.pve / "ha/resources.cfg", (1, 1))
+    expected = ["HA has guests, but no node is HA master: VMs are not recovered"]
+    assert checked(PLAIN._replace(manager=pve.read())) == (check.CRITICAL, expected)
