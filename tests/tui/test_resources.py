@@ -32,5 +32,8 @@ async def test_the_screen_shows_why_and_follows_the_cluster(key: str) -> None:
         await pilot.press(key)
         for words in ("it depends on web", "★node2 node1 node3", "[b]no file[/b]", "2 stopped, 3 running, 1 disabled"):
             await shows(pilot, words)
+        await pilot.press("enter")
+        await shows(pilot, "ocf:heartbeat:Dummy")
+        await pilot.press("escape")
         feed.say(cluster(resource("web", "node3")))
         await shows(pilot, "2 running")

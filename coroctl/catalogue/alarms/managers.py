@@ -103,7 +103,7 @@ ROWS = (
         "start a node that its HA group or rules allow, or relax them; check journalctl -u pve-ha-crm on the master"),
     Row("proxmox.resource-stopped/fencing", CRITICAL, "{name} is unavailable: {why}",
         "HA recovers it about two minutes after its node has failed; check ha-manager status"),
-    Row("proxmox.waiting", DEGRADED, "{name} has HA guests, but its HA agent (LRM) is waiting for its lock",
+    Row("proxmox.waiting", DEGRADED, "the HA agent (LRM) of {name} is waiting for its lock: it cannot manage its VMs",
         "if this lasts more than two minutes, on {name}: check journalctl -u pve-ha-lrm -u pve-cluster"),
     Row("proxmox.corosync-conf", DEGRADED, "this node's corosync.conf differs from that of Proxmox VE ({name})",
         "put the settings that you want into /etc/pve/corosync.conf, with a config_version above that of every node"),

@@ -52,6 +52,23 @@ def _cells(one: ManagedResource) -> tuple[Cell, ...]:
     )
 
 
+def details(snapshot: Snapshot, name: str) -> tuple[Note, ...]:
+    """Return everything about one resource, with nothing cut off; empty if it is gone."""
+    one = next((one for one in snapshot.manager.resources if one.name == name), None) if snapshot.manager else None
+    if one is None:
+        return ()
+    facts = {
+        "name": one.name,
+        "type": f"{one.kind} {one.parent}".strip(),
+        "agent": one.agent,
+        "state": one.state,
+        "nodes": ", ".join(one.nodes),
+        "promoted": ", ".join(one.promoted),
+        "reason": why(one.cause, one.detail),
+    }
+    return tuple(Note(text, label=label) for label, text in facts.items() if text)
+
+
 def count(snapshot: Snapshot) -> tuple[Note, ...]:
     """Return the end of the title: the number of resources in each state."""
     if (manager := snapshot.manager) is None or not manager.resources:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from textual import on
+
 from coroctl.tui.presenters import resources
-from coroctl.tui.screens.page import Page
+from coroctl.tui.screens.page import Details, Page
 from coroctl_widgets import Heading, LiveTable, Notes
 
 if TYPE_CHECKING:
@@ -35,6 +37,11 @@ class ResourcesScreen(Page):
         yield self._title
         yield self._notes
         yield self._table
+
+    @on(LiveTable.RowSelected)
+    def open_details(self, message: LiveTable.RowSelected) -> None:
+        if self._view is not None and (notes := resources.details(self._view.snapshot, str(message.key))):
+            self.app.push_screen(Details(self._view, "Resources  ›  Details", notes))
 
     def show(self, view: View) -> None:
         """Show the resources of a new view."""
