@@ -289,7 +289,8 @@ def snapshot(cluster: Cluster, histories: Mapping[NodeId, RecentHistory] | None 
 
     `histories`: what each node's daemon has seen until the last call.
     """
-    histories = histories or {node: RecentHistory() for node in cluster.sim_nodes}
+    if histories is None:
+        histories = {node: RecentHistory() for node in cluster.sim_nodes}
     for node, sim_node in cluster.sim_nodes.items():
         if sim_node.state is not None:
             histories[node].stepped(sim_node.state, _clock(sim_node), time.time())

@@ -104,7 +104,7 @@ async def test_without_systemd_it_has_ended_only_if_no_start_was_permitted(units
     await kill(service)
     with monkeypatch.context() as hanging:
         hanging.setattr(systemd, "run", silent)
-        with pytest.raises(ServiceError, match="does not answer"):
+        with pytest.raises(ServiceError, match="is not responding"):
             await service.start(0, 60)
         assert not units.owner.permits
         await kill(service)

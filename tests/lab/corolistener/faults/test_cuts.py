@@ -44,19 +44,19 @@ def parted(cluster: Cluster, cut: Callable[[str], None], prove: Callable[[str, s
     cluster.finish()
 
 
-def test_row_7_the_masters_link_is_down(cluster: Cluster) -> None:
+def test_the_masters_link_is_down(cluster: Cluster) -> None:
     def prove(master: str, _: str) -> None:
         cluster.checker.prove(f"the link of {master}: {proof.carrier(cluster.lab, master)}")
 
     parted(cluster, cluster.lab.unplug, prove)
 
 
-def test_row_7_the_master_is_isolated_silently(cluster: Cluster) -> None:
+def test_the_master_is_isolated_silently(cluster: Cluster) -> None:
     parted(cluster, cluster.lab.isolate, cluster.unreachable)
 
 
 @pytest.mark.parametrize("inward", [True, False], ids=["hears nobody", "is heard by nobody"])
-def test_row_8_one_way(cluster: Cluster, *, inward: bool) -> None:
+def test_one_way(cluster: Cluster, *, inward: bool) -> None:
     master = cluster.settle()
     other = cluster.best(without=master)
     cluster.lab.isolate(master, inward=inward, outward=not inward)
@@ -69,7 +69,7 @@ def test_row_8_one_way(cluster: Cluster, *, inward: bool) -> None:
     cluster.finish()
 
 
-def test_row_9_two_of_three_do_not_hear_each_other(cluster: Cluster) -> None:
+def test_two_of_three_do_not_hear_each_other(cluster: Cluster) -> None:
     """Each pair in turn."""
     for one, other in [(1, 2), (1, 3), (2, 3)]:
         first, second = (f"node{number}" for number in (one, other))
@@ -87,7 +87,7 @@ def test_row_9_two_of_three_do_not_hear_each_other(cluster: Cluster) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("deaf", "mute"), list(permutations(["node1", "node2", "node3"], 2)))
-def test_row_9_one_does_not_hear_another(cluster: Cluster, deaf: str, mute: str) -> None:
+def test_one_does_not_hear_another(cluster: Cluster, deaf: str, mute: str) -> None:
     cluster.lab.part([deaf], [mute], outward=False)
     cluster.unreachable(deaf, mute)
     cluster.checker.watch(60)
@@ -110,7 +110,7 @@ def no_master(cluster: Cluster) -> None:
         assert not cluster.has_address(name)
 
 
-def test_row_10_every_node_alone(cluster: Cluster) -> None:
+def test_every_node_alone(cluster: Cluster) -> None:
     cluster.settle()
     split(cluster, [[name] for name in cluster.lab.names])
     no_master(cluster)
@@ -123,7 +123,7 @@ def test_row_10_every_node_alone(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize("trick", ["two_node: 1", "expected_votes: 1"])
-def test_row_10_a_file_that_makes_every_fragment_quorate(cluster: Cluster, trick: str) -> None:
+def test_a_file_that_makes_every_fragment_quorate(cluster: Cluster, trick: str) -> None:
     """corosync believes it; the voters are counted from the nodelist."""
     master = cluster.settle()
     following = cluster.best(without=master)
@@ -144,7 +144,7 @@ def test_row_10_a_file_that_makes_every_fragment_quorate(cluster: Cluster, trick
 
 
 @pytest.mark.parametrize("rounds", [3, pytest.param(20, marks=[pytest.mark.slow, pytest.mark.timeout(900)])])
-def test_row_11_a_link_that_comes_and_goes(cluster: Cluster, rounds: int) -> None:
+def test_a_link_that_comes_and_goes(cluster: Cluster, rounds: int) -> None:
     """At most one change of the master a round; then it settles within 15 s, which may take one more."""
     master, leases = cluster.settle(), cluster.leases()
     for _ in range(rounds):

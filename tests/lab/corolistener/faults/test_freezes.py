@@ -38,20 +38,20 @@ def freeze(cluster: Cluster, what: str, seconds: float) -> str:
 
 
 @pytest.mark.parametrize("seconds", [SHORT_S])
-def test_row_4_corosync_is_frozen(cluster: Cluster, seconds: float) -> None:
+def test_corosync_is_frozen(cluster: Cluster, seconds: float) -> None:
     freeze(cluster, "corosync", seconds)
     cluster.finish()
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seconds", [16, 60])
-def test_row_4_corosync_is_frozen_for_longer(cluster: Cluster, seconds: float) -> None:
+def test_corosync_is_frozen_for_longer(cluster: Cluster, seconds: float) -> None:
     freeze(cluster, "corosync", seconds)
     cluster.finish()
 
 
 @pytest.mark.parametrize("seconds", [SHORT_S])
-def test_row_5_the_daemon_is_frozen(cluster: Cluster, seconds: float) -> None:
+def test_the_daemon_is_frozen(cluster: Cluster, seconds: float) -> None:
     master = cluster.settle()
     following = cluster.best(without=master)
     with cluster.checker.frozen(master, "corolistener"):
@@ -65,14 +65,14 @@ def test_row_5_the_daemon_is_frozen(cluster: Cluster, seconds: float) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seconds", [15, 60])
-def test_row_5_the_daemon_is_frozen_for_longer(cluster: Cluster, seconds: float) -> None:
+def test_the_daemon_is_frozen_for_longer(cluster: Cluster, seconds: float) -> None:
     freeze(cluster, "corolistener", seconds)
     cluster.finish()
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-def test_row_5_the_daemon_is_frozen_at_any_moment(cluster: Cluster) -> None:
+def test_the_daemon_is_frozen_at_any_moment(cluster: Cluster) -> None:
     """Between deciding and acting, too: where it stood is chance, so many times, with the seed printed."""
     chance = drawn()
     for _ in range(30):
@@ -81,7 +81,7 @@ def test_row_5_the_daemon_is_frozen_at_any_moment(cluster: Cluster) -> None:
     cluster.finish()
 
 
-def test_row_6_the_whole_node_is_frozen(cluster: Cluster) -> None:
+def test_the_whole_node_is_frozen(cluster: Cluster) -> None:
     """Its manager cannot be killed while nothing runs there; its address is silent all the same."""
     master = cluster.settle()
     following = cluster.best(without=master)
@@ -98,14 +98,14 @@ def test_row_6_the_whole_node_is_frozen(cluster: Cluster) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seconds", [16, 60])
-def test_row_6_the_whole_node_is_frozen_for_longer(cluster: Cluster, seconds: float) -> None:
+def test_the_whole_node_is_frozen_for_longer(cluster: Cluster, seconds: float) -> None:
     freeze(cluster, "all", seconds)
     cluster.finish()
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-def test_row_6_the_whole_node_is_frozen_at_any_moment(cluster: Cluster) -> None:
+def test_the_whole_node_is_frozen_at_any_moment(cluster: Cluster) -> None:
     chance = drawn()
     for _ in range(20):
         cluster.checker.watch(chance.uniform(0, 1))

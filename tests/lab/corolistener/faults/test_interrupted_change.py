@@ -55,7 +55,7 @@ CASES = [pytest.param(step, dies, id=f"{step}, {dies}") for step in STEPS for di
 
 
 @pytest.mark.parametrize(("step", "dies"), CASES)
-def test_row_30_the_master_dies_in_the_middle_of_a_change(cluster: Cluster, step: str, dies: str) -> None:
+def test_the_master_dies_in_the_middle_of_a_change(cluster: Cluster, step: str, dies: str) -> None:
     files, held = Files(cluster), STEPS[step]
     files.wait_same()
     master = cluster.settle()
@@ -68,7 +68,7 @@ def test_row_30_the_master_dies_in_the_middle_of_a_change(cluster: Cluster, step
     asking = Asking(cluster, master)
     with stopped(cluster, [(names[who], what) for who, what in held.frozen], dead=master if dies == POWER else ""):
         marks = cluster.marks()
-        asked = Later(asking, f"row-30-{time.time_ns()}", node, prio)
+        asked = Later(asking, f"interrupted-{time.time_ns()}", node, prio)
         cluster.wait_line(names[held.who], held.event, since=marks, timeout_s=60)
         end(cluster, master, dies)
         for who, event in held.not_yet:

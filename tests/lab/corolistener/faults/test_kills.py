@@ -29,7 +29,7 @@ def wanted() -> Wanted:
     return Wanted(token_ms=1000, lease_ms=6000)
 
 
-def test_row_1_a_slave_loses_its_power(cluster: Cluster) -> None:
+def test_a_slave_loses_its_power(cluster: Cluster) -> None:
     """The address goes on answering, and the master stays."""
     master = cluster.settle()
     lost = cluster.best(without=master)
@@ -47,7 +47,7 @@ def kill_and_wait(cluster: Cluster, name: str, service: str) -> None:
     cluster.checker.prove(f"{service} on {name}: process {before} was killed, {cluster.main_pid(name, service)} runs")
 
 
-def test_row_2_the_masters_daemon_is_killed(cluster: Cluster) -> None:
+def test_the_masters_daemon_is_killed(cluster: Cluster) -> None:
     """It renews its tenure; the address is never lost."""
     master = cluster.settle()
     leases, marks, killed = cluster.leases(), cluster.marks(), now_us()
@@ -60,7 +60,7 @@ def test_row_2_the_masters_daemon_is_killed(cluster: Cluster) -> None:
     assert cluster.leases() == leases
 
 
-def test_row_5_the_daemon_is_frozen_for_less_than_a_lease(cluster: Cluster) -> None:
+def test_the_daemon_is_frozen_for_less_than_a_lease(cluster: Cluster) -> None:
     master, leases = cluster.settle(), cluster.leases()
     with cluster.checker.frozen(master, "corolistener"):
         cluster.checker.watch(1)
@@ -69,7 +69,7 @@ def test_row_5_the_daemon_is_frozen_for_less_than_a_lease(cluster: Cluster) -> N
     assert cluster.leases() == leases
 
 
-def test_row_2_a_slaves_daemon_is_killed(cluster: Cluster) -> None:
+def test_a_slaves_daemon_is_killed(cluster: Cluster) -> None:
     master = cluster.settle()
     leases = cluster.leases()
     kill_and_wait(cluster, cluster.best(without=master), "corolistener")
@@ -78,7 +78,7 @@ def test_row_2_a_slaves_daemon_is_killed(cluster: Cluster) -> None:
     assert cluster.leases() == leases
 
 
-def test_row_2_all_daemons_are_killed_at_once(cluster: Cluster) -> None:
+def test_all_daemons_are_killed_at_once(cluster: Cluster) -> None:
     master = cluster.settle()
     leases = cluster.leases()
     pids = {name: proof.pids(cluster.lab, name, "corolistener") for name in cluster.on()}
@@ -93,7 +93,7 @@ def test_row_2_all_daemons_are_killed_at_once(cluster: Cluster) -> None:
     assert cluster.leases() == leases
 
 
-def test_row_3_corosync_is_killed_on_the_master(cluster: Cluster) -> None:
+def test_corosync_is_killed_on_the_master(cluster: Cluster) -> None:
     master = cluster.settle()
     kill_and_wait(cluster, master, "corosync")
     cluster.lab.wait("formed")
@@ -101,7 +101,7 @@ def test_row_3_corosync_is_killed_on_the_master(cluster: Cluster) -> None:
     cluster.finish()
 
 
-def test_row_3_corosync_is_killed_on_a_slave(cluster: Cluster) -> None:
+def test_corosync_is_killed_on_a_slave(cluster: Cluster) -> None:
     master = cluster.settle()
     kill_and_wait(cluster, cluster.best(without=master), "corosync")
     cluster.lab.wait("formed")

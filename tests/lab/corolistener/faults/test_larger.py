@@ -19,7 +19,7 @@ def wanted(request: pytest.FixtureRequest) -> Wanted:
     return Wanted(token_ms=1000, nodes=request.param)
 
 
-def test_row_10_a_split(cluster: Cluster) -> None:
+def test_a_split(cluster: Cluster) -> None:
     """The master is in the first half; of five, that is the smaller part. Of four, no part may have a master."""
     master = cluster.settle()
     others = [name for name in cluster.lab.names if name != master]

@@ -37,13 +37,13 @@ def power_off(cluster: Cluster) -> float:
     return cluster.finish(answered=(master, following)).own_silence_ms
 
 
-def test_row_1_the_master_loses_its_power(cluster: Cluster) -> None:
+def test_the_master_loses_its_power(cluster: Cluster) -> None:
     assert power_off(cluster) <= TAKEOVER_MS
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-def test_row_1_takes_2500_ms_in_the_median_of_20(cluster: Cluster) -> None:
+def test_a_failover_takes_2500_ms_in_the_median_of_20(cluster: Cluster) -> None:
     silences = [power_off(cluster) for _ in range(ROUNDS)]
     print(f"silence: median {median(silences):.0f} ms, longest {max(silences):.0f} ms")
     assert median(silences) <= TAKEOVER_MS

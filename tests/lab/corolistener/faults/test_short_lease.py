@@ -24,12 +24,12 @@ def wanted() -> Wanted:
     return Wanted(lease_ms=800, heartbeat_ms=160)
 
 
-def test_row_1_the_master_loses_its_power(cluster: Cluster) -> None:
+def test_the_master_loses_its_power(cluster: Cluster) -> None:
     assert power_off(cluster) <= TAKEOVER_MS
 
 
 @pytest.mark.timeout(1800)
-def test_row_1_takes_1200_ms_in_the_median_of_20(cluster: Cluster) -> None:
+def test_a_failover_takes_1200_ms_in_the_median_of_20(cluster: Cluster) -> None:
     silences = [power_off(cluster) for _ in range(ROUNDS)]
     print(f"silence: median {median(silences):.0f} ms, longest {max(silences):.0f} ms")
     assert median(silences) <= TAKEOVER_MS

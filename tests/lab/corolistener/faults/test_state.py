@@ -90,7 +90,7 @@ def shift(cluster: Cluster, seconds: int) -> None:
         cluster.shell(name, f"echo {seconds} > {OFFSET}")
 
 
-def test_row_14_the_wall_clock_jumps(cluster: Cluster) -> None:
+def test_the_wall_clock_jumps(cluster: Cluster) -> None:
     """Forth and back: nothing happens, but that the log has another time."""
     master, leases = cluster.settle(), cluster.leases()
     try:
@@ -131,7 +131,7 @@ def damaged(cluster: Cluster, name: str, script: str) -> None:
     ],
     ids=["truncated", "one byte of each document changed", "missing"],
 )
-def test_row_17_a_state_file_that_cannot_be_believed(cluster: Cluster, script: str) -> None:
+def test_a_state_file_that_cannot_be_believed(cluster: Cluster, script: str) -> None:
     """The node votes only when others have told it the terms, and says so."""
     master = cluster.settle()
     slave = cluster.best(without=master)
@@ -143,7 +143,7 @@ def test_row_17_a_state_file_that_cannot_be_believed(cluster: Cluster, script: s
     cluster.finish(silence_ms=200, answered=(master,))
 
 
-def test_row_17_an_older_state_file_is_noticed(cluster: Cluster) -> None:
+def test_an_older_state_file_is_noticed(cluster: Cluster) -> None:
     master = cluster.settle()
     slave = cluster.best(without=master)
     cluster.shell(slave, f"cp {STATE} {STATE}.older")

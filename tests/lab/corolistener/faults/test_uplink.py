@@ -47,7 +47,7 @@ def test_a_dead_first_link_holds_no_change_up(cluster: Cluster) -> None:
     cluster.finish(answered=(master,))
 
 
-def test_row_29_the_uplink_of_the_master_loses_carrier(cluster: Cluster) -> None:
+def test_the_uplink_of_the_master_loses_carrier(cluster: Cluster) -> None:
     master = cluster.settle()
     following, marks = cluster.best(without=master), cluster.marks()
     cluster.unplug(master, 0)
@@ -60,7 +60,7 @@ def test_row_29_the_uplink_of_the_master_loses_carrier(cluster: Cluster) -> None
     cluster.finish(silence_ms=HAND_OVER_MS, answered=(master, following))
 
 
-def test_row_21_the_device_of_the_master_vanishes(cluster: Cluster) -> None:
+def test_the_device_of_the_master_vanishes(cluster: Cluster) -> None:
     master = cluster.settle()
     following = cluster.best(without=master)
     cluster.lab.run(master, "ip", "link", "delete", "eth0")

@@ -200,7 +200,7 @@ def test_a_former_file_becomes_the_next_version(cluster: Cluster, files: Files) 
     cluster.finish()
 
 
-def test_row_31_a_node_is_not_added_while_a_member_does_not_answer(cluster: Cluster, files: Files) -> None:
+def test_a_node_is_not_added_while_a_member_does_not_answer(cluster: Cluster, files: Files) -> None:
     """A cut in the middle: refused, in no file, and forgotten by who had stored it. Without the cut it is added."""
     master = cluster.settle()
     away = cluster.best(without=master)

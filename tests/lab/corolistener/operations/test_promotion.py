@@ -71,7 +71,7 @@ def manager_with(cluster: Cluster, name: str, *lines: str) -> None:
     ],
     ids=["fails", "hangs"],
 )
-def test_row_22_a_manager_that_does_not_start(cluster: Cluster, fault: tuple[str, ...]) -> None:
+def test_a_manager_that_does_not_start(cluster: Cluster, fault: tuple[str, ...]) -> None:
     """Three times on the best node, or once if it hangs; then the next one."""
     master = cluster.settle()
     second = cluster.best(without=master)
@@ -88,7 +88,7 @@ def test_row_22_a_manager_that_does_not_start(cluster: Cluster, fault: tuple[str
     cluster.finish()
 
 
-def test_row_22_a_manager_that_does_not_answer_on_its_port(cluster: Cluster) -> None:
+def test_a_manager_that_does_not_answer_on_its_port(cluster: Cluster) -> None:
     master = cluster.settle()
     second = cluster.best(without=master)
     (third,) = set(cluster.lab.names) - {master, second}
@@ -102,7 +102,7 @@ def test_row_22_a_manager_that_does_not_answer_on_its_port(cluster: Cluster) -> 
     cluster.finish()
 
 
-def test_row_22_a_manager_that_does_not_stop(cluster: Cluster) -> None:
+def test_a_manager_that_does_not_stop(cluster: Cluster) -> None:
     """It is killed when its time is up, so that the hand-over goes on."""
     master = cluster.settle()
     manager_with(cluster, master, "ExecStop=/bin/sleep 600", "TimeoutStopSec=600")
@@ -260,7 +260,7 @@ def stranger(cluster: Cluster) -> Iterator[str]:
         attempt(["ip", "link", "delete", end])
 
 
-def test_row_21_a_stranger_has_the_address(cluster: Cluster, stranger: str) -> None:
+def test_a_stranger_has_the_address(cluster: Cluster, stranger: str) -> None:
     """Nobody can silence a stranger: the master says so, and stays."""
     master = cluster.wait_master()
     cluster.checker.prove(cluster.wait_line(master, "address-conflict", stranger))

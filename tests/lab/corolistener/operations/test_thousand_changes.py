@@ -159,7 +159,7 @@ class Misfortune:
         self.cluster.lab.heal()
 
 
-def test_row_25_a_thousand_changes(cluster: Cluster) -> None:
+def test_a_thousand_changes(cluster: Cluster) -> None:
     seed = time.time_ns()
     print(f"seed {seed}")
     files = Files(cluster)

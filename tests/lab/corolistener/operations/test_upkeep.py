@@ -53,7 +53,7 @@ with socket.create_server(("", {PRIVILEGED_PORT})):
 """
 
 
-def test_row_26_a_rolling_restart(cluster: Cluster) -> None:
+def test_a_rolling_restart(cluster: Cluster) -> None:
     """At most one hand-over a node, and nobody is surprised; the next is restarted when the last is eligible again."""
     leases, marks = cluster.leases(), cluster.marks()
     for name in cluster.lab.names:
@@ -67,7 +67,7 @@ def test_row_26_a_rolling_restart(cluster: Cluster) -> None:
     cluster.finish(silence_ms=HAND_OVER_MS)
 
 
-def test_row_26_the_masters_daemon_stops_right_after_a_slaves(cluster: Cluster) -> None:
+def test_the_masters_daemon_stops_right_after_a_slaves(cluster: Cluster) -> None:
     """The slave may not vote yet, so the successor needs the vote of the one that stops."""
     master = cluster.settle()
     following = cluster.best(without=master)
@@ -82,7 +82,7 @@ def test_row_26_the_masters_daemon_stops_right_after_a_slaves(cluster: Cluster) 
 
 
 @pytest.mark.slow
-def test_row_26_nodes_are_rebooted_one_by_one(cluster: Cluster) -> None:
+def test_nodes_are_rebooted_one_by_one(cluster: Cluster) -> None:
     leases = cluster.leases()
     for name in cluster.lab.names:
         cluster.reboot(name)
@@ -100,7 +100,7 @@ def without_dead_man(cluster: Cluster, name: str) -> tuple[Interval, ...]:
 
 
 @pytest.mark.parametrize("on_master", [True, False], ids=["master", "slave"])
-def test_row_27_the_ruleset_is_flushed(cluster: Cluster, *, on_master: bool) -> None:
+def test_the_ruleset_is_flushed(cluster: Cluster, *, on_master: bool) -> None:
     master = cluster.settle()
     name = master if on_master else cluster.best(without=master)
     cluster.lab.run(name, "nft", "flush", "ruleset")
@@ -117,7 +117,7 @@ def test_row_27_the_ruleset_is_flushed(cluster: Cluster, *, on_master: bool) -> 
     cluster.finish(silence_ms=200, answered=(master,))
 
 
-def test_row_27_the_ruleset_is_flushed_while_the_daemon_is_frozen(cluster: Cluster) -> None:
+def test_the_ruleset_is_flushed_while_the_daemon_is_frozen(cluster: Cluster) -> None:
     """The address's own lifetime ends it: lease + 1.3 s. This is the one overlap that the documentation allows."""
     master = cluster.settle()
     following = cluster.best(without=master)
@@ -135,7 +135,7 @@ def test_row_27_the_ruleset_is_flushed_while_the_daemon_is_frozen(cluster: Clust
     cluster.make_whole()
 
 
-def test_row_28_the_address_is_removed_by_somebody_else(cluster: Cluster) -> None:
+def test_the_address_is_removed_by_somebody_else(cluster: Cluster) -> None:
     master, leases, marks = cluster.settle(), cluster.leases(), cluster.marks()
     cluster.lab.run(master, "ip", "address", "del", f"{cluster.ip}/32", "dev", "eth0")
     cluster.checker.prove(cluster.wait_line(master, "alarm", "what=address-gone", since=marks))

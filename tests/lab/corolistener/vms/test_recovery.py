@@ -71,7 +71,7 @@ def test_a_node_that_only_seems_dead_is_switched_off_first(vm_cluster: VmCluster
     vm_cluster.finish(names, victim)
 
 
-def test_row_6_a_node_thaws_before_its_agent_has_an_answer(vm_cluster: VmCluster) -> None:
+def test_a_node_thaws_before_its_agent_has_an_answer(vm_cluster: VmCluster) -> None:
     """The agent hangs; what was frozen goes on, and its machines stay where they are."""
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
     cluster.lab.treat(victim, Mode.HANG)
@@ -85,7 +85,7 @@ def test_row_6_a_node_thaws_before_its_agent_has_an_answer(vm_cluster: VmCluster
 
 
 @pytest.mark.parametrize("mode", [Mode.FAIL, Mode.HANG, Mode.DEAF])
-def test_row_20_an_agent_that_has_not_switched_it_off_recovers_nothing(vm_cluster: VmCluster, mode: Mode) -> None:
+def test_an_agent_that_has_not_switched_it_off_recovers_nothing(vm_cluster: VmCluster, mode: Mode) -> None:
     """Until it does."""
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
     cluster.lab.treat(victim, mode)
@@ -102,7 +102,7 @@ def test_row_20_an_agent_that_has_not_switched_it_off_recovers_nothing(vm_cluste
     vm_cluster.finish(names, victim)
 
 
-def test_row_20_an_agent_that_lies(vm_cluster: VmCluster) -> None:
+def test_an_agent_that_lies(vm_cluster: VmCluster) -> None:
     """The node lives, and was paused by its own loss of quorum: nothing runs twice, also when it comes back."""
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
     cluster.lab.treat(victim, Mode.LIE)
@@ -135,7 +135,7 @@ def test_without_fencing_nothing_is_recovered_until_confirm_dead(vm_cluster: VmC
         cluster.edit(lambda _: former)
 
 
-def test_row_26_a_stopped_daemon_recovers_nothing(vm_cluster: VmCluster) -> None:
+def test_a_stopped_daemon_recovers_nothing(vm_cluster: VmCluster) -> None:
     """Nor does a node whose daemon was stopped first, whatever becomes of its corosync."""
     cluster, (victim, names) = vm_cluster.cluster, vm_cluster.victim()
     asked = len(fencing.log(cluster.lab.plan))
@@ -152,7 +152,7 @@ def test_row_26_a_stopped_daemon_recovers_nothing(vm_cluster: VmCluster) -> None
     cluster.finish()
 
 
-def test_row_23_a_machine_that_starts_nowhere_is_an_alarm_until_it_does(vm_cluster: VmCluster) -> None:
+def test_a_machine_that_starts_nowhere_is_an_alarm_until_it_does(vm_cluster: VmCluster) -> None:
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
     others = [name for name in cluster.lab.names if name != victim]
     for name in others:
