@@ -18,10 +18,11 @@ _KINDS: Final = {"Pacemaker": "pacemaker", "Proxmox VE": "proxmox"}
 _CONSEQUENCES: Final = {
     "dependency": "/dependent",
     "quorum": "/quorum",
+    "ticket": "/ticket",
     "fencing": "/fencing",
     "no-fence-device": "/no-device",
 }
-"""The cases of a stopped resource that another alarm explains, by cause."""
+"""The cases of a stopped resource that have advice of their own, by cause."""
 
 
 def manager(snapshot: Snapshot) -> Iterator[Finding]:
@@ -51,6 +52,8 @@ def _problems(kind: str, reported: Manager, snapshot: Snapshot) -> Iterator[Find
             key += "/replaced"
         elif key == "pacemaker.no-fence-device" and not any(one.cause == which for one in reported.resources):
             key += "/idle"
+        elif key == "pacemaker.no-dc" and ("state", "starting") in reported.facts:
+            key += "/starting"
         elif key == "proxmox.no-master" and not about:
             key += "/none"
         elif key == "pacemaker.silent":

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import time
 from typing import TYPE_CHECKING
 
 import pytest
@@ -78,12 +79,13 @@ def test_a_resource_that_runs_nowhere_decides_the_verdict() -> None:
         (resource("web", managed="false"), {"web": "unmanaged"}),
         (resource("web", orphaned="true"), {}),
         (resource("web", "node1", failed="true", failure_ignored="true"), {"web": "running"}),
-        (resource("a", "node1", pending="Starting") + resource("b"), {"a": "starting", "b": "starting"}),
+        (resource("a", "node1", role="Starting") + resource("b"), {"a": "starting", "b": "starting"}),
         (
             f'<group id="g">{resource("a", target_role="stopped")}{resource("b")}</group>',
             {"a": "disabled", "b": "disabled"},
         ),
         (promotable("Promoted", "Unpromoted"), {"db": "running"}),
+        (promotable("Demoting", "Unpromoted"), {"db": "moving"}),
         (promotable("Master", "Slave"), {"db": "running"}),
         (promotable("Slave", more='target_role="Slave"'), {"db": "running"}),
     ],
@@ -106,6 +108,55 @@ def test_one_failure_is_one_alarm(word: str, reason: str) -> None:
 def test_a_clone_without_a_promoted_instance() -> None:
     expected = ["no instance of db is promoted: Pacemaker reports no cause"]
     assert checked(cluster(promotable("Unpromoted", "Unpromoted"))) == (check.CRITICAL, expected)
+
+
+def test_a_promoted_instance_on_an_unclean_node_does_not_count() -> None:
+    node = '<node name="node4" id="4" online="false" unclean="true" type="member"/></nodes>'
+    clone = promotable("Unpromoted").replace(resource("db"), resource("db", "node4", role="Promoted"))
+    manager = cluster(clone, edits=(("</nodes>", node),)).manager
+    assert manager is not None
+    db = manager.resources[-1]
+    assert (db.state, db.promoted, db.cause, db.detail) == ("unpromoted", (), "fencing", "node4")
+
+
+def test_a_clone_that_is_kept_unpromoted_should_still_run() -> None:
+    assert states(cluster(promotable(more='disabled="true" target_role="Unpromoted"')).manager) == {"db": "stopped"}
+
+
+def test_a_pending_monitor_hides_no_stopped_resource() -> None:
+    snapshot = cluster(resource("a", "node1", pending="Monitoring"), resource("b"))
+    assert states(snapshot.manager) == {"a": "running", "b": "stopped"}
+
+
+@pytest.mark.parametrize(
+    ("ticket", "role", "is_cause"),
+    [
+        ('status="revoked" standby="false"', "Started", True),
+        ('status="granted" standby="true"', "Started", True),
+        ('status="granted" standby="false"', "Started", False),
+        ('status="revoked" standby="false"', "Promoted", False),
+    ],
+)
+def test_a_missing_ticket_is_a_cause(ticket: str, role: str, *, is_cause: bool) -> None:
+    edit = "<status ", f'<tickets><ticket id="site" {ticket}/></tickets><status '
+    configuration = f'<c>{DEVICE}<constraints><rsc_ticket rsc="web" rsc-role="{role}" ticket="site"/></constraints></c>'
+    code, (text,) = checked(cluster(resource("web"), edits=(edit,), configuration=configuration))
+    assert (code, "the ticket site is not granted" in text) == (check.CRITICAL, is_cause)
+
+
+def test_no_dc_is_critical_unless_pacemaker_has_just_started(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def code(age_s: int) -> int:
+        ticks = int((time.clock_gettime(time.CLOCK_BOOTTIME) - age_s) * os.sysconf("SC_CLK_TCK"))
+        (tmp_path / "proc/7/stat").write_text(f"7 (pacemakerd) S {'0 ' * 18}{ticks} 0 0\n")
+        return checked(PLAIN._replace(manager=pacemaker.ask(30, tmp_path)))[0]
+
+    program = tmp_path / "crm_mon"
+    program.write_text(f"#!/bin/sh\ncat '{RECORDED}/starting.xml'\n")
+    program.chmod(0o755)
+    monkeypatch.setattr(pacemaker, "PROGRAM", str(program))
+    assert checked(PLAIN._replace(manager=pacemaker.ask(30, tmp_path)))[0] == check.CRITICAL
+    (tmp_path / "proc/7").mkdir(parents=True)
+    assert [code(1), code(61)] == [check.WARNING, check.CRITICAL]
 
 
 def test_a_bundle_runs_where_its_container_does() -> None:
@@ -220,6 +271,25 @@ def test_the_guests_of_proxmox(tmp_path: Path) -> None:
     assert list(states(pve.read()).values()) == ["unmanaged", "running", "disabled", "moving", "stopped", "starting"]
     expected = ["vm:104 is not running: no node can take it over from pve3"]
     assert checked(PLAIN._replace(manager=pve.read())) == (check.CRITICAL, expected)
+
+
+def test_guests_are_unmanaged_while_a_disarmed_ha_ignores_them(tmp_path: Path) -> None:
+    pve = Proxmox(tmp_path)
+    services = {"vm:101": {"node": "pve3", "state": "started"}}
+    pve.manager(service_status=services, disarm={"mode": "ignore", "state": "disarmed"})
+    assert states(pve.read()) == {"vm:101": "unmanaged"}
+
+
+def test_an_idle_node_has_time_to_acquire_its_lock(tmp_path: Path) -> None:
+    pve = Proxmox(tmp_path)
+    pve.write("nodes/pve3/lrm_status", pve.lrm(state="wait_for_agent_lock"))
+    pve.manager(service_status={"vm:101": {"node": "pve1", "state": "migrate", "target": "pve3"}})
+    assert pve.read().state_of(NodeId(3)) == "idle"
+    pve.manager(service_status={"vm:101": {"node": "pve3", "state": "started"}})
+    pve.write("ha/resources.cfg", "vm: 101\n")
+    assert pve.read().state_of(NodeId(3)) == "idle"
+    os.utime(pve.pve / "ha/resources.cfg", (1, 1))
+    assert pve.read().state_of(NodeId(3)) == "waiting"
 
 
 def test_ha_daemons_are_needed_only_for_guests(tmp_path: Path) -> None:

@@ -5,7 +5,7 @@ from coroctl.catalogue.alarms.row import AlarmRow as Row
 
 _PVE_CLUSTER = "check journalctl -u pve-cluster, then systemctl restart pve-cluster"
 _STOPPED = "{name} is not running: {why}"
-_SCORES = "check crm_resource --why --resource {name}, and the scores in crm_simulate -sL"
+_SCORES = "check crm_resource --why --resource {name}, location rules, and the scores in crm_simulate -sL"
 _CLEAN_UP = "check journalctl -u pacemaker on that node; when it is fixed: crm_resource --cleanup --resource {name}"
 _ADD_DEVICE = "add a fence device (pcs stonith create, or crm configure primitive), or set up SBD"
 _DEPENDENT = "pacemaker.resource-stopped/dependent"
@@ -16,6 +16,7 @@ _CAUSES = {
     "no-node": "no node can run it ({})",
     "recovery": "no node can take it over from {}",
     "fencing": "waiting for {} to be fenced",
+    "ticket": "the ticket {} is not granted to this cluster, or is in standby",
     "quorum": "there is no quorum",
     "no-fence-device": "no fence device is configured",
     "stop-all": "stop-all-resources is set",
@@ -50,6 +51,8 @@ ROWS = (
     Row("pacemaker.not-promoted", CRITICAL, "no instance of {name} is promoted: {why}",
         "check the promotion scores in crm_simulate -sL, and the node attributes in crm_mon -1A", _DEPENDENT),
     Row("pacemaker.resource-stopped/quorum", CRITICAL, _STOPPED, "restore quorum: start the nodes that are offline"),
+    Row("pacemaker.resource-stopped/ticket", CRITICAL, "{name} is unavailable: {why}",
+        "this is expected if another site holds the ticket: check crm_ticket --info, and booth list", _DEPENDENT),
     Row("pacemaker.resource-stopped/no-device", CRITICAL, _STOPPED, _ADD_DEVICE),
     Row("pacemaker.resource-stopped/fencing", CRITICAL, "{name} is unavailable: {why}",
         "check stonith_admin --history '*'", _DEPENDENT),
@@ -66,6 +69,8 @@ ROWS = (
         "check the host's load and journalctl -u pacemaker", "blind.manager"),
     Row("blind.manager", DEGRADED, "the cluster manager cannot be read: {reason}",
         "run coroctl as root, or in the group haclient (Pacemaker); check crm_mon -1, or ha-manager status"),
+    Row("pacemaker.no-dc/starting", DEGRADED, "Pacemaker is starting on this node, and has no DC yet",
+        "wait for the election, which takes about 20 s"),
     Row("pacemaker.pending", DEGRADED, "Pacemaker is not running on {name}, or has not joined yet",
         "on {name}: check systemctl status pacemaker; then pcs cluster start {name}, or crm cluster start {name}"),
     Row("pacemaker.failed-action", DEGRADED, "a resource action failed: {name}",

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -24,6 +25,8 @@ DENIED: Final = 4
 USAGE: Final = 64
 NOT_CONNECTED: Final = 102
 """crm_mon's exit code, and the status in its XML, where Pacemaker does not run."""
+STARTING_S: Final = 60
+"""How long after its start Pacemaker may lack a DC. It waits 20 s for one (dc-deadtime) before an election."""
 _STATES: Final = ("unclean", "offline", "pending", "standby", "maintenance")
 """The states of a node that is not simply online. The first one that applies says most."""
 
@@ -45,11 +48,24 @@ def ask(timeout_s: float, root: Path = Path("/")) -> Manager | None:
         return Manager(NAME, (("answer", "none"),), problems=(("silent", ""),))
     if (found := read(text) if "<" in text else None) is None:
         return stopped(_stored_cib(root), is_enabled=any(root.glob("etc/systemd/system/*.wants/pacemaker.service")))
+    if ("no-dc", "") in found.problems and _has_just_started(root):
+        return found._replace(facts=(*found.facts, ("state", "starting")))
     if _needs_configuration(found):
         with suppress(ProgramFailed):  # What crm_mon has reported is still true.
             query = [CIBADMIN, "--query", "--scope", "configuration"]
             return read(text, output(query, deadline - time.monotonic()))
     return found
+
+
+def _has_just_started(root: Path) -> bool:
+    """Whether pacemakerd is known to be younger than STARTING_S. crm_mon does not report its age."""
+    now, ages = time.clock_gettime(time.CLOCK_BOOTTIME), []
+    for file in root.glob("proc/[0-9]*/stat"):
+        with suppress(OSError):  # The process has ended.
+            name, _, fields = file.read_bytes().partition(b" (")[2].rpartition(b") ")
+            if name == b"pacemakerd":
+                ages.append(now - int(fields.split()[19]) / os.sysconf("SC_CLK_TCK"))
+    return bool(ages) and max(ages) < STARTING_S
 
 
 def _stored_cib(root: Path) -> str | None:

@@ -15,7 +15,14 @@ if TYPE_CHECKING:
 _PROMOTED: Final = ("promoted", "master")
 _UNPROMOTED: Final = ("unpromoted", "slave")
 """Pacemaker 2.0 has the second word of each pair."""
-_UNDER_WAY: Final = {"starting": "starting", "promoting": "starting", "stopping": "stopping", "migrating": "moving"}
+_UNDER_WAY: Final = {
+    "starting": "starting",
+    "promoting": "starting",
+    "stopping": "stopping",
+    "migrating": "moving",
+    "demoting": "moving",
+}
+"""crm_mon shows a pending action in place of the role. The attribute `pending` is only for a monitor."""
 SETTLE_S: Final = 5
 """For this long after an action or a change of the configuration, the next action may not be recorded yet."""
 _INFINITY: Final = 1_000_000
@@ -47,6 +54,10 @@ def resources(
     """Return the resources. `nodes`: each node's state, by name. `obstacle`: the cause that keeps all from starting."""
     found = _find(told)
     rows = {one.name: _explained(_row(one, nodes), one, told, nodes, obstacle) for one in found}
+    for one in found:
+        row = rows[one.name]
+        if row.cause == "unknown" and (ticket := _missing_ticket(one, row.state, told, configuration)):
+            rows[one.name] = row._replace(cause="ticket", detail=ticket)
     needs = [*_group_order(told), *(_constraints(configuration) if configuration is not None else ())]
     known_as: dict[str, list[str]] = {}
     for one in found:
@@ -54,7 +65,7 @@ def resources(
             known_as.setdefault(name, []).append(one.name)
     edges = [(a, b) for then, first in needs for a in known_as.get(then, ()) for b in known_as.get(first, ())]
     _follow(rows, edges)
-    if any(part.get("pending") for one in found for part in one.parts) or _has_just_changed(told):
+    if any(_doing(part) for one in found for part in one.parts) or _has_just_changed(told):
         # Pacemaker is carrying out a transition, in which a resource can wait for any other action.
         rows |= {name: row._replace(state="starting", cause="") for name, row in rows.items() if row.cause == "unknown"}
     _follow(rows, edges, from_unknown=True)
@@ -126,6 +137,11 @@ def _has_role(instance: Sequence[Element], roles: tuple[str, ...]) -> bool:
     return any(part.get("role", "").lower() in roles for part in instance)
 
 
+def _doing(part: Element) -> str:
+    """Return the state that a pending action gives the resource; empty if there is none."""
+    return _UNDER_WAY.get(part.get("role", "").lower(), "")
+
+
 def _has_failed(part: Element) -> bool:
     return _is(part, "failed") and not _is(part, "failure_ignored")
 
@@ -134,11 +150,13 @@ def _row(one: _Found, nodes: Mapping[str, str]) -> ManagedResource:
     active = [each for each in one.instances if each and all(_is(part, "active") for part in each)]
     sound = [each for each in active if not any(map(_has_failed, each))]
     where = sorted(name for each in active for name in _host(each))
-    promoted = sorted(name for each in sound if _has_role(each, _PROMOTED) for name in _host(each))
+    hosts = (name for each in sound if _has_role(each, _PROMOTED) for name in _host(each))
+    promoted = sorted(name for name in hosts if nodes.get(name) != "unclean")
     targets = {element.get("target_role", "").lower() for element in (*one.around, *one.parts)}
-    is_disabled = "stopped" in targets or any(_is(element, "disabled") for element in one.around[:1] if not active)
-    doing = (part.get("pending", part.get("role", "")).lower() for part in one.parts)
-    under_way = next((_UNDER_WAY[word] for word in doing if word in _UNDER_WAY), "")
+    stays_unpromoted = bool(targets & set(_UNPROMOTED))  # Pacemaker calls such a clone disabled, but it should run.
+    is_marked = any(_is(element, "disabled") for element in one.around[:1])
+    is_disabled = "stopped" in targets or (is_marked and not active and not stays_unpromoted)
+    under_way = next(filter(None, map(_doing, one.parts)), "")
     if not sound and any(map(_has_failed, one.parts)) and (active or not is_disabled):
         state = "failed"
     elif where and all(nodes.get(name) == "unclean" for name in where):
@@ -151,7 +169,7 @@ def _row(one: _Found, nodes: Mapping[str, str]) -> ManagedResource:
         state = under_way
     elif not sound:
         state = "stopped"
-    elif not promoted and _has_role(one.parts, _UNPROMOTED) and not targets & set(_UNPROMOTED):
+    elif not promoted and _has_role(one.parts, (*_UNPROMOTED, *_PROMOTED)) and not stays_unpromoted:
         state = "unpromoted"
     else:
         state = "running"
@@ -209,6 +227,21 @@ def _why_not(node: str, state: str, names: set[str], told: Element, resource_sta
         is_total = _score(ban.get("weight", "0")) <= -_INFINITY
         if applies and is_total and ban.get("node") == node and ban.get("resource") in names:
             return f"banned by {ban.get('id')}"
+    return ""
+
+
+def _missing_ticket(one: _Found, state: str, told: Element, configuration: Element | None) -> str:
+    """Return a ticket that the resource needs and this cluster does not hold; empty if there is none."""
+    if configuration is None:
+        return ""
+    granted = told.iterfind("tickets/ticket[@status='granted']")
+    held = {ticket.get("id") for ticket in granted if not _is(ticket, "standby")}
+    for constraint in configuration.iterfind("constraints/rsc_ticket"):
+        needs = [(constraint.get("rsc", ""), constraint.get("rsc-role", ""))]
+        needs += [(_id(ref), each.get("role", "")) for each in constraint.iterfind("resource_set") for ref in each]
+        names = {name for name, role in needs if state == "unpromoted" or role.lower() not in _PROMOTED}
+        if names & one.names and constraint.get("ticket") not in held:
+            return constraint.get("ticket", "")
     return ""
 
 

@@ -24,6 +24,8 @@ SILENT_S: Final = 30
 """A status of HA that is older than this comes from a daemon that is dead, as ``ha-manager status`` judges, too."""
 FIRST_MASTER_S: Final = 120
 """After the first guest was added, HA may take this long to elect a master."""
+FIRST_LOCK_S: Final = 30
+"""After a guest was added or started, an idle node may take this long to acquire its lock."""
 _INACTIVE: Final = ("stopped", "freeze", "error", "request_start")
 """A node needs no lock for guests in these states."""
 _UNDER_WAY: Final = {"request_stop": "stopping", "migrate": "moving", "relocate": "moving"}
@@ -106,6 +108,8 @@ def parse(files: Files) -> Manager:
         _guest(name, services.get(name, {}), requests.get(name, ""), gone, is_stale=is_used and is_silent)
         for name in sorted({*services, *requests}, key=lambda name: (name[:3], len(name), name))
     )
+    if (status.get("disarm") or {}).get("mode") == "ignore":  # HA no longer records whether or where they run.
+        guests = tuple(one if one.is_down else ManagedResource(one.name, one.kind, "unmanaged") for one in guests)
     ha = _ha(status, is_silent=is_silent, is_used=is_used)
     problems[:0] = _problems(status, has_no_master=is_used and is_silent)
     return Manager(NAME, (*ha, *facts), nodes, tuple(problems), guests)
@@ -171,9 +175,10 @@ def _state(files: Files, name: str, word: str, services: Json, member: Json) -> 
         return "silent" if services else "idle"
     state: str = own.get("state", "unknown")
     if state == "wait_for_agent_lock":
-        here = (one for one in services.values() if name in (one.get("node"), one.get("target")))
-        is_needed = any(one.get("state") not in _INACTIVE for one in here) and own.get("mode", "active") == "active"
-        return "waiting" if is_needed else "idle"
+        # The target of a migration is not late before the guest has arrived.
+        here = [one for one in services.values() if one.get("node") == name and one.get("state") not in _INACTIVE]
+        is_new = abs(files.now - files.resources_changed) < FIRST_LOCK_S and not any(one.get("running") for one in here)
+        return "waiting" if here and not is_new and own.get("mode", "active") == "active" else "idle"
     return "no-lock" if state == "lost_agent_lock" else state
 
 
