@@ -51,10 +51,18 @@ def switch_on(plan: Plan, node: NodePlan) -> None:
     """Begin to boot the node. `wait_booted` waits until it is up."""
     folder = plan.node_folder(node)
     with (folder / "lock").open("w") as lock, (folder / "console.log").open("ab") as console:
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise LabError(f"{node.name} is running already") from None
+
+        def locked() -> bool:
+            """A call of `power` holds a shared lock for a moment, which does not mean that the node runs."""
+            try:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            except BlockingIOError:
+                if power(plan, node) is Power.RUNNING:
+                    raise LabError(f"{node.name} is running already") from None
+                return False
+            return True
+
+        until(locked, 10, f"the lock of {node.name}")
         (folder / "booted").unlink(missing_ok=True)
         keeper = command("coroctl.lab.node_process", plan.name, node.name, str(lock.fileno()))
         detach(["unshare", "--mount", "--propagation", "private", *keeper], lock.fileno(), console)
