@@ -121,6 +121,11 @@ def _fact(snapshot: Snapshot) -> tuple[State, str]:
     return State.QUORATE, f"{votes.present} of {votes.expected} votes present" if votes else "the cluster has quorum"
 
 
+def spare_nodes(snapshot: Snapshot, alarms: Sequence[Alarm]) -> int | None:
+    """Return how many nodes can fail safely. Without fencing, Pacemaker makes no failure safe: then None."""
+    return None if any(one.code == "pacemaker.no-fencing" for one in alarms) else snapshot.can_lose
+
+
 def next_step(alarm: Alarm) -> NextStep:
     opens = alarm.action or _SCREENS.get(alarm.kind) or ("node" if alarm.node is not None else "")
     if "why" in alarm.finding.fields and alarm.kind in (Kind.PACEMAKER, Kind.PROXMOX):

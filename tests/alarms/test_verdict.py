@@ -10,10 +10,11 @@ from hypothesis import strategies as st
 
 from coroctl.alarms import Kind, State, alarms, judge
 from coroctl.alarms.alarm import Alarm, Severity
-from coroctl.alarms.verdict import NextStep
+from coroctl.alarms.verdict import NextStep, spare_nodes
 from coroctl.changes import IN_CONSOLE
 from coroctl.model import (
     Availability,
+    Manager,
     MissingData,
     NodeId,
     NodeStatus,
@@ -240,3 +241,9 @@ def test_several_lost_nodes_are_counted() -> None:
     """The worst alarm names one of them, and the next step looks after that one."""
     found = [Alarm(Severity.WARNING, Kind.NODE, f"n{node} has left the cluster", "look", node) for node in (TWO, THREE)]
     assert judge(WELL, found).trouble == "n2 has left the cluster (and 1 more)"
+
+
+def test_pacemaker_without_fencing_is_at_risk_and_no_node_can_fail_safely():
+    snapshot = BARE._replace(manager=Manager("Pacemaker", (), problems=(("no-fencing", ""),)))
+    assert (judged(snapshot).state, spare_nodes(snapshot, alarms(snapshot, NOW))) == (State.AT_RISK, None)
+    assert spare_nodes(BARE, ()) == 1

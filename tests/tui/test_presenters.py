@@ -155,12 +155,12 @@ def view(shown: Snapshot, age: float = 0, found: tuple[Alarm, ...] | None = None
 
 
 def test_votes_are_counted() -> None:
-    assert votes(snapshot(node(1), node(2), node(3))) == Votes(3, 2, 3, 1)
-    assert votes(snapshot(quorate=None, quorum=None, availability=Availability.DOWN)) is None
+    assert votes(snapshot(node(1), node(2), node(3)), 1) == Votes(3, 2, 3, 1)
+    assert votes(snapshot(quorate=None, quorum=None, availability=Availability.DOWN), None) is None
     half = snapshot(node(1), node(2))
     assert half.quorum is not None
     tie = half._replace(quorate=True, quorum=half.quorum._replace(present=1, needed=2, expected=2))
-    assert votes(tie) == Votes(1, 1, 2, tie.can_lose)
+    assert votes(tie, 0) == Votes(1, 1, 2, 0)
 
 
 @pytest.mark.parametrize(

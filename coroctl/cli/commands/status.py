@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from coroctl.alarms import alarms, all_alarms, folded, judge, under_way
 from coroctl.alarms import to_json as alarms_to_json
 from coroctl.alarms.cluster import described
+from coroctl.alarms.verdict import spare_nodes
 from coroctl.alarms.verdict import to_json as verdict_to_json
 from coroctl.catalogue.alarms.managers import why as why_not
 from coroctl.catalogue.replicas import lag
@@ -50,7 +51,7 @@ def lines(snapshot: Snapshot) -> list[str]:
     facts = [
         ("next", plain(verdict.next.text) if verdict.next else ""),
         ("seen from", _asked(snapshot)),
-        ("votes", _votes(snapshot)),
+        ("votes", _votes(snapshot, spare_nodes(snapshot, found))),
         ("qdevice", plain(f"{device.name}: {described(device)}") if (device := snapshot.qdevice) else ""),
         ("token", str(snapshot.token) if snapshot.token else ""),
         ("ring", snapshot.quorum.ring_id if snapshot.quorum else ""),
@@ -83,13 +84,13 @@ def _asked(snapshot: Snapshot) -> str:
     return f"{where}source {snapshot.source.value}"
 
 
-def _votes(snapshot: Snapshot) -> str:
+def _votes(snapshot: Snapshot, spare: int | None) -> str:
     quorum = snapshot.quorum
     if quorum is None:
         return ""
     text = f"{quorum.present} of {quorum.expected} expected, quorum {quorum.needed}"
-    if snapshot.can_lose is not None:
-        text += f", {plural(snapshot.can_lose, 'node') if snapshot.can_lose else 'no node'} can fail safely"
+    if spare is not None:
+        text += f", {plural(spare, 'node') if spare else 'no node'} can fail safely"
     return f"{text}, flags {' '.join(quorum.flags)}" if quorum.flags else text
 
 

@@ -14,9 +14,13 @@ if TYPE_CHECKING:
 
 
 def numbered(alarms: Iterable[Alarm]) -> tuple[Numbered, ...]:
-    """Return the alarms as a numbered list, each with its advice."""
+    """Return the alarms as a numbered list, each with its code and advice."""
     return tuple(
-        Numbered(number, (Span(f"{_word(one)}  ", _tone(one)), Span(one.text)), (Note(f"next: {one.todo}", Tone.DIM),))
+        Numbered(
+            number,
+            (Span(f"{_word(one)}  ", _tone(one)), Span(one.text), Span(f" [{one.code}]", Tone.DIM)),
+            (Note(f"next: {one.todo}", Tone.DIM),),
+        )
         for number, one in enumerate(alarms, 1)
     )
 

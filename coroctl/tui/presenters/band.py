@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from coroctl.alarms import State
+from coroctl.alarms.verdict import spare_nodes
 from coroctl.model import Availability, Source, label
 from coroctl.tui.presenters.times import clock, date, lasting
 from coroctl_widgets import Headline, Tone, Votes
@@ -45,7 +46,7 @@ def headline(view: View | None, place: str = "", key: str = "") -> Headline:
         _since(verdict, view.now),
         step.text if step else "",
         key if step and step.opens else "",
-        votes(snapshot, is_down=_TONES[verdict.state] is Tone.BAD),
+        votes(snapshot, None if _TONES[verdict.state] is Tone.BAD else spare_nodes(snapshot, view.alarms)),
         snapshot.cluster_name,
         f"stale: {lasting(view.age)} old" if stale else _seen(snapshot),
         clock(view.now),
@@ -81,11 +82,11 @@ def _seen(snapshot: Snapshot) -> str:
     return seen if snapshot.source is Source.COROSYNC else f"{seen} ({snapshot.source.value})".strip()
 
 
-def votes(snapshot: Snapshot, *, is_down: bool = False) -> Votes | None:
-    """Return the votes and, if somebody serves, how many nodes may still fail; None if the votes are unknown."""
+def votes(snapshot: Snapshot, spare: int | None) -> Votes | None:
+    """Return the votes, with `spare` as the number of nodes that may still fail; None if the votes are unknown."""
     quorum = snapshot.quorum
     if quorum is None:
         return None
     # With auto_tie_breaker, one half of the votes is enough for one of the halves.
     needed = min(quorum.needed, quorum.present) if snapshot.quorate else quorum.needed
-    return Votes(quorum.present, needed, quorum.expected, None if is_down else snapshot.can_lose)
+    return Votes(quorum.present, needed, quorum.expected, spare)

@@ -114,7 +114,7 @@ async def test_without_systemd_it_has_ended_only_if_no_start_was_permitted(units
     guard.kill_group(UNIT)
     await until(lambda: not guard.processes(UNIT))
     monkeypatch.setattr(systemd, "run", silent)
-    with pytest.raises(ServiceError, match="does not answer"):
+    with pytest.raises(ServiceError, match="is not responding"):
         await kill(service)
 
 
