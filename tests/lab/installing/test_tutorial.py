@@ -50,7 +50,7 @@ STEP_S = 600
 EMPTY_HOST = """
 {top}/scripts/install uninstall
 rm -f /usr/sbin/policy-rc.d /etc/apt/apt.conf.d/docker-*
-dpkg --purge --force-depends corosync
+DEBIAN_FRONTEND=noninteractive apt-get purge -qq -y corosync
 rm -rf /etc/corosync /var/lib/corosync /etc/apt/sources.list.d/*
 echo 'deb [trusted=yes] file:/var/local/mirror ./' > /etc/apt/sources.list
 
