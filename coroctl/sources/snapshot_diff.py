@@ -43,7 +43,9 @@ def _first(snapshot: Snapshot) -> Found:
     if snapshot.availability is not Availability.ANSWERED:
         yield "source-lost", {"why": snapshot.reason}
         return
-    yield "watching", {"cluster": snapshot.cluster_name or "the cluster", "source": snapshot.source.value}
+    # Where the nodes have a history, this line would only push a failover off a small screen.
+    name = snapshot.cluster_name or "the cluster"
+    yield "watching", {"cluster": name, "source": snapshot.source.value, "recorded": True}
     if not snapshot.quorate:
         yield "no-quorum", {}
     offline = (node.nodeid for node in snapshot.nodes if node.status in (NodeStatus.LEFT, NodeStatus.ABSENT))

@@ -64,7 +64,7 @@ def test_a_one_way_cut_is_named_by_who_sees_both_ends(lab: Lab) -> None:
     lab.part(["node2"], ["node3"], outward=False)
     lab.until(lambda: "cut" in kinds(lab, "node1"), 60, "the cut to be told")
     cut = lab.ask("node1", "coroctl", "check", "-v")
-    assert "ONE WAY: node2 does not hear node3, which hears node2" in cut.stdout
+    assert "one-way network fault: node2 receives no heartbeats from node3" in cut.stdout
     assert cut.returncode in {1, 2}
 
     lab.heal()

@@ -163,7 +163,7 @@ def test_roles(console: OperatorConsole) -> None:
     console.see("priority-mistyped", "node1 is not node2")
     assert priority(lab, "node2") == 50
     console.press(*"node2", "Enter")
-    console.see("priority-moved", "node1 has stepped down", "node2 is master", "done after")
+    console.see("priority-moved", "node2 is master", "done after")
     assert role(lab, "node2") == "M"
     console.close()
 

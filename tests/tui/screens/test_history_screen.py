@@ -38,7 +38,7 @@ async def test_a_failover_before_the_console_was_opened_is_told_in_a_sentence() 
             await pilot.pause()
         feed.say(WELL)
         found = await wait_until(pilot, FAILOVER)
-        assert found[-1] == "watching VMmanager through corosync"
+        assert found[-1] == "n2 was resumed by root"
         assert "n3 was promoted by root" in found
         await pilot.press("h")
         lines = console.screen.query_one(TimeLines)
