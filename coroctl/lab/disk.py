@@ -96,6 +96,13 @@ _COROLISTENER = "/usr/local/lib/systemd/system/corolistener.service"
 _RESTART = "lib/systemd/system/corosync.service.d"
 """The folder below /usr/local with the setting that makes corosync start again when it has died."""
 
+_NO_REAL_TIME = """\
+# After a partial partition, corosync can spin. At its real-time priority, that would stall the host.
+[Service]
+CapabilityBoundingSet=~CAP_SYS_NICE
+LimitRTPRIO=0
+"""
+
 _JOURNALD = """\
 [Journal]
 Storage=persistent
@@ -176,6 +183,7 @@ def write(plan: Plan, node: NodePlan, conf: bytes, *, key: bytes | None = None) 
     _write(upper / "etc/systemd/journald.conf.d/coroctl-lab.conf", _JOURNALD)
     _write(upper / "etc/systemd/system/coroctl-lab.target", _TARGET)
     _write(upper / "etc/systemd/system/coroctl-lab-network.service", _network_unit(node))
+    _write(upper / "etc/systemd/system/corosync.service.d/coroctl-lab.conf", _NO_REAL_TIME)
     if node.witness:
         _strip(upper)
     _write_extras(plan, upper, witness=node.witness)
