@@ -12,15 +12,18 @@ BENCH ?=
 PREFIX ?= /opt/coroctl
 WHEELS ?=
 PURGE ?=
-# How long `make soak` draws random schedules for the core.
+# Of `make soak`: its parts (all by default), and how long the part core draws random schedules.
+PART ?=
 MINUTES ?= 10
+# When .ci/run began, in seconds since 1970. With it, `make soak` follows the rules of CI (CONTRIBUTING.md).
+CI_BEGAN ?=
 # Tests start Python hundreds of times: without its cache each start compiles everything anew.
 export PYTHONDONTWRITEBYTECODE :=
 # Says at the end how long a target took.
 TIMED = begun=$$(date +%s); trap 'echo "make $@: $$(($$(date +%s) - begun)) s"' EXIT;
 
 .DEFAULT_GOAL := help
-.PHONY: help venv libvirt demo install uninstall packages test test-clusters test-others test-lint check lint unit bench soak soak-core soak-simulator screenshots recording clean packages-lab packages-bench packages-screenshots packages-test packages-soak packages-building
+.PHONY: help venv libvirt demo install uninstall packages test test-clusters test-others test-lint check lint unit bench soak screenshots recording clean packages-lab packages-bench packages-screenshots packages-test packages-soak packages-building
 
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -109,18 +112,8 @@ test-lint:
 bench: packages-bench venv ## measure; the figures of docs/numbers.md come from here. BENCH=contenders: only that part
 	$(SUDO) $(BIN)/python -m tests.bench $(BENCH)
 
-soak: packages-soak venv libvirt ## the long tests: MINUTES=10 of random schedules, search, mutations; then many nodes, long freezes
-	@$(MAKE) --no-print-directory -j2 soak-core soak-simulator
-	$(SUDO) $(BIN)/pytest -m "slow and lab" --timeout=1800 --durations=15 $(PYTEST_ARGS)
-
-soak-core: venv
-	$(BIN)/python -m coroctl.sim soak --minutes $(MINUTES) --seed $$(date +%s)000
-	$(BIN)/python -m coroctl.sim search
-	$(BIN)/python -m coroctl.sim mutate
-	$(BIN)/python -m coroctl.sim takeover
-
-soak-simulator: venv
-	$(BIN)/pytest -m "(slow or hypothesis) and not lab" -q -p no:cacheprovider --timeout=1800 --durations=15
+soak: packages-soak venv libvirt ## the slow tests, in parts of about 15 minutes. PART=vms: only that one; PART=--help lists them
+	$(SUDO) $(BIN)/python -m tests.soak $(PART) --minutes $(MINUTES) $(if $(CI_BEGAN),--ci $(CI_BEGAN)) -- $(PYTEST_ARGS)
 
 screenshots: packages-screenshots venv ## pictures for the README, taken from running labs. SHOTS=wall: only that one
 	$(SUDO) $(BIN)/python -m tests.screenshots $(SHOTS)
@@ -129,4 +122,4 @@ recording: packages-lab venv ## record anew what the console's tests show
 	$(SUDO) $(BIN)/python -m tests.record
 
 clean: ## remove what make made here
-	rm -rf $(VENV) dist build .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
+	rm -rf $(VENV) dist build .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache .soak

@@ -1,4 +1,4 @@
-"""What pytest says of a failing test beside the assertion: what the test claims, and how to repeat it alone.
+"""What happens when a test fails: pytest says what it claims and how to repeat it alone, and its labs are removed.
 
 What a fixture prints at its teardown (the events of a cluster's nodes) is shown there, too: pytest does that itself.
 """
@@ -15,6 +15,7 @@ import pytest
 if TYPE_CHECKING:
     from collections.abc import Generator
 
+_FAILED = pytest.StashKey[bool]()
 _AS_ROOT = os.geteuid() == 0
 _BY_SUDO = "SUDO_USER" in os.environ
 
@@ -24,8 +25,22 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     """Add both to the report of a failure."""
     report = yield
     if report.failed:
+        item.stash[_FAILED] = True
         report.sections[:0] = [("This test claims", claim(item)), ("Repeat it alone", command(item))]
     return report
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_teardown(item: pytest.Item) -> Generator[None]:
+    """End the shared fixtures of a lab test that has failed: the next test gets a new lab, not what this one left."""
+    try:
+        yield
+    except BaseException:
+        item.stash[_FAILED] = True
+        raise
+    finally:
+        if item.stash.get(_FAILED, False) and item.get_closest_marker("lab"):
+            item.session._setupstate.teardown_exact(None)  # pytest has no public way to do this
 
 
 def claim(item: pytest.Item) -> str:

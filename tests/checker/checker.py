@@ -22,7 +22,8 @@ from coroctl.lab.host import processes
 from coroctl.lab.host.run import until
 from tests.checker import histories, probe, proof, terms
 from tests.checker.client import Client
-from tests.checker.intervals import Interval, subtract
+from tests.checker.excuse import own_us
+from tests.checker.intervals import Interval
 from tests.checker.recorder import PERIOD_US, now_us
 from tests.checker.records import Attached, Records, Spoken, Wrote, decode
 from tests.checker.report import judge
@@ -45,8 +46,10 @@ _RECENT_US = 50_000
 class Checker:
     """Watches a lab: ``with Checker(lab) as checker: ...; report = checker.report()``. LabError if it cannot watch."""
 
-    def __init__(self, lab: Lab, service: str = "vmmgr.service") -> None:
+    def __init__(self, lab: Lab, service: str = "vmmgr.service", *, provoked: bool = False) -> None:
         self.lab = lab
+        self.provoked = provoked
+        """Whether the test breaks promises on purpose, and judges the reports itself."""
         self.plan = lab.plan
         self.ips = tuple(one.ip for one in lab.plan.virtual_ips)
         self._service = service
@@ -74,13 +77,25 @@ class Checker:
         except BaseException:  # Ctrl-C and a test's end, too: nothing may stay behind
             self._end()
             raise
-        self.mark()
+        self._since = now_us()
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None
     ) -> None:
-        self._end()
+        try:
+            self._close_books()
+        finally:
+            self._end()
+
+    def _close_books(self) -> None:
+        """Print the report. An overlap is a failure even if the test never asks, or has failed before it could."""
+        if self._recorder is None or self._recorder.poll() is not None:
+            return
+        report = self.report()
+        print(f"The checker's report:\n{report}", file=sys.stderr)
+        if not self.provoked:
+            report.must_be_safe()
 
     def _watches(self) -> bool:
         """Return whether the recorder watches every node that is on."""
@@ -124,6 +139,8 @@ class Checker:
 
     def mark(self) -> int:
         """Begin the reported time now, and drop earlier proofs. Return the moment in microseconds of CLOCK_BOOTTIME."""
+        if not self.provoked:
+            self.report().must_be_safe()
         self._since = now_us()
         self._proofs.clear()
         return self._since
@@ -176,9 +193,8 @@ class Checker:
         until(lambda: self.running(vm) == frozenset(nodes), timeout_s, what)
 
     def own_s(self, since: int, end: int | None = None) -> float:
-        """Return the seconds from ``since`` to ``end`` (or now), without those in which nodes waited for a CPU."""
-        parts = subtract([Interval(since, end or now_us())], histories.starved(self.records()))
-        return sum(part.length_us for part in parts) / 1e6
+        """Return the seconds from ``since`` to ``end`` (or now), less what a busy host excuses (excuse.py)."""
+        return own_us(Interval(since, end or now_us()), histories.starved(self.records())) / 1e6
 
     def watch(self, seconds: float) -> None:
         """Go on watching for that many seconds."""

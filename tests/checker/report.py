@@ -7,8 +7,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from tests.checker import histories
+from tests.checker.excuse import own_us
 from tests.checker.intervals import Interval, Overlap, intersect, overlaps, subtract
 from tests.checker.records import Blind, View
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -65,8 +67,8 @@ class Report(NamedTuple):
     proofs: tuple[str, ...] = ()
 
     @property
-    def violations(self) -> tuple[str, ...]:
-        """Every broken promise (except P5, whose bound the test sets), and every reason why the run proves nothing."""
+    def broken(self) -> tuple[str, ...]:
+        """Every broken promise, except P5, whose bound the test sets."""
         return (
             *(f"P1: {each} hold the address" for each in self.holders),
             *(f"P1: {each} answer for {each.about}" for each in self.speakers),
@@ -74,9 +76,25 @@ class Report(NamedTuple):
             *(f"{each} have the shared disk mounted" for each in self.mounts),
             *self.terms,
             *(f"P2: {each}" for each in self.vms),
-            *(f"messages about {node} were lost" for node in self.blind),
-            *self._stood_still(),
         )
+
+    @property
+    def violations(self) -> tuple[str, ...]:
+        """Every broken promise, and every reason why the run proves nothing."""
+        return (*self.broken, *(f"messages about {node} were lost" for node in self.blind), *self._stood_still())
+
+    def must_be_safe(self) -> None:
+        """Raise SafetyViolation, with the whole report, if a promise is broken."""
+        must_hold(not self.broken, f"{'; '.join(self.broken)}\n{self}")
+
+    def must_be_clean(self) -> None:
+        """As `must_be_safe`, and fail if the run proves nothing."""
+        self.must_be_safe()
+        assert not self.violations, f"{'; '.join(self.violations)}\n{self}"
+
+    def must_be_silent_at_most(self, silence_ms: float) -> None:
+        known_to = (self.late_us + self.period_us) / 1e3
+        assert self.own_silence_ms <= silence_ms + known_to, f"silent for more than {silence_ms:g} ms\n{self}"
 
     def _stood_still(self) -> tuple[str, ...]:
         """Return a message if the recorder stood still for long: a host that is paused stops its checker, too."""
@@ -99,12 +117,8 @@ class Report(NamedTuple):
 
     @property
     def own_silence_ms(self) -> float:
-        """The longest time without an answer, without the time in which the nodes waited for a processor.
-
-        A busy host makes `silence_ms` longer, but not this value: tests judge this one.
-        """
-        own = [subtract([each.interval], self.starved) for each in self.silences]
-        return max((sum(part.length_us for part in parts) / 1e3 for parts in own), default=0.0)
+        """The longest time without an answer, less what a busy host excuses (excuse.py). Tests judge this one."""
+        return max((own_us(each.interval, self.starved) / 1e3 for each in self.silences), default=0.0)
 
     def _who(self) -> str:
         shown = self.answered[:_SHOWN]
@@ -114,7 +128,7 @@ class Report(NamedTuple):
         resolution = f"resolution {self.late_us / 1e3:.1f} ms, probe every {self.period_us / 1e3:g} ms"
         lines = [
             f"overlap {self.overlap_us / 1e3:g} ms, silence {self.longest or '0 ms'}, {resolution}",
-            f"without waiting for a processor: silence {self.own_silence_ms:.1f} ms",
+            f"less what waiting for a processor excuses: silence {self.own_silence_ms:.1f} ms",
             f"answered by {self._who()}",
             *(f"violated: {each}" for each in self.violations),
             *(f"excused while frozen: {each} ran the manager" for each in self.excused),

@@ -61,7 +61,7 @@ def test_the_driver_on_a_node(lab: Lab) -> None:
 
 
 def test_a_second_start_is_flagged_and_a_move_is_not(lab: Lab) -> None:
-    with Checker(lab) as checker:
+    with Checker(lab, provoked=True) as checker:
         checker.wait_running("vm1", "node1")
         lab.run("node1", "virsh", "migrate", "--live", "--p2p", "vm1", "qemu+tcp://node2/system")
         checker.wait_running("vm1", "node2")

@@ -16,6 +16,7 @@ from coroctl.daemon.config_files.history import FOUND
 from coroctl.errors import LabError
 from coroctl.lab.host.run import until
 from tests.checker.register import Change, Verdict
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -78,7 +79,7 @@ class Files:
     def insist_one_file_a_version(self) -> None:
         """No version may exist as two different files."""
         double = {version: files for version, files in self.versions().items() if len(files) > 1}
-        assert not double, double
+        must_hold(not double, f"several files of one version: {double}")
 
 
 class Asking:

@@ -12,6 +12,7 @@ from coroctl.lab.host import network
 from coroctl.lab.host.run import until
 from tests.checker import histories
 from tests.checker.records import Held, ServiceProcesses
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -231,22 +232,18 @@ class Cluster:
     def finish_without_proof(self, *, silence_ms: float, answered: tuple[str, ...]) -> None:
         """As `finish`, where the proof comes after what it would disturb."""
         report = self.checker.report()
-        assert report.violations == ()
-        assert report.own_silence_ms <= silence_ms + (report.late_us + report.period_us) / 1e3
+        report.must_be_clean()
+        report.must_be_silent_at_most(silence_ms)
         assert report.answered == answered
 
     def finish(self, *, silence_ms: float | None = None, answered: tuple[str, ...] | None = None) -> Report:
         """Print what was seen; fail on a broken promise, on too long a silence, or without proof of the fault."""
         report = self.checker.report()
         print(report)
-        assert report.violations == ()
-        assert report.overlap_us == 0
+        report.must_be_clean()
         assert report.proofs, "nothing proves that the fault bit"
         if silence_ms is not None:
-            known_to = (report.late_us + report.period_us) / 1e3
-            assert report.own_silence_ms <= silence_ms + known_to, (
-                f"silent for {report.longest}, bound {silence_ms:g} ms"
-            )
+            report.must_be_silent_at_most(silence_ms)
         if answered is not None:
             assert report.answered == answered
         return report
@@ -257,4 +254,4 @@ class Cluster:
         last = max(one.end_us for one in ran[ended])
         first = min(one.start_us for one in ran[began] if one.end_us > report.window.start_us)
         print(f"the manager had ended on {ended} {(first - last) / 1e3:.0f} ms before it began on {began}")
-        assert last < first
+        must_hold(last < first, f"the manager began on {began} before it had ended on {ended}")

@@ -72,7 +72,7 @@ class Play:
 
 @pytest.fixture
 def play(three_nodes: Lab) -> Iterator[Play]:
-    with Checker(three_nodes) as checker:
+    with Checker(three_nodes, provoked=True) as checker:
         yield Play(three_nodes, checker)
     for name in three_nodes.names:
         three_nodes.ask(name, "ip", "address", "del", f"{three_nodes.plan.cloud_ip}/32", "dev", "eth0")
@@ -260,7 +260,7 @@ def held(checker: Checker, name: str) -> bool:
 
 
 def test_the_checker_leaves_nothing_behind(three_nodes: Lab) -> None:
-    with Checker(three_nodes) as checker:
+    with Checker(three_nodes, provoked=True) as checker:
         assert exists(probe.cable(three_nodes.plan))
     assert not exists(probe.cable(three_nodes.plan))
     with pytest.raises(LabError, match="has ended"):

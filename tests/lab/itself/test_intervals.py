@@ -13,6 +13,7 @@ from tests.checker import histories, records, register, report, terms
 from tests.checker.intervals import FOREVER, Interval, Overlap, intersect, levels, merge, overlaps, runs, subtract
 from tests.checker.records import Attached, Held, Late, Open, Record, Records, ServiceProcesses, Spoken, Starved, View
 from tests.checker.register import Change, Verdict
+from tests.safety import SafetyViolation, is_violation
 
 VIP = "10.77.0.200"
 SPANS = st.lists(
@@ -115,6 +116,24 @@ def test_what_the_nodes_waited_for_a_processor_is_no_silence_of_their_own() -> N
     waits = [Starved(moment, node, 10_000) for moment, node in ((15_000, "a"), (40_000, "a"), (45_000, "b"))]
     seen = judged(*spoken("a", 0, 10_000, 20_000), *spoken("b", 90_000), *waits, end=100_000)
     assert (seen.silence_ms, seen.own_silence_ms) == (70.0, 55.0)
+
+
+@pytest.mark.parametrize(("plain_ms", "own_ms"), [(900, 0), (1200, 200), (2000, 1000), (30_000, 15_000)])
+def test_a_busy_host_excuses_a_second_or_half_of_a_silence_and_no_more(plain_ms: int, own_ms: int) -> None:
+    end = plain_ms * 1000
+    seen = judged(*spoken("a", 0), *spoken("b", end), Starved(end, "b", end), end=end + 10_000)
+    assert (seen.silence_ms, seen.own_silence_ms) == (plain_ms, own_ms)
+    seen.must_be_silent_at_most(own_ms)
+    with pytest.raises(AssertionError, match=rf"silence {plain_ms}\.0 ms"):
+        seen.must_be_silent_at_most(own_ms - 100)
+
+
+def test_an_overlap_is_a_safety_violation_and_a_blind_checker_an_ordinary_failure() -> None:
+    with pytest.raises(SafetyViolation, match="P1b: a and b"):
+        judged(ServiceProcesses(100, "a", 1), ServiceProcesses(300, "b", 1)).must_be_clean()
+    with pytest.raises(AssertionError, match="messages about b were lost") as caught:
+        judged(records.Blind(10, "b")).must_be_clean()
+    assert not is_violation(caught.value)
 
 
 def test_a_stranger_is_named_by_its_hardware_address() -> None:

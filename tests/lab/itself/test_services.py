@@ -46,7 +46,7 @@ def service(service_name: str) -> Service:
 
 @pytest.fixture
 def checker(lab: Lab, service: Service) -> Iterator[Checker]:
-    with Checker(lab) as checker:
+    with Checker(lab, provoked=True) as checker:
         yield checker
     for name in lab.names:
         give_up(lab, name, service)

@@ -11,6 +11,7 @@ import pytest
 from coroctl.lab.lifecycle import Wanted
 from tests.checker.register import violations
 from tests.lab.corolistener.changes import Asking, Files, Later
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -105,6 +106,7 @@ def judge(files: Files, change: Change, before: str) -> None:
     """P3, and nothing in between: the priority is the old one or the new one."""
     held = {name: files.priorities(name) for name in files.cluster.lab.names}
     print(f"answered {change.verdict.value}; priority {before}, asked for {change.value}, is {held}")
-    assert violations([change], held) == ()
+    broken = violations([change], held)
+    must_hold(not broken, broken)
     assert {row[change.key] for row in held.values()} in ({before}, {change.value})
     files.insist_one_file_a_version()

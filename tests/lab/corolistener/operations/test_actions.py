@@ -88,8 +88,7 @@ def test_hooks_are_told_outside_the_sandbox_and_hold_nothing_up(cluster: Cluster
         for name, event in ((master, "demote"), (target, "promote")):
             cluster.wait_line(name, "hook", f"hook={event}", "program=10-tell", "code=0", since=marks, timeout_s=60)
             assert f"{event} {name}" in cluster.shell(name, f"cat {TOLD}").splitlines()
-        report = cluster.checker.report()
-        assert report.own_silence_ms <= HAND_OVER_MS + (report.late_us + report.period_us) / 1e3
+        cluster.checker.report().must_be_silent_at_most(HAND_OVER_MS)
     finally:
         for name in cluster.lab.names:
             cluster.shell(name, f"rm -f {HOOKS}/* {TOLD}")

@@ -15,6 +15,7 @@ from coroctl.lab.host.run import attempt, run, until
 from tests.checker.records import Spoken
 from tests.lab.corolistener.changes import LATER_S, change_took_s, settled_master
 from tests.lab.corolistener.cluster import edit
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -262,6 +263,7 @@ def stranger(cluster: Cluster) -> Iterator[str]:
 
 def test_a_stranger_has_the_address(cluster: Cluster, stranger: str) -> None:
     """Nobody can silence a stranger: the master says so, and stays."""
+    cluster.checker.provoked = True
     master = cluster.wait_master()
     cluster.checker.prove(cluster.wait_line(master, "address-conflict", stranger))
 
@@ -270,6 +272,5 @@ def test_a_stranger_has_the_address(cluster: Cluster, stranger: str) -> None:
 
     until(lambda: spoke() > 10, 60, "the stranger to go on answering")
     report = cluster.checker.report()
-    print(report)
-    assert report.holders == ()
+    must_hold(not report.holders, report)
     assert {each.first for each in report.speakers} | {each.second for each in report.speakers} == {stranger, master}

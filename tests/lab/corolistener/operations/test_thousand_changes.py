@@ -17,6 +17,7 @@ from coroctl.conf.document import Document
 from coroctl.errors import CoroctlError
 from tests.checker.register import Change, Verdict, violations
 from tests.lab.corolistener.changes import Asking, Files
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -178,8 +179,10 @@ def test_a_thousand_changes(cluster: Cluster) -> None:
     for fault, count in misfortune.done.items():
         cluster.checker.prove(f"{count} x {fault}")
     held = {name: files.priorities(name) for name in cluster.lab.names}
-    assert violations([*operators.changes, *raises(held)], held, watch.seen) == ()
-    assert {version: found for version, found in watch.versions.items() if len(found) > 1} == {}
+    broken = violations([*operators.changes, *raises(held)], held, watch.seen)
+    must_hold(not broken, broken)
+    forked = {version: found for version, found in watch.versions.items() if len(found) > 1}
+    must_hold(not forked, f"several files of one version: {forked}")
     assert verdicts[Verdict.OK] >= FEWEST_OK
     cluster.finish()
 

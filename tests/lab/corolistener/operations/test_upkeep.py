@@ -16,6 +16,7 @@ from tests.checker.recorder import now_us
 from tests.checker.records import Held, Open
 from tests.lab.corolistener.changes import LATER_S, Files, change_took_s, settled_master
 from tests.lab.corolistener.cluster import LAST_S, LEASE_S
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -122,6 +123,7 @@ def test_the_ruleset_is_flushed_while_the_daemon_is_frozen(cluster: Cluster) -> 
     """The address's own lifetime ends it: lease + 1.3 s. This is the one overlap that the documentation allows."""
     master = cluster.settle()
     following = cluster.best(without=master)
+    cluster.checker.provoked = True
     with cluster.checker.frozen(master):
         frozen = now_us()
         cluster.lab.run(master, "nft", "flush", "ruleset")
@@ -132,7 +134,7 @@ def test_the_ruleset_is_flushed_while_the_daemon_is_frozen(cluster: Cluster) -> 
     gone = [one.moment for one in cluster.checker.records().of(Held) if one.node == master][-1]
     print(f"the address was gone {(gone - frozen) / 1e6:.2f} s after the freeze")
     assert gone - frozen <= (LEASE_S + LAST_S) * 1e6
-    assert sum(each.interval.length_us for each in report.holders) <= LAST_S * 1e6
+    must_hold(sum(each.interval.length_us for each in report.holders) <= LAST_S * 1e6, report)
     cluster.make_whole()
 
 

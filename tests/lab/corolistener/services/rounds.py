@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from tests.checker import histories, proof
 from tests.lab.corolistener.services.writer import Writer
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
@@ -59,8 +60,8 @@ def write_through_faults(cluster: Cluster, rounds: int) -> None:
     print(f"{len(writer.acknowledged)} rows acknowledged, {len(stored)} stored, {len(lost)} lost")
     for name, each in pauses.items():
         print(f"{name}: no write for {median(each):.1f} s in the median, {max(each):.1f} s at most")
+    must_hold(not lost, f"acknowledged and lost: {lost}")
     report = cluster.finish()
-    assert lost == []
     # "Never two" means something only if the checker saw the server and the mount behind every row.
     for history in (histories.services, histories.mounts):
         seen = history(checker.records(), report.window.end_us)

@@ -130,7 +130,7 @@ def finish_moved(vm_cluster: VmCluster, one: Case) -> None:
 
 
 def silent_ms(vm_cluster: VmCluster, one: Case) -> float:
-    """Between its last write on the source and its first one on the target, without waiting for a processor."""
+    """Between its last write on the source and its first one on the target, less what a busy host excuses."""
     wrote = [each for each in vm_cluster.cluster.checker.records().of(Wrote) if each.vm == one.name]
     first = min(each.moment for each in wrote if each.node == one.target and each.moment > moved_at(wrote, one))
     return vm_cluster.cluster.checker.own_s(moved_at(wrote, one), first) * 1000

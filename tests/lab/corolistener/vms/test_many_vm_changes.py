@@ -19,6 +19,7 @@ from tests.checker.register import Verdict
 from tests.lab.corolistener.changes import Asking
 from tests.lab.corolistener.vms.definitions import numbers
 from tests.lab.corolistener.vms.operators import Operators
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
@@ -98,7 +99,8 @@ class Mourners:
         """Each replica that is on with what operators were told; then they go on."""
         until(lambda: not self.operators.under_way, 60, "every operator to have an answer")
         replicas = {name: numbers(text) for name, text in self.replicas().items()}
-        assert self.operators.broken(replicas) == []
+        broken = self.operators.broken(replicas)
+        must_hold(not broken, broken)
         self.insist_on_noticing(replicas)
         self.term = max(self.opened(name) for name in replicas)
         print(f"term {self.term}: {len(replicas)} replicas are the same, {self.operators.acknowledged()} acknowledged")

@@ -1,0 +1,28 @@
+"""How much of a measured time a busy host excuses. Pure functions.
+
+Time in which a node waited for a processor does not count, but only up to a second, or half of the whole if that is
+more. So a test that allows 200 ms fails after 1.2 s on any host, and one that allows 2.5 s after 5 s.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from tests.checker.intervals import subtract
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from tests.checker.intervals import Interval
+
+_SECOND_US = 1_000_000
+
+
+def most_excused_us(plain_us: int) -> int:
+    return max(_SECOND_US, plain_us // 2)
+
+
+def own_us(measured: Interval, starved: Sequence[Interval]) -> int:
+    """Return the length of an interval, less what is excused because the nodes waited for a processor."""
+    running = sum(part.length_us for part in subtract([measured], starved))
+    return max(running, measured.length_us - most_excused_us(measured.length_us))
