@@ -220,6 +220,18 @@ class Checker:
             if what == node.EVERYTHING:
                 self._frozen.setdefault(name, []).append(Interval(begin, now_us() + AFTER_THAW_US))
 
+    def freeze_until_off(self, name: str, timeout_s: float = 60) -> None:
+        """Stop every process of the node, and wait until fencing has switched it off.
+
+        Its service cannot be killed meanwhile. Unless `takeover_waits` says so, the next master does not wait for that.
+        """
+        begin = now_us()
+        self.lab.freeze(name)
+        try:
+            until(lambda: not self.lab.is_on(name), timeout_s, f"the frozen {name} to be switched off")
+        finally:
+            self._frozen.setdefault(name, []).append(Interval(begin, now_us() + _RECENT_US))
+
     def terms(self) -> tuple[terms.Lease, ...]:
         """Return every lease that the nodes' logs name."""
         return tuple(sorted(lease for name in self.lab.names for lease in terms.leases(self.lab.log(name))))

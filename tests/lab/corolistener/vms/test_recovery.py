@@ -59,7 +59,7 @@ def test_a_node_dies_and_its_machines_run_elsewhere(vm_cluster: VmCluster) -> No
 def test_a_node_that_only_seems_dead_is_switched_off_first(vm_cluster: VmCluster, how: str) -> None:
     cluster, (victim, names) = vm_cluster.cluster, vm_cluster.victim()
     if how == "frozen":
-        cluster.lab.freeze(victim)
+        cluster.checker.freeze_until_off(victim)
     else:
         cluster.lab.isolate(victim)
     vm_cluster.wait_elsewhere(names, victim)

@@ -35,7 +35,7 @@ def vm_cluster(cluster: Cluster) -> VmCluster:
 def test_a_node_that_does_not_feed_is_off_before_its_machines_run_elsewhere(vm_cluster: VmCluster, how: str) -> None:
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
     if how == "frozen":
-        cluster.lab.freeze(victim)
+        cluster.checker.freeze_until_off(victim, RECOVERED_S)
     else:
         cluster.lab.isolate(victim)
     until(lambda: not cluster.lab.is_on(victim), RECOVERED_S, f"the watchdog of {victim} to fire")
