@@ -24,7 +24,7 @@ def residue() -> dict[str, set[str]]:
             line.split()[4] for line in _lines("/proc/self/mountinfo") if "coroctl" in line or "overlay" in line
         },
         "interfaces": {path.name for path in Path("/sys/class/net").iterdir()},
-        "control groups": {path for path in _below("/sys/fs/cgroup") if "/coroctl-lab" in path},
+        "control groups": _control_groups(),
         "tables": set(re.findall(r"^table .*", _output("nft", "list", "tables"), re.MULTILINE)),
         "files": {str(path) for path in Path("/run").glob("coroctl-lab/*")} | _below("/run/systemd/nspawn"),
         "shared memory": {path.name for path in Path("/dev/shm").iterdir() if "qb-" in path.name},
@@ -61,8 +61,16 @@ def _processes() -> set[str]:
             "coroctl-lab.target",
         )
         if not state.startswith("Z") and any(word in command for word in words):
-            found.add(f"{pid} {command} {_groups(pid)}")
+            groups = _groups(pid)
+            if groups or not processes.is_in_container(int(pid)):  # a container may have labs of its own
+                found.add(f"{pid} {command} {groups}")
     return found
+
+
+def _control_groups() -> set[str]:
+    """The lab's groups at the root of any hierarchy, and everything in them."""
+    tops = [top for pattern in ("coroctl-lab*", "*/coroctl-lab*") for top in Path("/sys/fs/cgroup").glob(pattern)]
+    return {path for top in tops if top.parent.is_mount() for path in (str(top), *_below(str(top)))}
 
 
 def _network_namespaces() -> set[str]:

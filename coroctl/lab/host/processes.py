@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import functools
 import os
 import re
 import signal
@@ -15,6 +16,7 @@ from coroctl.lab.host.run import until
 from coroctl.lab.plan import Owner
 
 _PROC = Path("/proc")
+_SYSTEMD = "name=systemd"
 
 
 def this_process() -> Owner:
@@ -54,16 +56,16 @@ def inside(init: int) -> list[int]:
 
 def of_unit(init: int, unit: str) -> list[int]:
     """Return the node's processes that belong to a systemd unit such as ``corosync.service``."""
-    return [pid for pid in inside(init) if unit in groups(pid)]
+    return [pid for pid in inside(init) if any(unit in path.split("/") for _, path in _memberships(pid))]
 
 
 def of_group(name: str) -> list[int]:
-    """Return every process in a control group of that name, or below one."""
+    """Return every process in or below the control group of that name at the root of a hierarchy."""
     return [pid for pid, names in grouped() if name in names]
 
 
 def grouped() -> Iterator[tuple[int, set[str]]]:
-    """Return every process that has not ended, with the names of the control groups around it.
+    """Return every process that has not ended, with its `groups`.
 
     An ended process may wait for seconds until its parent asks for its exit code. It holds nothing any more.
     """
@@ -71,15 +73,34 @@ def grouped() -> Iterator[tuple[int, set[str]]]:
 
 
 def groups(pid: int) -> set[str]:
-    """Return the names of the control groups around a process, in all hierarchies."""
-    paths = (line.rsplit(":", 1)[-1] for line in _read(pid, "cgroup").splitlines())
-    return {name for path in paths for name in path.split("/") if name}
+    """Return the names of the control groups around a process that are at the root of a hierarchy.
+
+    Deeper groups do not count: a lab in a container on this host has the same names, below the container's group.
+    """
+    return {
+        path.removeprefix(root).partition("/")[0]
+        for controllers, path in _memberships(pid)
+        for root in _roots().get(controllers, ())
+        if path.startswith(root) and path != root
+    }
+
+
+def _memberships(pid: int) -> Iterator[tuple[str, str]]:
+    """Return the controllers of each hierarchy ("" for cgroup2), and the path of the process's group in it."""
+    for line in _read(pid, "cgroup").splitlines():
+        _, controllers, path = line.split(":", 2)
+        yield controllers, path
 
 
 def running(words: list[str]) -> list[int]:
-    """Return every process whose command line has these words one after the other."""
+    """Return every process outside of containers whose command line has these words one after the other."""
     wanted = "\0".join(("", *words, ""))
-    return [pid for pid in _pids() if wanted in f"\0{_read(pid, 'cmdline')}"]
+    return [pid for pid in _pids() if wanted in f"\0{_read(pid, 'cmdline')}" and not is_in_container(pid)]
+
+
+def is_in_container(pid: int) -> bool:
+    """Return whether a process is in a PID namespace below that of this process."""
+    return re.search(r"(?m)^NSpid:\t\d+\t", _read(pid, "status")) is not None
 
 
 def send(pids: list[int], number: signal.Signals) -> None:
@@ -123,13 +144,26 @@ def _read(pid: int, name: str) -> str:
 
 def hierarchies() -> tuple[Path, ...]:
     """Return the mount points of the hierarchies that systemd uses: cgroup2, and on older set-ups name=systemd."""
-    found = []
+    return tuple(place for _, _, place in _mounts())
+
+
+@functools.cache
+def _roots() -> dict[str, list[str]]:
+    """Return, by controllers, the groups that are mounted as `hierarchies`. In a container that need not be "/"."""
+    found: dict[str, list[str]] = {}
+    for controllers, root, _ in _mounts():
+        found.setdefault(controllers, []).append(f"{root.rstrip('/')}/")
+    return found
+
+
+def _mounts() -> Iterator[tuple[str, str, Path]]:
+    """Return the controllers, the mounted group and the mount point of each hierarchy that systemd uses."""
     for line in Path("/proc/self/mountinfo").read_text().splitlines():
         fields, _, tail = line.partition(" - ")
         kind, _, options = tail.split()[:3]
-        if kind == "cgroup2" or (kind == "cgroup" and "name=systemd" in options.split(",")):
-            found.append(Path(fields.split()[4]))
-    return tuple(found)
+        if kind == "cgroup2" or (kind == "cgroup" and _SYSTEMD in options.split(",")):
+            root, place = fields.split()[3:5]
+            yield "" if kind == "cgroup2" else _SYSTEMD, root, Path(place)
 
 
 def enter_group(name: str) -> None:
