@@ -77,6 +77,11 @@ class Case(NamedTuple):
 def case(vm_cluster: VmCluster, *, without_master: bool = True) -> Case:
     """From and to nodes that are not master, or of which one may be."""
     master = vm_cluster.cluster.wait_master()
+    if without_master and vm_cluster.of(master) == vm_cluster.names:
+        elsewhere = next(name for name in vm_cluster.lab.names if name != master)
+        assert vm_cluster.order("machine", "move", vm_cluster.names[0], elsewhere)
+        vm_cluster.make_whole()
+        vm_cluster.lab.run(elsewhere, "virsh", "migrate-setspeed", vm_cluster.names[0], "1")
     for name in vm_cluster.names:
         [source] = vm_cluster.where(name)
         others = [each for each in vm_cluster.lab.names if each not in (source, master if without_master else "")]
@@ -95,7 +100,15 @@ def counts(vm_cluster: VmCluster, one: Case, node: str) -> list[int]:
 
 
 def begin(vm_cluster: VmCluster, one: Case, asked: str = "") -> tuple[threading.Thread, list[str]]:
-    """An operator moves it, and follows that (on the master, if nowhere else); until it is being copied."""
+    """As `ask`, until memory is being copied."""
+    operator, said = ask(vm_cluster, one, asked)
+    job = ("virsh", "domjobinfo", one.name)
+    until(lambda: "Memory processed" in vm_cluster.lab.ask(one.source, *job).stdout, 60, f"{one.name} to be copied")
+    return operator, said
+
+
+def ask(vm_cluster: VmCluster, one: Case, asked: str = "") -> tuple[threading.Thread, list[str]]:
+    """An operator moves it, and follows that (on the master, if nowhere else); until its owner begins."""
     marks, said = vm_cluster.cluster.marks(), list[str]()
     asked = asked or vm_cluster.cluster.wait_master()
 
@@ -218,6 +231,29 @@ def test_the_target_is_switched_off_while_a_machine_is_copied(vm_cluster: VmClus
     assert counted == list(range(counted[0], counted[0] + len(counted)))
     start(vm_cluster, dead)
     vm_cluster.wait_nothing_of((one.name,), one.target)
+    assert vm_cluster.where(one.name) == {one.source}
+    cluster.finish()
+
+
+def test_a_restart_of_libvirtd_ends_a_migration_whose_target_has_died_before_its_first_answer(
+    vm_cluster: VmCluster,
+) -> None:
+    """The source's libvirtd sends no keepalives while it connects, and would wait for ever (docs/vms.md)."""
+    cluster, one = vm_cluster.cluster, case(vm_cluster)
+    marks = cluster.marks()
+    cluster.lab.freeze(one.target, "libvirtd")
+    operator, said = ask(vm_cluster, one)
+    connected = ("ss", "-Htn", "state", "established", "sport = :16509")
+    until(lambda: cluster.lab.run(one.target, *connected)[:1] not in ("", "0"), 60, "the source's first request")
+    dead = kill(vm_cluster, one.target)
+    cluster.checker.prove(cluster.lab.run(one.source, "virsh", "domjobinfo", one.name))
+    cluster.lab.run(one.source, "systemctl", "restart", "libvirtd", timeout_s=120)
+    cluster.wait_line(one.source, "machine-stayed", f"machine={one.name}", since=marks, timeout_s=MOVED_S)
+    operator.join(120)
+    assert said[0].startswith("4\n")
+    counted = counts(vm_cluster, one, one.source)
+    assert counted == list(range(counted[0], counted[0] + len(counted)))
+    start(vm_cluster, dead)
     assert vm_cluster.where(one.name) == {one.source}
     cluster.finish()
 
