@@ -126,6 +126,14 @@ def test_the_options_of_check_apply_to_all(write, options, code):
     assert main(["check", "--all", *options.split()]) == code
 
 
+def test_each_cluster_has_a_line_for_every_alarm(write, capsys):
+    write(listing("risky"))
+    assert main(["check", "--all", "-v"]) == 1
+    _, cluster, *rest = capsys.readouterr().out.splitlines()
+    assert cluster.count("n3 is offline") == 1
+    assert [line.split()[1] for line in rest] == ["[margin]", "[node]"]
+
+
 def test_without_clusters_check_says_how_to_list_one(write, capsys):
     write("")
     assert main(["check", "--all"]) == 3

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from coroctl.alarms import alarms
+from coroctl.alarms import all_alarms
 from coroctl.cli.commands import check
 from coroctl.cli.commands.status import as_json
 from coroctl.cli.main import main
@@ -21,7 +21,7 @@ PERFDATA = re.compile(r"[a-z_]+=\d+(us|ms|c)?(;[\d:]*){0,4}")
 
 
 def checked(snapshot: Snapshot) -> tuple[int, str]:
-    found = list(alarms(snapshot, NOW))
+    found = list(all_alarms(snapshot, NOW))
     code = check.code_of(found)
     return code, check.line(snapshot, found, code)
 
@@ -82,8 +82,23 @@ def test_no_name_breaks_the_line() -> None:
 
 def test_what_to_do_is_told_if_asked_for() -> None:
     left = changed(THREE, status=NodeStatus.LEFT, heard_ms=None, links=())
-    [margin] = check.details(alarms(left, NOW))
+    margin, node = check.details(all_alarms(left, NOW))
+    assert node.startswith("warning [node] n3 is offline")
     assert margin.startswith("warning [margin] n3 is offline; one more failure stops the service. To do: check power")
+
+
+@pytest.mark.parametrize(
+    ("options", "codes"),
+    [("", ["margin", "node"]), ("--ignore margin", ["node"]), ("--ignore node", ["margin"])],
+)
+def test_programs_get_every_alarm_and_only_the_first_line_is_folded(monkeypatch, capsys, options, codes):
+    left = changed(THREE, status=NodeStatus.LEFT, heard_ms=None, links=())
+    monkeypatch.setattr("coroctl.sources.query.everything", lambda: left)
+    assert main(["check", "-v", *options.split()]) == check.WARNING
+    first, *rest = capsys.readouterr().out.splitlines()
+    assert [line.split()[1] for line in rest] == [f"[{code}]" for code in codes]
+    assert first.endswith(f" alarms={len(codes)};0;;0")
+    assert first.count("n3 is offline") == 1
 
 
 def test_a_known_state_can_be_ignored(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:

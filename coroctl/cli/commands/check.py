@@ -86,11 +86,11 @@ def run(args: argparse.Namespace) -> int:
 def _checked(args: argparse.Namespace) -> tuple[int, list[str]]:
     snapshot = target.of(args).snapshot(args.timeout or target.TIMEOUT_S)
     kept = _kept(snapshot, args.ignore, args.expect_off)
-    found, code = folded(kept), code_of(kept)
+    code = code_of(kept)
     wrong = [name for name in args.expect_off if name not in _nodes(snapshot)]
     if wrong and snapshot.nodes and code < CRITICAL:
         raise CoroctlError(f"--expect-off {wrong[0]}: the cluster has no such node")
-    return code, [line(snapshot, found, code), *(details(found) if args.verbose else ())]
+    return code, [line(snapshot, kept, code), *(details(kept) if args.verbose else ())]
 
 
 def _nodes(snapshot: Snapshot) -> dict[str, NodeId]:
@@ -134,8 +134,8 @@ def _one_of_all(cluster: Found, args: argparse.Namespace) -> tuple[int, str, lis
     if snapshot is not None:
         kept = _kept(snapshot, args.ignore, [one.removeprefix(f"{name}/") for one in args.expect_off])
         code = min(code, code_of(kept), key=_WORST_FIRST.index)
-        said.append(_said(snapshot, folded(kept)))
-        more = [f"  {one}" for one in details(folded(kept)) if args.verbose]
+        said.append(_said(snapshot, kept))
+        more = [f"  {one}" for one in details(kept) if args.verbose]
     return code, name, [_text(f"{_WORDS[code]} {name}: {'; '.join(said)}"), *more]
 
 
@@ -155,7 +155,9 @@ def line(snapshot: Snapshot, found: Sequence[Alarm], code: int) -> str:
     return f"COROCTL {_WORDS[code]} - {_text(name + _said(snapshot, found))} | {' '.join(numbers(snapshot, found))}"
 
 
-def _said(snapshot: Snapshot, found: Sequence[Alarm]) -> str:
+def _said(snapshot: Snapshot, every: Sequence[Alarm]) -> str:
+    """Return the words for people. Only these are folded: programs read the codes and the count of all alarms."""
+    found = folded(every)
     verdict = judge(snapshot, found)
     # "CRITICAL ... UNKNOWN" would be two answers: the reason says what is not known.
     first = verdict.reason if verdict.state is State.UNKNOWN and verdict.reason else str(verdict)
