@@ -1,1 +1,8 @@
 """What former releases offered and stored, and the tools that record it (docs/stability.md)."""
+
+from pathlib import Path
+
+RECORDINGS = Path(__file__).parent / "releases"
+RELEASES = ("8f3fd1bf", "ace2a5d7", "75a06356")
+"""The commits of the releases, the oldest first."""
+LAST_RELEASE = RELEASES[-1]

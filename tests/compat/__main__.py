@@ -1,23 +1,22 @@
 """``python -m tests.compat check|record``, at the top of a checkout.
 
 `check` prints what a recorded release offered and this checkout does not, and then exits with 1. `record` writes
-this checkout's surface to releases/COMMIT/surface.json.gz.
+this checkout's surface and version to releases/COMMIT/.
 """
 
 import argparse
 import gzip
 import json
 import subprocess
-from pathlib import Path
 
+from coroctl import __version__
+from tests.compat import RECORDINGS
 from tests.compat.comparison import losses
 from tests.compat.surface import surface
 
-RELEASES = Path(__file__).parent / "releases"
-
 
 def check():
-    files = sorted(RELEASES.glob("*/surface.json.gz"))
+    files = sorted(RECORDINGS.glob("*/surface.json.gz"))
     recorded = {file.parent.name: json.loads(gzip.decompress(file.read_bytes())) for file in files}
     present = surface({name for former in recorded.values() for name in former})
     found = {release: losses(former, present) for release, former in recorded.items()}
@@ -28,10 +27,11 @@ def check():
 
 def record():
     commit = subprocess.check_output(["git", "rev-parse", "--short=8", "HEAD"], text=True).strip()
-    file = RELEASES / commit / "surface.json.gz"
+    file = RECORDINGS / commit / "surface.json.gz"
     file.parent.mkdir(exist_ok=True)
     file.write_bytes(gzip.compress(json.dumps(surface(), indent=0).encode(), mtime=0))
-    print(file)
+    file.with_name("version").write_text(f"{__version__}\n")
+    print(file.parent)
     return 0
 
 

@@ -1,48 +1,122 @@
 #!/usr/bin/env bash
-# Records what this checkout's nodes store, in tests/compat/releases/COMMIT/. Run it as root at the top of the checkout.
+# store.sh [FOLDER]: records what this checkout's nodes store, by default in tests/compat/releases/COMMIT/.
+# Run it as root at the top of the checkout. It starts two labs in turn; the functions vms and pair say what happens there.
 #
-# On three nodes with a fence agent: vm1 to vm3 are adopted, and two priorities change. The master node1 loses power and
-# is fenced; node2 takes over, and vm1 is recovered on node3. node1 returns, and vm2 moves there. node3 is suspended.
-#
-# nodeN.tar.gz has the node's files, nodeN.facts.gz what coroctl reported of them (facts.py), term the lease's last term.
+# NODE.tar.gz has a node's files, NODE.facts.gz what coroctl reported of them (facts.py), term the lease's last term.
 set -euo pipefail
 here=tests/compat
-folder=$here/releases/$(git rev-parse --short=8 HEAD)
+folder=${1:-$here/releases/$(git rev-parse --short=8 HEAD)}
 name=store$$
+[ ! -e "$folder/term" ] || { echo "$folder has a recording already, and a recording is never made again" >&2; exit 1; }
+new=$(mktemp -d)
+trap 'lab down >/dev/null 2>&1 || true; rm -rf "$new"' EXIT
 
 lab() { .venv/bin/coroctl lab "$1" --name "$name" "${@:2}"; }
 on() { lab exec "$1" -- "${@:2}"; }
 retry() {
-    local end=$((SECONDS + 90)) output
+    local end=$((SECONDS + 150)) output
+    echo "${SECONDS} s: $*"
     until output=$("$@" 2>&1); do
         [ "$SECONDS" -lt "$end" ] || { echo "$*: $output" >&2; exit 1; }
         sleep 1
     done
 }
 
-trap 'lab down' EXIT
-lab up --nodes 3 --corolistener --machines 3 --fencing agent --token 3000 --lease 2000
-retry lab wait --timeout 5 master=node1
-for i in 1 2 3; do retry on node1 coroctl machine adopt "vm$i" "node$i" --yes; done
-retry on node2 coroctl priority node3 20 --yes
-retry on node3 coroctl priority node2 50 --yes
-lab kill node1
-retry lab wait --timeout 5 master=node2
-retry on node2 sh -c 'coroctl machines | grep -E "^vm1 +[23] +running"'
-lab start node1
-retry lab wait --timeout 5 formed
-retry on node2 coroctl machine move vm2 node1 --yes
-retry on node1 coroctl suspend node3 --yes
-retry on node3 sh -c 'virsh domstate vm3 | grep paused'
-sleep 5 # for the last events and replicas
+# told NODE EXPRESSION: prints a Python expression of s, the node's status.
+told() { on "$1" coroctl status --json | python3 -c "import json, sys; s = json.load(sys.stdin); print($2)"; }
+term() { told "$1" 's["mastership"]["lease"]["term"]'; }
+# On a busy host, another node may be the first master.
+serves() { lab wait --timeout 5 "master=$1" || { on "$1" coroctl promote "$1" --yes; false; }; }
+tell() { on "$1" python3 - <$here/facts.py | gzip -9n >"$2/$1.facts.gz"; }
+pack() {
+    on "$1" tar -czC / etc/corosync/corosync.conf etc/corolistener var/lib/corolistener var/log/corolistener.log >"$2/$1.tar.gz"
+}
 
-mkdir -p "$folder"
-for node in node1 node2 node3; do on $node python3 - <$here/facts.py | gzip -9n >"$folder/$node.facts.gz"; done
-on node2 coroctl status --json |
-    python3 -c 'import json, sys; print(json.load(sys.stdin)["mastership"]["lease"]["term"])' >"$folder/term"
-for node in node3 node1 node2; do on $node systemctl stop corolistener; done
-for node in node1 node2 node3; do
-    on $node tar -czC / etc/corosync/corosync.conf etc/corolistener var/lib/corolistener var/log/corolistener.log \
-        >"$folder/$node.tar.gz"
+is() { [ "$(on "$2" virsh domstate "$1" | head -1)" = "$3" ]; }
+is_recovered() { is vm1 node2 running || is vm1 node3 running; }
+# Prints what libvirt keeps of a VM on its node only.
+local_state() {
+    on "$2" sh -s "$1" <<'END'
+for one in $(virsh -q snapshot-list "$1" --name); do echo "snapshot $1 $one"; done
+for file in "/var/lib/libvirt/qemu/nvram/$1_VARS.fd" "/var/lib/libvirt/swtpm/$(virsh -q domuuid "$1")/tpm2/tpm2-00.permall"; do
+    [ ! -e "$file" ] || echo "state $1 ${file##*/} $(sha256sum <"$file" | cut -c1-16)"
 done
+END
+}
+
+# Three nodes with three virtual IPs and a fence agent. vm1 has NVRAM and a TPM, and vm2 gets a snapshot. Two priorities
+# change. The master node1 loses power and is fenced; node2 takes over, and vm1 is recovered. node1 returns, and vm2 moves
+# there. node1 goes into maintenance, so that vm2 is due to return. node3 is suspended, so that its VMs pause.
+vms() {
+    local out=$1 node vm
+    lab up --nodes 3 --corolistener --machines 3 --disks --extra-ips ipv4,ipv6 --fencing agent --token 3000 --lease 4000
+    retry serves node1
+    for vm in 1 2 3; do retry on node1 coroctl machine adopt "vm$vm" "node$vm" --yes; done
+    retry on node2 virsh snapshot-create-as vm2 before-upgrade
+    retry on node2 coroctl priority node3 20 --yes
+    retry on node3 coroctl priority node2 50 --yes
+    sleep 12 # NVRAM and TPM state reach the inventory within 10 s
+    lab kill node1
+    retry lab wait --timeout 5 master=node2
+    retry is_recovered
+    lab start node1
+    retry lab wait --timeout 5 formed
+    retry on node2 coroctl machine move vm2 node1 --yes
+    retry on node3 coroctl maintenance node1 --yes
+    retry on node2 coroctl suspend node3 --yes --force quorum
+    retry is vm3 node3 paused
+    sleep 12 # as above, and for the last events
+
+    for node in node1 node2 node3; do retry tell $node "$out"; done
+    zcat "$out/node2.facts.gz" | sed -n 's/^replica {"name": "\(.*\)", "node": \([0-9]\).*/\1 node\2/p' |
+        while read -r vm node; do local_state "$vm" "$node"; done | gzip -9n >"$out/libvirt.facts.gz"
+    term node2 >"$out/term"
+    retry on node2 coroctl report -o /root/report.tar.gz
+    on node2 cat /root/report.tar.gz >"$out/report.tar.gz"
+    for node in node3 node1 node2; do on $node systemctl stop corolistener; done
+    for node in node1 node2 node3; do pack $node "$out"; done
+    lab down
+    cp $here/config.toml "$out"
+    .venv/bin/python -m tests.compat.desk "$out" | gzip -9n >"$out/desk.facts.gz"
+}
+
+halt() { on "$1" sh -c 'systemctl stop corolistener; systemctl stop corosync'; }
+insert() {
+    on node1 timeout 20 psql postgresql://lab:lab@127.0.0.1/lab -qc "INSERT INTO numbers VALUES ($1) ON CONFLICT DO NOTHING"
+}
+in_step() {
+    [ "$(told node1 '*sorted(n["replica"]["state"] + "/" + n["replica"]["stale"] for n in s["nodes"] if n["replica"])')" = \
+        "following/off primary/off" ]
+}
+
+# Two hosts and a witness, with the recipe postgresql-replicated. A switchover to node2, and one back. node2 is stopped, and
+# node1 goes on alone. So node2's corosync.conf is older than the mark that makes its copy stale.
+pair() {
+    local out=$1 node
+    mkdir "$out"
+    lab up --nodes 2 --witness --corolistener --service postgresql-replicated --token 3000 --lease 4000
+    retry serves node1
+    retry insert 1
+    for node in node2 node1; do
+        retry serves $node
+        retry in_step
+    done
+    retry tell node2 "$out"
+    halt node2
+    retry lab wait --timeout 5 node2=left
+    retry on node1 coroctl accept-single-copy node1 --yes
+    retry insert 2
+    sleep 5 # for the last events
+
+    for node in node1 witness; do retry tell $node "$out"; done
+    term node1 >"$out/term"
+    for node in witness node1; do halt $node; done
+    for node in node1 node2 witness; do pack $node "$out"; done
+    lab down
+}
+
+vms "$new"
+pair "$new/pair"
+mkdir -p "$folder"
+cp -r "$new"/* "$folder"
 echo "$folder"

@@ -15,11 +15,14 @@ import json
 import pkgutil
 import re
 import string
+import subprocess
 import sys
 import tempfile
 import typing
 from pathlib import Path
 from unittest import mock
+
+from tests.compat import RECORDINGS
 
 BASE_CONF = {
     "totem": {"version": "2", "cluster_name": "c", "config_version": "1"},
@@ -33,8 +36,32 @@ COMPANIONS = {
     "corolistener.fencing": {"corolistener.watchdog_device": "/dev/watchdog"},
     "corolistener.takeover_waits": {"corolistener.fencing": "agent"},
     "ihttpd.port0": {"ihttpd.count": "1"},
+    "nodelist.node.witness": {"nodelist.node.prio": "0"},
 }
 """Keys without which another key could not be tried over its whole range."""
+
+FORMS = {
+    "corolistener.cloud_ip": [
+        "10.0.0.9/24",
+        "10.0.0.9@eth1",
+        "10.0.0.9 10.0.0.8",
+        "10.0.0.9,fd00::9/64@eth1",
+        "fd00::9",
+    ],
+    "corolistener.service": ["a.mount b.service", "a.mount,b.service", "a.target", "a@b-c.service"],
+    "corolistener.ping_target": ["fd00::1"],
+    "corolistener.node_check": ["/a/b", "http://127.0.0.1:8008/primary"],
+    "nodelist.node.maintenance": [
+        "queued",
+        "out since=2.5",
+        "command since=2.5 boot=0123abcd rolling",
+        "returning since=2.5",
+    ],
+}
+"""Further forms of a value that the documents name."""
+
+OUR_KEYS = r"corolistener|ihttpd\.(count|port0)$|nodelist\.node\.(prio|repl|susp|cloud|witn|stale)"
+REPORT = RECORDINGS / "75a06356/report.tar.gz"
 
 
 def find(*places):
@@ -129,7 +156,7 @@ def corosync_conf(_former):
             yield f"corosync.conf key {path}", True
             if key.default is not None:
                 yield f"corosync.conf default of {path}", key.default
-            if not re.match(r"corolistener|ihttpd\.(count|port0)$|nodelist\.node\.(prio|repl|susp|cloud)", path):
+            if not re.match(OUR_KEYS, path):
                 continue  # corosync's own keys: their values are corosync's affair
             if key.high:
                 tries = (int(key.default or key.low), key.low, key.high)
@@ -139,6 +166,8 @@ def corosync_conf(_former):
             else:
                 values = key.choices or [SAMPLES.get(key.type.name, "1")]
                 yield f"corosync.conf {path}", {"accepts": [value for value in values if accepted(path, value)]}
+    for path, values in FORMS.items():
+        yield f"corosync.conf forms of {path}", {"accepts": [value for value in values if accepted(path, value)]}
 
 
 def config_toml(_former):
@@ -162,7 +191,7 @@ def shapes(path, value, found):
     found.setdefault(path, set()).add(
         {bool: "bool", int: "number", float: "number"}.get(type(value), type(value).__name__)
     )
-    if isinstance(value, dict) and not path.endswith(".dropped"):
+    if isinstance(value, dict) and not path.endswith((".dropped", ".fields")):
         for key, one in value.items():
             shapes(f"{path}.{key}", one, found)
     for one in value if isinstance(value, list) else ():
@@ -199,6 +228,26 @@ def seeing(snapshot):
         yield
 
 
+def incidents_and_forecasts():
+    """Yield the JSON of the commands that read logs, which are those of a recording, and of those that forecast."""
+    with tempfile.TemporaryDirectory() as folder:
+        subprocess.run(["tar", "-xzf", REPORT, "--no-same-owner", "-C", folder, "--strip-components=1"], check=True)
+        logs = sorted(map(str, Path(folder).glob("evidence/*.log")))
+        yield "why --json", json.loads(run("coroctl", "why", "--json", "--logs", *logs))
+        for flags in (["--json"], ["--json", "--summary"]):
+            for line in run("coroctl", "explain", *flags, logs[0]).splitlines():
+                yield f"explain {' '.join(flags)}", {**json.loads(line), "values": {}}
+    story = find("coroctl.sources.simulated:show")(find("coroctl.sources.simulated:populated")())
+    snapshot = next(story).snapshot._replace(vm_summary=None)  # a master serves, and nothing has failed yet
+    with tempfile.NamedTemporaryFile("w") as log, seeing(snapshot):
+        cluster = find("coroctl.sources.simulated_cluster:SimulatedCluster")(log)
+        with mock.patch("coroctl.sources.local.LocalCluster", return_value=cluster):
+            for nodes in ("1", "1,2"):
+                yield "ok-to-stop --json", json.loads(run("coroctl", "ok-to-stop", "--json", nodes))
+                told = json.loads(run("coroctl", "what-if", "--json", "--lose", nodes))
+                yield "what-if --json", {**told, "names": {}}
+
+
 def json_and_metrics(_former):
     show, populated = find("coroctl.sources.simulated:show"), find("coroctl.sources.simulated:populated")
     found, names = {}, set()
@@ -219,6 +268,8 @@ def json_and_metrics(_former):
         b.write_text(conf_text({"nodelist.node.prio": "x", "totem.token": "5000"}))
         shapes("conf lint --json ", json.loads(run("coroctl", "conf", "lint", "--json", str(b))), found)
         shapes("conf diff --json ", json.loads(run("coroctl", "conf", "diff", "--json", str(a), str(b))), found)
+    for words, document in incidents_and_forecasts():
+        shapes(f"{words} ", document, found)
     yield from ((f"json {path}".strip(), {"types": sorted(types - {"NoneType"})}) for path, types in found.items())
     yield from ((name, True) for name in names)
     kinds = find("coroctl.alarms:Kind")
@@ -227,10 +278,19 @@ def json_and_metrics(_former):
 
 def documents(_former):
     """What only a lab could show is taken from the documents: the `words` in their tables."""
-    for file in ("hooks.md", "control-sockets.md", "status-json.md", "actions.md", "monitoring.md"):
+    files = ("hooks.md", "control-sockets.md", "status-json.md", "actions.md", "monitoring.md")
+    for file in (*files, "incidents.md", "forecast.md", "replication.md"):
         text = Path("docs", file).read_text() if Path("docs", file).exists() else ""
         for row in re.findall(r"(?m)^\| `.*", text):
             yield from ((f"docs/{file} has {word}", True) for word in re.findall(r"`([\w-]+)[`{]", row))
+
+
+def codes(_former):
+    """The codes of alarms, reasons and unreadable hosts: `check --ignore`, JSON, metrics and hooks have them."""
+    for file, kind in (("troubleshooting.md", "code"), ("remote.md", "code over ssh")):
+        text = Path("docs", file).read_text().split("## Commands")[0]
+        for cell in re.findall(r"(?m)^\| (`[a-z][^|]*)", text):
+            yield from ((f"{kind} {word}", True) for word in re.findall(r"`([a-z][a-z.-]*)`", cell))
 
 
 def described(name, thing):
@@ -273,5 +333,5 @@ def python(_former):
 
 
 def surface(former=()):
-    parts = (commands, corosync_conf, config_toml, json_and_metrics, documents, python)
+    parts = (commands, corosync_conf, config_toml, json_and_metrics, documents, codes, python)
     return dict(sorted({name: value for part in parts for name, value in part(former)}.items()))

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.compat import RELEASES
 from tests.compat.comparison import losses
 
 PATH = "path POSITIONAL_OR_KEYWORD needed"
@@ -18,8 +19,8 @@ def test_nothing_has_gone_or_narrowed():
     command = [sys.executable, "-m", "tests.compat", "check"]
     checked = subprocess.run(command, cwd=Path(__file__).parents[2], capture_output=True, text=True, check=False)
     assert checked.returncode == 0, checked.stdout + checked.stderr
-    assert "8f3fd1bf: 0 of " in checked.stdout
-    assert "ace2a5d7: 0 of " in checked.stdout
+    for release in RELEASES:
+        assert f"{release}: 0 of " in checked.stdout
 
 
 @pytest.mark.parametrize(
