@@ -29,6 +29,8 @@ CLAIM_CHARS = 128
 MOST_U32 = (1 << 32) - 1
 MOST_I64 = (1 << 63) - 1
 EVENTS_A_PAGE = 200
+_DEPTH = 200
+"""How deeply a request may be nested. The limit of Python's parser depends on the version and on the stack's size."""
 
 
 class Verb(Enum):
@@ -105,6 +107,7 @@ def parse(line: bytes) -> Call:
         raise Refused("encoding", f"not UTF-8 at byte {error.start}", fatal=True) from None
     try:
         said = json.loads(text, parse_constant=_no_constant)
+        _check_depth(said, _DEPTH)
     except RecursionError:
         raise Refused("syntax", "JSON is nested too deeply", fatal=True) from None
     except ValueError as error:
@@ -118,6 +121,15 @@ def parse(line: bytes) -> Call:
     if verb is None:
         raise Refused("verb", f"unknown verb; known are {', '.join(VERBS)}", request)
     return Call(request, verb, said)
+
+
+def _check_depth(value: object, levels: int) -> None:
+    """Raise RecursionError if lists and objects are nested more than ``levels`` deep."""
+    if isinstance(value, (dict, list)):
+        if not levels:
+            raise RecursionError
+        for inner in value.values() if isinstance(value, dict) else value:
+            _check_depth(inner, levels - 1)
 
 
 def change_of(call: Call, kind: ChangeKind) -> Request:

@@ -436,6 +436,8 @@ async def test_the_longest_line_and_one_longer(tmp_path: Path) -> None:
         (b'{"v": 1, "id": "\xc3("}', "encoding"),
         pytest.param(b"[" * 60_000, "syntax", id="deep-list"),
         pytest.param(b'{"a":' * 10_000 + b"1" + b"}" * 10_000, "syntax", id="deep-object"),
+        pytest.param(b'{"a":' + b"[" * 200 + b"]" * 200 + b"}", "syntax", id="a-level-too-deep"),
+        pytest.param(b'{"a":' + b"[" * 199 + b"]" * 199 + b"}", "id", id="as-deep-as-allowed"),
         pytest.param(b"9" * 60_000, "syntax", id="huge-number"),
         (b"nonsense", "syntax"),
         (b'{"v": 1, "id": "r", "verb": "snapshot"', "syntax"),
