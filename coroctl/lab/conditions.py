@@ -13,6 +13,7 @@ import re
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import TypeVar
 
 from coroctl.errors import LabError
@@ -71,7 +72,14 @@ def wait_until(plan: Plan, condition: Callable[[], T | None], timeout_s: float, 
 def _written(plan: Plan) -> list[int]:
     """Return the sizes of the nodes' logs."""
     files = (plan.node_folder(each) / "upper/var/log" / log for each in plan.nodes for log in _LOGS)
-    return [file.stat().st_size if file.exists() else 0 for file in files]
+    return list(map(_size, files))
+
+
+def _size(file: Path) -> int:
+    try:
+        return file.stat().st_size
+    except OSError:  # There is none yet, or a power cut has stopped the disk.
+        return 0
 
 
 def listing(plan: Plan, observer: NodePlan) -> Listing | None:

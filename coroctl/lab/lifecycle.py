@@ -24,7 +24,7 @@ from coroctl.conf.document import Document
 from coroctl.conf.files import load as load_conf
 from coroctl.errors import LabError
 from coroctl.interpreter import command
-from coroctl.lab import conditions, corosync_conf, disk, node, ssh
+from coroctl.lab import conditions, corosync_conf, disk, node, power_loss, ssh
 from coroctl.lab.fencing import fencing
 from coroctl.lab.host import network, processes
 from coroctl.lab.host.run import attempt, run, until
@@ -81,6 +81,8 @@ class Wanted:
     """Whether there is one more node, which has only corosync and corolistener."""
     extra_ips: tuple[str, ...] = ()
     """The kinds of further virtual IPs: ipv4 or ipv6, with ``@eth1`` for the second network."""
+    lose_unsynced: bool = False
+    """Whether a power cut loses what the node has not synced."""
 
 
 def check_host() -> None:
@@ -134,6 +136,7 @@ def up(wanted: Wanted, *, owner: Owner | None = None, timeout_s: float | None = 
             lab_vms.begin(plan)
         if wanted.adopt:
             lab_vms.adopt(plan)
+        power_loss.sync(plan, *plan.nodes)
         plan = replace(plan, owner=owner)
         save(plan)
     except BaseException:  # Ctrl-C and a test's end, too: nothing may stay behind
@@ -215,8 +218,10 @@ def _names(wanted: Wanted, source: Document | None) -> tuple[tuple[str, int], ..
 
 def _make_node(plan: Plan, each: NodePlan, conf: bytes, key: bytes | None) -> None:
     folder = plan.node_folder(each)
+    folder.mkdir(parents=True)
+    power_loss.create(plan, each)
     for part in ("upper", "work", "root"):
-        (folder / part).mkdir(parents=True)
+        (folder / part).mkdir(exist_ok=True)
     disk.write(plan, each, conf, key=key)
 
 
@@ -260,7 +265,7 @@ def _dismantle(plan: Plan) -> None:
 
 def _switch_off(plan: Plan, each: NodePlan) -> None:
     if (plan.node_folder(each) / "lock").exists():
-        node.switch_off(plan, each)
+        node.switch_off(replace(plan, lose_unsynced=False), each)  # Nobody will read its disk again.
 
 
 def gc() -> list[str]:
@@ -363,6 +368,7 @@ def _allocate(wanted: Wanted, names: tuple[tuple[str, int], ...]) -> Plan:
 def _unmount(folder: Path) -> None:
     """Unmount a folder. The processes that used it are ending, and the kernel may need a moment to release it."""
     shared_disk.release_in(folder)
+    power_loss.release_in(folder)
     until(lambda: not folder.is_mount() or attempt(["umount", str(folder)]).returncode == 0, 10, f"umount {folder}")
 
 

@@ -6,10 +6,13 @@ import fcntl
 import os
 import signal
 import subprocess
+from contextlib import ExitStack
 from enum import Enum
+from functools import partial
 
 from coroctl.errors import LabError
 from coroctl.interpreter import command
+from coroctl.lab import power_loss
 from coroctl.lab.host import network, processes
 from coroctl.lab.host.run import attempt, detach, run, until
 from coroctl.lab.plan import NodePlan, Plan
@@ -50,7 +53,11 @@ def init_pid(plan: Plan, node: NodePlan) -> int | None:
 def switch_on(plan: Plan, node: NodePlan) -> None:
     """Begin to boot the node. `wait_booted` waits until it is up."""
     folder = plan.node_folder(node)
-    with (folder / "lock").open("w") as lock, (folder / "console.log").open("ab") as console:
+    with (
+        power_loss.held(plan, node),
+        (folder / "lock").open("w") as lock,
+        (folder / "console.log").open("ab") as console,
+    ):
 
         def locked() -> bool:
             """A call of `power` holds a shared lock for a moment, which does not mean that the node runs."""
@@ -88,28 +95,40 @@ def console_tail(plan: Plan, node: NodePlan, lines: int = 15) -> str:
     return "\n".join(text.splitlines()[-lines:])
 
 
-def switch_off(plan: Plan, node: NodePlan) -> None:
-    """Power the node off like a pulled plug: no process sees its link go, and no peer gets a last packet.
+def switch_off(plan: Plan, *nodes: NodePlan) -> None:
+    """Power nodes off at one moment, like a pulled plug: no process sees its link go, and no peer gets a last packet.
 
-    Do nothing if it is off.
+    Do nothing to those that are off.
     """
+    ordered = [node for node in plan.nodes if node in nodes]  # All callers lock in one order.
+    with ExitStack() as disks:
+        for node in ordered:
+            disks.enter_context(power_loss.held(plan, node))
+        with processes.frozen(*map(plan.cgroup, ordered)):
+            running = [node for node in ordered if power(plan, node) is Power.RUNNING and plan.lose_unsynced]
+            had_shared_disk = [power_loss.cut(plan, node, init_pid(plan, node)) for node in running]
+            for node in ordered:
+                network.remove_cables(plan, node)
+            for node in ordered:
+                _kill(plan, node)
+        for node in ordered:
+            until(partial(_kill, plan, node), 30, f"{node.name} to power off", every_s=0.005)
+            network.remove_cables(plan, node)
+            (plan.node_folder(node) / "nspawn").unlink(missing_ok=True)
+            processes.remove_group(plan.cgroup(node))
+        if any(had_shared_disk):
+            power_loss.wait_shared_disk(plan)
 
-    def dark() -> bool:
-        keepers = _keepers(plan, node)
-        pids = [pid for pid in processes.of_group(plan.cgroup(node)) if pid not in keepers]
-        if not pids and power(plan, node) is Power.OFF:
-            return True
-        # The keeper ends after the node's other processes. Before there are any, the keeper itself must be killed.
-        processes.send(pids or keepers, signal.SIGKILL)
-        return False
 
-    with processes.frozen(plan.cgroup(node)):
-        network.remove_cables(plan, node)
-        dark()
-    until(dark, 30, f"{node.name} to power off", every_s=0.005)
-    network.remove_cables(plan, node)
-    (plan.node_folder(node) / "nspawn").unlink(missing_ok=True)
-    processes.remove_group(plan.cgroup(node))
+def _kill(plan: Plan, node: NodePlan) -> bool:
+    """Kill the node's processes. Return True if none was left."""
+    keepers = _keepers(plan, node)
+    pids = [pid for pid in processes.of_group(plan.cgroup(node)) if pid not in keepers]
+    if not pids and power(plan, node) is Power.OFF:
+        return True
+    # The keeper ends after the node's other processes. Before there are any, the keeper itself must be killed.
+    processes.send(pids or keepers, signal.SIGKILL)
+    return False
 
 
 def _keepers(plan: Plan, node: NodePlan) -> list[int]:

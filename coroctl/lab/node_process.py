@@ -14,7 +14,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from coroctl.lab import disk, installation
+from coroctl.lab import disk, installation, power_loss
 from coroctl.lab.fencing import fencing
 from coroctl.lab.host import network, processes
 from coroctl.lab.host.run import run, until
@@ -74,7 +74,9 @@ def _power_cycle(plan: Plan, node: NodePlan, folder: Path) -> int:
         if _cables_appear(plan, node, nspawn):
             network.plug_in(plan, node)
             note_readiness(notify, nspawn, booted)
-        return nspawn.wait()
+        code = nspawn.wait()
+    power_loss.sync(plan, node)  # In a container, systemd leaves that out of a shutdown.
+    return code
 
 
 def _command(plan: Plan, node: NodePlan, folder: Path) -> list[str]:

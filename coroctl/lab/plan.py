@@ -81,6 +81,7 @@ class Plan:
     bare: bool = False
     extra_ips: tuple[str, ...] = ()
     """The virtual IPs beside `cloud_ip`, each as ``ADDRESS@DEVICE``."""
+    lose_unsynced: bool = False
 
     @property
     def virtual_ips(self) -> tuple[VirtualIp, ...]:
@@ -170,6 +171,7 @@ def make_plan(wanted: Wanted, index: int, nodes: tuple[tuple[str, int], ...], ow
         bare=wanted.bare,
         service_name=wanted.service,
         extra_ips=_extra_ips(wanted.extra_ips, prefixes),
+        lose_unsynced=wanted.lose_unsynced,
     )
 
 
@@ -227,4 +229,5 @@ def load(name: str) -> Plan:
         bare=stored.get("bare", False),
         service_name=stored.get("service_name", ""),
         extra_ips=tuple(stored.get("extra_ips", ())),
+        lose_unsynced=stored.get("lose_unsynced", False),
     )

@@ -259,6 +259,7 @@ complete -c coroctl -n '_shtab_coroctl_using lab up' -l adopt -d 'corolistener m
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l fencing -xka "agent watchdog" -d 'the fencing method'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l ssh -d 'run sshd on every node, for coroctl --host'
 complete -c coroctl -n '_shtab_coroctl_using lab up' -l bare -d 'as --ssh, and the nodes have neither coroctl nor Python'
+complete -c coroctl -n '_shtab_coroctl_using lab up' -l lose-unsynced -d 'a power cut loses what the node has not synced'
 complete -c coroctl -n '_shtab_coroctl_using lab; and test $_shtab_coroctl_npos -eq 0' -a down -d 'stop a lab and delete its files'
 complete -c coroctl -n '_shtab_coroctl_using lab down' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using lab down' -l name -x -d 'the lab'"'"'s name (default lab)'
@@ -266,10 +267,10 @@ complete -c coroctl -n '_shtab_coroctl_using lab; and test $_shtab_coroctl_npos 
 complete -c coroctl -n '_shtab_coroctl_using lab status' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using lab status' -l name -x -d 'the lab'"'"'s name (default lab)'
 complete -c coroctl -n '_shtab_coroctl_using lab status' -l json -d json
-complete -c coroctl -n '_shtab_coroctl_using lab; and test $_shtab_coroctl_npos -eq 0' -a kill -d 'power a node off abruptly'
+complete -c coroctl -n '_shtab_coroctl_using lab; and test $_shtab_coroctl_npos -eq 0' -a kill -d 'power nodes off abruptly, all at one moment'
 complete -c coroctl -n '_shtab_coroctl_using lab kill' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using lab kill' -l name -x -d 'the lab'"'"'s name (default lab)'
-complete -c coroctl -n '_shtab_coroctl_using lab kill; and test $_shtab_coroctl_npos -eq 0' -ka "(sed -n 's/^[[:space:]]*name:[[:space:]]*//p' /etc/corosync/corosync.conf 2>/dev/null)" -d NODE
+complete -c coroctl -n '_shtab_coroctl_using lab kill; and test $_shtab_coroctl_npos -ge 0' -ka "(sed -n 's/^[[:space:]]*name:[[:space:]]*//p' /etc/corosync/corosync.conf 2>/dev/null)" -d NODE
 complete -c coroctl -n '_shtab_coroctl_using lab; and test $_shtab_coroctl_npos -eq 0' -a start -d 'power a node on again'
 complete -c coroctl -n '_shtab_coroctl_using lab start' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using lab start' -l name -x -d 'the lab'"'"'s name (default lab)'

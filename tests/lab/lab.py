@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, TypeVar
 
 from coroctl.control.client import RUN, Client
 from coroctl.errors import CoroctlError
-from coroctl.lab import conditions, lifecycle, node
+from coroctl.lab import conditions, lifecycle, node, power_loss
 from coroctl.lab.fencing import fencing
 from coroctl.lab.host import network
 
@@ -63,9 +63,9 @@ class Lab:
             return {"nodes": []}
 
     def log(self, name: str) -> list[str]:
-        """Return the lines of corolistener's log. They are read from the node's disk, so the node may be off."""
-        path = self.plan.node_folder(self.plan.node(name)) / "upper/var/log/corolistener.log"
-        return path.read_text(errors="replace").splitlines() if path.exists() else []
+        """Return the lines of corolistener's log, including those that a power cut has lost. The node may be off."""
+        text = power_loss.log(self.plan, self.plan.node(name)).decode(errors="replace")
+        return [line for line in text.splitlines() if line]  # After a damaged end, the daemon begins a new line.
 
     def wait(self, *words: str, timeout_s: float = 120) -> None:
         """Wait for conditions, as ``coroctl lab wait`` does."""
@@ -78,9 +78,9 @@ class Lab:
     def is_on(self, name: str) -> bool:
         return node.power(self.plan, self.plan.node(name)) is node.Power.RUNNING
 
-    def kill(self, name: str) -> None:
-        """Power a node off."""
-        node.switch_off(self.plan, self.plan.node(name))
+    def kill(self, *names: str) -> None:
+        """Power nodes off, all at one moment."""
+        node.switch_off(self.plan, *map(self.plan.node, names))
 
     def start(self, name: str) -> None:
         """Power a node on and wait until it has booted."""

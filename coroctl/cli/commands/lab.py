@@ -82,10 +82,12 @@ def _configure_life(verbs: _Verbs) -> None:
     up.add_argument("--fencing", choices=fencing.KINDS, default="", help="the fencing method")
     up.add_argument("--ssh", action="store_true", help="run sshd on every node, for coroctl --host")
     up.add_argument("--bare", action="store_true", help="as --ssh, and the nodes have neither coroctl nor Python")
+    up.add_argument("--lose-unsynced", action="store_true", help="a power cut loses what the node has not synced")
     _add(verbs, "down", _down, "stop a lab and delete its files")
     status = _add(verbs, "status", _status, "show the lab's nodes and their power state")
     status.add_argument("--json", action="store_true")
-    _add_of_node(verbs, "kill", node.switch_off, "power a node off abruptly")
+    kill = _add(verbs, "kill", _kill, "power nodes off abruptly, all at one moment")
+    kill.add_argument("node", nargs="+", metavar="NODE")
     _add_of_node(verbs, "start", lifecycle.start, "power a node on again")
     gc = verbs.add_parser("gc", help="remove what crashed runs left behind")
     gc.set_defaults(verb=_gc)
@@ -140,6 +142,7 @@ def _up(args: argparse.Namespace) -> None:
     more = (args.corolistener, args.lease, args.heartbeat, args.machines, args.fencing, args.pacemaker, args.service)
     wanted = lifecycle.Wanted(args.name, args.nodes, args.token, args.transport, args.networks, args.conf, *more)
     wanted = replace(wanted, extra_ips=tuple(args.extra_ips.replace(",", " ").split()), witness=args.witness)
+    wanted = replace(wanted, lose_unsynced=args.lose_unsynced)
     plan = lifecycle.up(replace(wanted, disks=args.disks, adopt=args.adopt, ssh=args.ssh, bare=args.bare))
     print(
         f"lab {plan.name}: {plural(len(plan.nodes), 'node')}, quorate ({', '.join(each.name for each in plan.nodes)})"
@@ -150,6 +153,11 @@ def _up(args: argparse.Namespace) -> None:
 
 def _down(args: argparse.Namespace) -> None:
     print(f"lab {args.name} is gone" if lifecycle.down(args.name) else f"there is no lab {args.name!r}")
+
+
+def _kill(args: argparse.Namespace) -> None:
+    plan = load(args.name)
+    node.switch_off(plan, *map(plan.node, args.node))
 
 
 def _gc(_args: argparse.Namespace) -> None:

@@ -175,16 +175,18 @@ def enter_group(name: str) -> None:
 
 
 @contextlib.contextmanager
-def frozen(name: str) -> Iterator[None]:
-    """Stop all processes in and below a control group at once, unnoticed by them. SIGKILL still ends them."""
-    _set_freezer(name, "1")
+def frozen(*names: str) -> Iterator[None]:
+    """Stop all processes in and below control groups at once, unnoticed by them. SIGKILL still ends them."""
+    for name in names:
+        _set_freezer(name, "1")
     try:
         # The kernel freezes in the background. A process that hangs in a system call must not prevent a power cut.
         with contextlib.suppress(LabError):
-            until(lambda: not _is_running(name), 2, f"{name} to freeze", every_s=0.001)
+            until(lambda: not any(map(_is_running, names)), 2, "the freezer", every_s=0.001)
         yield
     finally:
-        _set_freezer(name, "0")
+        for name in names:
+            _set_freezer(name, "0")
 
 
 def _is_running(name: str) -> bool:

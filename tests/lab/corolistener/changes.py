@@ -14,6 +14,7 @@ from coroctl.control.client import Client, Rejected
 from coroctl.control.preflight import Seen
 from coroctl.daemon.config_files.history import FOUND
 from coroctl.errors import LabError
+from coroctl.lab import power_loss
 from coroctl.lab.host.run import until
 from tests.checker.register import Change, Verdict
 from tests.safety import must_hold
@@ -39,7 +40,9 @@ class Files:
 
     def file(self, name: str) -> bytes:
         """corosync.conf."""
-        return (self.disk(name) / "etc/corosync/corosync.conf").read_bytes()
+        plan = self.cluster.lab.plan
+        with power_loss.held(plan, plan.node(name)):
+            return (self.disk(name) / "etc/corosync/corosync.conf").read_bytes()
 
     def version(self, name: str) -> int:
         return read_cluster(Document.parse(self.file(name))).config_version

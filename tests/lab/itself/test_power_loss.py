@@ -1,0 +1,102 @@
+"""With --lose-unsynced, a power cut loses what a node has not synced, and nothing else."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+from coroctl.lab import node
+from coroctl.lab.host.run import until
+from coroctl.lab.lifecycle import Wanted
+from coroctl.lab.plan import load
+from coroctl.lab.services import shared_disk
+from tests.lab.itself.test_life import coroctl
+from tests.lab.lab import Lab
+
+pytestmark = pytest.mark.lab
+
+LOG = "/var/log/corolistener.log"
+KEPT = "synced\n"
+
+
+def write(lab, name, *folders):
+    """Write a line to a file in each folder and sync it. Then append another line."""
+    files = " ".join(f"{folder}/note" for folder in folders)
+    lab.run(name, "sh", "-ec", f"echo synced | tee {files}; sync {files}; echo unsynced | tee -a {files}")
+
+
+def read(lab, name, folder):
+    """A file's new length may reach the disk without its data."""
+    return lab.run(name, "cat", f"{folder}/note").replace("\0", "")
+
+
+def images():
+    """Return the files of all loop devices, as `losetup` would."""
+    found = {}
+    for note in Path("/sys/block").glob("loop*/loop/backing_file"):
+        try:
+            found[note] = note.read_text()
+        except OSError:  # released meanwhile
+            continue
+    return found
+
+
+def test_a_cut_loses_what_is_unsynced_and_nothing_stays_behind():
+    name = f"test-{os.getpid()}-loss"
+    try:
+        made = coroctl("lab", "up", "--name", name, "--nodes", "2", "--token", "1000", "--lose-unsynced")
+        assert made.returncode == 0, made.stderr
+        lab = Lab(load(name))
+        for each in lab.names:
+            write(lab, each, "/etc", "/usr/local", "/opt")
+        lab.run("node1", "sh", "-ec", f"echo one > {LOG}; sync {LOG}; echo two >> {LOG}")
+        assert coroctl("lab", "kill", "--name", name, "node2", "node1").returncode == 0
+        assert not any(map(lab.is_on, lab.names))
+        lab.make_whole()
+        assert {read(lab, each, folder) for each in lab.names for folder in ("/etc", "/usr/local", "/opt")} == {KEPT}
+        assert lab.run("node1", "sh", "-c", f"echo three >> {LOG}; cat {LOG}").replace("\0", "") == "one\nthree\n"
+        assert lab.log("node1") == ["one", "two", "three"]
+        assert len([image for image in images().values() if name in image]) == 2
+    finally:
+        down = coroctl("lab", "down", "--name", name)
+    assert down.returncode == 0, down.stderr
+    assert name not in Path("/proc/self/mountinfo").read_text()
+    assert not [image for image in images().values() if name in image or image.startswith("/nodes/")]
+
+
+@pytest.mark.slow
+def test_a_reboot_and_a_shutdown_lose_nothing(make_lab):
+    lab = make_lab(Wanted(nodes=2, lose_unsynced=True))
+    before = lab.init_pid("node1")
+    for name, verb in (("node1", "reboot"), ("node2", "poweroff")):
+        write(lab, name, "/etc")
+        lab.run(name, "systemctl", "--no-block", verb)
+    until(lambda: lab.init_pid("node1") not in (None, before) and not lab.is_on("node2"), 90, "both to shut down")
+    node.wait_booted(lab.plan, lab.plan.node("node1"))
+    lab.start("node2")
+    lab.kill(*lab.names)
+    lab.make_whole()
+    assert [read(lab, name, "/etc") for name in lab.names] == ["synced\nunsynced\n"] * 2
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_the_fence_agent_cuts_the_shared_disk_only_with_the_node_that_has_it_mounted(make_lab):
+    lab = make_lab(Wanted(service="postgresql", lose_unsynced=True))
+    data = lab.plan.service.data
+
+    def fence(name):
+        lab.run("node1", "sh", "-c", f"printf 'action=off\\nplug={name}\\n' | fence_coroctl")
+        assert not lab.is_on(name)
+
+    lab.run("node2", "mount", shared_disk.DEVICE, data)
+    write(lab, "node2", "/etc", data)
+    fence("node3")
+    assert read(lab, "node2", data) == "synced\nunsynced\n"
+    fence("node2")
+    lab.run("node1", "mount", shared_disk.DEVICE, data)
+    assert read(lab, "node1", data) == KEPT
+    lab.start("node2")
+    assert read(lab, "node2", "/etc") == KEPT
