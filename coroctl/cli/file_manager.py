@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.cli.text import plain
+from coroctl import shell_commands as shell
 from coroctl.conf import proxmox
 from coroctl.conf.document import Document
 
@@ -25,12 +25,12 @@ class FileManager(NamedTuple):
     """Whether only `failback: on` keeps corolistener from editing the file."""
 
     def commands(self, copy: str) -> list[str]:
-        return [command.format(copy=plain(copy)) for command in self.install]
+        return [command.format(copy=shell.word(copy)) for command in self.install]
 
     def how_to(self, file: str) -> list[str]:
         """Return the lines that say how to run ``coroctl init`` there."""
         init = f"coroctl init --file {COPY}{' --failback on' if self.needs_failback else ''} ..."
-        commands = [f"cp {plain(file)} {COPY}", init, *self.commands(COPY)]
+        commands = [f"cp {shell.word(file)} {COPY}", init, *self.commands(COPY)]
         return [
             "Make the change there, as root:",
             *(f"  {command}" for command in commands),
@@ -47,7 +47,7 @@ class FileManager(NamedTuple):
         return f"{text}, and set failback: on" if self.needs_failback else f"{text}; failback is always on here"
 
 
-_PLACE = "install -m 0644 {copy} /etc/corosync/corosync.conf"
+_PLACE = shell.install("COPY", "/etc/corosync/corosync.conf", 0o644).replace("COPY", "{copy}")
 PROXMOX: Final = FileManager(
     "Proxmox VE",
     "it copies /etc/pve/corosync.conf to every node, unless the node's file has a higher version",

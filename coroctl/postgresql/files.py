@@ -12,12 +12,14 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-def write(path: Path, text: str) -> None:
-    """Replace a file durably. Only its owner can read it."""
+def write(path: Path, text: str, *, mode: int = 0o600, owner: int = -1) -> None:
+    """Replace a file durably, with its mode and its owner (a user ID; by default, this process's)."""
     draft = path.with_name(f".{path.name}.{os.getpid()}")
     with os.fdopen(os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as stream:
         stream.write(text.encode(errors="surrogateescape"))
         stream.flush()
+        os.fchown(stream.fileno(), owner, -1)
+        os.fchmod(stream.fileno(), mode)
         os.fsync(stream.fileno())
     draft.replace(path)
     sync(path.parent)

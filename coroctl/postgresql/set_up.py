@@ -73,11 +73,9 @@ def set_up(instance: Instance, settings: Path, *, first: bool) -> Iterator[str]:
             else f"{instance.data} will be set aside, and replaced by a copy of the master's database."
         )
     if first and not instance.secret.exists() and not upstream.term_limit(instance):
-        files.write(instance.secret, f"{os.urandom(32).hex()}\n")
-        shutil.chown(instance.secret, instance.user)
+        files.write(instance.secret, f"{os.urandom(32).hex()}\n", owner=pwd.getpwnam(instance.user).pw_uid)
         yield f"Created {instance.secret}, which all nodes need."
-    files.write(settings, instance.as_json())
-    settings.chmod(0o644)
+    files.write(settings, instance.as_json(), mode=0o644)
     if (mode := _setting(instance, "synchronous_commit")) not in ("on", "remote_apply"):
         yield f"Warning: synchronous_commit is {mode} in {instance.config_file}, so a failover can lose commits."
 
@@ -157,6 +155,4 @@ def _as_its_user(instance: Instance) -> Iterator[None]:
 def _replace(path: Path, text: str) -> None:
     """Change a file of the user's, and keep its mode."""
     path = path.resolve()
-    mode = path.stat().st_mode
-    files.write(path, text)
-    path.chmod(mode)
+    files.write(path, text, mode=path.stat().st_mode)

@@ -9,6 +9,7 @@ from enum import Enum
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.daemon.state.atomic_files import sync_directory
 from coroctl.recipes.recipe import File, Recipe, RecipeError, filled
 
 if TYPE_CHECKING:
@@ -79,6 +80,7 @@ def _make_folder(folder: Path) -> None:
         _make_folder(folder.parent)
         folder.mkdir()
         folder.chmod(0o755)
+        sync_directory(folder.parent)
 
 
 def _write(path: Path, planned: Planned, owner: pwd.struct_passwd) -> None:
@@ -91,5 +93,6 @@ def _write(path: Path, planned: Planned, owner: pwd.struct_passwd) -> None:
             os.fchmod(handle, planned.file.mode)
             os.fsync(handle)
         Path(draft).replace(path)
+        sync_directory(path.parent)
     finally:
         Path(draft).unlink(missing_ok=True)

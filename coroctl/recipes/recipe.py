@@ -52,11 +52,7 @@ class Copy(NamedTuple):
 
     path: str
     owner: str = "root"
-
-    @property
-    def receiver(self) -> str:
-        """The command that writes the file from its standard input."""
-        return f"install -D -m 0600 -o {self.owner} /dev/stdin {self.path}"
+    mode: int = 0o600
 
 
 class InLab(NamedTuple):

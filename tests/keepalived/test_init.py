@@ -98,7 +98,7 @@ def test_each_node_gets_its_own_scripts(init, tmp_path):
     assert (code, cluster.listener.node_check) == (0, check)
     assert "check 13" in (tmp_path / f"{check[1:]}.node13").read_text()
     assert "/bin/up" in (tmp_path / "etc/corolistener/hooks.d/50-notify").read_text()
-    copy = f"ssh root@10.0.0.13 install -D -b -m 0700 /dev/stdin {check} < {check}.node13"
+    copy = f"ssh root@10.0.0.13 'install -D -b -m 0700 /dev/stdin {check} && sync -f {check}' < {check}.node13"
     assert said.index(copy) < said.index("enable --now corolistener")
 
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from coroctl import shell_commands
 from coroctl.cli.init import recipe_steps
 from coroctl.cli.main import main
 from coroctl.conf.cluster import read_cluster
@@ -64,7 +65,7 @@ def test_keys_and_files_are_written_and_the_rest_is_printed(conf: Path, capsys: 
     assert (file.read_text(), file.stat().st_mode & 0o777) == (INSTALLED, 0o640)
     said = capsys.readouterr().out
     lines = [f"Installed {file}.", "Clients connect to 10.0.0.100.", "init --recipe trial --files-only --yes; done"]
-    lines += ["  make-secret > /etc/secret\n", "/dev/stdin /etc/secret < /etc/secret; done"]
+    lines += ["  make-secret > /etc/secret\n", "/etc/secret && sync -f /etc/secret' < /etc/secret; done"]
     lines += ["  join '10.0.0.100' && echo $HOME\n", "systemctl enable --now corolistener"]
     places = [said.index(line) for line in lines]
     assert places == sorted(places)
@@ -72,7 +73,7 @@ def test_keys_and_files_are_written_and_the_rest_is_printed(conf: Path, capsys: 
 
 @pytest.mark.parametrize("command", ["systemctl daemon-reload", "a 'b c' && echo $HOME", "a > b", "ls /x/*"])
 def test_the_remote_shell_gets_the_command_unchanged(command: str) -> None:
-    quoted = recipe_steps.for_ssh(command)
+    quoted = shell_commands.on("node2", command).removeprefix("ssh root@node2 ")
     assert " ".join(shlex.split(quoted)) == command
     assert (quoted == command) == (command == "systemctl daemon-reload")
 

@@ -83,35 +83,29 @@ def _rotate(args: argparse.Namespace) -> None:
     asyncio.run(rotate(peers, left_out, lambda line: print(plain(line), flush=True)))
     if left_out:
         print("these nodes were skipped and cannot rejoin without the new key; when they are up, run:")
-        names = [plain(peers.name(node)) for node in left_out]
+        names = [peers.name(node) for node in left_out]
         _print_how_to_copy(peers.loaded.cluster.listener.keyfile, names, replaced=True)
 
 
 def _print_made(file: str, key: Key, *, replaced: bool) -> None:
     from coroctl.cli.text import plain
+    from coroctl.shell_commands import word
 
     print(f"made {plain(file)}, fingerprint {key.fingerprint}")
     print("copy it to every other node:")
     _print_how_to_copy(file, ["NODE"], replaced=replaced)
     if replaced:
         print("then, on this node:\n  systemctl reload corolistener")
-    print(f"finally, compare the fingerprint on every node: coroctl keygen --show --file {_quoted(file)}")
+    print(f"finally, compare the fingerprint on every node: coroctl keygen --show --file {word(file)}")
 
 
 def _print_how_to_copy(file: str, nodes: Sequence[str], *, replaced: bool) -> None:
-    path = _quoted(file)
+    from coroctl import shell_commands as shell
+
     for node in nodes:
-        print(f"  ssh root@{node} install -D -m 0600 /dev/stdin {path} < {path}")
+        print(f"  {shell.send(node, file, file, 0o600)}")
         if replaced:
-            print(f"  ssh root@{node} systemctl reload corolistener")
-
-
-def _quoted(file: str) -> str:
-    from shlex import quote
-
-    from coroctl.cli.text import plain
-
-    return plain(quote(file))
+            print(f"  {shell.on(node, 'systemctl reload corolistener')}")
 
 
 def key_file() -> str:

@@ -6,6 +6,7 @@ import argparse
 from functools import partial
 from pathlib import Path
 
+from coroctl import shell_commands as shell
 from coroctl.changes import ChangeKind
 from coroctl.cli import change, target
 from coroctl.cli.commands.keygen import key_file
@@ -52,7 +53,11 @@ def run(args: argparse.Namespace) -> int:
     return change.perform(
         args,
         lambda snapshot: OperationRequest(ChangeKind.NODE_REMOVE, find_node(snapshot, args.node)),
-        lambda: [f"On {plain(args.node)}, as root:", "  systemctl disable --now corolistener corosync"],
+        lambda: [
+            f"On {plain(args.node)}, as root:",
+            "  systemctl disable --now corolistener corosync",
+            f"  {shell.SYNC}",
+        ],
     )
 
 
@@ -70,13 +75,10 @@ def _next_steps(name: str, address: str) -> list[str]:
     """Return the commands that make the new host a node. They must run on this node, which has the files."""
     keyfile = key_file()
     files = [DEFAULT_FILE, keyfile, *([COROSYNC_KEY] if Path(COROSYNC_KEY).exists() else [])]
+    start = [f"systemctl {verb} corosync corolistener" for verb in ("enable", "restart")]
     return [
         f"{plain(name)} was added on all nodes. With corosync and coroctl installed there, run here as root:",
-        *(f"  ssh root@{plain(address)} install -D -m {_mode(file)} /dev/stdin {file} < {file}" for file in files),
-        *(f"  ssh root@{plain(address)} systemctl {verb} corosync corolistener" for verb in ("enable", "restart")),
+        *(f"  {shell.send(address, file, file, 0o644 if file == DEFAULT_FILE else 0o600)}" for file in files),
+        *(f"  {shell.on(address, command)}" for command in (*start, shell.SYNC)),
         "  coroctl -l",
     ]
-
-
-def _mode(file: str) -> str:
-    return "0644" if file == DEFAULT_FILE else "0600"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl import shell_commands as shell
 from coroctl.cli.init import recipe_steps
-from coroctl.cli.text import plain
 from coroctl.recipes import installer
 from coroctl.recipes.recipe import File
 
@@ -34,10 +34,10 @@ def plan(proposal: Proposal, cluster: Cluster, own: NodeId | None) -> Replacemen
         for path, text in proposal.scripts(proposal.reading_of(node.nodeid)).items():
             source = path if text == here[path] else f"{path}.node{node.nodeid}"  # No hook has a dot in its name.
             texts[source] = text
-            commands.append(f"ssh root@{plain(node.address)} install -D -b -m {_MODE:04o} /dev/stdin {path} < {source}")
-    hosts = " ".join(plain(node.address) for node in others)
+            commands.append(shell.send(node.address, source, path, _MODE, "-b"))
+    hosts = [node.address for node in others]
     files = [installer.planned(File("", path, _MODE), text) for path, text in texts.items()]
-    return Replacement(files, [*commands, f"for node in {hosts}; do ssh root@$node {_STOP}; done", _STOP])
+    return Replacement(files, [*commands, shell.on_each(hosts, _STOP), _STOP])
 
 
 def preview(files: list[installer.Planned]) -> list[str]:

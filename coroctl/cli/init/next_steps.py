@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from coroctl import shell_commands as shell
 from coroctl.cli.init import witness_steps
 from coroctl.cli.text import plain
 from coroctl.conf.files import DEFAULT_FILE
@@ -35,15 +36,16 @@ def next_steps(
     `stop` stops the service: from now on the daemon starts it, and only on the master. `first` must have run
     before any daemon starts.
     """
-    cluster, conf = loaded.cluster, plain(str(file))
-    key = plain(cluster.listener.keyfile)
+    cluster, conf = loaded.cluster, str(file)
+    key = cluster.listener.keyfile
     fences, fence_conf = cluster.listener.fencing == "agent", plain(cluster.listener.fence_conf)
     own = own_id(loaded, file)
-    others = " ".join(plain(node.address) for node in cluster.nodes if node.nodeid != own)
-    hosts = " ".join(plain(node.address) for node in cluster.hosts if node.nodeid != own)
-    start = [*stop, "systemctl enable --now corolistener"]
+    others = [node.address for node in cluster.nodes if node.nodeid != own]
+    hosts = [node.address for node in cluster.hosts if node.nodeid != own]
+    start = [*stop, "systemctl enable --now corolistener", shell.SYNC]
+    is_elsewhere = not manager and file.resolve() != Path(DEFAULT_FILE).resolve()
     return [
-        f"{conf} is written, version {cluster.config_version}, and not loaded yet.",
+        f"{plain(conf)} is written, version {cluster.config_version}, and not loaded yet.",
         *(
             [f"Write {fence_conf} on every node (corolistener.conf(5)); coroctl fence test checks it."]
             if fences
@@ -54,26 +56,21 @@ def next_steps(
         *notes,
         f"Open UDP and TCP port {cluster.listener.port} between the nodes. Then run here, as root:",
         *([] if Path(key).exists() else ["  coroctl keygen"]),
-        *([] if manager or file.resolve() == Path(DEFAULT_FILE).resolve() else [f"  cp {conf} {DEFAULT_FILE}"]),
-        f"  for node in {others}; do",
-        *([] if manager else [f"    ssh root@$node install -m 0644 /dev/stdin {DEFAULT_FILE} < {conf}"]),
-        f"    ssh root@$node install -D -m 0600 /dev/stdin {key} < {key}",
+        *([f"  {shell.install(conf, DEFAULT_FILE, 0o644)}"] if is_elsewhere else []),
+        f"  {shell.loop(others)}",
+        *([] if manager else [f"    {shell.send(shell.EACH, conf, DEFAULT_FILE, 0o644)}"]),
+        f"    {shell.send(shell.EACH, key, key, 0o600)}",
         "  done",
         *(f"  {command}" for command in (witness_steps.copies(before, cluster, conf) if manager else ())),
-        *(f"  {command}" for command in (manager.commands(str(file)) if manager else ["corosync-cfgtool -R"])),
+        *(f"  {command}" for command in (manager.commands(conf) if manager else ["corosync-cfgtool -R"])),
         *(f"  {command}" for command in witness_steps.commands(before, cluster, hosts)),
         *(f"  {command}" for command in (set_up.commands(hosts) if set_up else ())),
         *(f"  {command}" for command in (*first, *start)),
-        f"  for node in {hosts}; do",
-        *(f"    ssh root@$node {_for_ssh(command)}" for command in start),
+        f"  {shell.loop(hosts)}",
+        *(f"    {shell.on(shell.EACH, command)}" for command in start),
         "  done",
         "  coroctl -l",
     ]
-
-
-def _for_ssh(command: str) -> str:
-    """Quote a command once more if it has quotes: the remote shell reads it again."""
-    return f'"{command}"' if "'" in command else command
 
 
 def own_id(loaded: Loaded, file: Path) -> NodeId | None:

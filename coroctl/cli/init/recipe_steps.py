@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl import shell_commands as shell
 from coroctl.daemon.node_config import own_node
 from coroctl.errors import CoroctlError
 from coroctl.recipes import installer
@@ -50,19 +50,19 @@ class SetUp(NamedTuple):
     def notes(self) -> list[str]:
         return [filled(note, self.values) for note in self.recipe.notes]
 
-    def commands(self, others: str) -> Iterator[str]:
+    def commands(self, others: list[str]) -> Iterator[str]:
         """Yield the commands that set the recipe up, once the `others` have the new corosync.conf."""
         files = Run(f"coroctl init --recipe {self.recipe.name} --files-only --yes", On.OTHERS)
         for step in (files, *self.recipe.steps):
             if isinstance(step, Copy):
-                remote = f"{step.receiver} < {step.path}"
+                remote = shell.send(shell.EACH, step.path, step.path, step.mode, "-o", step.owner)
             else:
                 command = filled(step.command, self.values)
-                remote = "" if step.on is On.FIRST else for_ssh(command)
+                remote = "" if step.on is On.FIRST else shell.on(shell.EACH, command)
                 if step.on is not On.OTHERS:
                     yield command
             if remote and others:
-                yield f"for node in {others}; do ssh root@$node {remote}; done"
+                yield f"{shell.loop(others)} {remote}; done"
 
 
 def preview(files: list[Planned]) -> list[str]:
@@ -77,8 +77,3 @@ def install(files: list[Planned]) -> None:
         except RecipeError as error:
             raise CoroctlError(str(error)) from None
         print(_AFTER[one.outcome].format(path=one.path), flush=True)
-
-
-def for_ssh(command: str) -> str:
-    """Quote a command if the local shell would interpret a part of it."""
-    return command if shlex.join(command.split()) == command else shlex.quote(command)

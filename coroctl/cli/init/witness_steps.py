@@ -6,6 +6,7 @@ import argparse
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl import shell_commands as shell
 from coroctl.cli.text import plain
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.files import DEFAULT_FILE
@@ -132,21 +133,19 @@ def notes(before: Cluster, after: Cluster, manager: FileManager | None) -> list[
 
 def copies(before: Cluster, after: Cluster, file: str) -> list[str]:
     """Return the commands that bring the file to the new witnesses, which a file manager does not reach."""
-    install = f"install -m 0644 /dev/stdin {DEFAULT_FILE} < {file}"
-    return [f"ssh root@{plain(node.address)} {install}" for node in _new(before, after)]
+    return [shell.send(node.address, file, DEFAULT_FILE, 0o644) for node in _new(before, after)]
 
 
-def commands(before: Cluster, after: Cluster, hosts: str) -> list[str]:
+def commands(before: Cluster, after: Cluster, hosts: list[str]) -> list[str]:
     """Return the commands that start the witnesses, once the `hosts` have loaded the file and all nodes have it."""
     found = []
     if before.quorum.device and not after.quorum.device:
         stop = "systemctl disable --now corosync-qdevice"
-        found += [stop, f"for node in {hosts}; do ssh root@$node {stop}; done"]
+        found += [stop, shell.on_each(hosts, stop)]
     for node in (one for one in after.nodes if one.witness):
-        ssh = f"ssh root@{plain(node.address)}"
         if node in _new(before, after):
             if Path(_COROSYNC_KEY).exists():
-                found.append(f"{ssh} install -m 0400 /dev/stdin {_COROSYNC_KEY} < {_COROSYNC_KEY}")
-            found += [f"{ssh} systemctl {verb} corosync" for verb in ("enable", "restart")]
-        found.append(f"{ssh} systemctl enable --now corolistener")
+                found.append(shell.send(node.address, _COROSYNC_KEY, _COROSYNC_KEY, 0o400))
+            found += [shell.on(node.address, f"systemctl {verb} corosync") for verb in ("enable", "restart")]
+        found += [shell.on(node.address, command) for command in ("systemctl enable --now corolistener", shell.SYNC)]
     return found

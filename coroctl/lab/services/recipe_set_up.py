@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
 
+from coroctl import shell_commands as shell
 from coroctl.conf.cluster import Cluster
 from coroctl.errors import LabError
 from coroctl.lab import node
@@ -33,7 +34,8 @@ def set_up(plan: Plan, recipe: Recipe, cluster: Cluster) -> None:
     )
     for step in recipe.steps:
         if isinstance(step, Copy):
-            _run(plan, others, step.receiver, stdin=node.run_on(plan, first, "cat", step.path))
+            receive = shell.install("/dev/stdin", step.path, step.mode, "-o", step.owner)
+            _run(plan, others, receive, stdin=node.run_on(plan, first, "cat", step.path))
         else:
             _run(plan, nodes[step.on], filled(step.command, values))
     _run(plan, nodes[On.ALL], f"mkdir -p /etc/systemd/system/coroctl-lab.target.wants\n{_ENABLE_IN_LAB}")

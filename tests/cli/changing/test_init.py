@@ -46,8 +46,10 @@ def test_the_section_is_added_and_nothing_else_touched(conf: Path, capsys: pytes
     said = capsys.readouterr().out
     assert "corolistener.cloud_ip: (not given) -> 10.0.0.100" in said
     assert "for node in 10.0.0.7 10.0.0.9 10.0.0.13; do" in said
-    assert f"cp {conf} /etc/corosync/corosync.conf" in said
-    assert f"/dev/stdin /etc/corosync/corosync.conf < {conf}" in said
+    assert f"install -D -m 0644 {conf} /etc/corosync/corosync.conf && sync -f" in said
+    assert f"/dev/stdin /etc/corosync/corosync.conf && sync -f /etc/corosync/corosync.conf' < {conf}" in said
+    assert "  systemctl enable --now corolistener\n  sync -f /etc\n" in said
+    assert '"$node" systemctl enable --now corolistener\n    ssh root@"$node" sync -f /etc\n' in said
     assert "systemctl disable --now vmmgr.service" in said
 
 
@@ -134,7 +136,7 @@ def test_a_file_that_another_program_distributes_is_changed_there(
     assert main(["init", "--file", str(copy), "--yes"]) == 0
     steps = capsys.readouterr().out
     assert step in steps
-    assert "ssh root@$node install -m 0644" not in steps
+    assert 'ssh root@"$node" \'install -D -m 0644' not in steps
 
 
 def test_a_file_that_pcs_has_made_is_known_without_pcs(tmp_path: Path) -> None:

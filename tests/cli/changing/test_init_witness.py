@@ -56,7 +56,7 @@ def test_the_witness_replaces_two_node_and_the_quorum_device(conf, capsys, quoru
     assert not {"no-failover", "witness", "expected-votes"} & {one.code for one in lint(conf.read_bytes(), "f")}
     said = capsys.readouterr().out
     assert "ssh root@10.9.0.1 systemctl enable --now corolistener" in said
-    assert "for node in 10.0.0.1 10.0.0.2; do\n    ssh root@$node systemctl disable --now web.service" in said
+    assert 'for node in 10.0.0.1 10.0.0.2; do\n    ssh root@"$node" systemctl disable --now web.service' in said
     assert ("disable --now corosync-qdevice" in said) == (quorum == DEVICE)
 
 
@@ -103,5 +103,6 @@ def test_the_witness_gets_the_file_if_another_program_distributes_it(conf, capsy
     (conf.parent / manager).touch()
     assert init(conf, "--witness", "w=10.9.0.1", "--failback", "on", "--yes") == 0
     said = capsys.readouterr().out
-    copy = f"ssh root@10.9.0.1 install -m 0644 /dev/stdin /etc/corosync/corosync.conf < {conf}"
+    target = "/etc/corosync/corosync.conf"
+    copy = f"ssh root@10.9.0.1 'install -D -m 0644 /dev/stdin {target} && sync -f {target}' < {conf}"
     assert said.index(copy) < said.index("ssh root@10.9.0.1 systemctl restart corosync")

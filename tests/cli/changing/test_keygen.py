@@ -41,7 +41,8 @@ def test_what_is_printed_brings_the_key_to_another_node(tmp_path: Path, capsys: 
     keygen("--file", str(file))
     [line] = [line for line in capsys.readouterr().out.splitlines() if "ssh root@NODE" in line]
     made = file.read_bytes()
-    there = line.replace("ssh root@NODE", "").replace("/dev/stdin '", f"/dev/stdin '{tmp_path}/there")
+    remote, _, local = line.replace("ssh root@NODE", "sh -c").partition(" < ")
+    there = f"{remote.replace(str(file), f'{tmp_path}/there{file}')} < {local}"
     subprocess.run(["sh", "-c", there], check=True, timeout=100)
     copy = tmp_path.joinpath("there" + str(file))
     assert copy.read_bytes() == made
