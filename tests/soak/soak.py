@@ -76,7 +76,7 @@ class Soak:
             run.outcomes[test], run.reports[test] = "violated", again.reports[test]
 
     def _pytest(self, *words: str) -> Run:
-        return run_pytest(self.top, (*_OPTIONS, *self.options, *words), self.ledger, self._must_stop)
+        return run_pytest(self.top, (*_OPTIONS, *words, *self.options), self.ledger, self._must_stop)
 
     def _sum_up(self, wanted: Sequence[Part]) -> bool:
         runs = [run for run, _ in self._done.values()]

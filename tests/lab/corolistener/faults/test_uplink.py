@@ -14,7 +14,7 @@ from tests.lab.corolistener.changes import change_took_s, settled_master
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 
 HAND_OVER_MS = 5000
 LATER_S = 1.5
@@ -27,6 +27,7 @@ def wanted() -> Wanted:
     return Wanted(token_ms=1000, networks=2)
 
 
+@pytest.mark.slow
 def test_a_dead_first_link_holds_no_change_up(cluster: Cluster) -> None:
     """One link of the master swallows all TCP, so both slaves must fetch the new file over the other one.
 
@@ -60,6 +61,7 @@ def test_the_uplink_of_the_master_loses_carrier(cluster: Cluster) -> None:
     cluster.finish(silence_ms=HAND_OVER_MS, answered=(master, following))
 
 
+@pytest.mark.slow
 def test_the_device_of_the_master_vanishes(cluster: Cluster) -> None:
     master = cluster.settle()
     following = cluster.best(without=master)

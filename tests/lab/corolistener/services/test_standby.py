@@ -1,4 +1,4 @@
-"""standby_service, start_order and a program as node_check, with real units. The tests build on each other."""
+"""standby_service, start_order and a program as node_check, with real units."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import pytest
 
 from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
+from tests.lab.corolistener.cluster import CONF
 from tests.lab.recipes.page import wait_check
 
 pytestmark = pytest.mark.lab
@@ -56,11 +57,22 @@ def promote(cluster, name):
     assert cluster.settle() == name
 
 
-def test_standby_and_service_take_turns_and_never_overlap(cluster):
-    for name in cluster.lab.names:
-        cluster.shell(name, UNITS)
-    cluster.edit(lambda text: text.replace("service: vmmgr.service", KEYS))
+@pytest.fixture(autouse=True)
+def _with_standbys(cluster):
+    """node1 is master, and the others run the standby service."""
+    if "standby_service" not in cluster.shell("node1", f"cat {CONF}"):
+        for name in cluster.lab.names:
+            cluster.shell(name, UNITS)
+        cluster.edit(lambda text: text.replace("service: vmmgr.service", KEYS))
+    if cluster.settle() != "node1":
+        promote(cluster, "node1")
     wait_standbys(cluster, "node1")
+    for name in cluster.lab.names:
+        cluster.wait_eligible(name)
+    cluster.checker.mark()
+
+
+def test_standby_and_service_take_turns_and_never_overlap(cluster):
     promote(cluster, "node2")
     wait_standbys(cluster, "node2")
     assert order(cluster, "node1") == CYCLE[-2:]
@@ -104,7 +116,7 @@ def test_a_stop_that_hangs_is_killed(cluster):
 
 @pytest.mark.slow
 def test_it_comes_back_after_a_failed_promotion(cluster):
-    following = cluster.best(without="node3")
+    following = cluster.best(without="node1")
     cluster.shell(following, "mv /etc/coroctl-lab/vmmgr.py /root/; : > /run/order")
     cluster.lab.ask(following, "coroctl", "promote", following, "--yes", timeout_s=90)
     until(lambda: order(cluster, following)[-2:] == CYCLE[-2:], 60, "the standby service", every_s=0.2)
