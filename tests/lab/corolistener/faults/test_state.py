@@ -9,7 +9,9 @@ import pytest
 
 from coroctl.daemon.state.state_file import SLOT
 from coroctl.lab.host.run import until
+from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.cluster import LEASE_S, STATE, put
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
@@ -66,6 +68,11 @@ time_t time(time_t *told) {
     return now.tv_sec;
 }
 """
+
+
+@pytest.fixture(scope="module")
+def wanted() -> Wanted:
+    return Wanted(token_ms=1000, lose_unsynced=True)
 
 
 @pytest.fixture(scope="module")
@@ -155,3 +162,20 @@ def test_an_older_state_file_is_noticed(cluster: Cluster) -> None:
     cluster.checker.prove(cluster.wait_line(slave, "alarm", "what=older-state", since=marks))
     assert cluster.settle() == master
     cluster.finish(silence_ms=200, answered=(master,))
+
+
+def test_the_state_survives_a_power_cut_of_all_nodes(cluster: Cluster) -> None:
+    """The cut follows a failover at once. The checker fails the test if a term is used again."""
+    former = cluster.settle()
+    successor, marks = cluster.best(without=former), cluster.marks()
+    cluster.lab.kill(former)
+    cluster.wait_line(successor, "lease", since=marks)
+    cluster.lab.kill(*cluster.lab.names)
+    leases, marks = cluster.leases(), cluster.marks()
+    cluster.make_whole()
+    cluster.lab.until(lambda: cluster.leases() > leases, 60, "a new lease")
+    cluster.checker.prove(f"all nodes lost power after {successor} had got the lease")
+    for name in cluster.lab.names:
+        for alarm in ("what=state-lost", "what=older-state"):
+            must_hold(not cluster.lines(name, "alarm", alarm, since=marks), f"{name} has lost its votes: {alarm}")
+    cluster.finish()

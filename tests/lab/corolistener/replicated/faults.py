@@ -100,8 +100,13 @@ def power_of_a_standby(database: Database) -> None:
 
 
 def power_of_all(database: Database) -> None:
-    for name in database.random.sample(database.lab.names, len(database.lab.names)):
-        database.lab.kill(name)
+    """At one moment, or one node after the other."""
+    lab, random = database.lab, database.random
+    if random.random() < 0.5:
+        lab.kill(*lab.names)
+    else:
+        for name in random.sample(lab.names, len(lab.names)):
+            lab.kill(name)
 
 
 def network_of_the_master(database: Database) -> None:

@@ -20,6 +20,7 @@ from tests.lab.corolistener.cluster import LEASE_S
 from tests.lab.corolistener.replicated import faults
 from tests.lab.corolistener.replicated.faults import DATA, FAULTS, WAIT_S, Database
 from tests.lab.corolistener.replicated.writers import Row, Writers, overlaps
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -37,7 +38,7 @@ journalctl --no-pager -u 'coroctl-postgresql*' | grep -v 'waiting for WAL\\|INSE
 @pytest.fixture
 def lab(make_lab, request) -> Iterator[Lab]:
     lease_ms = int(os.environ.get("COROCTL_LEASE_MS", LEASE_S * 1000))
-    made = make_lab(Wanted(listener=True, lease_ms=lease_ms, service="postgresql-replicated"))
+    made = make_lab(Wanted(listener=True, lease_ms=lease_ms, service="postgresql-replicated", lose_unsynced=True))
     failed = request.session.testsfailed
     yield made
     if request.session.testsfailed > failed:
@@ -50,6 +51,14 @@ def lab(make_lab, request) -> Iterator[Lab]:
 def stored_on(lab: Lab, name: str) -> set[int]:
     rows = lab.run(name, "runuser", "-u", "postgres", "--", "psql", "-XAt", "lab", "-c", "TABLE numbers")
     return set(map(int, rows.split()))
+
+
+def must_be_safe(lab: Lab, writers: Writers, name: str) -> None:
+    """Fail if the database on that node lacks an acknowledged row, or if two servers have acknowledged rows at once."""
+    rows = list(writers.rows)
+    lost = {row.number for row in rows} - stored_on(lab, name)
+    must_hold(not lost, f"{name} lacks the acknowledged rows {sorted(lost)}")
+    must_hold(not overlaps(rows), f"two servers at once: {overlaps(rows)[:5]}")
 
 
 def write_through(lab: Lab, schedule: Sequence[Callable[[Database], None]], random: Random) -> None:
@@ -74,8 +83,7 @@ def write_through(lab: Lab, schedule: Sequence[Callable[[Database], None]], rand
     print(f"{len(acknowledged)} rows acknowledged, {len(lost)} lost, {len(overlaps(writers.rows))} overlaps")
     print(f"{len({row.timeline for row in writers.rows})} timelines with commits, {copies} copies (2 at the start)")
     print(f"failovers: median {median(database.downtimes_s):.1f} s, at most {max(database.downtimes_s):.1f} s")
-    assert lost == set()
-    assert overlaps(writers.rows) == []
+    must_be_safe(lab, writers, database.master)
     for name in database.standbys:
         lab.until(lambda name=name: stored_on(lab, name) == stored_on(lab, database.master), WAIT_S, f"equal {name}")
 

@@ -13,12 +13,14 @@ from coroctl.lab.lifecycle import Wanted
 from tests.checker.client import Client
 from tests.lab.corolistener.cluster import LEASE_S
 from tests.lab.corolistener.replicated.faults import WAIT_S
-from tests.lab.corolistener.replicated.test_faults import stored_on
-from tests.lab.corolistener.replicated.writers import Writers, overlaps
+from tests.lab.corolistener.replicated.test_faults import must_be_safe
+from tests.lab.corolistener.replicated.writers import Writers
+from tests.safety import must_hold
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
 
-TWO_HOSTS = {"listener": True, "witness": True, "lease_ms": int(os.environ.get("COROCTL_LEASE_MS", LEASE_S * 1000))}
+LEASE_MS = int(os.environ.get("COROCTL_LEASE_MS", LEASE_S * 1000))
+TWO_HOSTS = {"listener": True, "witness": True, "lease_ms": LEASE_MS, "lose_unsynced": True}
 
 
 def status(lab, name="witness"):
@@ -51,6 +53,20 @@ def wait_healthy(lab):
     return f"node{master}", f"node{3 - master}"
 
 
+def test_the_other_host_has_every_commit_after_the_master_loses_power(make_lab):
+    lab = make_lab(Wanted(**TWO_HOSTS, service="postgresql-replicated"))
+    with Client(lab.plan) as client, Writers(lab, client) as writers:
+        first = writers.wait_rows(count=20).node
+        [second] = {"node1", "node2"} - {first}
+        lab.kill(first)
+        wait_alarm(lab, f"writes are waiting: there is no working replica on {first}")
+        must_hold(all(row.node == first for row in writers.rows), f"{second} has acknowledged a single copy")
+        lab.run("witness", "coroctl", "accept-single-copy", second, "--yes")
+        writers.wait_rows(not_on=first)
+    must_be_safe(lab, writers, second)
+
+
+@pytest.mark.slow
 def test_writes_wait_and_a_stale_host_is_barred(make_lab):
     lab = make_lab(Wanted(**TWO_HOSTS, service="postgresql-replicated"))
     assert lab.ask("witness", "sh", "-c", "command -v nft || ls /usr/lib/postgresql/*/bin/postgres").returncode
@@ -72,29 +88,29 @@ def test_writes_wait_and_a_stale_host_is_barred(make_lab):
         lab.kill(first)
         wait_alarm(lab, f"writes are waiting: there is no working replica on {first}")
         assert f"coroctl accept-single-copy {second}" in lab.ask("witness", "coroctl", "check").stdout
-        assert all(row.node == first for row in writers.rows)
+        must_hold(all(row.node == first for row in writers.rows), f"{second} has acknowledged a single copy")
         lab.run("witness", "coroctl", "accept-single-copy", second, "--yes")
         writers.wait_rows(not_on=first, count=20)
 
-        lab.kill(second)
-        lab.kill("witness")
+        lab.kill(second, "witness")
         lab.start(first)
         lab.start("witness")
-        assert wait_alarm(lab, f"the copy on {first} is stale")["mastership"]["master"] is None
+        stale = wait_alarm(lab, f"the copy on {first} is stale")
+        must_hold(stale["mastership"]["master"] is None, "there is a master, though only the stale copy is online")
         lab.start(second)
         assert writers.wait_rows().node == second
         assert wait_healthy(lab) == (second, first)
 
         lab.kill(second)
         wait_alarm(lab, f"writes are waiting: there is no working replica on {second}")
-        assert {row.number for row in writers.rows} <= stored_on(lab, first)
+        must_be_safe(lab, writers, first)
         lab.start(second)
         writers.wait_rows(not_on=second)
     print(f"{len(writers.rows)} rows acknowledged")
-    assert {row.number for row in writers.rows} <= stored_on(lab, first)
-    assert overlaps(writers.rows) == []
+    must_be_safe(lab, writers, first)
 
 
+@pytest.mark.slow
 def test_vms_are_recovered_on_the_other_host_and_the_witness_is_not_fenced(make_lab):
     lab = make_lab(Wanted(**TWO_HOSTS, vms=2, adopt=True, fencing="agent"))
     master, standby = wait_healthy(lab)

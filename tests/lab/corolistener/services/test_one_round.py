@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 
 @pytest.fixture(scope="module")
 def wanted() -> Wanted:
-    return Wanted(token_ms=1000, lease_ms=round(LEASE_S * 1000), service="postgresql")
+    return Wanted(token_ms=1000, lease_ms=round(LEASE_S * 1000), service="postgresql", lose_unsynced=True)
 
 
 def test_no_row_is_lost_in_a_promotion_a_power_cut_and_a_network_cut(cluster: Cluster) -> None:
