@@ -99,6 +99,12 @@ class EventDatabase:
             raise
         self.newest = rows[-1].id + shift
 
+    def sync(self) -> None:
+        """Make the inserted rows survive a power cut. If that fails, the kernel writes them later or not at all."""
+        # SQLite holds no lock on this file, so closing it releases none. A checkpoint has synced all older rows.
+        with suppress(OSError), self._path.with_name(f"{self._path.name}-wal").open("rb") as log:
+            os.fdatasync(log)
+
     def move_aside(self) -> Path:
         """Rename a damaged database and its sidecar files, so that a new one can begin. Return the new path."""
         self.close()
@@ -166,7 +172,7 @@ def _primary(error: sqlite3.Error) -> int:
 
 def _prepare(connection: sqlite3.Connection) -> None:
     connection.execute("PRAGMA journal_mode = WAL")
-    # No fsync for each event: it would delay the storing of votes. A crash of the daemon loses no event.
+    # No fsync for each event: it would delay the storing of votes. A crash of the daemon loses no event; see `sync`.
     connection.execute("PRAGMA synchronous = NORMAL")
     connection.execute("PRAGMA journal_size_limit = 1048576")
     [version] = connection.execute("PRAGMA user_version").fetchone()

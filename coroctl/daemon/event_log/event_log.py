@@ -14,6 +14,7 @@ import threading
 import time
 from collections import deque
 from functools import partial
+from math import inf
 from threading import Lock
 from typing import TYPE_CHECKING
 
@@ -37,6 +38,10 @@ MOST = 5000
 TAIL = 200
 RETRY_S = 5.0
 OPEN_S = 5.0
+SYNC_S = 1.0
+"""Events are synced together, this long after the first of them, so that few syncs compete with those of votes."""
+SYNCED_AT_ONCE = "master"
+"""With this event, the election is over."""
 MOST_TERM = (1 << 63) - 1
 PIECE = 50
 
@@ -140,6 +145,8 @@ class EventLog:
         if echo is not None:
             self._sinks.append(Sink("stderr", echo, self._turned))
         self._wake = threading.Event()
+        self._sync_at = inf
+        """When the rows in the database are to be synced; infinite if they are. Only the thread uses this."""
         self._ending = False
         self._logged = 0
         """How many events the writing thread has reported. Only the thread changes this."""
@@ -254,13 +261,17 @@ class EventLog:
     def _round(self) -> bool:
         """Wait for rows and write them. Return True if this was the last time."""
         failing = any(sink.failing for sink in self._sinks)
-        self._wake.wait(self._retry_s if failing else None)
+        wait_s = min(self._retry_s if failing else inf, self._sync_at - time.monotonic())
+        self._wake.wait(None if wait_s == inf else wait_s)
         self._wake.clear()
         # Events of this thread itself come back as rows, which must be written, too.
         logged = self._logged
         ending = self._ending and self._noted == logged
         for sink in self._sinks:
             sink.drain()
+        if time.monotonic() >= self._sync_at:
+            self._sync_at = inf
+            self._database.sync()
         return ending and self._logged == logged
 
     def _begin(self) -> None:
@@ -301,6 +312,8 @@ class EventLog:
         finally:
             if moved is not None:
                 self._call_on_loop(moved)
+        is_urgent = any(row.event == SYNCED_AT_ONCE for row in rows)
+        self._sync_at = min(self._sync_at, time.monotonic() + (0 if is_urgent else SYNC_S))
         if self._database.newest > rows[-1].id:
             on_loop(self._loop, self._number_from, self._database.newest + 1)
 

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import asyncio
+import os
 import random
 import signal
 import subprocess
 import sys
+import threading
 from collections import Counter
 from typing import TYPE_CHECKING
 
 import pytest
 
+from coroctl.daemon.event_log import event_log as event_log_module
 from coroctl.daemon.event_log.database import read_since
 from coroctl.daemon.event_log.entries import StoredEvent, line
 from coroctl.daemon.event_log.event_log import TAIL, EventLog, Sink
@@ -226,3 +229,22 @@ def test_killed_while_writing_it_goes_on(tmp_path: Path) -> None:
     assert not [path for path in tmp_path.iterdir() if "damaged" in path.name]
     # A line may have been cut, and none is glued to it.
     assert max(one.count(" x text=") for one in lines_in(tmp_path)) == 1
+
+
+@pytest.mark.parametrize(("name", "sync_s"), [("master", 10_000), ("members", 0.01)])
+async def test_events_are_synced_off_the_loop_and_a_new_master_at_once(tmp_path, monkeypatch, name, sync_s):
+    loop, synced, fdatasync = asyncio.get_running_loop(), asyncio.Queue(), os.fdatasync
+
+    def watched(file):
+        fdatasync(file)
+        seen = (file.name, threading.current_thread(), [one.event for one in rows_in(tmp_path)])
+        loop.call_soon_threadsafe(synced.put_nowait, seen)
+
+    monkeypatch.setattr(os, "fdatasync", watched)
+    monkeypatch.setattr(event_log_module, "SYNC_S", sync_s)
+    async with event_log_in(tmp_path) as event_log, asyncio.timeout(100):
+        event_log.event(name)
+        file, thread, events = await synced.get()
+    assert (file, events) == (f"{tmp_path}/events.db-wal", [name])
+    assert thread is not threading.current_thread()
+    assert synced.empty()
