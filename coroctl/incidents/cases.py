@@ -192,7 +192,10 @@ def _belongs(episode: Episode, case: Case) -> bool:
         return code.startswith("down/") and unseen and episode.begin < case.end
     if code in ("qnetd", "qnetd-refused", "wrong-key"):
         return episode.begin <= case.end + AGAIN_S
-    return episode.node in case.nodes and episode.begin - case.end <= AGAIN_S and not is_planned(case.cause)
+    # A node whose failure nobody saw may have run until it started again, however early its log ends.
+    absence = episode.absence
+    latest = max(episode.begin, absence.restarted) if absence is not None and not absence.noticed else episode.begin
+    return episode.node in case.nodes and latest - case.end <= AGAIN_S and not is_planned(case.cause)
 
 
 def is_planned(cause: Diagnosis) -> bool:

@@ -62,7 +62,7 @@ def _facts(incident: Incident, cluster: str) -> dict[str, str]:
         "Nodes": listed(incident.nodes),
         "Cause": incident.cause.certainty.value,
         "Taken over by": incident.successor,
-        "Downtime": lasting(incident.downtime_s) if incident.downtime_s else "",
+        "Downtime": text.downtime(incident),
         "Fenced": listed(incident.fenced),
         "Restarted elsewhere": listed(incident.restarted),
     }

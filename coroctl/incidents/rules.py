@@ -36,6 +36,7 @@ if TYPE_CHECKING:
 
 LONG_DOWNTIME_S: Final = 30.0
 _OUT_OF_SERVICE: Final = (Stage.OUT.value, Stage.COMMAND.value)
+_SAME_S: Final = 0.001
 _SERVES: Final = ("took-over", "master-again")
 _RESTARTS: Final = ("vm-restarted", "resource-restarted")
 _SUBJECTS: Final = ("machine", "resource", "link", "unit")
@@ -83,10 +84,11 @@ def _allow_for_maintenance(facts: Facts, case: Case) -> None:
 
 
 def _incident(case: Case) -> Incident:
-    steps = _steps([*(fact for episode in case.episodes for fact in episode.facts), *case.effects])
-    served = [one for one in case.effects if one.kind in _SERVES]
+    effects = [_with_bound(one, case) for one in case.effects]
+    steps = _steps([*(fact for episode in case.episodes for fact in episode.facts), *effects])
+    served = [one for one in effects if one.kind in _SERVES]
     restarts = [step for step in steps if step.code in _RESTARTS]
-    gaps = served or [one for one in case.effects if one.kind == "quorum-back"]
+    gaps = served or [one for one in effects if one.kind == "quorum-back"]
     known = [one.number("seconds") for one in gaps if one.fields.get("seconds") is not None]
     successors = [one.node for one in served if one.kind == "took-over"]
     successors += [step.node for step in restarts if not step.clues[0].recorded]
@@ -103,7 +105,21 @@ def _incident(case: Case) -> Incident:
         fenced=tuple(step.node for step in steps if step.code == "fenced"),
         restarted=tuple(dict.fromkeys(name for step in restarts for name in step.fields["names"])),
         open=still,
+        downtime_at_most=any("at_most" in one.fields for one in gaps),
     )
+
+
+def _with_bound(effect: Fact, case: Case) -> Fact:
+    """Mark a duration that counts from where a log ends without a shutdown, if no other node saw the failure."""
+    if effect.kind not in (*_SERVES, "quorum-back") or effect.fields.get("seconds") is None:
+        return effect
+    begin = effect.at - effect.number("seconds")
+    for one in case.episodes:
+        absence = one.absence
+        unseen = absence is not None and not absence.noticed and one.cause.code.startswith("down/")
+        if absence is not None and unseen and one.begin - _SAME_S <= begin <= absence.since + _SAME_S:
+            return effect._replace(fields={**effect.fields, "at_most": True})
+    return effect
 
 
 def _severity(case: Case, steps: Sequence[Step], downtime_s: float) -> Severity:

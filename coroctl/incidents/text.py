@@ -73,7 +73,24 @@ def _step(template: str, step: Step) -> str:
         fields["seconds"] = _seconds(step.fields.get("time"))
     if step.code in ("took-over", "master-again") and (step.fields.get("seconds") or 0) < NOTICED_S:
         fields["seconds"] = None
+    if step.code in ("took-over", "master-again", "quorum-back") and fields.get("seconds") is not None:
+        fields["duration"] = _duration(step)
     return _filled(f"{template}[ ({{times}} times)]", fields)
+
+
+def _bounded(seconds: float, *, at_most: bool) -> str:
+    return f"at most {lasting(seconds)}" if at_most else lasting(seconds)
+
+
+def downtime(*incidents: Incident) -> str:
+    """Return the sum of the known downtimes; empty if there is none."""
+    seconds = sum(one.downtime_s or 0.0 for one in incidents)
+    return _bounded(seconds, at_most=any(one.downtime_at_most for one in incidents)) if seconds else ""
+
+
+def _duration(*steps: Step) -> str:
+    seconds = sum(step.fields["seconds"] for step in steps)
+    return _bounded(seconds, at_most=any("at_most" in step.fields for step in steps))
 
 
 def severity_of(step: Step) -> Severity:
@@ -128,15 +145,13 @@ def _outage(incident: Incident, steps: Mapping[str, Step], still: set[str]) -> I
         yield "switchover" + ("" if step.node in incident.nodes else _printable(f" to {step.node}"))
     elif step:
         slow = (step.fields.get("seconds") or 0) >= NOTICED_S
-        yield _printable(f"{step.node} took over") + (f" in {lasting(step.fields['seconds'])}" if slow else "")
+        yield _printable(f"{step.node} took over") + (f" in {_duration(step)}" if slow else "")
     elif "master-again" in steps and (incident.downtime_s or 0) >= NOTICED_S:
-        yield f"no master for {lasting(incident.downtime_s or 0)}"
+        yield f"no master for {downtime(incident)}"
     if step := steps.get("no-quorum"):
-        lasted = sum(one.fields["seconds"] for one in incident.steps if one.code == "quorum-back")
+        lasted = _duration(*(one for one in incident.steps if one.code == "quorum-back"))
         where = _printable(f" on {step.node}") if step.node else ""
-        yield f"no quorum{where}" + (
-            "" if "no-quorum" in still or "times" in step.fields else f" for {lasting(lasted)}"
-        )
+        yield f"no quorum{where}" + ("" if "no-quorum" in still or "times" in step.fields else f" for {lasted}")
 
 
 def _recovery(incident: Incident, steps: Mapping[str, Step]) -> Iterator[str]:

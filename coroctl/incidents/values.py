@@ -105,6 +105,8 @@ class Incident(NamedTuple):
     """The steps that have not been undone, such as a node that is still offline."""
     of_witness: bool = False
     """Whether only a witness has failed."""
+    downtime_at_most: bool = False
+    """Whether `downtime_s` counts from the end of a log, after which the node may have gone on for any time."""
 
 
 class ClusterState(NamedTuple):

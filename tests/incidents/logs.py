@@ -81,10 +81,13 @@ class Cluster:
             stamp = datetime.fromtimestamp(ZERO + clock(at), UTC).isoformat(timespec="microseconds")
             yield text if text.startswith("--") else f"{stamp} node{node} {text}"
 
-    def analysis(self, only=None, clocks=None, *, nodelist=True, until=10**6):
+    def evidence(self, only=None, clocks=None, *, nodelist=True, until=10**6):
         logs = {f"node{n}": self.journal(n, (clocks or {}).get(n, float)) for n in only or self.nodes}
         names = {NodeId(node): f"node{node}" for node in self.nodes if nodelist}
-        return analysed(evidence_of_lines(logs, names, 0, ZERO + until))
+        return evidence_of_lines(logs, names, 0, ZERO + until)
+
+    def analysis(self, *logs, **options):
+        return analysed(self.evidence(*logs, **options))
 
     def causes(self, only=None):
         return [told(one) for one in self.analysis(only).incidents]

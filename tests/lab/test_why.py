@@ -7,9 +7,12 @@ import os
 import subprocess
 import sys
 import tarfile
+import time
+from datetime import datetime
 
 import pytest
 
+from coroctl.daemon.event_log.event_log import SYNC_S
 from coroctl.lab import ssh
 from coroctl.lab.lifecycle import Wanted
 
@@ -57,3 +60,44 @@ def test_a_power_failure_is_explained_by_every_route(make_lab, tmp_path, listeni
         assert [len(log["boots"]) for log in answer["logs"]] == [1, 1, 2]
         assert answer["incidents"][0]["nodes"] == ["node3"]
     assert over_ssh["incidents"][0]["cause"]["code"] == from_files["incidents"][0]["cause"]["code"]
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+def test_power_cuts_that_lose_the_ends_of_the_logs_are_told_apart(make_lab):
+    lab = make_lab(Wanted(listener=True, lease_ms=2000, lose_unsynced=True))
+
+    def wait_master():
+        """Wait until all running nodes are members, one is master, and their events have been synced."""
+
+        def settled():
+            on = [name for name in lab.names if lab.is_on(name)]
+            seen = [lab.snapshot(name) for name in on]
+            heard = all(sum(row["heard"] for row in one["nodes"]) == len(on) for one in seen)
+            masters = [name for name in on if lab.roles(name).get(lab.plan.node(name).nodeid) == "M"]
+            last = max(datetime.fromisoformat(lab.log(name)[-1].split()[0]).timestamp() for name in on)
+            return masters[0] if heard and masters and time.time() - last > 6 * SYNC_S else None
+
+        return lab.until(settled, 120, "a master")
+
+    def cut_all():
+        lab.kill(*lab.names)
+        lab.make_whole()
+
+    wait_master()
+    cut_all()
+    former = wait_master()
+    lab.kill(former)
+    successor = wait_master()
+    lab.make_whole()
+    wait_master()
+    cut_all()
+    wait_master()
+    said = lab.run("node1", "coroctl", "why")
+    print(said)
+    incidents = json.loads(lab.run("node1", "coroctl", "why", "--json"))["incidents"]
+    cuts = [one for one in incidents if one["cause"]["code"].startswith("down/")]
+    everyone = (list(lab.names), True)
+    assert [(one["nodes"], one["downtime_at_most"]) for one in cuts] == [everyone, ([former], False), everyone]
+    assert cuts[1]["successor"] == successor
+    assert "at most" in cuts[0]["summary"]

@@ -11,7 +11,7 @@ from coroctl.catalogue.row import Row, Severity
 
 CRITICAL, WARNING, OK, INFO = Severity.CRITICAL, Severity.WARNING, Severity.OK, Severity.INFO
 _STATUS: Final = "[ ({code}, status {status})]"
-_DOWNTIME: Final = "[, after {seconds:seconds} of downtime]"
+_DOWNTIME: Final = "[, after {duration} of downtime]"
 _CONFIRM: Final = "make sure that {node} is powered off, and only then confirm that to the cluster"
 
 _ROWS: Final = (
@@ -25,7 +25,7 @@ _ROWS: Final = (
     Row("still-offline", WARNING, "{who} is still offline"),
     Row("still-apart", WARNING, "{who} is still cut off"),
     Row("no-quorum", CRITICAL, "quorum is lost", "bring enough nodes back for quorum"),
-    Row("quorum-back", OK, "quorum is back after {seconds:seconds}"),
+    Row("quorum-back", OK, "quorum is back after {duration}"),
     # network
     Row("link-down", WARNING, "{who}: link {link} from {observer} is down"),
     Row("link-up", OK, "{who}: link {link} from {observer} is up again"),

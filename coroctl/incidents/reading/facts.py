@@ -149,6 +149,11 @@ class Facts:
                 at = sign.at - sign.number("uptime_s")
                 if sign.kind == "daemon-started" and not 0 < sign.number("uptime_s") < _BOOTED_WITHIN_S:
                     continue
-                if len(self._boots.get(node, ())) < 2 and at > last and self.last_sign(node, at - 1) is not None:
+                if not self._has_boot(sign, at) and at > last and self.last_sign(node, at - 1) is not None:
                     yield Fact(at, "booted", node, node, {}, sign.clues)
                 last = sign.at
+
+    def _has_boot(self, sign: Fact, at: float) -> bool:
+        """Whether the journal shows the boot at `at`. A power cut can take all of it, and leave the daemon's events."""
+        boots = self._boots.get(sign.node, ())
+        return len(boots) > 1 and (not sign.recorded or any(one.first <= sign.at and at <= one.last for one in boots))

@@ -48,9 +48,9 @@ def summary(view: View, story: Story) -> tuple[Note, ...]:
     if not found:
         return (Note(f"No incidents {since}. {now}", Tone.STRONG),)
     failures = [one for one in found if one.severity is not Severity.INFO]
-    down_s = sum(one.downtime_s or 0.0 for one in found)
+    down = text.downtime(*found)
     lacking = "of downtime" if view.snapshot.is_for_corolistener else "without quorum"
-    total = f"; {lasting(down_s)} {lacking}" if down_s else ""
+    total = f"; {down} {lacking}" if down else ""
     effects = (
         _count(len(failures), "failure"),
         _count(len(found) - len(failures), "planned change"),

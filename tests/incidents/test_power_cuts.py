@@ -1,0 +1,53 @@
+"""A power cut loses the end of a log, so the last line that is left is not the moment of the failure."""
+
+from __future__ import annotations
+
+from coroctl.incidents import text
+from coroctl.incidents.rules import analysed
+from coroctl.incidents.values import Clue
+from tests.incidents.logs import ZERO, Cluster
+
+
+def power_on(cluster, at):
+    for node in cluster.nodes:
+        cluster.boot(at, node)
+    return cluster.join(at + 6, [1], [2]).join(at + 7, [1, 2], [3])
+
+
+def test_a_downtime_that_counts_from_the_end_of_a_log_is_an_upper_bound():
+    cluster = Cluster().event(10, 1, "master").log(100, [1, 2, 3], "systemd[1]: Started cron.service.")
+    [incident] = power_on(cluster, 130).event(140, 1, "master").analysis().incidents
+    assert (incident.downtime_s, incident.downtime_at_most) == (40, True)
+    assert "no master for at most 40 s" in text.summary(incident)
+    assert text.sentence(incident.steps[-1]) == "is master again, after at most 40 s of downtime"
+    assert text.downtime(incident) == "at most 40 s"
+
+
+def test_so_is_the_time_without_quorum():
+    cluster = Cluster().start(1, 1).start(1, 2).start(1, 3).join(2, [1], [2]).join(3, [1, 2], [3])
+    cluster.log(1000, [1, 2, 3], "systemd[1]: Started cron.service.")
+    incident = power_on(cluster, 1030).analysis().incidents[-1]
+    assert text.summary(incident) == "node1, node2 and node3 failed; no quorum for at most 36 s"
+    assert incident.downtime_at_most
+
+
+def test_a_downtime_that_other_nodes_saw_is_exact():
+    cluster = Cluster().event(10, 1, "master").event(101.2, 2, 'step step="add address" silent_ms=1200')
+    [incident] = cluster.lose(100, [2, 3], [1]).boot(120, 1, [2, 3]).analysis().incidents
+    assert (text.downtime(incident), incident.downtime_at_most) == ("1.2 s", False)
+
+
+def test_a_boot_that_the_journal_has_lost_is_found_in_the_events():
+    cluster = power_on(Cluster().log(100, [1, 2, 3], "systemd[1]: Started cron.service."), 900)
+    evidence = cluster.evidence()
+    events = [(10, "node1", "master", {}), (520, "node1", "master", {})]
+    for name in evidence.names.values():
+        events.append((510, name, "members", {"nodes": "1 2 3", "quorate": "yes", "ring": "1.80"}))
+        events.append((510.1, name, "incarnation", {"uptime_s": 10}))
+    events.append((910, "node1", "master", {}))
+    clues = [Clue(ZERO + at, name, code, fields, "", recorded=True) for at, name, code, fields in sorted(events)]
+    found = analysed(evidence._replace(clues=(*evidence.clues, *clues))).incidents
+    assert [(one.cause.code, len(one.nodes), one.end - ZERO) for one in found] == [
+        ("down/crashed", 3, 520),
+        ("down/crashed", 3, 910),
+    ]
