@@ -1,10 +1,11 @@
 """Checks what must be in order before the daemon starts, as ``corolistener --check-config`` does.
 
-Reads files and asks the kernel which addresses this host has. Changes nothing.
+Reads files, asks the kernel which addresses this host has, and asks fence agents for their metadata. Changes nothing.
 """
 
 from __future__ import annotations
 
+import asyncio
 import shutil
 import socket
 from contextlib import suppress
@@ -14,7 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeVar
 from coroctl.conf.lint import blockers, lint
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.config_files.history import History
-from coroctl.daemon.fencing.fence_conf import load_fences
+from coroctl.daemon.fencing.fence_conf import load_fences, refusals
 from coroctl.daemon.node_config import Loaded, master_config_of, own_node, parsed, read
 from coroctl.daemon.peers.cluster_keys import Key, load_keys
 from coroctl.daemon.programs import hooks
@@ -53,7 +54,7 @@ class Ready(NamedTuple):
 
 
 def check(conf: Path) -> Ready:
-    """Check as `check_quickly` does, and add what the daemon finds out later about nftables and the units."""
+    """Check as `check_quickly` does, and add what the daemon finds out later about nftables, units and fencing."""
     ready = check_quickly(conf)
     if ready.loaded.cluster.is_witness(ready.node):
         return ready
@@ -65,7 +66,7 @@ def check(conf: Path) -> Ready:
             check_egress_hook()
         except DeadManError as error:
             later.append(f"{error}; {_NO_DEAD_MAN}")
-    return ready._replace(warnings=(*ready.warnings, *later))
+    return ready._replace(warnings=(*ready.warnings, *later, *_refused_devices(ready.loaded)))
 
 
 def check_quickly(conf: Path) -> Ready:
@@ -171,3 +172,16 @@ def _not_fenced(loaded: Loaded) -> Iterator[str]:
     hosts = {node.nodeid for node in loaded.cluster.hosts}
     if missing := [name or str(node) for node, name in names.items() if node in hosts - devices.keys()]:
         yield f"{listener.fence_conf} has no section for {', '.join(missing)}: fencing is not possible there"
+
+
+def _refused_devices(loaded: Loaded) -> list[str]:
+    """Return a warning for each device that the daemon would refuse. `_not_fenced` reports a file that is unusable."""
+    listener = loaded.cluster.listener
+    if listener.fencing != "agent":
+        return []
+    names = {node.nodeid: node.name for node in loaded.cluster.nodes if node.nodeid is not None}
+    try:
+        devices = load_fences(listener.fence_conf, names).devices
+    except ConfigError:
+        return []
+    return asyncio.run(refusals(devices, names, takeover_waits=listener.takeover_waits))

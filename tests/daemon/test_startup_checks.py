@@ -48,6 +48,28 @@ def test_a_quorum_device_that_cannot_start_is_only_a_warning(paths):
     assert any("quorum.device.net.host is missing" in warning for warning in check(paths.conf).warnings)
 
 
+@pytest.mark.parametrize(
+    ("cuts", "waits", "plugs", "refused"),
+    [
+        ("power", "off", (1, 2), "fence_switch needs unfencing"),
+        ("storage", "off", (1, 2), ""),
+        ("storage", "fence", (1, 2), "does not count for takeover_waits: fence"),
+        ("storage", "off", (1, 1), "names the same outlet"),
+    ],
+)
+def test_each_device_that_would_be_refused_is_a_warning(paths, cuts, waits, plugs, refused):
+    agent, fences = paths.state / "fence_switch", paths.state / "fence.conf"
+    actions = '<action name="on" automatic="1"/><action name="off"/><action name="status"/>'
+    agent.write_text(f"#!/bin/sh\necho '<actions>{actions}</actions>'\n")
+    agent.chmod(0o755)
+    fences.touch(0o600)
+    fences.write_text(f"[*]\nagent = {agent}\ncuts = {cuts}\n[7]\nplug = {plugs[0]}\n[9]\nplug = {plugs[1]}\n")
+    keys = ("fencing: agent", f"fence_conf: {fences}", f"takeover_waits: {waits}")
+    paths.conf.write_bytes(with_keys("corolistener", *keys, data=paths.conf.read_bytes()))
+    found = [warning for warning in check(paths.conf).warnings if " cannot be fenced: " in warning]
+    assert [refused in warning for warning in found] == ([True, True] if refused else [])
+
+
 def leased(paths: Paths, until: int) -> None:
     """As a master leaves it that is killed."""
     RunFile(paths.run_file).write(RuntimeState(1, 1, None, 2_000_000, until, until), NO_FACTS)

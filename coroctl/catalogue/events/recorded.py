@@ -157,6 +157,12 @@ ONLY_IN_LOG: Final = {
         Row("node-back", OK, "{of:node} is online again, and is not fenced"),
         Row("fencing", INFO, "{who} calls the fence agent of {of:node}"),
         Row("fenced", INFO, "the fence agent powered {of:node} off in {text}"),
+        Row(
+            "fenced/storage",
+            WARNING,
+            "the fence agent cut {of:node} off from its storage in {text}",
+            "reboot that node before you open its port again",
+        ),
         Row("watchdog", INFO, "{who} announces its watchdog as {text}"),
         Row("watchdog-armed", INFO, "{who} armed the watchdog {device} ({driver}), timeout {timeout_ms} ms"),
         Row("watchdog-disarmed", INFO, "{who} disarmed its watchdog"),

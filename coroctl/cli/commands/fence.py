@@ -18,6 +18,10 @@ if TYPE_CHECKING:
 
 OVER_SSH = True
 EXIT_OK, EXIT_ERROR = 0, 1
+_WRONG_OUTLET = "but it is running, so its section names the wrong outlet"
+_PORT_CLOSED = (
+    "but it is running: its section names the wrong port, or it was fenced (reboot it before you open the port)"
+)
 
 
 class Answer(NamedTuple):
@@ -49,6 +53,7 @@ def run(args: argparse.Namespace) -> int:
     from coroctl.conf.cluster import read_cluster
     from coroctl.conf.files import load_document
     from coroctl.daemon.fencing.fence_conf import load_fences
+    from coroctl.decision.vms.actions import TAKEOVER_WAITS
 
     cluster = read_cluster(load_document(args.conf))
     names = {node.nodeid: node.name for node in cluster.nodes if node.nodeid is not None}
@@ -60,8 +65,9 @@ def run(args: argparse.Namespace) -> int:
     missing = [node for node in wanted if node not in devices]
     if missing == wanted:
         raise ConfigError(file, 0, f"there is no section for {', '.join(names[node] or str(node) for node in missing)}")
-    answers = asyncio.run(_ask_all([node for node in wanted if node in devices], devices, names))
-    answers = _checked_against_members(answers, args.conf, cluster.cluster_name)
+    needs_power = TAKEOVER_WAITS if cluster.listener.takeover_waits else ""
+    answers = asyncio.run(_ask_all([node for node in wanted if node in devices], devices, names, needs_power))
+    answers = _checked_against_members(answers, devices, args.conf, cluster.cluster_name)
     for answer in answers:
         print(plain(f"{names[answer.node] or answer.node}: {answer.text}" + (answer.fault and f": {answer.fault}")))
     for node in missing:
@@ -70,16 +76,16 @@ def run(args: argparse.Namespace) -> int:
 
 
 async def _ask_all(
-    wanted: Sequence[NodeId], devices: Mapping[NodeId, Device], names: Mapping[NodeId, str]
+    wanted: Sequence[NodeId], devices: Mapping[NodeId, Device], names: Mapping[NodeId, str], needs_power: str
 ) -> list[Answer]:
-    return await asyncio.gather(*(_ask(node, devices, names) for node in wanted))
+    return await asyncio.gather(*(_ask(node, devices, names, needs_power) for node in wanted))
 
 
-async def _ask(node: NodeId, devices: Mapping[NodeId, Device], names: Mapping[NodeId, str]) -> Answer:
+async def _ask(node: NodeId, devices: Mapping[NodeId, Device], names: Mapping[NodeId, str], needs_power: str) -> Answer:
     from coroctl.daemon.fencing.fence_conf import Power, refusal, status
 
     device = devices[node]
-    if why := await refusal(node, devices, names):
+    if why := await refusal(node, devices, names, needs_power=needs_power):
         return Answer(node, f"unknown ({device.agent.name}, not asked)", why)
     begin = time.monotonic()
     power, words = await status(node, device)
@@ -87,7 +93,9 @@ async def _ask(node: NodeId, devices: Mapping[NodeId, Device], names: Mapping[No
     return Answer(node, text, words if power is Power.UNKNOWN else "", power is Power.OFF)
 
 
-def _checked_against_members(answers: list[Answer], conf: str, cluster_name: str) -> list[Answer]:
+def _checked_against_members(
+    answers: list[Answer], devices: Mapping[NodeId, Device], conf: str, cluster_name: str
+) -> list[Answer]:
     """Return the answers, with a fault for each node that reads off although it runs."""
     from coroctl.alarms.cluster import HEARD_MS
     from coroctl.model import Availability, NodeStatus
@@ -107,8 +115,12 @@ def _checked_against_members(answers: list[Answer], conf: str, cluster_name: str
         or any(link.connected for link in node.links)
         or (node.heard_ms is not None and node.heard_ms < HEARD_MS)
     }
-    fault = "but it is running, so its section names the wrong outlet"
-    return [answer._replace(fault=fault) if answer.off and answer.node in running else answer for answer in answers]
+    return [
+        answer._replace(fault=_PORT_CLOSED if devices[answer.node].storage else _WRONG_OUTLET)
+        if answer.off and answer.node in running
+        else answer
+        for answer in answers
+    ]
 
 
 def _node(word: str, names: Mapping[NodeId, str], file: str) -> NodeId:

@@ -12,7 +12,7 @@ It has one section per node, by name or nodeid, and `[*]` for what all nodes hav
     [n7]
     ip = 192.0.2.7
 
-`agent` and `timeout_s` are for corolistener; all other lines go to the agent unchanged, on its standard input.
+`agent`, `cuts` and `timeout_s` are for corolistener; all other lines go to the agent unchanged, on its standard input.
 `nodename` is not added, against the API's advice: fence_pve takes it for the name of the hypervisor.
 Reading may block: do not call it on the event loop.
 """
@@ -32,6 +32,7 @@ from coroctl.daemon.fencing import agent_metadata
 from coroctl.daemon.fencing.fence_sections import OURS, Entry, Section, doubts, sections_of
 from coroctl.daemon.programs.outside_program import Said, run
 from coroctl.daemon.state.atomic_files import read_secret
+from coroctl.decision.vms.actions import TAKEOVER_WAITS
 from coroctl.errors import ConfigError
 
 if TYPE_CHECKING:
@@ -63,6 +64,8 @@ class Device(NamedTuple):
     timeout_s: int
     """Time limit for each call of the agent."""
     parameters: tuple[tuple[str, str], ...]
+    storage: bool = False
+    """`cuts = storage`: "off" means that the node has lost its disks, and may still be running."""
 
     def __repr__(self) -> str:
         """Leave the parameters out: one of them is a password."""
@@ -142,7 +145,18 @@ def _device(section: Section, word: str, file: str, line: int) -> Device:
     if not (_AGENT.fullmatch(agent.value) or Path(agent.value).is_absolute()):
         raise ConfigError(file, agent.line, f"agent {agent.value!r}: fence_... or an absolute path is expected")
     parameters = tuple((key, entry.value) for key, entry in section.items() if key and key not in OURS)
-    return Device(AGENTS / agent.value, _timeout(section.get("timeout_s"), file), parameters)
+    return Device(
+        AGENTS / agent.value,
+        _timeout(section.get("timeout_s"), file),
+        parameters,
+        _cuts_storage(section.get("cuts"), file),
+    )
+
+
+def _cuts_storage(entry: Entry | None, file: str) -> bool:
+    if entry is not None and entry.value not in ("power", "storage"):
+        raise ConfigError(file, entry.line, f"cuts {entry.value!r}: expected power or storage")
+    return entry is not None and entry.value == "storage"
 
 
 def _timeout(entry: Entry | None, file: str) -> int:
@@ -167,14 +181,33 @@ class Outcome(NamedTuple):
     """Why the node is not off; empty if it is."""
     asked_at: int
     """CLOCK_BOOTTIME in microseconds, before that `status` was begun; 0: there was none."""
+    storage: bool = False
+    """As in `Device`."""
 
 
-async def refusal(node: NodeId, devices: Mapping[NodeId, Device], names: Mapping[NodeId, str]) -> str:
-    """Return why the node's device could prove nothing, whatever it answers; empty if it could. Switches nothing."""
+async def refusal(
+    node: NodeId, devices: Mapping[NodeId, Device], names: Mapping[NodeId, str], *, needs_power: str
+) -> str:
+    """Return why the node's device could prove nothing, whatever it answers; empty if it could. Switches nothing.
+
+    `needs_power` names what a storage fence would not do for; it is empty if one would do.
+    """
+    if needs_power and devices[node].storage:
+        return f"{devices[node].agent.name} cuts off only storage, which does not count for {needs_power}"
     if problem := await _unfit(devices[node]):
         return problem
     others = ", ".join(names[other] or str(other) for other in sharing(node, devices))
     return f"its section in fence_conf names the same outlet as that of {others}" if others else ""
+
+
+async def refusals(devices: Mapping[NodeId, Device], names: Mapping[NodeId, str], *, takeover_waits: bool) -> list[str]:
+    """Return a sentence for each node whose device is refused."""
+    needs_power = TAKEOVER_WAITS if takeover_waits else ""
+    return [
+        f"{names[node] or node} cannot be fenced: {why}"
+        for node in sorted(devices)
+        if (why := await refusal(node, devices, names, needs_power=needs_power))
+    ]
 
 
 async def status(node: NodeId, device: Device, unit: str = "") -> tuple[Power, str]:
@@ -198,12 +231,12 @@ async def fence(node: NodeId, device: Device) -> Outcome:
     asked_at = now_us()
     power, words = await status(node, device, unit)
     why = {Power.OFF: "", Power.ON: "the agent reported success for off, but the status is still on"}.get(power, words)
-    return Outcome(power is Power.OFF, power, why, asked_at)
+    return Outcome(power is Power.OFF, power, why, asked_at, device.storage)
 
 
 async def _unfit(device: Device) -> str:
     problem = await asyncio.to_thread(check_agent, device.agent)
-    return problem or await agent_metadata.objection(device.agent, device.timeout_s)
+    return problem or await agent_metadata.objection(device.agent, device.timeout_s, storage=device.storage)
 
 
 def _words(action: str, said: Said, device: Device) -> str:

@@ -15,7 +15,7 @@ from coroctl.errors import ConfigError
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-OURS = frozenset({"agent", "timeout_s"})
+OURS = frozenset({"agent", "cuts", "timeout_s"})
 """The keys that are for corolistener, not for the agent."""
 _NOT_THEIRS = frozenset({"action", "option"})
 _ONE_WORD = OURS | {"ip", "ipaddr", "ipport"}

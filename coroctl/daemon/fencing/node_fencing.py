@@ -12,7 +12,7 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.fencing.fence_conf import Outcome, Power, fence, load_fences, refusal
+from coroctl.daemon.fencing.fence_conf import Outcome, Power, fence, load_fences, refusal, refusals
 from coroctl.daemon.fencing.watchdog import Watchdog, WatchdogError
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.vms import events
@@ -73,9 +73,9 @@ class NodeFencing:
         else:
             self._tasks.begin(self._arm(self._watchdog))
 
-    def review_agents(self, in_use: Callable[[], bool]) -> None:
+    def review_agents(self, in_use: Callable[[], bool], takeover_waits: Callable[[], bool]) -> None:
         """From now on, while `in_use`, warn of what would make a fence fail. No fence device is contacted for that."""
-        self._tasks.begin(self._review(in_use))
+        self._tasks.begin(self._review(in_use, takeover_waits))
 
     def fence(self, action: Fence) -> None:
         """Have a node switched off. Ends in Fenced."""
@@ -121,24 +121,27 @@ class NodeFencing:
     # Agents
 
     async def _fence(self, action: Fence) -> None:
-        outcome = await self._outcome(action.node)
-        if outcome.off:
+        outcome = await self._outcome(action)
+        if outcome.off and not outcome.storage:
             self.fenced[action.node] = FencedAt(outcome.asked_at, int(time.time()))
         on = outcome.power is Power.ON
-        self._post_event(events.Fenced(action.number, outcome.off, outcome.asked_at, on, outcome.why))
+        self._post_event(events.Fenced(action.number, outcome.off, outcome.asked_at, on, outcome.why, outcome.storage))
 
-    async def _outcome(self, node: NodeId) -> Outcome:
+    async def _outcome(self, action: Fence) -> Outcome:
+        node = action.node
         path, names = self._conf()
         try:
             devices = (await asyncio.to_thread(load_fences, path, names)).devices
         except ConfigError as error:
             return Outcome(False, Power.UNKNOWN, str(error), 0)
-        why = await refusal(node, devices, names) if node in devices else f"{path}: there is no section for node {node}"
+        if node not in devices:
+            return Outcome(False, Power.UNKNOWN, f"{path}: there is no section for node {node}", 0)
+        why = await refusal(node, devices, names, needs_power=action.needs_power)
         return Outcome(False, Power.UNKNOWN, why, 0) if why else await fence(node, devices[node])
 
-    async def _review(self, in_use: Callable[[], bool]) -> None:
+    async def _review(self, in_use: Callable[[], bool], takeover_waits: Callable[[], bool]) -> None:
         while True:
-            problem = await self._first_problem() if in_use() else ""
+            problem = await self._first_problem(takeover_waits=takeover_waits()) if in_use() else ""
             if not problem:
                 self.warnings.pop("FENCE_AGENT", None)
             elif problem != self.warnings.get("FENCE_AGENT"):
@@ -146,17 +149,14 @@ class NodeFencing:
                 self._note("fence-agent-unusable", why=problem)
             await asyncio.sleep(REVIEW_S)
 
-    async def _first_problem(self) -> str:
+    async def _first_problem(self, *, takeover_waits: bool) -> str:
         """Return what is wrong with fence_conf. A node without a section may be meant so: a witness runs nothing."""
         path, names = self._conf()
         try:
             devices = (await asyncio.to_thread(load_fences, path, names)).devices
         except ConfigError as error:
             return f"no node can be fenced: {error}"
-        for node in sorted(devices):
-            if why := await refusal(node, devices, names):
-                return f"{names[node] or node} cannot be fenced: {why}"
-        return ""
+        return next(iter(await refusals(devices, names, takeover_waits=takeover_waits)), "")
 
     # The watchdog
 

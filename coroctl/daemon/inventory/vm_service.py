@@ -85,7 +85,8 @@ class VmService:
         listener = self._loaded().cluster.listener_of(self._node)
         await self._fencing.begin(listener.watchdog_device, listener.watchdog_s)
         self._fencing.review_agents(
-            lambda: self._loaded().cluster.listener.fencing == "agent" and not self._is_witness()
+            lambda: self._loaded().cluster.listener.fencing == "agent" and not self._is_witness(),
+            lambda: self._loaded().cluster.listener.takeover_waits,
         )
 
     def _is_witness(self) -> bool:

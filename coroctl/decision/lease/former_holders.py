@@ -17,7 +17,8 @@ silent.
 
 What ends the wait. The former holder gives its lease up, which a node with a shared disk does only after the unmount
 (`cleanup.holds_back_release`); or it is heard as a voter whose clean-up is over; or its fence agent has switched it
-off; or an operator confirms that it is dead. A witness is not waited for: it has held the lease only as coordinator.
+off, or, if only the disk is waited for, has cut off its storage; or an operator confirms that it is dead. A witness is
+not waited for: it has held the lease only as coordinator.
 """
 
 from __future__ import annotations

@@ -97,11 +97,18 @@ class Command(NamedTuple):
     """The VM with its grant, for the log. MIGRATE copies it to the node in its `to`."""
 
 
+TAKEOVER_WAITS = "takeover_waits: fence"
+STILL_HEARD = "a node that still sends heartbeats"
+"""The two cases in which only a loss of power counts (D1)."""
+
+
 class Fence(NamedTuple):
     """Have a node's fence agent switch the node off, and then confirm that it is off. Ends in Fenced."""
 
     number: int
     node: NodeId
+    needs_power: str = ""
+    """If not empty, an agent that cuts off only storage is not called: TAKEOVER_WAITS or STILL_HEARD."""
 
 
 class DisarmWatchdog(NamedTuple):

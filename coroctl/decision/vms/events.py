@@ -87,6 +87,8 @@ class Fenced(NamedTuple):
     """`off` has succeeded, but that `status` says on: the node is not off."""
     why: str
     """The agent's reason why the node could not be switched off."""
+    storage: bool = False
+    """The agent cuts off only storage: a node that is "off" may still be running."""
 
 
 class Watchdog(NamedTuple):

@@ -92,6 +92,8 @@ class Facts(NamedTuple):
     """When quorum last returned to this node: after an outage, or when a daemon that the majority needs was started."""
     service_stop_us: int = 0
     members_in_file: tuple[Member, ...] = ()
+    takeover_waits: bool = False
+    """`takeover_waits: fence` is in force, so `unreleased` is not only about a shared disk."""
 
     def is_closed(self, node: NodeId) -> bool:
         """Return True if the node is in maintenance, and so gets no further VMs."""
@@ -137,6 +139,7 @@ def facts_of(state: State, now: int) -> Facts:
         max(state.environment.quorum_since, majority_since(state, nodes, now)),
         settings.service_stop_us,
         settings.members,
+        state.disk.wanted.decided.takeover_waits,
     )
 
 

@@ -99,3 +99,15 @@ def test_who_has_no_agent_is_named(conf: str, tmp_path: Path, capsys: pytest.Cap
     assert "no section for n9" in capsys.readouterr().err
     assert main(["fence", "test", "n8", "--conf", conf]) == 1
     assert "no node is called 'n8'" in capsys.readouterr().err
+
+
+def test_a_closed_port_of_a_running_node_and_takeover_waits(conf, tmp_path, capsys, monkeypatch):
+    (tmp_path / "fence.conf").write_text(f"[n7]\nagent = {tmp_path}/off\ncuts = storage\n")
+    snapshot = changed(ONE)._replace(cluster_name="c", nodes=(Node(NodeId(7), "n7", "", NodeStatus.JOINED),))
+    monkeypatch.setattr(query, "everything", lambda _: snapshot)
+    assert main(["fence", "test", "n7", "--conf", conf]) == 1
+    assert "reboot it before you open the port" in capsys.readouterr().out
+    waits = CONF.format(tmp_path).replace("  fence_conf", "  takeover_waits: fence\n  fence_conf")
+    (tmp_path / "corosync.conf").write_text(waits)
+    assert main(["fence", "test", "n7", "--conf", conf]) == 1
+    assert "not asked): off cuts off only storage" in capsys.readouterr().out

@@ -14,7 +14,7 @@ from coroctl.daemon.fencing.agent_metadata import objection
 from coroctl.daemon.fencing.fence_conf import AGENTS, Device, Outcome, Power, fence, parse_fences, status
 from coroctl.lab.host.run import until
 from coroctl.model import NodeId
-from tests import bmc_simulator
+from tests import bmc_simulator, switch_simulator
 from tests.somebody import as_root
 
 if TYPE_CHECKING:
@@ -111,3 +111,32 @@ def test_agents_that_can_prove_nothing(agent: str, why: str) -> None:
 @pytest.mark.parametrize("agent", ["fence_apc_snmp", "fence_pve", "fence_redfish", "fence_virsh"])
 def test_power_agents_are_accepted(agent: str) -> None:
     assert asyncio.run(objection(AGENTS / agent, 100)) == ""
+
+
+def test_fence_brocade_closes_every_port_of_a_section_that_accepts_it(tmp_path):
+    switch = tmp_path / "switch"
+    switch.write_text(switch_simulator.PROGRAM)
+    switch.chmod(0o755)
+    section = f"{switch_simulator.section(switch)}plug = 1,3\n"
+    assert "set cuts = storage" in fenced(section).why
+    assert list(tmp_path.iterdir()) == [switch]
+    section += "cuts = storage\n"
+    assert asyncio.run(status(NODE, device(section)))[0] is Power.ON
+    outcome = fenced(section)
+    assert (outcome.off, outcome.storage) == (True, True)
+    assert sorted(file.name for file in tmp_path.glob("switch.*")) == ["switch.1", "switch.3"]
+
+
+@pytest.mark.parametrize(
+    ("agent", "why"),
+    [
+        ("fence_cisco_mds", ""),
+        ("fence_ifmib", ""),
+        ("fence_sanbox2", ""),
+        ("fence_scsi", "fence_scsi needs unfencing on the node itself"),
+        ("fence_mpath", "fence_mpath needs unfencing on the node itself"),
+        ("fence_kdump", "fence_kdump has no status action"),
+    ],
+)
+def test_cuts_storage_admits_only_agents_whose_status_proves_it(agent, why):
+    assert asyncio.run(objection(AGENTS / agent, 100, storage=True)).partition(",")[0] == why

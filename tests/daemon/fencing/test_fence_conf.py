@@ -166,3 +166,15 @@ def test_who_else_could_change_the_agent(tmp_path: Path) -> None:
     agent.chmod(0o755)
     assert not check_agent(agent)
     assert "not a program" in check_agent(tmp_path)
+
+
+def test_cuts_is_ours_and_a_section_overrides_the_default():
+    data = b"[*]\nagent = fence_x\ncuts = storage # SAN\n[a]\n[b]\ncuts = power\n"
+    devices = parse_fences(data, "f", {1: "a", 2: "b"}).devices
+    assert [(one.storage, one.parameters) for one in devices.values()] == [(True, ()), (False, ())]
+
+
+@pytest.mark.parametrize("value", ["", "yes", "Storage", "storage, power"])
+def test_any_other_value_of_cuts_is_an_error(value):
+    with pytest.raises(ConfigError, match=r"f:3: cuts .*: expected power or storage"):
+        parse_fences(f"[a]\nagent = fence_x\ncuts = {value}\n".encode(), "f", {1: "a"})

@@ -10,7 +10,7 @@ from coroctl.catalogue.events import level_of
 from coroctl.daemon.fencing import node_fencing, watchdog
 from coroctl.daemon.fencing.node_fencing import NodeFencing
 from coroctl.daemon.fencing.watchdog import FEED, MAGIC, Armed
-from coroctl.decision.vms.actions import Fence
+from coroctl.decision.vms.actions import TAKEOVER_WAITS, Fence
 from coroctl.decision.vms.events import Disarm, Fenced, Watchdog
 from coroctl.model import NodeId
 from tests.somebody import as_root
@@ -215,7 +215,7 @@ def test_a_shared_outlet_is_warned_of_and_never_switched(tmp_path: Path, monkeyp
         vm_core = FakeVmCore(tmp_path)
         vm_core.conf.write_text(f"[*]\nagent = {agent}\n[n2]\nplug = 2\n[n3]\nplug = 2\n")
         vm_core.conf.chmod(0o600)
-        vm_core.side.review_agents(lambda: True)
+        vm_core.side.review_agents(lambda: True, lambda: False)
         vm_core.side.fence(Fence(1, NodeId(2)))
         await turns_until(lambda: vm_core.told and vm_core.side.warnings)
         why = "its section in fence_conf names the same outlet as that of n3"
@@ -227,3 +227,28 @@ def test_a_shared_outlet_is_warned_of_and_never_switched(tmp_path: Path, monkeyp
 
     asyncio.run(live())
     assert not (tmp_path / "agent.called").exists()
+
+
+@as_root
+def test_a_port_is_closed_only_where_that_counts_and_the_node_is_not_called_off(tmp_path):
+    agent = tmp_path / "agent"
+    agent.write_text('#!/bin/sh\ntouch "$0.called"\ngrep -q action=off && exit 0; exit 2\n')
+    agent.chmod(0o755)
+
+    async def live():
+        vm_core = FakeVmCore(tmp_path)
+        vm_core.conf.write_text(f"[n2]\nagent = {agent}\ncuts = storage\n")
+        vm_core.conf.chmod(0o600)
+        vm_core.side.review_agents(lambda: True, lambda: True)
+        vm_core.side.fence(Fence(1, NodeId(2), TAKEOVER_WAITS))
+        await turns_until(lambda: vm_core.told and vm_core.side.warnings)
+        why = "agent cuts off only storage, which does not count for takeover_waits: fence"
+        assert vm_core.told == [Fenced(1, off=False, asked_at=0, on=False, why=why)]
+        assert vm_core.side.warnings == {"FENCE_AGENT": f"n2 cannot be fenced: {why}"}
+        assert not (tmp_path / "agent.called").exists()
+        vm_core.side.fence(Fence(2, NodeId(2)))
+        await turns_until(lambda: len(vm_core.told) == 2)
+        assert (vm_core.told[1].off, vm_core.told[1].storage, vm_core.side.fenced) == (True, True, {})
+        await vm_core.side.close()
+
+    asyncio.run(live())

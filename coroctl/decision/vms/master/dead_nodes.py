@@ -6,7 +6,8 @@ What counts as a sign of life is in signs_of_life.py.
 **D1.** The agent's `off` has succeeded, and the `status` asked for after it said off. So at some moment after
 `asked_at` the node had no power. If there was no sign of life since `asked_at`, the node has not come back in a way
 that could matter: its next incarnation starts no VM before it has heard the holder name it (M1), and by then the holder
-has seen a sign of it.
+has seen a sign of it. An agent that cuts off only storage proves the same of the node's disks, and nothing of its
+address or its processes: that never ends a wait under `takeover_waits: fence`.
 
 **D2.** *Armed*: voters of majority weight report that the node's newest heartbeat announced an armed watchdog. A voter
 counts only if the node had heard of the voter's present incarnation, and if the voter is not about to stop. A node
@@ -42,7 +43,7 @@ from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.operator_requests import Verdict
 from coroctl.decision.settings import SECOND, Fencing
 from coroctl.decision.vms import replication
-from coroctl.decision.vms.actions import Alarm, Fence, LogEvent, Silenced
+from coroctl.decision.vms.actions import STILL_HEARD, TAKEOVER_WAITS, Alarm, Fence, LogEvent, Silenced
 from coroctl.decision.vms.master import requests, signs_of_life
 from coroctl.decision.vms.master.signs_of_life import incarnation_of, last_heard_of, message_ids_of, signed_at
 from coroctl.decision.vms.state import Call, Fences
@@ -240,9 +241,17 @@ def call_agent(ctx: VmStepContext, node: NodeId) -> None:
         failures, why = (known.failures, known.why) if known is not None else (0, "")
         call = Call(number, ctx.now, failures, 0, why)
         ctx.fences = ctx.fences._replace(calls={**ctx.fences.calls, node: call})
-        ctx.do(Fence(number, node))
+        ctx.do(Fence(number, node, needs_power(ctx, node)))
         ctx.log(LogEvent.FENCING, node=node)
         wait(ctx, node, WaitsFor.AGENT, why=why)
+
+
+def needs_power(ctx: VmStepContext, node: NodeId) -> str:
+    """Return for what it would not be enough to cut the node off from its storage; empty if it would be."""
+    if ctx.facts.takeover_waits and node in ctx.facts.unreleased:
+        return TAKEOVER_WAITS
+    fact = ctx.facts.nodes.get(node)
+    return STILL_HEARD if fact is not None and ctx.now < fact.heard_at + ctx.facts.promise_us else ""
 
 
 def fenced(ctx: VmStepContext, event: Fenced) -> None:
@@ -255,10 +264,15 @@ def fenced(ctx: VmStepContext, event: Fenced) -> None:
         return
     call = ctx.fences.calls[node]
     signs_of_life.update(ctx)
+    if event.off and event.storage and (what := needs_power(ctx, node)):
+        event = event._replace(off=False, why=f"only its storage was cut off, which does not count for {what}")
     off = event.off or (event.on and not ctx.instance.mutation_flags.status_after_off)
     if off and signed_at(ctx, node) < event.asked_at:
         took_s = (ctx.now - call.begun) / SECOND
-        ctx.log(LogEvent.FENCED, node=node, detail=f"{took_s:.1f} s")
+        if event.storage:
+            ctx.log(LogEvent.FENCED, node=node, detail=f"{took_s:.1f} s", cause="storage")
+        else:
+            ctx.log(LogEvent.FENCED, node=node, detail=f"{took_s:.1f} s")
         failed(ctx, node, "fenced", f"fenced by its agent in {took_s:.1f} s")
         return
     why = event.why or "it sent a heartbeat after the agent reported it as off"
