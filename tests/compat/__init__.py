@@ -6,3 +6,7 @@ RECORDINGS = Path(__file__).parent / "releases"
 RELEASES = ("8f3fd1bf", "ace2a5d7", "75a06356")
 """The commits of the releases, the oldest first."""
 LAST_RELEASE = RELEASES[-1]
+
+
+def version_of(release):
+    return (RECORDINGS / release / "version").read_text().strip()

@@ -9,14 +9,14 @@ import pytest
 from packaging.version import Version
 
 from coroctl import __version__
-from tests.compat import RECORDINGS, RELEASES
+from tests.compat import RECORDINGS, RELEASES, version_of
 
 TOP = Path(__file__).parents[2]
 
 
 @pytest.fixture(params=RELEASES)
 def former(request):
-    return (RECORDINGS / request.param / "version").read_text().strip()
+    return version_of(request.param)
 
 
 def packaged(version):

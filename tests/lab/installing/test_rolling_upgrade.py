@@ -1,4 +1,4 @@
-"""A cluster with a database, hooks and a writing client is upgraded by .deb from the last release."""
+"""A cluster with a database, hooks and a writing client is upgraded by .deb from each release that had one."""
 
 from __future__ import annotations
 
@@ -6,18 +6,19 @@ import subprocess
 
 import pytest
 
+from coroctl import __version__
 from coroctl.lab.lifecycle import Wanted
 from tests.checker.checker import Checker
+from tests.compat import RELEASES, version_of
 from tests.lab.corolistener.cluster import Cluster, edit
-from tests.lab.corolistener.operations.test_upgrade import GIT_ENVIRONMENT
+from tests.lab.corolistener.operations.test_upgrade import GIT_ENVIRONMENT, running_version
 from tests.lab.corolistener.services.writer import Writer
 from tests.lab.installing import test_packages
 from tests.lab.installing.test_packages import DEB, INSTALL_S, TOP, copy
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1800)]
 
-LAST_RELEASE = "ace2a5d7"
-# The last release knows one unit only, and leaves its mount to systemd.
+# ace2a5d7 knows one unit only, and leaves its mount to systemd.
 SET_UP = """
 systemctl disable --now corolistener; systemctl stop corolistener-guard
 rm -rf /run/systemd/system/*.d/50-corolistener.conf /etc/systemd/system/coroctl-lab.target.wants/corolistener.service
@@ -31,13 +32,18 @@ chmod 755 /etc/corolistener/hooks.d/note
 packages = test_packages.packages
 
 
+@pytest.fixture(params=RELEASES[1:])
+def release(request):
+    return request.param
+
+
 @pytest.fixture
-def former_package(tmp_path):
+def former_package(release, tmp_path):
     archive = subprocess.run(
-        ["git", "-C", TOP, "archive", LAST_RELEASE], env=GIT_ENVIRONMENT, capture_output=True, check=False
+        ["git", "-C", TOP, "archive", release], env=GIT_ENVIRONMENT, capture_output=True, check=False
     )
     if archive.returncode:
-        pytest.skip(f"the last release is not here: {archive.stderr.decode()}")
+        pytest.skip(f"release {release} is not here: {archive.stderr.decode()}")
     subprocess.run(["tar", "-x", "-C", tmp_path], input=archive.stdout, check=True)
     (tmp_path / ".venv").symlink_to(TOP / ".venv")
     subprocess.run([tmp_path / "scripts/package"], check=True, capture_output=True, timeout=1200)
@@ -53,7 +59,7 @@ def hooks(lab):
     return {name: lab.ask(name, "cat", "/run/hooks").stdout.split() for name in lab.names}
 
 
-def test_the_role_moves_once_each_hook_runs_once_and_no_row_is_lost(former_package, packages, make_lab):
+def test_the_role_moves_once_each_hook_runs_once_and_no_row_is_lost(release, former_package, packages, make_lab):
     lab = make_lab(Wanted(listener=True, service="postgresql", lease_ms=4000))
     version = lab.run("node1", "ls", "/etc/postgresql").strip()
     for name in reversed(lab.names):
@@ -66,9 +72,7 @@ def test_the_role_moves_once_each_hook_runs_once_and_no_row_is_lost(former_packa
         following = cluster.best(without=master)
         lab.until(lambda: "promote" in hooks(lab)[master], 60, "the first promotion's hook")
         for name in lab.names:
-            assert lab.ask(
-                name, "test", "-e", "/usr/lib/python3/dist-packages/coroctl/daemon/service/stopper.py"
-            ).returncode
+            assert running_version(cluster, name) == version_of(release)
             lab.run(name, "rm", "-f", "/run/hooks")
         leases = cluster.leases()
         with Writer(checker.client) as writer:
@@ -76,6 +80,7 @@ def test_the_role_moves_once_each_hook_runs_once_and_no_row_is_lost(former_packa
                 assert writer.wait_rows() == master
                 install(lab, name, packages["deb"])
                 cluster.wait_eligible(name)
+                assert running_version(cluster, name) == __version__
             assert writer.wait_rows(not_on=master) == following
         stored = {int(number) for number in checker.client.query("SELECT number FROM numbers")}
         assert {row.number for row in writer.acknowledged} <= stored

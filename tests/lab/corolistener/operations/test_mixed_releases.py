@@ -1,4 +1,4 @@
-"""node2 runs the last release, which knows neither node_check nor replica_position. The tests build on each other."""
+"""node2 runs a release that knows neither node_check nor replica_position. The tests build on each other."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import pytest
 
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.operations.test_upgrade import install, unpack
-from tests.lab.installing.test_rolling_upgrade import LAST_RELEASE
 from tests.lab.recipes.page import wait_check
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
 
+FORMER_RELEASE = "ace2a5d7"
 PROGRAMS = """
 cd /etc/corolistener
 printf '#!/bin/sh\\n[ ! -e /run/ill ]\\n' > check
@@ -40,7 +40,7 @@ def promote(cluster, name, *, at):
 
 def test_the_role_moves_both_ways_without_the_new_keys(cluster, tmp_path):
     cluster.lab.run("node2", "systemctl", "stop", "corolistener", "corolistener-guard", timeout_s=60)
-    install(cluster, "node2", unpack(LAST_RELEASE, tmp_path))
+    install(cluster, "node2", unpack(FORMER_RELEASE, tmp_path))
     cluster.lab.run("node2", "systemctl", "start", "corolistener", timeout_s=60)
     promote(cluster, "node2", at="node3")
     promote(cluster, "node1", at="node2")

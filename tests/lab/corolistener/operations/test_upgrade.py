@@ -1,4 +1,4 @@
-"""The nodes of a cluster are upgraded one after the other: from release 0.1, and to a newer protocol version."""
+"""The nodes of a cluster are upgraded one after the other: from the last release, from 0.1, and to a newer protocol."""
 
 from __future__ import annotations
 
@@ -16,16 +16,16 @@ import pytest
 import coroctl
 from coroctl.lab.host.run import until
 from coroctl.lab.installation import PYTHON
+from tests.checker.checker import Checker
 from tests.checker.register import Verdict
+from tests.compat import LAST_RELEASE, version_of
 from tests.lab.corolistener.changes import Asking
-from tests.lab.corolistener.cluster import LEASE_S
+from tests.lab.corolistener.cluster import LEASE_S, Cluster
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
-    from tests.lab.corolistener.cluster import Cluster
-
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 
 PROGRAM = Path(coroctl.__file__).parent
 RELEASE_0_1 = "8f3fd1b"
@@ -83,6 +83,7 @@ def changes(cluster: Cluster, at: str, name: str, prio: int) -> bool:
     return asked.verdict is Verdict.OK
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "order",
     [(0, 1, 2), (1, 2, 0), (2, 0, 1)],
@@ -128,6 +129,7 @@ def begin_with(cluster: Cluster, program: Path) -> None:
     cluster.checker.mark()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("release_0_1")
 @ORDERS
 def test_an_upgrade_from_release_0_1(cluster: Cluster, order: tuple[int, ...]) -> None:
@@ -135,3 +137,27 @@ def test_an_upgrade_from_release_0_1(cluster: Cluster, order: tuple[int, ...]) -
     upgrade(cluster, order, lambda name: install(cluster, name, PROGRAM))
     assert not [line for name in cluster.lab.names for line in cluster.lines(name, "lease-lost", since=marks)]
     cluster.finish(silence_ms=LEASE_S * 1000)
+
+
+def running_version(cluster, name):
+    return cluster.lab.snapshot(name)["program"]
+
+
+def test_a_rolling_upgrade_from_the_last_release_costs_one_switchover(listening_lab, tmp_path):
+    """As docs/upgrading.md has it: the standbys, and then the master."""
+    with Checker(listening_lab) as checker:
+        cluster = Cluster(listening_lab, checker)
+        begin_with(cluster, unpack(LAST_RELEASE, tmp_path))
+        master, leases = cluster.settle(), cluster.leases()
+        following, marks = cluster.best(without=master), cluster.marks()
+        for name in sorted(cluster.lab.names, key=lambda name: name == master):
+            assert running_version(cluster, name) == version_of(LAST_RELEASE)
+            install(cluster, name, PROGRAM)
+            cluster.lab.run(name, "systemctl", "restart", "corolistener", timeout_s=60)
+            cluster.wait_eligible(name)
+            assert running_version(cluster, name) == coroctl.__version__
+            checker.prove(f"{name} has this release")
+        assert cluster.settle() == following
+        assert cluster.leases() == leases + 1
+        assert not [line for name in cluster.lab.names for line in cluster.lines(name, "state-lost", since=marks)]
+        cluster.finish(silence_ms=LEASE_S * 1000, answered=(master, following))
