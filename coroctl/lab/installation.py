@@ -20,7 +20,7 @@ import shutil
 import sys
 import tempfile
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import coroctl
@@ -88,16 +88,30 @@ def unpacked(group: str) -> Path:
     if not script.is_file():
         raise LabError(f"a lab with {group} needs a checkout of coroctl: scripts/debian-packages unpacks it")
     digest = hashlib.sha256(script.read_bytes() + Path("/var/lib/dpkg/status").read_bytes()).hexdigest()[:16]
-    layer = CACHE / f"{group}-{digest}"
-    with _locked(f"{group}.lock"), tempfile.TemporaryDirectory(prefix="coroctl-lab-") as place:
-        if not layer.is_dir():
-            draft = layer.with_name(f".{layer.name}")
-            shutil.rmtree(draft, ignore_errors=True)
+
+    def unpack(draft: Path) -> None:
+        with tempfile.TemporaryDirectory(prefix="coroctl-lab-") as place:
             words = ["sh", "-ec", _UNPACK, "sh", place, str(script), str(draft), group]
             run(["unshare", "--mount", "--propagation", "private", *words], timeout_s=_INSTALL_S)
+
+    return cached(group, digest, unpack)
+
+
+def cached(kind: str, digest: str, make: Callable[[Path], None]) -> Path:
+    """Return the cache's folder of that kind and digest. If there is none, ``make`` creates it at a given path.
+
+    Other callers wait meanwhile. The folder gets its name only when it is complete.
+    """
+    layer = CACHE / f"{kind}-{digest}"
+    with _locked(f"{kind}.lock"):
+        if not layer.is_dir():
+            for unfinished in CACHE.glob(f".{kind}-*"):
+                shutil.rmtree(unfinished)
+            draft = layer.with_name(f".{layer.name}")
+            make(draft)
             draft.rename(layer)
         os.utime(layer)
-        _forget_old(group)
+        _forget_old(kind)
     return layer
 
 
@@ -216,7 +230,8 @@ def _forget_old(*kinds: str) -> None:
             handle = os.open(layer, os.O_RDONLY | os.O_DIRECTORY)
             try:
                 fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-                shutil.rmtree(layer)
+                # If this is interrupted, the rest must not pass for a complete layer.
+                shutil.rmtree(layer.rename(layer.with_name(f".{layer.name}")))
             except BlockingIOError:
                 continue  # a node runs on it
             finally:
