@@ -48,9 +48,11 @@ QUERIES = ("coroctl -l", "coroctl check", "curl ", "systemctl is-active ")
 STEP_S = 600
 
 EMPTY_HOST = """
+export DEBIAN_FRONTEND=noninteractive
+if [ -e /usr/bin/coroctl ]; then apt-get purge -qq -y coroctl; fi
 {top}/scripts/install uninstall
 rm -f /usr/sbin/policy-rc.d /etc/apt/apt.conf.d/docker-*
-DEBIAN_FRONTEND=noninteractive apt-get purge -qq -y corosync
+apt-get purge -qq -y corosync
 rm -rf /etc/corosync /var/lib/corosync /etc/apt/sources.list.d/*
 echo 'deb [trusted=yes] file:/var/local/mirror ./' > /etc/apt/sources.list
 

@@ -1,0 +1,11 @@
+"""coroctl beside Debian 13's Pacemaker 3."""
+
+from __future__ import annotations
+
+import pytest
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(3600)]
+
+
+def test_coroctl_tells_what_pacemaker_does(on_debian_13) -> None:
+    on_debian_13("tests/lab/test_pacemaker.py")

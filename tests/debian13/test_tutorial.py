@@ -1,0 +1,11 @@
+"""docs/tutorial.md on Debian 13."""
+
+from __future__ import annotations
+
+import pytest
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(3600)]
+
+
+def test_the_tutorial_works_as_printed(on_debian_13) -> None:
+    on_debian_13("tests/lab/installing/test_tutorial.py")
