@@ -1,0 +1,1 @@
+"""The quick tests on the newer versions of Python that coroctl supports."""

@@ -1,0 +1,41 @@
+"""Runs the tests of `make check` in a new environment of another Python."""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+TOP = Path(__file__).parents[2]
+QUICK = "not lab and not slow and not thorough"
+
+
+def interpreter(version: str, folder: Path) -> str:
+    """Return that Python: the one on PATH if it can make environments, else conda-forge's, installed into `folder`."""
+    found = shutil.which(f"python{version}")
+    # pyenv puts a program of this name on PATH even if the version is not selected.
+    if found and subprocess.run([found, "-c", "import ensurepip"], capture_output=True, check=False).returncode == 0:
+        return found
+    if shutil.which("micromamba") is None:
+        pytest.fail(f"install python{version} with its venv module, or micromamba, which fetches it", pytrace=False)
+    create = ["micromamba", "create", "--quiet", "--yes", "--override-channels", "--channel=conda-forge"]
+    subprocess.run([*create, "--prefix", folder, f"python={version}"], check=True)
+    return str(folder / f"bin/python{version}")
+
+
+def environment(version: str, folder: Path) -> Path:
+    """Return the Python of a new environment in `folder`, with what `make venv` installs."""
+    subprocess.run([interpreter(version, folder / "python"), "-m", "venv", folder / "venv"], check=True)
+    python = folder / "venv/bin/python"
+    subprocess.run([python, "-m", "pip", "install", "--quiet", "--editable", ".[dev]"], cwd=TOP, check=True)
+    assert subprocess.check_output([python, "--version"], text=True).startswith(f"Python {version}.")
+    return python
+
+
+def run_quick_tests(version: str, folder: Path) -> None:
+    """Fail unless they pass. Their output is the caller's."""
+    pytest_ = [environment(version, folder), "-m", "pytest", "-q", "-n", "2", "-p", "no:cacheprovider", "-m", QUICK]
+    code = subprocess.run(["setpriv", "--pdeathsig", "TERM", *pytest_], cwd=TOP, check=False).returncode
+    assert code == 0, f"pytest on Python {version} ended with exit code {code}"

@@ -1,0 +1,13 @@
+"""coroctl on Python 3.13."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.pythons.quick import run_quick_tests
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
+
+
+def test_the_quick_tests_pass(public) -> None:
+    run_quick_tests("3.13", public)
