@@ -7,7 +7,6 @@ block; the console calls them on a thread. This module knows the daemon's snapsh
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
@@ -87,11 +86,12 @@ class ChangeClient:
         Raises the client's errors, Denied with the group that may make changes, and ActionError for checks that cannot
         be forced.
         """
+        now = self._client.clock.now
         try:
             for _ in range(ATTEMPTS):
-                begin = time.monotonic()
+                begin = now()
                 found = from_json(self._client.preflight(operation.action.verb, operation.node, operation.arguments()))
-                if not found.lacks_forecast or FORECAST in operation.force or time.monotonic() < begin + FORECAST_S:
+                if not found.lacks_forecast or FORECAST in operation.force or now() < begin + FORECAST_S:
                     break
         except Denied:
             raise Denied(GROUPS[CONTROL]) from None
@@ -106,11 +106,12 @@ class ChangeClient:
         self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object]
     ) -> Report:
         """Request the change and follow it; `on_step` is called with each step."""
-        begin = time.monotonic()
+        now = self._client.clock.now
+        begin = now()
 
         def tell(lines: Iterable[str]) -> None:
             for line in lines:
-                on_step(Step(time.monotonic() - begin, line))
+                on_step(Step(now() - begin, line))
 
         # Create this before the request: it reports VMs by comparing them with their state before the change.
         progress = (
@@ -129,10 +130,10 @@ class ChangeClient:
             tell(asked)
             tell(progress.look(0))
             made = outcome.verdict == "ok"
-            missing = _settle(progress, tell) if made else ""
+            missing = _settle(progress, tell, now) if made else ""
             if not made:
                 progress.look(LOOK_AGAIN_S)
-            took_s, moves = time.monotonic() - begin, isinstance(progress, ConfigProgress) and progress.about_master()
+            took_s, moves = now() - begin, isinstance(progress, ConfigProgress) and progress.about_master()
             moves = moves and not (made and preflight.removes_this_node)  # this node cannot see who serves then
             if missing and (why := progress.failure()):
                 return Report(progress.failed, why, "", progress.nodes(made=True), took_s, moves)
@@ -165,16 +166,18 @@ def claimed_origin() -> tuple[str, str]:
     return user[:128], (os.environ.get("SSH_CONNECTION") or "").partition(" ")[0][:128]
 
 
-def _settle(progress: ConfigProgress | VmProgress, tell: Callable[[Iterable[str]], object]) -> str:
+def _settle(
+    progress: ConfigProgress | VmProgress, tell: Callable[[Iterable[str]], object], now: Callable[[], float]
+) -> str:
     """Wait for the outcome of an accepted change; return what is missing when the time is up."""
-    begun = time.monotonic()
+    begun = now()
     end = begun + progress.settle_s
     while missing := progress.missing():
         if progress.failure() or (isinstance(progress, VmProgress) and progress.start_failed()):
             return missing
         if isinstance(progress, VmProgress) and progress.under_way():
-            end = min(time.monotonic() + progress.settle_s, begun + COPIED_S)
-        left = end - time.monotonic()
+            end = min(now() + progress.settle_s, begun + COPIED_S)
+        left = end - now()
         if left <= 0:
             return missing
         tell(progress.look(min(left, LOOK_AGAIN_S)))

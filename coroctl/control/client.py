@@ -15,6 +15,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self
 from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
+    from _socket import socket as Socket  # noqa: N812
+
     from coroctl.control.preflight import Seen
 
 VERSION = 1
@@ -46,11 +48,33 @@ class Outcome(NamedTuple):
     why: str
 
 
+class Clock:
+    """Tells the time, and waits. All time limits of a client are measured by it; a simulated cluster has its own."""
+
+    def now(self) -> float:
+        return time.monotonic()
+
+    def wait(self, fds: list[int], seconds: float) -> None:
+        """Wait until one of the file descriptors is readable, or the time is up."""
+        import select
+
+        select.select(fds, [], [], seconds)
+
+    def receive(self, connection: Socket, most: int, seconds: float | None) -> bytes:
+        """Return up to `most` bytes. Raises TimeoutError when the time is up, or BlockingIOError if it is 0."""
+        connection.settimeout(seconds)
+        return connection.recv(most)
+
+
+REAL_TIME = Clock()
+
+
 class Client:
     """A client for the sockets in one directory. Each call opens a new connection."""
 
-    def __init__(self, run: str = RUN) -> None:
+    def __init__(self, run: str = RUN, clock: Clock = REAL_TIME) -> None:
         self._run = run
+        self.clock = clock
 
     def snapshot(self, timeout_s: float = ANSWER_S) -> Json:
         """Return all the daemon knows (docs/control-sockets.md). Raises NoDaemon, Denied, Silent, ProtocolError."""
@@ -58,7 +82,7 @@ class Client:
 
     def roles(self, timeout_s: float = ANSWER_S) -> dict[int, str]:
         """Map nodeids to master, slave, suspended or ``-``. Raises like `snapshot`, but is faster: imports no json."""
-        deadline = time.monotonic() + timeout_s
+        deadline = self.clock.now() + timeout_s
         with self._open(STATUS, timeout_s) as stream:
             stream.send(_ROLES)
             answer = stream.next(deadline)
@@ -159,12 +183,12 @@ class Client:
     def _once(
         self, name: str, request: Json, timeout_s: float, meanwhile: Callable[[int], object] | None = None
     ) -> Json:
-        deadline = time.monotonic() + timeout_s
+        deadline = self.clock.now() + timeout_s
         with self._send(name, request, timeout_s) as stream:
-            while meanwhile and time.monotonic() < deadline and not stream.is_readable():
+            while meanwhile and self.clock.now() < deadline and not stream.is_readable():
                 meanwhile(stream.fileno())
             # An answer that came while `meanwhile` was held up, as by a stopped terminal, is still read.
-            answer: Json = result(stream.next(max(deadline, time.monotonic() + ANSWER_S) if meanwhile else deadline))
+            answer: Json = result(stream.next(max(deadline, self.clock.now() + ANSWER_S) if meanwhile else deadline))
         return answer
 
     def _send(self, name: str, request: Json, timeout_s: float) -> Stream:
@@ -183,7 +207,7 @@ class Client:
         if not os.access(path, os.F_OK):
             raise NoDaemon
         try:
-            return Stream(path, GROUPS[name], timeout_s)
+            return Stream(path, GROUPS[name], timeout_s, self.clock)
         except Denied as denied:
             if name == CONTROL:
                 raise
@@ -240,10 +264,11 @@ class Rejected(CoroctlError):
 class Stream:
     """One connection: sends a request and reads its answers. Not thread-safe."""
 
-    def __init__(self, path: str, group: str, timeout_s: float) -> None:
+    def __init__(self, path: str, group: str, timeout_s: float, clock: Clock = REAL_TIME) -> None:
         import _socket as socket  # the module socket around it would cost `coroctl -l` 3 ms
 
         self._buffer = bytearray()
+        self._clock = clock
         self._socket = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         self._socket.settimeout(timeout_s)
         try:
@@ -283,13 +308,12 @@ class Stream:
             raise Silent(f"the connection to corolistener failed: {error.strerror or error}") from None
 
     def next(self, deadline: float | None) -> bytes:
-        """Return the next line. `deadline` is a time.monotonic() value; None waits without limit."""
+        """Return the next line. `deadline` is a value of the clock; None waits without limit."""
         while (end := self._buffer.find(b"\n")) < 0:
-            left = None if deadline is None else deadline - time.monotonic()
+            left = None if deadline is None else deadline - self._clock.now()
             if left is not None and left <= 0:
                 raise Silent("corolistener does not answer: frozen or starved")
-            self._socket.settimeout(left)
-            self._receive()
+            self._receive(left)
         return self._cut(end)
 
     def take(self) -> list[Json]:
@@ -298,9 +322,8 @@ class Stream:
 
         Answers that arrived before an error are returned first: to see the error, call `take` until it returns nothing.
         """
-        self._socket.settimeout(0)
         try:
-            while self._receive():
+            while self._receive(0):
                 pass
         except BlockingIOError:
             pass
@@ -319,9 +342,9 @@ class Stream:
             self._cut(end)
         return found
 
-    def _receive(self) -> int:
+    def _receive(self, seconds: float | None) -> int:
         try:
-            data = self._socket.recv(1 << 18)
+            data = self._clock.receive(self._socket, 1 << 18, seconds)
         except BlockingIOError:
             raise
         except TimeoutError:

@@ -6,7 +6,6 @@ snapshot format.
 
 from __future__ import annotations
 
-import select
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -67,7 +66,7 @@ class ConfigProgress:
         if self._stream is None:
             self._connect()
         fds = [fd for fd in (self._stream.fileno() if self._stream else None, other) if fd is not None]
-        select.select(fds, [], [], wait_s)
+        self._client.clock.wait(fds, wait_s)
         if self._stream is None:
             return []
         try:

@@ -6,7 +6,6 @@ affected.
 
 from __future__ import annotations
 
-import select
 from typing import TYPE_CHECKING
 
 from coroctl.changes import ChangeKind
@@ -46,7 +45,7 @@ class VmProgress:
 
     def look(self, wait_s: float, other: int | None = None) -> list[str]:
         """Wait `wait_s` seconds, or until the file descriptor `other` is readable; return what is new, in words."""
-        select.select([] if other is None else [other], [], [], wait_s)
+        self._client.clock.wait([] if other is None else [other], wait_s)
         self._latest = self._ask_daemon() or self._latest
         now, before = self._states(), self._before
         self._before = now

@@ -51,7 +51,7 @@ WARM_UP_S = 10
 STEP_S = 0.05
 LATE_S = 1.0
 SETTLE_S = 30.0
-"""How long a change is followed."""
+"""How long a change is followed, in virtual seconds."""
 
 MASTERSHIP = Mastership(address="10.0.0.100/32", device="eth0", service="vmmgr.service", membership_ms=3500)
 _NAMES = {NodeId(number): f"node{number}" for number in range(1, len(PRIOS) + 1)}
@@ -85,6 +85,8 @@ class Simulated:
     def stop(self) -> None:
         """End the simulation. After that nothing is logged."""
         self._stopping.set()
+        self._cluster.log = lambda _text: None
+        self._begun.set()
         if self._thread.is_alive():
             self._thread.join(LATE_S)
 
@@ -99,7 +101,7 @@ class Simulated:
 
     def past(self, period_s: float) -> Past:
         """Return what the nodes have recorded. Waits until the night has been simulated."""
-        self._begun.wait(SETTLE_S)
+        self._begun.wait()
         with self._lock:
             until, records = time.time(), tuple(self._cluster.records)
         return Past(
@@ -128,18 +130,19 @@ class Simulated:
         self, operation: OperationRequest, preflight: PreflightResult, tell: Callable[[Step], object]
     ) -> Report:
         """Request the change from the simulated daemons, and follow it. From now on no story disturbs the user."""
-        begin, verdict, why, role = time.monotonic(), "", "", RoleOutcome(operation, preflight)
+        verdict, why, role = "", "", RoleOutcome(operation, preflight)
         with self._lock:
             role.take(_status(_observer(self._cluster)))
             self._is_told = False
-            seen = len(self._seen)
+            seen, begin = len(self._seen), self._cluster.timeline.now
             at = _observer(self._cluster).node
             value = COLD if operation.cold else operation.value or 0
             ident = self._cluster.ask(
                 at, operation.action, operation.node, value, name=operation.vm or operation.record
             )
-        while (took := time.monotonic() - begin) < SETTLE_S:
+        while True:
             with self._lock:
+                took = (self._cluster.timeline.now - begin) / SECOND
                 fresh, latest, answer = self._seen[seen:], self._latest, self._cluster.outcomes.get(ident)
                 role.take(_status(_observer(self._cluster)))
             seen += len(fresh)
@@ -152,10 +155,10 @@ class Simulated:
             missing = "" if operation.vm else role.missing()
             if verdict == "ok" and missing and (failure := role.failure()):
                 verdict, why = "failed", failure
-            if verdict and (verdict != "ok" or (is_loaded and not missing)):
+            has_ended = bool(verdict) and (verdict != "ok" or (is_loaded and not missing))
+            if has_ended or took >= SETTLE_S or self._stopping.wait(STEP_S):
                 break
-            self._stopping.wait(STEP_S)
-        missing = "" if verdict != "ok" or took < SETTLE_S else missing or "not every node has followed yet"
+        missing = "" if verdict != "ok" or has_ended else missing or "not every node has followed yet"
         reports = (
             NodeReport(one.nodeid, one.name, str(one.config_version), one.current is not False, one.role.value)
             for one in nodes

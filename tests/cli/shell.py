@@ -6,7 +6,6 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from coroctl.cli import change, main
-from coroctl.control.client import Client
 from coroctl.model import NodeId
 
 if TYPE_CHECKING:
@@ -15,15 +14,16 @@ if TYPE_CHECKING:
     from tests.daemon.simulated import Nodes
 
 DEADLINE_S = 100
+"""In virtual seconds."""
 
 
 class Shell:
     """A shell on one node of a cluster."""
 
     def __init__(self, cluster: Nodes, at: int, patch: pytest.MonkeyPatch) -> None:
-        run = str(cluster.served[NodeId(at)].run)
-        patch.setattr(change, "Client", lambda: Client(run))
-        self.run = run
+        served = cluster.served[NodeId(at)]
+        patch.setattr(change, "Client", served.client)
+        self.run = str(served.run)
 
     async def type(self, *words: str) -> int:
         """The exit code of ``coroctl WORDS``."""

@@ -1,6 +1,7 @@
 """A cluster of real cores, desks, sockets and pictures on simulated machines: what an operator's programs talk to.
 
-Virtual time goes on as fast as the loop lets it, so that a change takes its second and the test does not.
+The nodes, the test's loop and the clients of `Served.client` have one virtual time. It advances by a step in each turn
+of the loop, so that a change takes its second and the test does not.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import json
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any
 
+from coroctl.control.client import Client
 from coroctl.daemon.control.change_requests import ChangeRequests, DaemonParts
 from coroctl.daemon.control.server import Sockets
 from coroctl.daemon.event_log.event_log import EventLog
@@ -29,6 +31,7 @@ from coroctl.workers.forecast import predict
 from tests.daemon.control.control_sockets import FakeNodeInfo
 from tests.simulator import Cluster
 from tests.simulator.cluster import restored
+from tests.virtual_time import VirtualTime
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Hashable
@@ -55,6 +58,7 @@ class Nodes(Cluster):
         self.served: dict[NodeId, Served] = {}
         super().__init__(1, len(prios), template, prios=prios, replicas=replicas, hypervisors=replicas > 0)
         self.folder = folder
+        self.virtual_time = VirtualTime(lambda: self.timeline.now / SECOND)
 
     def answer(self, sim_node: SimNode, answer: Answer) -> None:
         self.served[sim_node.node].answered(answer)
@@ -101,6 +105,10 @@ class Served:
     @property
     def state(self) -> State | None:
         return self.sim_node.state
+
+    def client(self) -> Client:
+        """Return a client of this node's sockets, to be called through `asyncio.to_thread`."""
+        return Client(str(self.run), self._cluster.virtual_time)
 
     def post_event(self, event: Event) -> None:
         self.sim_node.deliver(event)
@@ -202,22 +210,23 @@ async def simulated(
     `replicas`: so many have an inventory, and then all have hypervisors.
     """
     cluster = Nodes(folder, template, prios, replicas)
-    for node, sim_node in cluster.sim_nodes.items():
-        event_log = await EventLog(folder / f"events{node}.db", folder / f"log{node}", f"node{node}").opened()
-        cluster.served[node] = Served(cluster, sim_node, event_log)
-        await cluster.served[node].sockets.start()
-    cluster.start()
-    assert cluster.run_until(lambda: _settled(cluster), READY_S * SECOND), cluster.summary()
-    going = asyncio.ensure_future(_go_on(cluster))
-    try:
-        yield cluster
-    finally:
-        going.cancel()
-        await asyncio.gather(going, return_exceptions=True)
-        for served in cluster.served.values():
-            await served.sockets.close()
-            assert await served.event_log.close(within_s=100)
-        assert not cluster.checker.violations, cluster.checker.violations
+    with cluster.virtual_time.on_the_loop():
+        for node, sim_node in cluster.sim_nodes.items():
+            event_log = await EventLog(folder / f"events{node}.db", folder / f"log{node}", f"node{node}").opened()
+            cluster.served[node] = Served(cluster, sim_node, event_log)
+            await cluster.served[node].sockets.start()
+        cluster.start()
+        assert cluster.run_until(lambda: _settled(cluster), READY_S * SECOND), cluster.summary()
+        going = asyncio.ensure_future(_go_on(cluster))
+        try:
+            yield cluster
+        finally:
+            going.cancel()
+            await asyncio.gather(going, return_exceptions=True)
+            for served in cluster.served.values():
+                await served.sockets.close()
+                assert await served.event_log.close()
+            assert not cluster.checker.violations, cluster.checker.violations
 
 
 def _settled(cluster: Nodes) -> bool:
@@ -230,6 +239,7 @@ def _settled(cluster: Nodes) -> bool:
 
 async def _go_on(cluster: Nodes) -> None:
     while True:
+        cluster.virtual_time.let_threads_work()
         cluster.run(STEP)
         for served in cluster.served.values():
             served.tick()

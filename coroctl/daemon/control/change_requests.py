@@ -7,7 +7,6 @@ checks were forced. The lease holder, not this module, decides the change.
 from __future__ import annotations
 
 import asyncio
-import time
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.catalogue.events.former import change_of
@@ -123,7 +122,7 @@ class ChangeRequests:
 
     async def _look(self, edit: Edit, seen: Seen | None, within_s: float) -> PreflightResult:
         """Do the slow lookups first, so that the checks use the state as it is afterwards."""
-        daemon, wanted, until = self._daemon, self._wanted(edit), time.monotonic() + within_s
+        daemon, wanted, until = self._daemon, self._wanted(edit), asyncio.get_running_loop().time() + within_s
         if edit.verb is ChangeKind.PROMOTE:
             edit = edit._replace(value=self._state().files.settings.largest() + 1)
         draft, fit, vm, prediction = Draft(), NO_FIT, Lookup(), NOT_ASKED
@@ -144,7 +143,9 @@ class ChangeRequests:
             for _ in range(ATTEMPTS):
                 ctx, plan = surveyed(self._state(), daemon.clock()), self._plan(edit, draft)
                 before = basis(ctx)
-                prediction = await daemon.predict(question(ctx, plan), before, until - time.monotonic())
+                prediction = await daemon.predict(
+                    question(ctx, plan), before, until - asyncio.get_running_loop().time()
+                )
                 takes = bool(prediction.why) or plan.gives_role(role_move(ctx, plan, prediction))
                 fit = await asking if asking is not None and takes else NO_FIT
                 if prediction.failed or basis(surveyed(self._state(), daemon.clock())) == before:

@@ -22,11 +22,6 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 
-DEADLINE_S = 100
-
-pytestmark = pytest.mark.timeout(120)
-
-
 async def test_yes_answers_everything(tmp_path: Path, monkeypatch: Any, capsys: Any, nobody: None) -> None:
     async with simulated(tmp_path) as cluster:
         assert await Shell(cluster, 3, monkeypatch).type("priority", "node2", "200", "--yes") == 0

@@ -12,7 +12,6 @@ import pytest
 
 from coroctl.changes import ChangeKind, Verdict
 from coroctl.control.change import ChangeClient
-from coroctl.control.client import Client
 from coroctl.control.operations import OperationRequest
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import Settings
@@ -32,8 +31,6 @@ if TYPE_CHECKING:
     from coroctl.decision.events import Event
 
 ONE, TWO, THREE = (NodeId(number) for number in (1, 2, 3))
-
-pytestmark = pytest.mark.timeout(120)
 
 
 @asynccontextmanager
@@ -98,7 +95,7 @@ async def test_a_live_move_interrupts_nothing_and_says_so(
     async with machines(tmp_path, LIVE) as cluster:
         assert await typed(cluster, ONE, monkeypatch, "vm", "adopt", "a", "node2", "--yes") == 0
         capsys.readouterr()
-        here = ChangeClient(Client(str(cluster.served[ONE].run)))
+        here = ChangeClient(cluster.served[ONE].client())
         await until(lambda: known(cluster, "a")["seen"] == "running")
         live = await asyncio.to_thread(here.preflight, OperationRequest(ChangeKind.VM_MOVE, THREE, vm="a"))
         cold = await asyncio.to_thread(here.preflight, OperationRequest(ChangeKind.VM_MOVE, THREE, vm="a", cold=True))
@@ -266,7 +263,7 @@ def told(cluster: Nodes) -> str:
 
 async def test_the_same_id_twice_is_one_change(tmp_path: Path) -> None:
     async with machines(tmp_path) as cluster:
-        client = Client(str(cluster.served[THREE].run))
+        client = cluster.served[THREE].client()
         operation = OperationRequest(ChangeKind.VM_ADOPT, TWO, vm="a")
         preflight = await asyncio.to_thread(ChangeClient(client).preflight, operation)
         once = [
@@ -285,7 +282,7 @@ async def test_the_same_id_twice_is_one_change(tmp_path: Path) -> None:
 async def test_a_lost_master_makes_it_unknown(tmp_path: Path, monkeypatch: Any) -> None:
     """It loses its power in the moment of the request."""
     async with machines(tmp_path) as cluster:
-        client = Client(str(cluster.served[THREE].run))
+        client = cluster.served[THREE].client()
         operation = OperationRequest(ChangeKind.VM_ADOPT, TWO, vm="a")
         preflight = await asyncio.to_thread(ChangeClient(client).preflight, operation)
         served = cluster.served[THREE]
@@ -316,7 +313,7 @@ async def test_where_no_inventory_is_known_the_preflight_only_warns(tmp_path: Pa
     """The master judges."""
     async with simulated(tmp_path, replicas=2) as cluster:
         cluster.sim_nodes[TWO].vm_core.hypervisor.put(sim_vm("a", Seen.RUNNING))
-        here = ChangeClient(Client(str(cluster.served[ONE].run)))
+        here = ChangeClient(cluster.served[ONE].client())
         preflight = await asyncio.to_thread(here.preflight, OperationRequest(ChangeKind.VM_MOVE, THREE, vm="a"))
         verdicts = {check.name: check.verdict for check in preflight.checks}
         assert verdicts["managed"] is Verdict.WARN
@@ -330,7 +327,7 @@ async def test_a_node_that_owns_machines_is_not_removed_unless_that_is_forced(
 ) -> None:
     async with machines(tmp_path) as cluster:
         assert await typed(cluster, ONE, monkeypatch, "vm", "adopt", "a", "node2", "--yes") == 0
-        here = ChangeClient(Client(str(cluster.served[ONE].run)))
+        here = ChangeClient(cluster.served[ONE].client())
         owner = await asyncio.to_thread(here.preflight, OperationRequest(ChangeKind.NODE_REMOVE, TWO))
         [check] = [one for one in owner.checks if one.name == "machines"]
         assert (check.verdict, check.safety) == (Verdict.FAIL, False)

@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
-import pytest
-
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import Settings
 from tests.cli.changing.test_machine import ONE, THREE, TWO, typed, until
@@ -16,7 +14,6 @@ from tests.schedules.database_faults import FOR_GOOD
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = pytest.mark.timeout(120)
 WITH_DATABASE = Settings(Identity(1, ""), (), replica_sync=1)
 
 

@@ -6,8 +6,6 @@ import json
 import os
 from typing import TYPE_CHECKING, Any
 
-import pytest
-
 from coroctl.cli.commands import conf as conf_command
 from coroctl.daemon.config_files.history import Entry, HistoryError
 from coroctl.model import NodeId
@@ -17,7 +15,6 @@ from tests.daemon.simulated import Nodes, master, simulated
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = pytest.mark.timeout(120)
 
 ADD = ("node", "add", "node4", "10.0.0.4,10.1.0.4", "--prio", "5")
 

@@ -110,7 +110,6 @@ def test_the_core_refuses_what_no_preflight_has_stopped(verb: ChangeKind, monkey
 # The preflight
 
 
-@pytest.mark.timeout(120)
 async def test_the_preflight_says_how_to_do_it_and_cannot_be_forced(tmp_path: Path) -> None:
     added = OperationRequest(ChangeKind.NODE_ADD, FOUR, 1, name="node4", addresses=("10.0.0.4",))
     ways = {

@@ -10,7 +10,7 @@ import pytest
 
 from coroctl.changes import IN_CONSOLE, PROCEDURES, ChangeKind, Verdict
 from coroctl.control.change import ChangeClient, Step
-from coroctl.control.client import Client, Rejected
+from coroctl.control.client import Rejected
 from coroctl.control.operations import ActionError, OperationRequest
 from coroctl.control.role_outcome import PATIENT_S
 from coroctl.daemon.control.unix_sockets import Actor
@@ -37,11 +37,9 @@ if TYPE_CHECKING:
 DEADLINE_S = 100
 ONE, TWO, THREE, FOUR = (NodeId(number) for number in (1, 2, 3, 4))
 
-pytestmark = pytest.mark.timeout(120)
-
 
 def operator(cluster: Nodes, at: NodeId) -> ChangeClient:
-    return ChangeClient(Client(str(cluster.served[at].run)))
+    return ChangeClient(cluster.served[at].client())
 
 
 async def looked(cluster: Nodes, at: NodeId, operation: OperationRequest) -> PreflightResult:
@@ -226,7 +224,7 @@ async def test_two_operators_at_once(tmp_path: Path) -> None:
 
 async def test_the_same_id_twice_is_one_change(tmp_path: Path) -> None:
     async with simulated(tmp_path) as cluster:
-        client = Client(str(cluster.served[TWO].run))
+        client = cluster.served[TWO].client()
         seen = (await looked(cluster, TWO, OperationRequest(ChangeKind.PRIORITY, TWO, 50))).seen
         version = cluster.sim_nodes[ONE].loaded.version
 
@@ -402,9 +400,10 @@ async def test_a_former_file_comes_back_as_foretold(tmp_path: Path) -> None:
         former = cluster.sim_nodes[ONE].loaded
         assert (await changed(cluster, ONE, OperationRequest(ChangeKind.PROMOTE, THREE))).verdict == "ok"
         operation = OperationRequest(ChangeKind.RESTORE, NodeId(0), former=former)
+        while cluster.served[TWO].picture()["nodes"][0]["barred"]:  # for 2 s after its hand-over
+            await asyncio.sleep(0)
         preflight = await looked(cluster, TWO, operation)
-        while preflight.gains != ONE:  # it has just handed over, and for 2 s cannot have the role again
-            preflight = await looked(cluster, TWO, operation)
+        assert preflight.gains == ONE
         assert (failing(preflight), preflight.name) == ([], f"version {former.version}")
         assert preflight.loses == THREE
         assert any("prio=101" in line for line in preflight.difference)

@@ -18,6 +18,7 @@ from coroctl.sim.clock import SECOND
 from coroctl.workers.forecast import predict
 from tests.daemon.control.test_change_requests import ONE, THREE, TWO, changed, done, effects, failing, looked
 from tests.daemon.simulated import master, simulated
+from tests.virtual_time import VirtualTime
 
 SUSPEND = OperationRequest(ChangeKind.SUSPEND, ONE)
 CHANGE = Change(ChangeKind.SUSPEND, ONE)
@@ -36,11 +37,13 @@ async def test_a_child_computes_the_forecast_once_for_each_state(tmp_path):
         status = cluster.served[ONE].picture()
     asked = []
     child = Forecaster(lambda: asked.append(1) or status, unheard)
-    assert "not finished yet" in (await child.predict(CHANGE, "state", 0)).why
-    for _ in range(2):
-        assert await child.predict(CHANGE, "state", 60) == predict(status, CHANGE)
-    assert (predict(status, CHANGE).master, len(asked)) == (TWO, 1)
-    await child.predict(CHANGE, "another state", 60)
+    expected = predict(status, CHANGE)
+    with VirtualTime().on_the_loop():
+        assert "not finished yet" in (await child.predict(CHANGE, "state", 0)).why
+        for _ in range(2):
+            assert await child.predict(CHANGE, "state", 60) == expected
+        assert (expected.master, len(asked)) == (TWO, 1)
+        await child.predict(CHANGE, "another state", 60)
     assert len(asked) == 2
 
 
@@ -59,7 +62,8 @@ async def test_a_child_that_fails_gives_a_reason_and_is_tried_again(monkeypatch,
     status = {"more than a pipe holds": "x" * 200_000}
     child = Forecaster(lambda: asked.append(1) or status, lambda event, **_: logged.append(event))
     for _ in range(2):
-        found = await child.predict(CHANGE, "state", 60)
+        with VirtualTime().on_the_loop():
+            found = await child.predict(CHANGE, "state", 60)
         assert found.failed
         assert why in found.why
     assert (len(asked), logged) == (2, ["forecast-failed"] * 2)
