@@ -66,15 +66,19 @@ def test_the_recipes_are_complete_in_the_wheel(wheel: zipfile.ZipFile, tmp_path:
     assert (ran.stdout, ran.stderr) == ("True\n", "")
 
 
+def without_progress(text: str) -> list[str]:
+    return [line for line in text.splitlines() if not line.startswith(("soak, after ", "mutate, after "))]
+
+
 def test_the_simulator_runs_from_the_wheel_alone(wheel: zipfile.ZipFile, tmp_path: Path) -> None:
     command = [sys.executable, "-S", "-m", "coroctl.sim", "soak", "--count", "1"]
     environment = {"PYTHONPATH": str(wheel.filename)}
     ran = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
-    assert (ran.returncode, ran.stderr) == (0, "")
+    assert (ran.returncode, without_progress(ran.stderr)) == (0, [])
     assert ran.stdout.startswith("1 schedules, ")
     command[-3:] = ["mutate"]
     ran = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
-    [line] = ran.stderr.splitlines()
+    [line] = without_progress(ran.stderr)
     assert (ran.returncode, "--scenarios DIR" in line) == (1, True)
 
 

@@ -22,6 +22,7 @@ from tests.schedules import (
     takeover_times,
     vm_mutations,
 )
+from tests.schedules.progress import reported
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -35,7 +36,7 @@ def soak(args: argparse.Namespace) -> int:
     """Run random schedules for so many minutes, or so many of them."""
     begun, batch = time.monotonic(), BATCH * args.jobs
     results: list[schedule.Result] = []
-    with Pool(args.jobs) as pool:
+    with Pool(args.jobs) as pool, reported("soak") as reached:
         while len(results) < args.count if args.count else time.monotonic() < begun + 60 * args.minutes:
             first = args.seed + len(results)
             seeds = range(first, min(first + batch, args.seed + args.count) if args.count else first + batch)
@@ -43,6 +44,7 @@ def soak(args: argparse.Namespace) -> int:
                 results.append(result)
                 if result.violations:
                     print(f"seed {seed}: {result.violations[0]}", flush=True)
+            reached(f"{len(results)} schedules, up to seed {seeds[-1]}")
     took, hours = time.monotonic() - begun, sum(one.lasted_us for one in results) / SECOND / 3600
     bad = sum(bool(one.violations) for one in results)
     without = sum(any(violation.promise == "service" for violation in one.violations) for one in results)
@@ -75,7 +77,9 @@ def replay(args: argparse.Namespace) -> int:
 
 def mutate(args: argparse.Namespace) -> int:
     """Print the table of mutations: of the lease's rules, then of the VM core's."""
-    rows = mutations.table(args.scenarios, chance=args.chance) + vm_mutations.table(args.scenarios)
+    with reported("mutate") as reached:
+        rows = mutations.table(args.scenarios, chance=args.chance, reached=reached)
+        rows += vm_mutations.table(args.scenarios, reached)
     print(mutations.rendered(rows))
     return 0 if all(caught for _, caught in rows) else 1
 
@@ -83,14 +87,15 @@ def mutate(args: argparse.Namespace) -> int:
 def explore(args: argparse.Namespace) -> int:
     """Search every order of events up to a depth, then every plan of rounds; with all rules, or without one."""
     mutation_flags = mutations.without(args.without) if args.without else NO_MUTATION
-    searches: list[tuple[str, str, Callable[[], event_orders.Found]]] = [
+    searches: list[tuple[str, str, Callable[..., event_orders.Found]]] = [
         ("any order", "events", partial(event_orders.search, args.places, mutation_flags=mutation_flags)),
         *((plan.name, "rounds", partial(rounds.search, plan, mutation_flags)) for plan in rounds.PLANS),
     ]
     bad = 0
     for name, unit, run in searches:
         begun = time.process_time()
-        found = run()
+        with reported(name) as reached:
+            found = run(reached=reached)
         took = time.process_time() - begun
         what = found.broken or "no violation"
         seen = f"{found.places} places, everything up to {found.depth} {unit}, {took:.0f} s"
@@ -100,7 +105,9 @@ def explore(args: argparse.Namespace) -> int:
 
 
 def times(args: argparse.Namespace) -> int:
-    print(*takeover_times.distributions(args.runs), sep="\n")
+    with reported("takeover") as reached:
+        found = takeover_times.distributions(args.runs, reached)
+    print(*found, sep="\n")
     return 0
 
 

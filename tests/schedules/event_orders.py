@@ -20,6 +20,7 @@ from coroctl.decision.settings import MS, Member, Settings
 from coroctl.decision.state import Peer
 from coroctl.model import NodeId
 from coroctl.sim.world import dead_man
+from tests.schedules.progress import Reached, unreported
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterator
@@ -85,7 +86,9 @@ class Broken(Exception):
     """A promise was broken."""
 
 
-def search(places: int = 60_000, depth: int = 30, mutation_flags: MutationFlags = NO_MUTATION) -> Found:
+def search(
+    places: int = 60_000, depth: int = 30, mutation_flags: MutationFlags = NO_MUTATION, reached: Reached = unreported
+) -> Found:
     """Search from a cluster with a holder, breadth first, until so many places were seen."""
     frontier: list[tuple[Place, tuple[str, ...]]] = [(settled(mutation_flags), ())]
     seen: set[Hashable] = {key(frontier[0][0])}
@@ -100,6 +103,7 @@ def search(places: int = 60_000, depth: int = 30, mutation_flags: MutationFlags 
                 if (mark := key(found)) not in seen:
                     seen.add(mark)
                     following.append((found, (*path, name)))
+            reached(f"{len(seen)} of {places} places")
             if len(seen) >= places:
                 return Found(len(seen), level, complete=True, broken="", path=())
         frontier = following

@@ -1,7 +1,7 @@
 """Breaks one rule at a time, by decision/mutation_flags.py, and tests whether the checker notices.
 
-Each mutation is attacked by the random schedules of the normal budget (those that `make test` runs), liveness not
-counted: it must break a promise. What chance does not find there, the directed scenario named in the table does.
+Each mutation is attacked by the random schedules of the normal budget, liveness not counted: it must break a promise.
+What chance does not find there, the directed scenario named in the table does.
 """
 
 from __future__ import annotations
@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
 from tests.schedules import random_schedule, rounds, scenario, schedule
+from tests.schedules.progress import Reached, unreported
 
 if TYPE_CHECKING:
     from pathlib import Path
 
 BUDGET = 100
-"""The number of random schedules in `make test`."""
+"""How many random schedules are tried on a mutation."""
 DIRECTED = {
     "dead_man_ticket": "rule-dead-man-ticket",
     "dead_man_from_sending": "rule-dead-man-from-sending",
@@ -95,10 +96,11 @@ def by_search(rule: str) -> Caught | None:
     return Caught("rounds of cuts", found.broken, time.monotonic() - begun) if found.broken else None
 
 
-def table(folder: Path, *, chance: bool = False) -> list[tuple[str, Caught | None]]:
+def table(folder: Path, *, chance: bool = False, reached: Reached = unreported) -> list[tuple[str, Caught | None]]:
     """Return every rule with what notices that it is missing. `chance`: try random schedules before scenarios."""
     rows: list[tuple[str, Caught | None]] = []
-    for rule in MutationFlags._fields:
+    for number, rule in enumerate(MutationFlags._fields, 1):
+        reached(f"rule {number} of the lease's {len(MutationFlags._fields)}, {rule}")
         caught = None if chance else by_scenario(rule, folder)
         rows.append((rule, caught or by_search(rule) or by_chance(rule) or by_scenario(rule, folder)))
     return rows

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
 from tests.schedules.event_orders import NODES, PASSING, Broken, Found, Place, key, made, passed, settled
+from tests.schedules.progress import Reached, unreported
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterator
@@ -61,13 +62,14 @@ class Path(NamedTuple):
     mishaps: int
 
 
-def search(plan: Plan, mutation_flags: MutationFlags = NO_MUTATION) -> Found:
+def search(plan: Plan, mutation_flags: MutationFlags = NO_MUTATION, reached: Reached = unreported) -> Found:
     """Try every choice of the plan, breadth first. `places` counts the rounds that were played."""
     frontier = [Path(settled(mutation_flags), (), plan.mishaps)]
     played = 0
     for level in range(plan.rounds):
         following: dict[Hashable, Path] = {}
-        for path in frontier:
+        for number, path in enumerate(frontier, 1):
+            reached(f"round {level + 1} of {plan.rounds}, path {number} of {len(frontier)}")
             for step, mishap, links in choices(plan, path):
                 played += 1
                 try:

@@ -8,6 +8,7 @@ from typing import NamedTuple
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.model import NodeId
 from coroctl.sim.clock import MS, SECOND
+from tests.schedules.progress import Reached, unreported
 from tests.schedules.schedule import Schedule, settings_of
 from tests.simulator import Cluster
 
@@ -77,10 +78,17 @@ def handed_over(seed: int, lease_ms: int, heartbeat_ms: int) -> int:
     return silence(cluster, moment)
 
 
-def distributions(runs: int = 100) -> list[Spread]:
+def distributions(runs: int = 100, reached: Reached = unreported) -> list[Spread]:
     """Return the three distributions of takeover times."""
-    return [
-        spread("master killed, defaults (lease 2000)", [killed(seed, 2000, 200) for seed in range(runs)]),
-        spread("master killed, lease 500 heartbeat 100", [killed(seed, 500, 100) for seed in range(runs)]),
-        spread("planned hand-over, address silent", [handed_over(seed, 2000, 200) for seed in range(runs)]),
-    ]
+    found = []
+    for name, measure, lease_ms, heartbeat_ms in (
+        ("master killed, defaults (lease 2000)", killed, 2000, 200),
+        ("master killed, lease 500 heartbeat 100", killed, 500, 100),
+        ("planned hand-over, address silent", handed_over, 2000, 200),
+    ):
+        times = []
+        for seed in range(runs):
+            reached(f"{name}, run {seed + 1} of {runs}")
+            times.append(measure(seed, lease_ms, heartbeat_ms))
+        found.append(spread(name, times))
+    return found

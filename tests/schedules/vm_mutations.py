@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.vms.mutation_flags import NO_MUTATION, MutationFlags
 from tests.schedules import scenario, schedule
 from tests.schedules.mutations import Caught
+from tests.schedules.progress import Reached, unreported
 from tests.schedules.vm_schedule import draw_late_pulls, draw_with_vms
 
 if TYPE_CHECKING:
@@ -65,9 +66,13 @@ def by_seed(rule: str) -> list[Violation]:
     return [violation for violation in result.violations if violation.promise not in ("liveness", "service")]
 
 
-def table(folder: Path) -> list[tuple[str, Caught | None]]:
+def table(folder: Path, reached: Reached = unreported) -> list[tuple[str, Caught | None]]:
     """Return every rule with what notices that it is missing."""
-    return [(rule, caught(rule, folder)) for rule in MutationFlags._fields]
+    rows = []
+    for number, rule in enumerate(MutationFlags._fields, 1):
+        reached(f"rule {number} of the VM core's {len(MutationFlags._fields)}, {rule}")
+        rows.append((rule, caught(rule, folder)))
+    return rows
 
 
 def caught(rule: str, folder: Path) -> Caught | None:
