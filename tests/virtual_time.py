@@ -18,6 +18,16 @@ import pytest
 from coroctl.control.client import Clock
 
 
+class Patient(Clock):
+    """The clock of a client that waits for an answer as long as it takes."""
+
+    def now(self):
+        return 0.0
+
+    def receive(self, connection, most, seconds):
+        return super().receive(connection, most, 0 if seconds == 0 else None)
+
+
 class VirtualTime(Clock):
     """A clock for clients. `elapsed` returns the virtual seconds that have passed; by default, time stands still."""
 

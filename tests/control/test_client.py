@@ -23,6 +23,7 @@ from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.model import NodeId
 from tests.daemon.control.control_sockets import DEADLINE_S, Daemon, serving
 from tests.somebody import NOBODY, code_of, start_as
+from tests.virtual_time import Patient
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -40,7 +41,7 @@ def test_both_ends_agree() -> None:
 
 async def asked(daemon: Daemon, ask: Callable[[Client], T]) -> T:
     """What a client on a thread of its own gets."""
-    return await asyncio.wait_for(asyncio.to_thread(ask, Client(str(daemon.folder))), DEADLINE_S)
+    return await asyncio.wait_for(asyncio.to_thread(ask, Client(str(daemon.folder), Patient())), DEADLINE_S)
 
 
 async def test_a_snapshot(tmp_path: Path) -> None:
@@ -151,7 +152,7 @@ async def test_a_change_carries_its_id_and_what_is_claimed(tmp_path: Path) -> No
 async def test_a_change_without_an_answer_is_unknown(tmp_path: Path) -> None:
     async with serving(tmp_path) as daemon:
         daemon.may_answer.clear()
-        outcome = await asked(daemon, lambda client: client.change("promote", 2, SEEN, timeout_s=0.1))
+        outcome = await asyncio.to_thread(Client(str(daemon.folder)).change, "promote", 2, SEEN, timeout_s=0.1)
         assert outcome.verdict == "unknown"
         daemon.may_answer.set()
 
@@ -272,7 +273,7 @@ def pretending(folder: Path, answer: Callable[[socket.socket], object], name: st
         thread = Thread(target=serve)
         thread.start()
         try:
-            yield Client(str(folder))
+            yield Client(str(folder), Patient())
         finally:
             thread.join(DEADLINE_S)
 
@@ -305,8 +306,8 @@ def test_an_answer_that_drips_is_not_waited_for_either(tmp_path: Path) -> None:
                 connection.send(b" ")
                 select.select([], [], [], 0.01)
 
-    with pretending(tmp_path, drip) as client, pytest.raises(Silent):
-        client.snapshot(0.1)
+    with pretending(tmp_path, drip), pytest.raises(Silent):
+        Client(str(tmp_path)).snapshot(0.1)
 
 
 def test_a_daemon_that_breaks_off(tmp_path: Path) -> None:

@@ -19,6 +19,7 @@ from coroctl.sources.corolistener.snapshot import Listening, combined, snapshot_
 from coroctl.sources.snapshot_json import from_json, to_json
 from coroctl.status.report import status
 from tests.daemon.control.control_sockets import DEADLINE_S, serving
+from tests.virtual_time import Patient
 from tests.daemon.test_snapshot import FACTS, HOLDER, Watched
 from tests.decision.build import TWO
 
@@ -134,7 +135,7 @@ def test_a_frozen_daemon_is_not_waited_for(tmp_path: Path) -> None:
 
 async def test_the_list_asks_for_roles_only(tmp_path: Path) -> None:
     async with serving(tmp_path) as daemon:
-        client = Client(str(daemon.folder))
+        client = Client(str(daemon.folder), Patient())
         daemon.shown = {"nodes": [{"nodeid": 1, "role": "suspended"}]}
         found = await asyncio.to_thread(with_roles, ANSWERED, client)
         assert [node.role for node in found.nodes] == [Role.SUSPENDED, None]

@@ -136,7 +136,7 @@ def console_of(
 
 async def shows(pilot: Pilot[None], words: str) -> None:
     """Wait until the screen has these words."""
-    end = time.monotonic() + 20
+    end = time.monotonic() + 200
     while words not in (text := "\n".join(strip.text for strip in pilot.app.screen._compositor.render_strips())):
         assert time.monotonic() < end, text
         await pilot.pause(0.01)

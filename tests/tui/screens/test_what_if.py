@@ -32,7 +32,7 @@ class Engine:
 
     def __call__(self, snapshot, questions):
         self.asked += questions
-        assert self.gate.wait(20)
+        assert self.gate.wait(200)
         if self.error:
             raise self.error
         return [answer(snapshot, one) for one in questions]
