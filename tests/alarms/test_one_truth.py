@@ -65,10 +65,14 @@ def compare(scenarios, monkeypatch):
     return seen
 
 
+PARTS = 5
+
+
 def test_in_some_scenarios(monkeypatch):
     assert compare(names()[::25], monkeypatch) >= {State.SERVING, State.AT_RISK, State.DOWN}
 
 
 @pytest.mark.slow
-def test_in_all_scenarios(monkeypatch):
-    assert compare(names(), monkeypatch) >= {State.SERVING, State.AT_RISK, State.DOWN}
+@pytest.mark.parametrize("part", range(PARTS))
+def test_in_all_scenarios(part, monkeypatch):
+    assert compare(names()[part::PARTS], monkeypatch) >= {State.SERVING, State.AT_RISK, State.DOWN}

@@ -15,7 +15,7 @@ from coroctl.forecast.values import Question
 from coroctl.sim.clock import SECOND
 from tests.forecast.clusters import FENCED, ask, running
 
-QUICK = 16
+QUICK = 4
 
 
 def random_cluster(random):

@@ -9,11 +9,10 @@ from coroctl.sim.clock import SECOND
 from tests.schedules import schedule
 from tests.schedules.database_schedule import draw_two_hosts, draw_with_database
 from tests.schedules.scenario import build, parse
+from tests.sim.seeds import quick, soaked
 
-QUICK = 4
 
-
-def check(seeds: range, draw=draw_with_database) -> None:
+def check(seeds: range, draw) -> None:
     for seed in seeds:
         drawn = draw(seed)
         result, cluster = schedule.run(drawn)
@@ -22,17 +21,10 @@ def check(seeds: range, draw=draw_with_database) -> None:
         assert cluster.database.acknowledged or not result.expected
 
 
-@pytest.mark.thorough
-def test_random_schedules() -> None:
-    check(range(QUICK))
-    check(range(2), draw_two_hosts)
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(1800)
-def test_soak() -> None:
-    check(range(QUICK, 500))
-    check(range(2, 500), draw_two_hosts)
+@pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 500)])
+@pytest.mark.parametrize("draw", [draw_with_database, draw_two_hosts])
+def test_random_schedules(draw, seeds: range) -> None:
+    check(seeds, draw)
 
 
 @pytest.mark.parametrize("options", ["", "sync=1"])

@@ -95,14 +95,16 @@ def bare(action: Action) -> Action:
 
 
 ORDINARY = [
-    pytest.param(random_schedule.draw(seed), marks=() if seed % 12 == 8 else pytest.mark.slow)
-    for seed in range(0, 60, 4)
+    pytest.param(random_schedule.draw(seed), marks=() if seed == 8 else pytest.mark.slow) for seed in range(0, 60, 4)
 ]
-HALTED = [fence_schedule.draw_halted(seed) for seed in (7010, 7016)]
+OTHERS = [
+    pytest.param(drawn, marks=pytest.mark.slow)
+    for drawn in (fence_schedule.draw_halted(7010), fence_schedule.draw_halted(7016), draw_with_database(5))
+]
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("drawn", [*ORDINARY, *HALTED, draw_with_database(5)], ids=lambda drawn: str(drawn.seed))
+@pytest.mark.parametrize("drawn", [*ORDINARY, *OTHERS], ids=lambda drawn: str(drawn.seed))
 def test_what_is_left_out_does_not_follow_from_what_was_heard(
     drawn: schedule.Schedule, monkeypatch: pytest.MonkeyPatch
 ) -> None:

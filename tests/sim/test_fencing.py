@@ -7,6 +7,7 @@ import pytest
 from coroctl.decision.vms.types import NodeFailed
 from tests.schedules import schedule
 from tests.schedules.fence_schedule import draw_fenced, draw_halted
+from tests.sim.seeds import quick, soaked
 
 
 def broken(seeds: range) -> tuple[list[str], int]:
@@ -20,34 +21,27 @@ def broken(seeds: range) -> tuple[list[str], int]:
     return found, failed
 
 
-@pytest.mark.thorough
-def test_random_schedules_with_fencing() -> None:
-    found, failed = broken(range(13, 17))
-    assert found == []
-    assert failed >= 1
-
-
-@pytest.mark.thorough
-def test_a_takeover_that_waits_for_the_fence_has_no_second_speaker_beside_it() -> None:
-    for seed in (0, 8, 13):
-        drawn = draw_halted(seed)
-        _, unfenced = schedule.run(drawn._replace(takeover_waits=False, check_liveness=False))
-        assert unfenced.checker.logged
-        result, cluster = schedule.run(drawn)
-        assert not result.violations
-        assert not cluster.checker.logged
-
-
-@pytest.mark.slow
 @pytest.mark.timeout(1800)
-def test_many_takeovers_that_wait_for_the_fence() -> None:
-    for seed in range(30, 600):
+@pytest.mark.parametrize(("seeds", "failures"), [quick(13, 1), *soaked(3, 1500, 8, size=300)])
+def test_random_schedules_with_fencing(seeds: range, failures: int) -> None:
+    """A node fails in few schedules, so only a large batch is sure to have some."""
+    found, failed = broken(seeds)
+    assert found == []
+    assert failed >= failures
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (8, 13))])
+def test_a_takeover_that_waits_for_the_fence_has_no_second_speaker_beside_it(seed: int) -> None:
+    drawn = draw_halted(seed)
+    _, unfenced = schedule.run(drawn._replace(takeover_waits=False, check_liveness=False))
+    assert unfenced.checker.logged
+    result, cluster = schedule.run(drawn)
+    assert not result.violations
+    assert not cluster.checker.logged
+
+
+@pytest.mark.parametrize("seeds", soaked(30, 600))
+def test_many_takeovers_that_wait_for_the_fence(seeds: range) -> None:
+    for seed in seeds:
         assert not schedule.run(draw_halted(seed))[0].violations, seed
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(1800)
-def test_many_random_schedules_with_fencing() -> None:
-    found, failed = broken(range(3, 1500))
-    assert found == []
-    assert failed >= 40

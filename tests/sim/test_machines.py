@@ -11,33 +11,38 @@ from tests.schedules.schedule import Schedule
 from tests.schedules.vm_mutations import DIRECTED, SEEDS, by_scenario, by_seed
 from tests.schedules.vm_schedule import draw_edits, draw_late_pulls, draw_with_vms
 from tests.sim.scenarios import FOLDER
+from tests.sim.seeds import quick, soaked
 from tests.simulator.fault_types import Fault, Kind
 
-BATCH = 5
 
-
-@pytest.mark.thorough
-@pytest.mark.parametrize("batch", [0, pytest.param(1, marks=pytest.mark.slow)])
-def test_random_schedules_with_machines(batch: int) -> None:
+@pytest.mark.parametrize("seeds", [quick(0), *soaked(0, 10, size=5), *soaked(10, 650)])
+def test_random_schedules_with_machines(seeds: range) -> None:
     acknowledged = 0
-    for seed in range(batch * BATCH, (batch + 1) * BATCH):
+    for seed in seeds:
         result, cluster = schedule.run(draw_with_vms(seed))
         assert not result.violations, f"seed {seed}: {result.violations[0]}"
         acknowledged += len(cluster.checker.vms.good)
-    assert acknowledged > 25
+    assert acknowledged > 5 * len(seeds)
 
 
-@pytest.mark.thorough
-def test_schedules_in_which_operators_edit_vms() -> None:
-    for seed in range(3):
+@pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 3)])
+def test_schedules_in_which_operators_edit_vms(seeds: range) -> None:
+    for seed in seeds:
         result, cluster = schedule.run(draw_edits(seed))
         assert not result.violations, f"seed {seed}: {result.violations[0]}"
         assert cluster.checker.vms.edits
 
 
-@pytest.mark.thorough
-def test_schedules_in_which_a_pull_outlives_the_lease() -> None:
-    for seed in range(3):
+@pytest.mark.parametrize("seeds", soaked(3, 200))
+def test_many_schedules_with_edits(seeds: range) -> None:
+    for seed in seeds:
+        result, _ = schedule.run(draw_edits(seed))
+        assert not result.violations, f"seed {seed}: {result.violations[0]}"
+
+
+@pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 3), *soaked(10_000, 10_300)])
+def test_schedules_in_which_a_pull_outlives_the_lease(seeds: range) -> None:
+    for seed in seeds:
         result, _ = schedule.run(draw_late_pulls(seed))
         assert not result.violations, f"seed {seed}: {result.violations[0]}"
 
@@ -55,16 +60,6 @@ def test_schedules_in_which_a_pull_outlives_the_lease() -> None:
 )
 def test_a_schedule_that_once_broke_a_promise(seed: int, _what: str) -> None:
     assert not schedule.run(draw_with_vms(seed))[0].violations
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(3600)
-def test_soak_with_machines() -> None:
-    plan = {draw_with_vms: range(2 * BATCH, 650), draw_late_pulls: range(10_000, 10_300), draw_edits: range(3, 200)}
-    for draw, seeds in plan.items():
-        for seed in seeds:
-            result, _ = schedule.run(draw(seed))
-            assert not result.violations, f"{draw.__name__} {seed}: {result.violations[0]}"
 
 
 @pytest.mark.parametrize("rule", DIRECTED)

@@ -10,6 +10,7 @@ from tests.schedules import scenario, schedule
 from tests.schedules.fence_schedule import draw_fenced
 from tests.schedules.vm_schedule import draw_with_vms, with_migrations
 from tests.sim.scenarios import FOLDER
+from tests.sim.seeds import quick, soaked
 
 
 def broken(seeds: range, *, fenced: bool = False) -> tuple[list[str], int]:
@@ -24,21 +25,12 @@ def broken(seeds: range, *, fenced: bool = False) -> tuple[list[str], int]:
     return found, moved
 
 
-@pytest.mark.thorough
-@pytest.mark.parametrize("fenced", [pytest.param(False, marks=pytest.mark.slow), True])
-def test_random_schedules_with_live_migration(fenced: bool) -> None:
-    found, moved = broken(range(4), fenced=fenced)
+@pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 600)])
+@pytest.mark.parametrize("fenced", [pytest.param(False, marks=pytest.mark.slow), True], ids=["unfenced", "fenced"])
+def test_random_schedules_with_live_migration(fenced: bool, seeds: range) -> None:
+    found, moved = broken(seeds, fenced=fenced)
     assert found == []
-    assert moved >= 5
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(3600)
-@pytest.mark.parametrize("fenced", [False, True])
-def test_many_random_schedules_with_live_migration(fenced: bool) -> None:
-    found, moved = broken(range(4, 600), fenced=fenced)
-    assert found == []
-    assert moved >= 1000
+    assert moved >= 1.7 * len(seeds)
 
 
 @pytest.mark.thorough

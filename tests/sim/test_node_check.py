@@ -9,6 +9,7 @@ import pytest
 from coroctl.decision.lease_types import FAILS_CHECK, Reason
 from coroctl.sim.clock import SECOND
 from tests.schedules import random_schedule, schedule
+from tests.sim.seeds import quick, soaked
 from tests.simulator.fault_types import Fault, Kind
 
 REASONS = sorted(reason.value for reason in (*FAILS_CHECK, Reason.CHECK_PENDING))
@@ -25,8 +26,7 @@ def with_checks(seed: int) -> schedule.Schedule:
     return drawn._replace(faults=tuple(sorted((*drawn.faults, *checks), key=lambda fault: fault.at)))
 
 
-@pytest.mark.thorough
-@pytest.mark.parametrize("seeds", [range(3), pytest.param(range(3, 100), marks=pytest.mark.slow)], ids=["few", "many"])
+@pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 100)])
 def test_random_schedules(seeds: range, monkeypatch: pytest.MonkeyPatch) -> None:
     settings_of = schedule.settings_of
     monkeypatch.setattr(schedule, "settings_of", lambda drawn: settings_of(drawn)._replace(service_first=True))

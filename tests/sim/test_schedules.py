@@ -10,11 +10,8 @@ from coroctl.decision.operator_requests import Verdict
 from coroctl.sim.clock import SECOND
 from tests.schedules import database_faults, random_schedule, schedule
 from tests.schedules.mutations import BUDGET
+from tests.sim.seeds import quick, soaked
 from tests.simulator.fault_types import Fault, Kind
-
-BATCH = 10
-BATCHES = 1
-"""`make test` draws these; test_soak goes on with the seeds behind them."""
 
 KEPT = {
     2001525: "failback: the role was just going home when it was judged",
@@ -29,19 +26,18 @@ KEPT = {
 (docs/lease.md names them)."""
 
 
-@pytest.mark.thorough
-@pytest.mark.parametrize("batch", range(BATCHES))
-def test_random_schedules(batch: int) -> None:
-    for seed in range(batch * BATCH, (batch + 1) * BATCH):
+@pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 1500)])
+def test_random_schedules(seeds: range) -> None:
+    for seed in seeds:
         result, _ = schedule.run(random_schedule.draw(seed))
         assert not result.violations, f"python -m coroctl.sim replay {seed}: {result.violations[0]}"
 
 
-@pytest.mark.thorough
-def test_random_schedules_in_which_voters_take_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("seeds", [quick(BUDGET), *soaked(BUDGET + 1, BUDGET + 5)])
+def test_random_schedules_in_which_voters_take_turns(seeds: range, monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise they do so only in clusters that are larger than those of random schedules."""
     monkeypatch.setattr(heartbeat, "SMALL_CLUSTER_VOTERS", 0)
-    for seed in range(BUDGET, BUDGET + 5):
+    for seed in seeds:
         result, _ = schedule.run(random_schedule.draw(seed))
         assert not result.violations, f"seed {seed}: {result.violations[0]}"
 
@@ -51,14 +47,6 @@ def test_random_schedules_in_which_voters_take_turns(monkeypatch: pytest.MonkeyP
 def test_kept_seeds(seed: int) -> None:
     result, _ = schedule.run(random_schedule.draw(seed))
     assert not result.violations, KEPT[seed]
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(1800)
-def test_soak() -> None:
-    for seed in range(BATCHES * BATCH, 1500):
-        result, _ = schedule.run(random_schedule.draw(seed))
-        assert not result.violations, f"python -m coroctl.sim replay {seed}: {result.violations[0]}"
 
 
 @pytest.mark.thorough
@@ -109,8 +97,7 @@ OF_NODES = ("PRIORITY", "PROMOTE", "SUSPEND", "RESUME")
 @pytest.mark.parametrize(
     ("seed", "verbs"),
     [
-        *(pytest.param(seed, OF_NODES, marks=pytest.mark.slow) for seed in (0, 1)),
-        (2, OF_NODES),
+        *(pytest.param(seed, OF_NODES, marks=pytest.mark.slow) for seed in (0, 1, 2)),
         (3, (*OF_NODES, "RESTORE", "ADOPT")),
     ],
 )

@@ -32,10 +32,11 @@ def test_a_broken_rule_is_found() -> None:
 
 
 @pytest.mark.thorough
-def test_a_few_rounds_break_nothing() -> None:
-    found = rounds.search(QUICK)
+@pytest.mark.parametrize(("count", "places"), [(3, 100), pytest.param(4, 500, marks=pytest.mark.slow)])
+def test_a_few_rounds_break_nothing(count: int, places: int) -> None:
+    found = rounds.search(rounds.CUTS._replace(rounds=count))
     assert (found.complete, found.broken) == (True, "")
-    assert found.places > 500
+    assert found.places > places
 
 
 @pytest.mark.thorough

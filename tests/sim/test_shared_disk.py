@@ -6,14 +6,10 @@ import pytest
 
 from tests.schedules import schedule
 from tests.schedules.fence_schedule import draw_with_disk
+from tests.sim.seeds import quick, soaked
 
 
-@pytest.mark.timeout(1800)
-@pytest.mark.parametrize(
-    "seeds",
-    [pytest.param(range(4), marks=pytest.mark.thorough), pytest.param(range(4, 600), marks=pytest.mark.slow)],
-    ids=["few", "many"],
-)
+@pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 600)])
 def test_never_two_mounts(seeds):
     leases = 0
     for seed in seeds:

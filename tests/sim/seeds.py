@@ -1,0 +1,19 @@
+"""Divides the seeds of random schedules between `make test` and the soak."""
+
+from __future__ import annotations
+
+import pytest
+
+BATCH = 50
+"""So many schedules take about half a minute. Batches run side by side, and a resumed soak skips those that passed."""
+
+
+def quick(seed, *more):
+    """Return the parameter for the one seed that `make test` runs. `more`: the test's further parameters."""
+    return pytest.param(range(seed, seed + 1), *more, marks=pytest.mark.thorough, id=str(seed))
+
+
+def soaked(start, stop, *more, size=BATCH):
+    """Return the parameters for the seeds from `start` to before `stop`, in batches that the soak runs."""
+    batches = (range(first, min(first + size, stop)) for first in range(start, stop, size))
+    return [pytest.param(one, *more, marks=pytest.mark.slow, id=f"{one[0]}-{one[-1]}") for one in batches]
