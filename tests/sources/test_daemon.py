@@ -19,9 +19,9 @@ from coroctl.sources.corolistener.snapshot import Listening, combined, snapshot_
 from coroctl.sources.snapshot_json import from_json, to_json
 from coroctl.status.report import status
 from tests.daemon.control.control_sockets import DEADLINE_S, serving
-from tests.virtual_time import Patient
 from tests.daemon.test_snapshot import FACTS, HOLDER, Watched
 from tests.decision.build import TWO
+from tests.virtual_time import Patient
 
 if TYPE_CHECKING:
     from pathlib import Path
