@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from tests.lab.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = pytest.mark.lab
 
 
 @pytest.fixture
@@ -49,6 +49,7 @@ def new_cluster() -> Iterator[Lab]:
         lifecycle.down(name)
 
 
+@pytest.mark.slow
 def test_check_is_never_ok_while_pacemaker_does_not_do_its_job(new_cluster: Lab) -> None:
     lab = new_cluster
 

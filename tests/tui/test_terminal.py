@@ -34,13 +34,13 @@ DEADLINE_S = 100
 class OnATerminal:
     """The console on a pty of 80x24, and what it wrote there."""
 
-    def __init__(self, *, controlling: bool = True, term: str = "xterm-256color") -> None:
+    def __init__(self, *, controlling: bool = True, term: str = "xterm-256color", command=COMMAND) -> None:
         self.master, slave = pty.openpty()
         fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", 24, 80, 0, 0))
         self.before = termios.tcgetattr(slave)
         self.slave = os.dup(slave)
         self.process = subprocess.Popen(
-            COMMAND,
+            command,
             stdin=slave,
             stdout=slave,
             stderr=slave,
