@@ -21,6 +21,7 @@ from coroctl.lab.host.run import run, until
 from coroctl.lab.plan import NodePlan, Plan, load
 from coroctl.lab.services import shared_disk
 from coroctl.lab.vms import vms
+from coroctl.system_calls import pidfd_open
 
 REBOOT = 133
 """systemd-nspawn --keep-unit ends with this exit code when the node has rebooted itself."""
@@ -111,7 +112,7 @@ def note_readiness(notify: socket.socket, nspawn: subprocess.Popen[bytes], boote
 
     The init goes on sending its status, and blocks as soon as no process reads it.
     """
-    ended = os.pidfd_open(nspawn.pid)
+    ended = pidfd_open(nspawn.pid)
     try:
         while notify.fileno() in select.select([notify.fileno(), ended], [], [])[0]:
             if b"READY=1" in notify.recv(4096).splitlines():

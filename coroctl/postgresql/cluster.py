@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.postgresql import files
 from coroctl.postgresql.instance import TOOL_ENVIRONMENT, Instance, PostgresError, failure
+from coroctl.system_calls import memfd_create
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -114,7 +115,7 @@ class Watch:
         """
         command, environment = self._instance.command(tool, *arguments), {**TOOL_ENVIRONMENT, "PGPASSWORD": password}
         with (
-            os.fdopen(os.memfd_create(tool), "w+", errors="replace") as output,
+            os.fdopen(memfd_create(tool), "w+", errors="replace") as output,
             subprocess.Popen(command, env=environment, stdout=output, stderr=output, process_group=0) as process,
         ):
             try:

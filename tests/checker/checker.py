@@ -20,6 +20,7 @@ from coroctl.errors import LabError
 from coroctl.lab import node
 from coroctl.lab.host import processes
 from coroctl.lab.host.run import until
+from coroctl.system_calls import memfd_create
 from tests.checker import histories, probe, proof, terms
 from tests.checker.client import Client
 from tests.checker.excuse import own_us
@@ -63,7 +64,7 @@ class Checker:
         self._started = contextlib.ExitStack()
 
     def __enter__(self) -> Checker:
-        self._output = os.memfd_create("checker-records")
+        self._output = memfd_create("checker-records")
         try:
             probe.plug_in(self.plan)
             words = ["tests.checker.recorder", self.plan.name, self._service]

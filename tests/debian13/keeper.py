@@ -14,6 +14,7 @@ import sys
 
 from coroctl.lab.host import processes
 from coroctl.lab.lifecycle import end_on_signals
+from coroctl.system_calls import pidfd_open
 
 _NAMESPACES = ("--cgroup", "--mount", "--net", "--uts", "--ipc", "--pid", "--fork", "--kill-child")
 
@@ -60,7 +61,7 @@ def main(lifeline: int, arguments: list[str]) -> int:
             preexec_fn=lambda: processes.enter_group(group),
         )
         try:
-            select.select([lifeline, os.pidfd_open(first.pid)], [], [])
+            select.select([lifeline, pidfd_open(first.pid)], [], [])
         finally:
             first.kill()
         return first.wait()

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from coroctl.system_calls import pidfd_open
 from coroctl_widgets.logfile import lines
 from coroctl_widgets.logfile.file import LogFile
 from coroctl_widgets.logfile.matching import Pattern
@@ -139,7 +140,7 @@ def test_a_seeker_does_not_outlive_who_asked(path: Path) -> None:
     append(path, "a" * 5000 + "!\n")
     with subprocess.Popen([sys.executable, "-c", OWNER, str(path)], stdout=subprocess.PIPE, text=True) as owner:
         assert owner.stdout is not None
-        seeker = os.pidfd_open(int(owner.stdout.readline()))
+        seeker = pidfd_open(int(owner.stdout.readline()))
         owner.kill()
     ended, _, _ = select.select([seeker], [], [], DEADLINE_S)
     os.close(seeker)

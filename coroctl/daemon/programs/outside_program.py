@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.programs import run_program
+from coroctl.system_calls import memfd_create
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -56,7 +57,7 @@ async def run(
     """
     systemd = await asyncio.to_thread(SYSTEMD.is_dir)
     try:
-        with os.fdopen(os.memfd_create("program"), "r+b", buffering=0) as exchange:
+        with os.fdopen(memfd_create("program"), "r+b", buffering=0) as exchange:
             exchange.write(given)
             file = (f"/proc/{os.getpid()}/fd/{exchange.fileno()}", run_program.inode_of(exchange.fileno()))
             command = (

@@ -22,6 +22,7 @@ from coroctl.daemon.service.service_set import ServiceSet, failed
 from coroctl.daemon.service.systemctl import ServiceError, is_shutting_down
 from coroctl.decision.events import Event, ServiceLost
 from coroctl.errors import CoroctlError
+from coroctl.system_calls import pidfd_open
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -248,7 +249,7 @@ async def _end_of_one(pids: list[int], timeout_s: float | None) -> None:
     loop, ended, handles = asyncio.get_running_loop(), asyncio.Event(), []
     try:
         for pid in pids:
-            handles.append(os.pidfd_open(pid))
+            handles.append(pidfd_open(pid))
             loop.add_reader(handles[-1], ended.set)
         await asyncio.wait_for(ended.wait(), timeout_s)
     except TimeoutError:

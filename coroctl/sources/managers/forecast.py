@@ -16,6 +16,7 @@ from coroctl.sources.managers import ceph
 from coroctl.sources.managers.pacemaker import CIBADMIN
 from coroctl.sources.managers.pacemaker import NAME as PACEMAKER
 from coroctl.sources.run_command import output
+from coroctl.system_calls import memfd_create
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -97,6 +98,6 @@ def ask_here(verb: str, events: Sequence[str], pve: Path = Path("/etc/pve")) -> 
         return output(["ceph", "--connect-timeout=10", "--format=json", *events], ANSWER_S)
     options = output([CIBADMIN, "--query", "--scope", "crm_config"], ANSWER_S)
     # crm_simulate works on a copy of the CIB, which it would otherwise write to disk.
-    with os.fdopen(os.memfd_create("cib"), "rb") as copy:
+    with os.fdopen(memfd_create("cib"), "rb") as copy:
         scratch = f"--save-output=/proc/{os.getpid()}/fd/{copy.fileno()}"
         return options + output(["crm_simulate", "--live-check", "--run", scratch, *events], ANSWER_S)

@@ -19,6 +19,7 @@ from coroctl.daemon.clock import now_us
 from coroctl.daemon.service import guard
 from coroctl.daemon.service.supervisors import GuardLink, GuardMissing
 from coroctl.lab.host import processes
+from coroctl.system_calls import pidfd_open
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -67,7 +68,7 @@ class Units:
             group = hierarchy / SLICE / f"{SLICE.removesuffix('.slice')}-a.slice" / unit / below
             group.mkdir(parents=True, exist_ok=True)
             (group / "cgroup.procs").write_text(str(child.pid))
-        handle = os.pidfd_open(child.pid)
+        handle = pidfd_open(child.pid)
         self._handles.append(handle)
         return Program(child.pid, handle)
 

@@ -21,6 +21,7 @@ from coroctl.sources.remote.feed import RemoteFeed
 from coroctl.sources.remote.transport import jump_host
 from coroctl.sources.remote.transport.hub import hub
 from coroctl.sources.snapshot_json import to_json
+from coroctl.system_calls import pidfd_open
 from tests.sources.remote.fake_ssh import availability, until
 from tests.sources.remote.samples import Cluster
 
@@ -345,7 +346,7 @@ def test_programs_end_with_their_request_or_the_connection(hosts, feed_of, how):
     hosts.program("a1/bin/journalctl", '[ "$2" = --version ] || { echo $$; exec tail -f /dev/null; }')
     host = feed_of("a1").host()
     reply = host.journal(["--follow"])
-    process = os.pidfd_open(int(reply.read(30)))
+    process = pidfd_open(int(reply.read(30)))
     if how == "cancel":
         reply.close()
     else:

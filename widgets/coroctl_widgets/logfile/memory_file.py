@@ -20,7 +20,7 @@ class MemoryFile(LogFile):
 
     def __init__(self, begin: bytes) -> None:
         """`begin`: the lines that the file has at first."""
-        self._written = open(os.memfd_create("log", os.MFD_CLOEXEC), "wb")  # noqa: SIM115, PTH123 - `close` closes it
+        self._written = open(_create(), "wb")  # noqa: SIM115 - `close` closes it
         self._most = len(begin) + MOST_GROWTH
         self._append(begin)
         super().__init__(f"/proc/self/fd/{self._written.fileno()}")
@@ -46,3 +46,15 @@ class MemoryFile(LogFile):
             self._written.truncate()
         self._written.write(data)
         self._written.flush()
+
+
+def _create() -> int:
+    """Return the descriptor of a new file in memory. Some builds of Python, such as conda's, lack the call."""
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create("log")
+    import ctypes
+
+    handle: int = ctypes.CDLL(None, use_errno=True).memfd_create(b"log", 1)  # MFD_CLOEXEC
+    if handle < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return handle
