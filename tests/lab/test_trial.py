@@ -244,7 +244,7 @@ def test_the_morning_after(console: OperatorConsole) -> None:
     begin = time.monotonic()
     until(lambda: time.monotonic() - begin >= LATER_S, 2 * LATER_S, "a minute to pass")
     console.open(verdict="AT RISK")
-    console.see("told", "node1 went offline", "failover from node1 to node2")
+    console.see("told", "node1 is offline", "node1 failed; node2 took over in")
     console.quit()
 
 
@@ -295,7 +295,7 @@ def test_two_operators_and_a_lost_terminal(console: OperatorConsole) -> None:
     other.terminal.until("In progress")
     other.terminal.vanish()
     wait_role(lab, "node2", "M")
-    console.see("promoted", "node2 is master")
+    console.see("promoted", "node2 serves", "node2 was promoted")
     until(lambda: lab.ask(AT, "pgrep", "-fc", "bin/coroctl$").stdout.strip() == "1", 30, "the lost console to end")
     console.quit()
 
@@ -312,7 +312,9 @@ def test_read_only(console: OperatorConsole) -> None:
     seen = console.see("palette", "Links")
     assert not any(f"{word} node" in seen for word in ACTING)
     console.press("Escape", "?")
-    seen = console.see("help", "Page down", "Reverse the sort")
+    seen = console.see("help", "Legend", "Reverse the sort")
+    console.press("End")
+    seen += console.see("help-end", "Page down")
     assert not any(word in seen for word in ACTING)
     console.press("Escape")
     console.quit()
