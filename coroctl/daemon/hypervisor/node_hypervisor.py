@@ -233,7 +233,7 @@ class NodeHypervisor:
             # Refused or not: an earlier request, maybe of a former incarnation of this daemon, may still succeed.
             if await self._settled(vm.name) not in REACHED[command]:
                 raise HypervisorError(
-                    f"{error}; it has not" if isinstance(error, HypervisorUnknown) else str(error)
+                    f"{error}; it did not take effect" if isinstance(error, HypervisorUnknown) else str(error)
                 ) from None
         if command is VmCommand.STOP and not ((found := self._shown(vm.name)) and domain(found).left):
             await self._watch.refresh(vm.name)  # what the guest wrote last must reach the next owner
