@@ -77,6 +77,7 @@ def replay(args: argparse.Namespace) -> int:
 
 def mutate(args: argparse.Namespace) -> int:
     """Print the table of mutations: of the lease's rules, then of the VM core's."""
+    args.scenarios.stat()  # raises FileNotFoundError now, and not after the rules that need no scenario
     with reported("mutate") as reached:
         rows = mutations.table(args.scenarios, chance=args.chance, reached=reached)
         rows += vm_mutations.table(args.scenarios, reached)
