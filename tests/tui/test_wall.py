@@ -18,7 +18,7 @@ from coroctl.tui.wall.watched import Entry
 from coroctl_widgets.time_lines import Mark
 from coroctl_widgets.wall import Wall
 from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed
-from tests.tui.feeds import shows
+from tests.tui.feeds import remembered, shows
 from tests.tui.walls import AT_RISK, DOWN, FIVE, of_size, wall_of
 
 FIFTY = {**FIVE, **{f"site-{number}": WELL for number in range(45)}}
@@ -140,7 +140,7 @@ async def test_a_time_line_has_the_recorded_day_and_what_the_wall_has_seen():
     plain = of_size(3)._replace(
         mastership=None, nodes=tuple(one._replace(role=None, prio=None) for one in of_size(3).nodes)
     )
-    async with wall_of({"ours": WELL, "theirs": plain}) as stage:
+    async with wall_of({"ours": WELL, "theirs": plain}, remember=remembered) as stage:
         await shows(stage.pilot, "n2 was suspended by root")
         assert card(stage, "ours").periods[0].begin < NOW - 16 * 3600
         for seconds, snapshot in ((10, plain._replace(quorate=False)), (20, plain), (7200, plain)):

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from contextlib import asynccontextmanager
 
+from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, NodeStatus, Quorum
 from coroctl.tui.profile import Profile
 from coroctl.tui.wall.app import WallApp
 from coroctl.tui.wall.watched import Entry
 from tests.alarms.build import NOW, SERVED, THREE, TWO, WELL, changed, node
-from tests.tui.feeds import ByHand, FakeCluster, remembered
+from tests.tui.feeds import ByHand, FakeCluster
 
 
 def without(snapshot, *offline):
@@ -32,15 +33,19 @@ DOWN = changed(1, without(WELL, TWO, THREE), role=None)._replace(
 FIVE = {"farm": of_size(64), "prod-asia": of_size(5), "prod-us": AT_RISK, "prod-eu": DOWN, "staging": WELL}
 
 
+def no_history(*_):
+    raise CoroctlError("no history")
+
+
 class Stage:
     """A running wall, and the feeds of its clusters."""
 
-    def __init__(self, names, profile, entries):
+    def __init__(self, names, profile, remember, entries):
         self.now = NOW
         self.feeds = {name: ByHand() for name in names}
         self.closely = []
         made = [
-            Entry(name, FakeCluster(feed, "/dev/null", remember=remembered), look_closely=self.closely.append)
+            Entry(name, FakeCluster(feed, "/dev/null", remember=remember), look_closely=self.closely.append)
             for name, feed in self.feeds.items()
         ]
         self.app = WallApp([one._replace(**entries.get(one.name, {})) for one in made], lambda: self.now, profile)
@@ -62,9 +67,12 @@ class Stage:
 
 
 @asynccontextmanager
-async def wall_of(snapshots, size=(120, 40), profile=Profile(theme="dark"), **entries):  # noqa: B008
-    """`snapshots`: by the cluster's name; None for one that does not answer. `entries`: other settings, by name."""
-    stage = Stage(snapshots, profile, entries)
+async def wall_of(snapshots, size=(120, 40), profile=Profile(theme="dark"), remember=no_history, **entries):  # noqa: B008
+    """`snapshots`: by the cluster's name; None for one that does not answer. `entries`: other settings, by name.
+
+    The wall reads histories in the background, so a test that gives it some by `remember` must wait for them.
+    """
+    stage = Stage(snapshots, profile, remember, entries)
     async with stage.app.run_test(size=size) as stage.pilot:
         while not all(feed.publish for name, feed in stage.feeds.items() if "cluster" not in entries.get(name, {})):
             await stage.pilot.pause()

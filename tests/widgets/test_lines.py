@@ -70,7 +70,8 @@ async def test_a_smaller_window_is_painted_anew() -> None:
 
     async def act(pilot: Pilot[object], terminal: Terminal) -> None:
         await pilot.resize_terminal(30, 3)
-        assert events.size == Size(30, 3)
+        while events.size != Size(30, 3):  # Textual lays out after a timer
+            await pilot.pause()
         events.set_rows(rows(*long, "at last"))
         await assert_painted(events, pilot, terminal)
 
