@@ -25,7 +25,7 @@ def pytest_configure(config: pytest.Config) -> None:
         from hypothesis import HealthCheck, settings
 
         marks = config.getoption("markexpr")
-        examples = 20 if "not thorough" in marks else 35 if "not slow" in marks else 100
+        examples = 20 if "not slow" in marks else 100
         slow = [HealthCheck.too_slow]
         settings.register_profile("ours", deadline=None, suppress_health_check=slow, max_examples=examples)
         settings.load_profile("ours")

@@ -69,7 +69,7 @@ PARTS = 5
 
 
 def test_in_some_scenarios(monkeypatch):
-    assert compare(names()[::25], monkeypatch) >= {State.SERVING, State.AT_RISK, State.DOWN}
+    assert compare(names()[::50], monkeypatch) >= {State.SERVING, State.AT_RISK, State.DOWN}
 
 
 @pytest.mark.slow

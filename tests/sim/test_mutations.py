@@ -9,13 +9,7 @@ from tests.schedules.mutations import DIRECTED, by_chance, by_scenario, by_searc
 from tests.schedules.scenario import parse, play
 from tests.sim.scenarios import FOLDER
 
-RARELY_NEEDED = {"release_matches_whole_lease_id"}
-"""Rules whose absence takes a minute to notice."""
-UNDIRECTED = [
-    pytest.param(rule, marks=pytest.mark.slow if rule in RARELY_NEEDED else ())
-    for rule in MutationFlags._fields
-    if rule not in DIRECTED
-]
+UNDIRECTED = [rule for rule in MutationFlags._fields if rule not in DIRECTED]
 
 
 @pytest.mark.parametrize("rule", DIRECTED)

@@ -20,10 +20,11 @@ def test_it_begins_with_a_holder_that_all_have_voted_for() -> None:
 
 
 @pytest.mark.thorough
-def test_a_small_search_finds_nothing() -> None:
-    found = search(8000)
+@pytest.mark.parametrize(("places", "depth"), [(2000, 3), pytest.param(8000, 4, marks=pytest.mark.slow)])
+def test_a_small_search_finds_nothing(places: int, depth: int) -> None:
+    found = search(places)
     assert (found.complete, found.broken) == (True, "")
-    assert found.depth >= 4
+    assert found.depth >= depth
 
 
 def test_a_broken_rule_is_found() -> None:
@@ -39,9 +40,10 @@ def test_a_few_rounds_break_nothing(count: int, places: int) -> None:
     assert found.places > places
 
 
-@pytest.mark.thorough
+@pytest.mark.slow
 @pytest.mark.parametrize("rule", ["promise_outlasts_lease", "candidate_keeps_own_promise", "majority"])
 def test_rounds_find_what_no_order_of_few_events_shows(rule: str) -> None:
+    """In `make test`, test_mutations runs the same searches."""
     found = rounds.search(QUICK, without(rule))
     assert found.broken.startswith("P1"), found
 

@@ -428,7 +428,8 @@ async def test_the_palette_offers_the_actions_on_the_node(stand: Stand) -> None:
     [
         "",
         "o",
-        *(pytest.param(key, marks=pytest.mark.thorough) for key in ("l", "a", "c", "v", "enter", "question_mark")),
+        *(pytest.param(key, marks=pytest.mark.thorough) for key in ("l", "enter")),
+        *(pytest.param(key, marks=pytest.mark.slow) for key in ("a", "c", "v", "question_mark")),
     ],
 )
 async def test_the_palette_promotes_any_node_from_every_screen_of_the_present(stand: Stand, screen: str) -> None:

@@ -139,7 +139,7 @@ def stall(console: OnATerminal) -> None:
         select.select([], [], [], 0.05)
 
 
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
+@pytest.mark.parametrize("number", [signal.SIGTERM, pytest.param(signal.SIGHUP, marks=pytest.mark.slow)])
 def test_a_signal_ends_it_also_while_the_terminal_reads_nothing(console: OnATerminal, number: signal.Signals) -> None:
     stall(console)
     console.process.send_signal(number)
@@ -180,7 +180,7 @@ def test_it_goes_on_when_the_terminal_reads_again(console: OnATerminal) -> None:
     assert console.settings() == console.before[:4]
 
 
-@pytest.mark.parametrize("term", ["linux", "screen"])
+@pytest.mark.parametrize("term", ["linux", pytest.param("screen", marks=pytest.mark.slow)])
 def test_it_starts_and_ends_on_other_terminals(term: str) -> None:
     running = OnATerminal(term=term)
     running.until(b"online")

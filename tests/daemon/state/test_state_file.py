@@ -331,9 +331,10 @@ for counter in itertools.count(int(sys.argv[2])):
 
 
 @pytest.mark.thorough
-def test_killed_while_writing_the_state_is_the_old_or_the_new(tmp_path: Path) -> None:
+@pytest.mark.parametrize("kills", [5, pytest.param(30, marks=pytest.mark.slow)])
+def test_killed_while_writing_the_state_is_the_old_or_the_new(tmp_path: Path, kills: int) -> None:
     path, counter, chance = tmp_path / "state.json", 0, random.Random(5)  # noqa: S311
-    for _ in range(30):
+    for _ in range(kills):
         command = [sys.executable, "-c", WRITER, str(path), str(counter)]
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as writer:
             assert writer.stdout is not None
