@@ -56,7 +56,8 @@ def compare(scenarios, monkeypatch):
             assert [
                 one[::-1] for one in re.findall(r"(?m)^  (?:WARNING|CRITICAL) +(.*) \[(.*)\]$", "\n".join(printed))
             ] == alarms
-            assert [re.match(r"\w+ \[(.*?)\] (.*?)\. To do: ", one).groups() for one in details] == alarms, name
+            every = [(one["code"], one["text"]) for one in as_json["alarms"]]
+            assert [re.match(r"\w+ \[(.*?)\] (.*?)\. To do: ", one).groups() for one in details] == every, name
             assert [(one["code"], one["text"]) for one in as_json["alarms"] if not one["explained_by"]] == alarms
             assert not [one for one in view.alarms if re.search(r"(^| )\?", f"{one.text} {one.todo}")], (
                 "a field is missing"

@@ -125,6 +125,8 @@ async def test_what_is_too_small_shows_the_band_and_comes_back_as_it_was(stage: 
         await pilot.resize_terminal(50, 24)
         await until(pilot, small=True)
         await pilot.resize_terminal(40, 10)
+        while pilot.app.screen.size != (40, 10):
+            await pilot.pause()
         drawn = [strip.text.strip() for strip in pilot.app.screen._compositor.render_strips()]
         assert drawn[0].startswith("SERVING")
         assert not any(drawn[4:])
