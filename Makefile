@@ -94,7 +94,7 @@ unit: compiled
 	$(BIN)/pytest -n $$((2 * $$(nproc))) -m "not lab and not slow and not thorough" $(PYTEST_ARGS)
 
 # Real clusters mostly wait. Three of them run side by side, and the other tests on what they leave of the processor.
-test: packages-test venv libvirt ## everything CI runs, real clusters included (root)
+test: packages-test venv libvirt ## about ten minutes of checks and tests, real clusters included (root)
 	@$(TIMED) $(MAKE) --no-print-directory -j3 test-clusters test-others test-lint
 
 # Without DISABLE_PLUGIN_AUTOLOAD each process imports all plugins of pytest: that takes longer than a cluster needs to form.
@@ -113,7 +113,7 @@ bench: packages-bench venv ## measure; the figures of docs/numbers.md come from 
 	$(SUDO) $(BIN)/python -m tests.bench $(BENCH)
 
 soak: packages-soak venv libvirt ## the slow tests, in parts of about 15 minutes. PART=vms: only that one; PART=--help lists them
-	$(SUDO) $(BIN)/python -m tests.soak $(PART) --minutes $(MINUTES) $(if $(CI_BEGAN),--ci $(CI_BEGAN)) -- $(PYTEST_ARGS)
+	$(SUDO) env PATH="$$PATH:/usr/sbin:/sbin" $(BIN)/python -m tests.soak $(PART) --minutes $(MINUTES) $(if $(CI_BEGAN),--ci $(CI_BEGAN)) -- $(PYTEST_ARGS)
 
 screenshots: packages-screenshots venv ## pictures for the README, taken from running labs. SHOTS=wall: only that one
 	$(SUDO) $(BIN)/python -m tests.screenshots $(SHOTS)
@@ -122,4 +122,5 @@ recording: packages-lab venv ## record anew what the console's tests show
 	$(SUDO) $(BIN)/python -m tests.record
 
 clean: ## remove what make made here
-	rm -rf $(VENV) dist build .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache .soak
+	rm -rf $(VENV) dist build .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
+	[ ! -e .soak ] || $(SUDO) rm -rf .soak

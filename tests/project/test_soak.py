@@ -96,13 +96,15 @@ def test_ci_repeats_a_failure_once_and_names_it_if_it_then_passes(soak, tmp_path
 
 def test_a_safety_violation_ends_ci_at_once_even_behind_another_error(soak, tmp_path):
     tests = """
-        def test_overlap():
+        @pytest.fixture
+        def hanging_lab():
+            yield
+            signal.pause()
+        def test_overlap(hanging_lab):
             try:
                 must_hold(runs("overlap") > 1, "two masters")
             finally:
                 raise TimeoutError
-        def test_next():
-            signal.pause()
     """
     green, printed = soak(CI, one=tests, two="")
     assert not green
@@ -136,11 +138,19 @@ def test_ci_stops_a_part_at_minute_70_and_a_failure_that_it_could_not_repeat_sta
     assert "not reached: test_one.py" in printed
 
 
-@pytest.mark.parametrize("text", ["import nothing_of_that_name", "def test_gone(): os._exit(0)"])
-def test_a_part_that_pytest_cannot_run_has_failed(soak, text):
-    green, printed = soak(CI, one=text)
+@pytest.mark.parametrize(
+    ("text", "processes", "reason"),
+    [
+        ("import nothing_of_that_name", 1, "No module named 'nothing_of_that_name'"),
+        ("import nothing_of_that_name", 2, "No module named 'nothing_of_that_name'"),
+        ("def test_gone(): os._exit(0)", 1, "pytest ended with code 0"),
+        ("def test_absent(): pytest.skip()", 1, "no test has run"),
+    ],
+)
+def test_a_part_whose_tests_do_not_run_has_failed(soak, text, processes, reason):
+    green, printed = soak(CI, processes=processes, one=text)
     assert not green
-    assert "pytest ended with code" in printed
+    assert reason in printed
 
 
 def test_what_has_passed_counts_only_for_the_same_files(tmp_path):

@@ -21,8 +21,8 @@ LEFT_OUT = "left-out.json"
 STEPS = "steps.jsonl"
 
 _REPORTS = pytest.StashKey[list[pytest.TestReport]]()
-_VIOLATED = pytest.StashKey[bool]()
 _PASSED_BEFORE = pytest.StashKey[int]()
+_uncollected: list[str] = []
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -36,9 +36,15 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     items[:] = [item for item in items if item.nodeid not in passed]
 
 
+def pytest_collectreport(report: pytest.CollectReport) -> None:
+    if report.failed:
+        _uncollected.append(f"{report.nodeid}\n{report.longreprtext}")
+
+
 def pytest_collection_finish(session: pytest.Session) -> None:
     tests = [item.nodeid for item in session.items]
-    _write(session.config, step="collected", tests=tests, passed_before=session.config.stash.get(_PASSED_BEFORE, 0))
+    passed_before = session.config.stash.get(_PASSED_BEFORE, 0)
+    _write(session.config, step="collected", tests=tests, passed_before=passed_before, errors=_uncollected)
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -54,9 +60,9 @@ def pytest_runtest_makereport(
     reports = item.stash.setdefault(_REPORTS, [])
     reports.append(report)
     if report.failed and call.excinfo and is_violation(call.excinfo.value):
-        item.stash[_VIOLATED] = True
+        _write(item.config, step="violated", test=item.nodeid, report=_text(reports))  # the teardown may never end
     if call.when == "teardown":
-        outcome = "violated" if item.stash.get(_VIOLATED, False) else _outcome(reports)
+        outcome = _outcome(reports)
         seconds = sum(one.duration for one in reports)
         _write(item.config, step="ended", test=item.nodeid, outcome=outcome, seconds=seconds, report=_text(reports))
         reports.clear()

@@ -29,7 +29,6 @@ _LOOK_S = 0.2
 _QUIET_S = 60
 """After so long without a line, the tests that are running are named."""
 _STOP_S = 60
-_ORDERLY = (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED, pytest.ExitCode.NO_TESTS_COLLECTED)
 
 
 @dataclass
@@ -44,7 +43,7 @@ class Run:
     reports: dict[str, str] = field(default_factory=dict)
     stopped: bool = False
     trouble: str = ""
-    """pytest's last words, if it could not run the tests."""
+    """Why tests could not be run."""
 
     def those(self, *outcomes: str) -> list[str]:
         return [test for test, outcome in self.outcomes.items() if outcome in outcomes]
@@ -71,11 +70,19 @@ def run_pytest(top: Path, words: Sequence[str], ledger: Ledger, must_stop: Calla
                 follower.run.stopped = process.poll() is None
                 if follower.run.stopped:
                     _stop(process)
+                follower.look(only_violations=follower.run.stopped)
         run = follower.run
-        if not run.stopped and (process.returncode not in _ORDERLY or run.unreached):
+        if not run.stopped and not run.trouble and not _is_explained(run, process.returncode):
             last_words = (folder / "output").read_text(errors="replace")[-6000:]
             run.trouble = f"pytest ended with code {process.returncode}\n{last_words}"
         return run
+
+
+def _is_explained(run: Run, code: int) -> bool:
+    """Return whether every test has ended, and their outcomes account for pytest's exit code."""
+    if run.those("failed", "violated"):
+        return not run.unreached and code == pytest.ExitCode.TESTS_FAILED
+    return not run.unreached and code in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED)
 
 
 def _ends_within(process: subprocess.Popen[bytes], seconds: float) -> bool:
@@ -102,12 +109,15 @@ class _Follower:
         self._ledger = ledger
         self._rest = b""
         self._running: dict[str, float] = {}
+        self._violated: set[str] = set()
         self._spoke = time.monotonic()
 
-    def look(self) -> None:
+    def look(self, *, only_violations: bool = False) -> None:
+        """Take the new steps. After an interruption, other failures say nothing about the tests."""
         *lines, self._rest = (self._rest + self._steps.read()).split(b"\n")
-        for line in lines:
-            self._take(json.loads(line))
+        for step in map(json.loads, lines):
+            if step["step"] == "violated" or not only_violations:
+                self._take(step)
         now = time.monotonic()
         if now - self._spoke > _QUIET_S:
             for test, began in self._running.items():
@@ -116,6 +126,11 @@ class _Follower:
     def _take(self, step: dict[str, Any]) -> None:
         if step["step"] == "collected":
             self.run.tests, self.run.passed_before = step["tests"], step["passed_before"]
+            self.run.trouble = "\n".join(f"cannot collect {error}" for error in step["errors"])
+        elif step["step"] == "violated":
+            self._violated.add(step["test"])
+            self.run.outcomes[step["test"]], self.run.reports[step["test"]] = "violated", step["report"]
+            self._ledger.keep_failure(step["test"], step["report"])
         elif step["step"] == "began":
             self._running[step["test"]] = time.monotonic()
         else:
@@ -123,6 +138,7 @@ class _Follower:
 
     def _end(self, test: str, outcome: str, seconds: float, report: str) -> None:
         del self._running[test]
+        outcome = "violated" if test in self._violated else outcome
         self.run.outcomes[test], self.run.reports[test] = outcome, report
         if outcome == "passed":
             self._ledger.note_passed(test)

@@ -62,6 +62,8 @@ class Soak:
         spread = ("--dist=loadfile", "--no-loadscope-reorder") if part.by_file else ("--maxschedchunk=1",)
         side_by_side = (f"--numprocesses={part.processes}", *spread) if part.processes > 1 else ()
         run = self._pytest(*side_by_side, *self.files(part))
+        if not (run.stopped or run.trouble or run.passed_before or run.those("passed", "failed", "violated")):
+            run.trouble = "no test has run"
         for test in run.those("failed") if self.rules.repeats else ():
             if not self._must_stop(run):
                 self._repeat(test, run)

@@ -229,6 +229,11 @@ def test_only_the_lease_loop_the_dead_mans_thread_and_the_guard_are_real_time(ma
     assert not re.search(r"VmLck:\s+0 kB", master.tell("cat", f"/proc/{pid}/status"))
 
 
+def test_corosync_cannot_stall_the_host_with_its_priority(master):
+    threads = master.tell("ps", "-L", "-o", "class=,nice=", "-p", master.pid("corosync.service")).splitlines()
+    assert {tuple(line.split()) for line in threads} == {("TS", "0")}
+
+
 def test_the_guard_is_back_at_once_and_disturbs_nobody(master: Served) -> None:
     guard, others = master.pid(GUARD), (master.pid(DAEMON), master.pid(MANAGER))
     master.tell("systemctl", "kill", "--signal=KILL", GUARD)

@@ -15,6 +15,7 @@ from tests.lab.corolistener.operations.test_upgrade import GIT_ENVIRONMENT, runn
 from tests.lab.corolistener.services.writer import Writer
 from tests.lab.installing import test_packages
 from tests.lab.installing.test_packages import DEB, INSTALL_S, TOP, copy
+from tests.safety import must_hold
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1800)]
 
@@ -83,7 +84,8 @@ def test_the_role_moves_once_each_hook_runs_once_and_no_row_is_lost(release, for
                 assert running_version(cluster, name) == __version__
             assert writer.wait_rows(not_on=master) == following
         stored = {int(number) for number in checker.client.query("SELECT number FROM numbers")}
-        assert {row.number for row in writer.acknowledged} <= stored
+        lost = {row.number for row in writer.acknowledged} - stored
+        must_hold(not lost, f"acknowledged and lost: {sorted(lost)}")
         lab.until(lambda: hooks(lab)[following], 60, "the promotion's hook")
         assert hooks(lab) == {name: {master: ["demote"], following: ["promote"]}.get(name, []) for name in lab.names}
         assert cluster.leases() == leases + 1

@@ -15,7 +15,7 @@ from tests.lab.recipes import page
 pytestmark = pytest.mark.lab
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def lab():
     with page.lab_with("haproxy", set_up=True) as lab:
         yield lab
@@ -61,6 +61,9 @@ def test_with_haproxy_dead_on_the_master_and_the_next_node_the_third_serves_with
 
 @pytest.mark.slow
 def test_a_master_that_hangs_stays_until_another_node_passes(lab):
+    for name in ("node2", "node1"):
+        lab.run(name, "systemctl", "stop", "haproxy")
+    wait_answer(lab, "node3")
     lab.freeze("node3", "haproxy")
     wait_barred(lab, "check-failed", "check-failed", "check-failed")
     page.wait_check(lab, "node1", 2, "DOWN", "no answer within 2 s")
@@ -75,6 +78,10 @@ def test_a_master_that_hangs_stays_until_another_node_passes(lab):
 
 @pytest.mark.slow
 def test_a_reload_or_a_crash_moves_nothing_and_a_rebooted_node_passes_again(lab):
+    wait_answer(lab, "node1")
+    wait_barred(lab, None, None, None)
+    lab.run("node2", "coroctl", "promote", "node2", "--yes", timeout_s=90)
+    wait_answer(lab, "node2")
     marks = len(lab.log("node2"))
     lab.run("node2", "systemctl", "reload", "haproxy")
     lab.kill_processes("node2", "haproxy")

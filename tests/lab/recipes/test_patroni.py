@@ -19,7 +19,11 @@ PATRONICTL = ("patronictl", "-c", "/etc/coroctl-patroni")
 
 @pytest.fixture(scope="module")
 def lab():
+    """Set up as the page says."""
     with page.lab_with("patroni", set_up=False) as lab:
+        page.follow(lab, "patroni")
+        script = filled(RECIPES["patroni"].lab.after, {"CLOUD_IP": lab.plan.cloud_ip})
+        lab.run("node1", "sh", "-ec", script, timeout_s=240)
         yield lab
 
 
@@ -46,9 +50,6 @@ def wait_primary(lab, client, name):
 
 
 def test_the_page_leads_to_a_cluster_without_alarms(lab):
-    page.follow(lab, "patroni")
-    script = filled(RECIPES["patroni"].lab.after, {"CLOUD_IP": lab.plan.cloud_ip})
-    lab.run("node1", "sh", "-ec", script, timeout_s=240)
     primary, *replicas = wait_roles(lab)
     assert primary in lab.run("node1", *page.command("patroni", "patronictl").split())
     wait_primary(lab, "node1", primary)

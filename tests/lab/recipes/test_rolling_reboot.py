@@ -17,6 +17,7 @@ from coroctl.lab.vms import vms
 from tests.checker.client import Client
 from tests.lab.corolistener.services.writer import Writer
 from tests.lab.recipes import page
+from tests.safety import must_hold
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1500)]
 
@@ -52,7 +53,8 @@ def test_a_rolling_reboot_restarts_no_vm_and_loses_no_row(make_lab):
     rows = writer.acknowledged
     gaps = [b.moment - a.moment for a, b in itertools.pairwise(rows) if b.moment - a.moment > GAP_US]
     print(f"took {took_s:.0f} s; {len(rows)} rows; downtime {sum(gaps) / 1e6:.1f} s in {len(gaps)} gaps: {gaps}")
-    assert {row.number for row in rows} <= stored
+    lost = {row.number for row in rows} - stored
+    must_hold(not lost, f"acknowledged and lost: {sorted(lost)}")
     assert len(list(itertools.groupby(row.node for row in rows))) == 2, "one switchover"
     assert booted.isdisjoint(boots(lab))
     assert places(lab) == placed

@@ -19,13 +19,18 @@ def closed_ports(cluster, at):
     return cluster.lab.run(at, "find", "/root", "-name", "switch.*", "-printf", "%f ").split()
 
 
-def test_a_closed_port_frees_the_shared_disk(cluster):
-    lab, master = cluster.lab, cluster.settle()
+@pytest.fixture(autouse=True)
+def _switch(cluster):
+    lab = cluster.lab
     plugs = "".join(f"[{name}]\nplug = {cluster.nodeid(name)}\n" for name in lab.names)
     fences = f"[*]\ncuts = storage\n{switch_simulator.section(SWITCH)}{plugs}"
     for name in lab.names:
         cluster.shell(name, f"cat >{SWITCH} <<'END'\n{switch_simulator.PROGRAM}END\nchmod 755 {SWITCH}")
         cluster.shell(name, f"cat >/etc/corolistener/fence.conf <<'END'\n{fences}END")
+
+
+def test_a_closed_port_frees_the_shared_disk(cluster):
+    lab, master = cluster.lab, cluster.settle()
     following = cluster.best(without=master)
     lab.run(following, "coroctl", "fence", "test")
     lab.kill(master)  # The simulated switch does not really guard the disk.

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from coroctl.lab.lifecycle import Wanted
+from tests.lab.corolistener.cluster import CONF
 from tests.lab.corolistener.operations.test_upgrade import install, unpack
 from tests.lab.recipes.page import wait_check
 
@@ -38,19 +39,33 @@ def promote(cluster, name, *, at):
     cluster.checker.prove(f"{name} was promoted")
 
 
-def test_the_role_moves_both_ways_without_the_new_keys(cluster, tmp_path):
-    cluster.lab.run("node2", "systemctl", "stop", "corolistener", "corolistener-guard", timeout_s=60)
-    install(cluster, "node2", unpack(FORMER_RELEASE, tmp_path))
-    cluster.lab.run("node2", "systemctl", "start", "corolistener", timeout_s=60)
+@pytest.fixture(autouse=True)
+def _mixed(cluster, tmp_path):
+    """node2 runs the former release, and node1 is master."""
+    if cluster.lab.ask("node2", "test", "-e", "/etc/corolistener/position").returncode:
+        cluster.lab.run("node2", "systemctl", "stop", "corolistener", "corolistener-guard", timeout_s=60)
+        install(cluster, "node2", unpack(FORMER_RELEASE, tmp_path))
+        cluster.lab.run("node2", "systemctl", "start", "corolistener", timeout_s=60)
+        for name in cluster.lab.names:
+            cluster.shell(name, PROGRAMS)
+    if cluster.settle() != "node1":
+        promote(cluster, "node1", at="node3")
+    cluster.checker.mark()
+
+
+def add_node_check(cluster):
+    if "node_check" not in cluster.shell("node1", f"cat {CONF}"):
+        add_key(cluster, "node_check: /etc/corolistener/check\n  node_check_timeout_ms: 20000")
+
+
+def test_the_role_moves_both_ways_without_the_new_keys(cluster):
     promote(cluster, "node2", at="node3")
     promote(cluster, "node1", at="node2")
     cluster.finish(answered=("node1", "node2", "node1"))
 
 
 def test_it_takes_over_from_a_master_that_fails_node_check(cluster):
-    for name in cluster.lab.names:
-        cluster.shell(name, PROGRAMS)
-    add_key(cluster, "node_check: /etc/corolistener/check\n  node_check_timeout_ms: 20000")
+    add_node_check(cluster)
     cluster.wait_eligible("node2")
     for name in ("node3", "node1"):
         cluster.shell(name, "touch /run/ill")
@@ -63,6 +78,7 @@ def test_it_takes_over_from_a_master_that_fails_node_check(cluster):
 
 
 def test_it_is_passed_over_with_replica_position(cluster):
+    add_node_check(cluster)
     assert cluster.best(without="node1") == "node2"
     cluster.edit(lambda text: text.replace("replication: on", "").replace("prio:", "replication: on\n    prio:"))
     add_key(cluster, "replica_position: /etc/corolistener/position")

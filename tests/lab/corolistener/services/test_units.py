@@ -99,6 +99,8 @@ def test_a_blocked_port_and_an_address_conflict_show_on_every_node_and_move_noth
     wait_check(cluster, slave, 0, "SERVING")
 
     plan = cluster.lab.plan
+    cluster.checker.report().must_be_safe()
+    cluster.checker.provoked = True
     cable, pid = f"clab{plan.index}other", str(cluster.lab.init_pid(slave))
     run(["ip", "link", "add", cable, "type", "veth", "peer", "name", "o0", "address", OTHER_MAC, "netns", pid])
     try:

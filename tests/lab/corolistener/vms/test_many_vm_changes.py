@@ -1,7 +1,6 @@
 """The inventory's replicas amid thousands of changes, asked at all nodes while one master after the other loses power.
 
-Every acknowledged change is there, no refused one is, and the replicas are the same. (What the lab cannot take away is
-what a killed node had written and not fsynced: the host's kernel has it. The simulator takes that away.)
+Every acknowledged change is there, no refused one is, and the replicas are the same.
 """
 
 from __future__ import annotations
@@ -36,7 +35,7 @@ LOOK_S = 0.2
 
 @pytest.fixture(scope="module")
 def wanted() -> Wanted:
-    return Wanted(token_ms=1000, vms=3)
+    return Wanted(token_ms=1000, vms=3, lose_unsynced=True)
 
 
 class Mourners:
