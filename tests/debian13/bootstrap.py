@@ -1,4 +1,4 @@
-"""Builds a Debian 13 root with everything but coroctl, and keeps it in the lab's cache.
+"""Builds a Debian 13 root for labs, without coroctl, and keeps it in the lab's cache.
 
 Nothing in it needs a network afterwards: its apt installs from a folder, and so does its pip.
 """
@@ -40,10 +40,13 @@ exec chroot "$0" env -i PATH=/usr/sbin:/usr/bin LC_ALL=C.UTF-8 DEBIAN_FRONTEND=n
 _FILL = f"""\
 echo force-unsafe-io >/etc/dpkg/dpkg.cfg.d/no-sync
 echo 'Acquire::Languages "none";' >/etc/apt/apt.conf.d/no-translations
-/tmp/debian-packages lab ssh pacemaker postgresql building venv
+/tmp/debian-packages lab ssh postgresql building venv
 apt-get install -qy --no-install-recommends apt-utils e2fsprogs make systemd-sysv
 
+# Only the labs with Pacemaker get it: coroctl does not edit corosync.conf on a node that has pcs.
 apt-get clean
+echo 'APT::Get::Download-Only "true";' >/tmp/download-only
+APT_CONFIG=/tmp/download-only /tmp/debian-packages pacemaker
 apt-get satisfy -qy --download-only "$1"
 apt-get install -qy --download-only --reinstall --no-install-recommends $2
 mkdir /var/local/debs
@@ -51,7 +54,7 @@ cd /var/local/debs
 mv /var/cache/apt/archives/*.deb .
 apt-ftparchive packages . >Packages
 echo 'deb [trusted=yes] copy:/var/local/debs ./' >/etc/apt/sources.list
-rm -f /etc/apt/apt.conf.d/host /etc/resolv.conf /tmp/debian-packages
+rm -f /etc/apt/apt.conf.d/host /etc/resolv.conf /tmp/debian-packages /tmp/download-only
 apt-get update -q
 
 python3 -m venv {VENV}

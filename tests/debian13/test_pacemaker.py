@@ -8,4 +8,4 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(3600)]
 
 
 def test_coroctl_tells_what_pacemaker_does(on_debian_13) -> None:
-    on_debian_13("tests/lab/test_pacemaker.py")
+    on_debian_13("tests/debian13/systems.py::test_pacemaker_has_version_3", "tests/lab/test_pacemaker.py")
