@@ -91,7 +91,8 @@ def test_check_is_never_ok_while_pacemaker_does_not_do_its_job(new_cluster: Lab)
     lab.until(lambda: [one["state"] for one in resources()] == disabled, 60, "what needs disk is disabled with it")
     run("crm_resource -r disk --meta -d target-role")
     run("for node in node1 node2 node3; do crm_resource --ban -r disk -N $node; done; crm_resource --wait")
-    expect(2, "disk is not running: no node can run it (node1 banned by cli-ban-disk-on-node1", "alarms=1;")
+    expect(2, "disk is not running: no node can run it (node1 banned by cli-ban-disk-on-node1", "alarms=3;")
+    assert "depends on" not in lab.ask("node1", "coroctl", "check").stdout  # web and mail are counted, but folded
     run("crm_resource --clear -r disk; crm_resource --wait")
 
     run("systemctl stop pacemaker", "node3")
