@@ -38,6 +38,8 @@ class Plan(NamedTuple):
     ways: tuple[tuple[Link, ...], ...]
     rounds: int
     mishaps: int = 0
+    part: tuple[int, int] = (0, 1)
+    """(k, n): the last round, which is most of the work, is played on every nth path only, from the kth on."""
 
 
 ONE_WAY = Plan("links cut in any direction", DIRECTIONS, 3)
@@ -68,6 +70,8 @@ def search(plan: Plan, mutation_flags: MutationFlags = NO_MUTATION, reached: Rea
     played = 0
     for level in range(plan.rounds):
         following: dict[Hashable, Path] = {}
+        if level == plan.rounds - 1:
+            frontier = frontier[plan.part[0] :: plan.part[1]]
         for number, path in enumerate(frontier, 1):
             reached(f"round {level + 1} of {plan.rounds}, path {number} of {len(frontier)}")
             for step, mishap, links in choices(plan, path):

@@ -11,6 +11,7 @@ from tests.schedules.event_orders import search, settled
 from tests.schedules.mutations import without
 
 QUICK = rounds.CUTS._replace(rounds=4)
+PARTS = 5
 
 
 def test_it_begins_with_a_holder_that_all_have_voted_for() -> None:
@@ -48,11 +49,19 @@ def test_rounds_find_what_no_order_of_few_events_shows(rule: str) -> None:
     assert found.broken.startswith("P1"), found
 
 
+def test_the_parts_of_a_plan_play_its_last_round_once() -> None:
+    plan = rounds.CUTS._replace(rounds=2)
+    before = rounds.search(plan._replace(rounds=1)).places
+    parts = [rounds.search(plan._replace(part=(part, PARTS))).places - before for part in range(PARTS)]
+    assert sum(parts) == rounds.search(plan).places - before > max(parts)
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
+@pytest.mark.parametrize("part", range(PARTS))
 @pytest.mark.parametrize("plan", rounds.PLANS, ids=lambda plan: plan.name)
-def test_whole_plans_break_nothing(plan: rounds.Plan) -> None:
-    found = rounds.search(plan)
+def test_whole_plans_break_nothing(plan: rounds.Plan, part: int) -> None:
+    found = rounds.search(plan._replace(part=(part, PARTS)))
     assert (found.complete, found.broken) == (True, "")
 
 
