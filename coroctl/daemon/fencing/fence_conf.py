@@ -52,6 +52,8 @@ _PYTHON_WARNING = re.compile(r"^\S+:\d+: \w+Warning: .*\n(  .*\n?)?", re.MULTILI
 _LOG_TIME = re.compile(r"^\d{4}-\d\d-\d\d [\d:,]+ ", re.MULTILINE)
 ON, OFF = 0, 2
 """Exit codes of `status`. Every other one, and every delay, proves nothing."""
+_ONE_PORT = ("fence_ifmib", "fence_cisco_mds")
+"""Given a list, the first closes only its first port and reports all as off; the second fails."""
 _FORMER_NAMES = {"port": "plug", "ipaddr": "ip", "login": "username"}
 _SELECTS_NOTHING = re.compile(
     r"passw(or)?d(_script)?|delay|power_wait|retry_on|\w+_timeout|stonith_status_sleep|method|verbose\w*|quiet|debug\w*"
@@ -235,6 +237,8 @@ async def fence(node: NodeId, device: Device) -> Outcome:
 
 
 async def _unfit(device: Device) -> str:
+    if device.agent.name in _ONE_PORT and len(_outlets(device)) > 1:
+        return f"{device.agent.name} cannot close several ports, so the node would keep a path to its disks"
     problem = await asyncio.to_thread(check_agent, device.agent)
     return problem or await agent_metadata.objection(device.agent, device.timeout_s, storage=device.storage)
 
