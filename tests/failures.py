@@ -30,7 +30,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     return report
 
 
-@pytest.hookimpl(wrapper=True)
+@pytest.hookimpl(wrapper=True, trylast=True)  # within pytest's capture of the output
 def pytest_runtest_teardown(item: pytest.Item) -> Generator[None]:
     """End the shared fixtures of a lab test that has failed: the next test gets a new lab, not what this one left."""
     try:

@@ -21,7 +21,7 @@ from coroctl.lab.services import shared_disk
 
 _BYTES = 4 << 30
 """The image is sparse: only what is written takes memory."""
-_EXT4_IOC_SHUTDOWN = 0x8004587D
+_EXT4_IOC_SHUTDOWN = 0x4004587D if os.uname().machine.startswith(("ppc", "mips", "sparc")) else 0x8004587D
 _NO_LOG_FLUSH = struct.pack("I", 2)
 _COPY_S = 120
 

@@ -25,6 +25,7 @@ def test_a_node_is_debian_13_and_runs_the_package(make_lab) -> None:
     assert __version__ in says("coroctl --version")
     lab.until(lambda: "M" in lab.roles("node1").values(), 60, "a master")
     assert "/usr/bin/corolistener" in says("ps -o args= -p $(systemctl show --value -p MainPID corolistener)").split()
+    assert says("cat /proc/$(pidof corosync)/cgroup").endswith("/corosync.service")
     assert says("find /opt /usr/local -name '*coro*'") == ""
 
 

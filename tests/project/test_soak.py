@@ -66,7 +66,7 @@ def test_a_failure_keeps_its_report_spoils_no_later_test_and_is_all_that_runs_ag
         @pytest.fixture(scope="module")
         def lab():
             yield []
-            print("the checker's report")
+            print("the checker's", "report")
         def test_first(lab):
             lab.append("damage")
             assert runs("first") > 1
