@@ -52,9 +52,4 @@ def _create() -> int:
     """Return the descriptor of a new file in memory. Some builds of Python, such as conda's, lack the call."""
     if hasattr(os, "memfd_create"):
         return os.memfd_create("log")
-    import ctypes
-
-    handle: int = ctypes.CDLL(None, use_errno=True).memfd_create(b"log", 1)  # MFD_CLOEXEC
-    if handle < 0:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
-    return handle
+    return os.open("/dev/shm", os.O_TMPFILE | os.O_RDWR, 0o600)  # noqa: S108 - the file has no name
