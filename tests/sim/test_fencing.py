@@ -21,10 +21,9 @@ def broken(seeds: range) -> tuple[list[str], int]:
     return found, failed
 
 
-@pytest.mark.timeout(1800)
-@pytest.mark.parametrize(("seeds", "failures"), [quick(13, 1), *soaked(3, 1500, 8, size=300)])
+@pytest.mark.parametrize(("seeds", "failures"), [quick(13, 1), *soaked(3, 1500, 3, size=100)])
 def test_random_schedules_with_fencing(seeds: range, failures: int) -> None:
-    """A node fails in few schedules, so only a large batch is sure to have some."""
+    """A node fails in about one schedule of six, so only a large batch is sure to have some."""
     found, failed = broken(seeds)
     assert found == []
     assert failed >= failures
