@@ -13,7 +13,7 @@ from tests.soak.soak import Rules, Soak
 
 
 def parser() -> argparse.ArgumentParser:
-    listed = "\n".join(f"  {part.name:<11} {part.about}" for part in parts.PARTS)
+    listed = "\n".join(f"  {part.name:<12} {part.about}" for part in parts.PARTS)
     made = argparse.ArgumentParser(
         prog="python -m tests.soak",
         description="Run the slow tests, except those that have passed at this commit.",

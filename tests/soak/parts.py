@@ -22,18 +22,33 @@ class Part(NamedTuple):
     """Whether the tests of a file run in one process, so that they can share a lab."""
 
 
-_DAEMON = "lab/corolistener/"
+def _simulated(name: str, about: str, *paths: str) -> Part:
+    return Part(name, about, paths, processes=2, by_file=False)
 
+
+def _daemon(*paths: str) -> tuple[str, ...]:
+    return tuple(f"lab/corolistener/{path}" for path in paths)
+
+
+# Parts with and without labs take turns, so that each run of CI has both.
 PARTS = (
-    Part("core", "new random schedules, the exhaustive search, the mutations", ("soak/",), 2, by_file=False),
-    Part("simulator", "fixed random schedules, and the other slow tests without a cluster", ("",), 2, by_file=False),
-    Part("faults", "partitions, freezes, power cuts, lost state", (_DAEMON,)),
-    Part("vms", "recovery, migration and disks of VMs", (f"{_DAEMON}vms/", "lab/test_machines")),
-    Part("data", "databases and recipes", ("lab/recipes/", f"{_DAEMON}replicated/", f"{_DAEMON}services/")),
-    Part("operations", "changes, upgrades, packages and the tutorial", (f"{_DAEMON}operations/", "lab/installing/")),
-    Part("console", "the console, ssh, Pacemaker, and the lab itself", ("lab/",)),
+    _simulated("core", "new random schedules, the exhaustive searches, the mutations", "soak/", "sim/test_search"),
+    Part(
+        "faults", "partitions, freezes, power cuts, lost state", _daemon("faults/test_freezes", "faults/test_cuts", "")
+    ),
+    _simulated("sim-lease", "schedules of the lease and of VMs", "sim/test_machines", "sim/test_schedules"),
+    Part("vms", "recovery, migration and disks of VMs", (*_daemon("vms/"), "lab/test_machines")),
+    _simulated("sim-fencing", "schedules with fencing and shared disks", "sim/test_fencing", "sim/test_shared_disk"),
+    Part("data", "databases and recipes", (*_daemon("replicated/"), "lab/recipes/", *_daemon("services/"))),
+    _simulated("sim-data", "schedules with migrations and databases", "sim/test_migration", "sim/test_database"),
+    Part(
+        "operations", "changes of a running cluster, upgrades, the lab itself", (*_daemon("operations/"), "lab/itself/")
+    ),
+    _simulated("others", "the remaining slow tests without a cluster", ""),
+    Part("install", "packages, the tutorial, the recording of a release", ("lab/test_recording", "lab/installing/")),
+    Part("pythons", "the quick tests on Python 3.13 and 3.14", ("pythons/",), 1),
+    Part("console", "the console, ssh and Pacemaker", ("lab/test_trial", "lab/test_over_ssh", "lab/")),
     Part("debian13", "the .deb on Debian 13 with cgroup v2 alone", ("debian13/",)),
-    Part("pythons", "the quick tests on newer versions of Python", ("pythons/",), 1),
 )
 
 _NOT_ON_THE_HOST = "on_node/"

@@ -11,6 +11,7 @@ from collections import deque
 import pytest
 
 from tests.safety import must_hold
+from tests.schedules import event_orders
 from tests.soak.parts import TOP
 
 pytestmark = pytest.mark.slow
@@ -47,9 +48,11 @@ def test_new_random_schedules_break_no_promise(simulate, minutes):
     must_hold(code == 0, output)
 
 
-def test_no_order_of_events_breaks_a_promise(simulate):
-    code, output = simulate("search")
-    must_hold(code == 0, output)
+def test_no_order_of_events_breaks_a_promise():
+    """The first search of `coroctl.sim search`. tests/sim/test_search.py has the others, in parts."""
+    found = event_orders.search(150_000)
+    must_hold(not found.broken, found)
+    assert found.depth >= 5
 
 
 def test_a_scenario_fails_without_each_rule(simulate):
