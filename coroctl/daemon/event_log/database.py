@@ -9,6 +9,7 @@ import json
 import os
 import sqlite3
 import time
+import weakref
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING
 
@@ -49,6 +50,11 @@ def is_damage(error: sqlite3.Error) -> bool:
     return _primary(error) in DAMAGE or isinstance(error, Unusable)
 
 
+def close_with(owner: object, connection: sqlite3.Connection) -> None:
+    """Close the connection at the latest when its owner is collected; from Python 3.13 on, sqlite3 warns otherwise."""
+    weakref.finalize(owner, connection.close).atexit = False  # At exit, a thread may still be writing.
+
+
 class Unusable(sqlite3.DatabaseError):
     """The file is not one of our databases, or has a newer version."""
 
@@ -79,6 +85,7 @@ class EventDatabase:
             connection.close()
             raise
         self._connection = connection
+        close_with(self, connection)
 
     def insert(self, rows: Sequence[StoredEvent]) -> None:
         """Insert all rows or none. If ids are taken, the rows get ids after the newest one. Raises sqlite3.Error."""

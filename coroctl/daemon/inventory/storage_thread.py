@@ -13,7 +13,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.daemon.event_log.database import Unusable, is_damage
+from coroctl.daemon.event_log.database import Unusable, close_with, is_damage
 from coroctl.daemon.inventory import json_rows
 from coroctl.daemon.state.atomic_files import read, replace
 from coroctl.daemon.worker_thread import WorkerThread
@@ -95,6 +95,7 @@ class Database:
             new = not self._path.exists()
             found = sqlite3.connect(self._path, isolation_level=None, timeout=1.0, check_same_thread=False)
             self._connection = found
+            close_with(self, found)
             found.execute("PRAGMA synchronous = FULL")
             if new:
                 self._path.chmod(0o600)
