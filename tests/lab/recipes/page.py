@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 from contextlib import contextmanager
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from coroctl.lab import lifecycle as labs
@@ -24,7 +25,7 @@ def lab_with(recipe: str, *, set_up: bool) -> Iterator[Lab]:
     name = f"t{os.getpid()}-{recipe[:7]}-{set_up:d}"
     wanted = Wanted(name=name, token_ms=1000, service=recipe, listener=set_up, lease_ms=2000 if set_up else None)
     try:
-        yield Lab(labs.up(wanted, owner=this_process()))
+        yield Lab(labs.up(replace(wanted, lose_unsynced=True), owner=this_process()))
     finally:
         labs.down(name)
 

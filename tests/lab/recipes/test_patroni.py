@@ -11,6 +11,7 @@ from coroctl.lab.host.run import until
 from coroctl.recipes import RECIPES
 from coroctl.recipes.recipe import filled
 from tests.lab.recipes import page
+from tests.safety import must_hold
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
 
@@ -71,5 +72,6 @@ def test_the_virtual_ip_waits_for_patroni_after_a_power_failure(lab):
     marks = len(lab.log(third))
     lab.kill(primary)
     wait_primary(lab, third, following)
-    assert query(lab, third, "SELECT count(*) FROM numbers") == "1"
+    rows = until(lambda: query(lab, third, "SELECT count(*) FROM numbers") or None, 60, "an answer")
+    must_hold(rows == "1", "the acknowledged row is lost")
     assert not [line for line in lab.log(third)[marks:] if "add address" in line]

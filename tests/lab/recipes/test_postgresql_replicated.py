@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.lab.recipes import page
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -22,6 +23,7 @@ INSTALL = """\
 version=$(ls /usr/lib/postgresql | sort -n | tail -n 1)
 chown postgres: /etc/postgresql /var/lib/postgresql
 pg_createcluster --port 5432 $version main -- --no-sync
+sync -f /var/lib/postgresql
 systemctl daemon-reload
 systemctl start postgresql@$version-main
 """
@@ -64,5 +66,17 @@ def test_the_primary_is_in_the_service_and_debians_units_start_no_server(lab: La
 def test_a_replica_that_cannot_follow_is_an_alarm(lab: Lab) -> None:
     lab.run("node3", "sh", "-ec", f"cp {SECRET} /root/secret; printf '%064d' 0 > {SECRET}; systemctl restart {STANDBY}")
     page.wait_check(lab, "node1", 1, "node3", "password authentication failed")
-    lab.run("node3", "sh", "-ec", f"cat /root/secret > {SECRET}")
+    lab.run("node3", "sh", "-ec", f"cat /root/secret > {SECRET}; sync {SECRET}")
     page.wait_check(lab, "node1", 0)
+
+
+def test_the_set_up_and_the_last_commit_survive_a_power_cut_of_all_nodes(lab: Lab) -> None:
+    sql(lab, "node1", "INSERT INTO origin VALUES ('last')")
+    lab.kill(*lab.names)
+    lab.make_whole()
+    for name in lab.names:  # The nodes boot into a target of their own.
+        assert lab.run(name, "systemctl", "is-enabled", "corolistener") == "enabled\n"
+        lab.run(name, "systemctl", "start", "corolistener", timeout_s=120)
+    page.wait_check(lab, "node1", 0)
+    rows = [sql(lab, name, "TABLE origin ORDER BY node").split() for name in lab.names]
+    must_hold(rows == [["last", "node1"]] * 3, f"an acknowledged row is lost: {rows}")
