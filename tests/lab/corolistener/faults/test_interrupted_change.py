@@ -25,7 +25,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 @pytest.fixture(scope="module")
 def wanted() -> Wanted:
     """A master whose voters stand still begins a change within its lease, which a busy machine makes late."""
-    return Wanted(token_ms=1000, lease_ms=6000)
+    return Wanted(token_ms=1000, lease_ms=6000, lose_unsynced=True)
 
 
 class Step(NamedTuple):

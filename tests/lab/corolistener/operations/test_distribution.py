@@ -11,6 +11,7 @@ import pytest
 from coroctl.daemon.peers.cluster_keys import content_of, fresh_key
 from coroctl.lab import node
 from coroctl.lab.host.run import until
+from coroctl.lab.lifecycle import Wanted
 from tests.checker.recorder import now_us
 from tests.checker.register import Verdict
 from tests.lab.corolistener.changes import Asking, Files
@@ -26,6 +27,11 @@ pytestmark = pytest.mark.lab
 
 CATCHES_UP_S = 10
 KEY = "/etc/corolistener/authkey"
+
+
+@pytest.fixture(scope="module")
+def wanted() -> Wanted:
+    return Wanted(token_ms=1000, lose_unsynced=True)
 
 
 @pytest.fixture
@@ -243,8 +249,7 @@ def test_a_cluster_that_is_powered_on_has_one_file_before_any_corosync_runs(clus
     until(lambda: not has_member(cluster, master, missed), 60, f"{missed} to be missed")
     asked = Asking(cluster, master).set_priority(f"missed-{time.time_ns()}", cluster.nodeid(missed), 6)
     assert asked.verdict is Verdict.OK
-    for name in cluster.on():
-        cluster.lab.kill(name)
+    cluster.lab.kill(*cluster.on())
     cluster.checker.prove(f"all are off, {missed} with version {files.version(missed)}")
     for name in cluster.lab.names:
         node.switch_on(cluster.lab.plan, cluster.lab.plan.node(name))

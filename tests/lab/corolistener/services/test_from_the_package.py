@@ -65,11 +65,12 @@ def initialise(lab: Lab, service: Service) -> None:
         # The nodes boot into a target of their own.
         assert lab.run(name, "systemctl", "is-enabled", "corolistener") == "enabled\n"
         lab.run(name, "systemctl", "add-wants", "coroctl-lab.target", "corolistener.service")
+        lab.run(name, "sync", "-f", "/etc")
 
 
 @pytest.mark.parametrize("name", ["mariadb", "postgresql", "container"])
 def test_no_row_is_lost_in_five_faults_of_each_kind(packages: dict[str, Path], make_lab: MakeLab, name: str) -> None:
-    lab = make_lab(Wanted(service=name))
+    lab = make_lab(Wanted(service=name, lose_unsynced=True))
     edit(lab, without_corolistener)
     install(lab, packages["deb"])
     with Checker(lab) as checker:

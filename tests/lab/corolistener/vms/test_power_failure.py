@@ -21,7 +21,7 @@ LATER_S = 20
 
 @pytest.fixture(scope="module")
 def wanted() -> Wanted:
-    return Wanted(token_ms=1000, vms=3, fencing="agent")
+    return Wanted(token_ms=1000, vms=3, fencing="agent", lose_unsynced=True)
 
 
 def test_two_of_three_nodes_lose_power_and_one_boots_20_s_later(cluster: Cluster) -> None:
