@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import os
+import signal
+import subprocess
 from pathlib import Path
 
 import pytest
 
 from coroctl.lab import node
-from coroctl.lab.host.run import until
-from coroctl.lab.lifecycle import Wanted
-from coroctl.lab.plan import load
+from coroctl.lab.host.run import run, until
+from coroctl.lab.lifecycle import Wanted, down, gc
+from coroctl.lab.plan import ROOT, load
 from coroctl.lab.services import shared_disk
-from tests.lab.itself.test_life import coroctl
+from tests.lab.itself.test_life import COROCTL, coroctl
 from tests.lab.lab import Lab
 
 pytestmark = pytest.mark.lab
@@ -32,15 +34,20 @@ def read(lab, name, folder):
     return lab.run(name, "cat", f"{folder}/note").replace("\0", "")
 
 
-def images():
-    """Return the files of all loop devices, as `losetup` would."""
-    found = {}
-    for note in Path("/sys/block").glob("loop*/loop/backing_file"):
-        try:
-            found[note] = note.read_text()
-        except OSError:  # released meanwhile
-            continue
-    return found
+def attached():
+    """Return the path of each loop device's file, by the loop device and the file's identity."""
+    listing = run(["losetup", "--noheadings", "--raw", "--output", "NAME,BACK-MAJ:MIN,BACK-INO,BACK-FILE"])
+    return dict(line.rpartition(" ")[::2] for line in listing.splitlines())
+
+
+def loop_devices(name):
+    return {device for device, file in attached().items() if f"/{name}/" in file}
+
+
+def wait_released(name, devices):
+    assert len(devices) >= 2
+    assert f"/{name}" not in Path("/proc/self/mountinfo").read_text()
+    until(lambda: devices.isdisjoint(attached()), 60, "the loop devices to go")
 
 
 def test_a_cut_loses_what_is_unsynced_and_nothing_stays_behind():
@@ -58,12 +65,28 @@ def test_a_cut_loses_what_is_unsynced_and_nothing_stays_behind():
         assert {read(lab, each, folder) for each in lab.names for folder in ("/etc", "/usr/local", "/opt")} == {KEPT}
         assert lab.run("node1", "sh", "-c", f"echo three >> {LOG}; cat {LOG}").replace("\0", "") == "one\nthree\n"
         assert lab.log("node1") == ["one", "two", "three"]
-        assert len([image for image in images().values() if name in image]) == 2
+        devices = loop_devices(name)
     finally:
-        down = coroctl("lab", "down", "--name", name)
-    assert down.returncode == 0, down.stderr
-    assert name not in Path("/proc/self/mountinfo").read_text()
-    assert not [image for image in images().values() if name in image or image.startswith("/nodes/")]
+        down(name)
+    wait_released(name, devices)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL], ids=["Ctrl-C", "killed, then gc"])
+def test_an_interrupted_start_leaves_no_disk(number):
+    name = f"test-{os.getpid()}-ended"
+    # A shell's background job ignores SIGINT, and its children would inherit that.
+    words = ["env", "--default-signal=INT", *COROCTL, "lab", "up", "--name", name, "--nodes", "2", "--lose-unsynced"]
+    try:
+        with subprocess.Popen(words) as up:
+            until((ROOT / name / "nodes/node2/nspawn").exists, 200, "the nodes to boot")
+            devices = loop_devices(name)
+            up.send_signal(number)
+        if number == signal.SIGKILL:
+            gc()
+        wait_released(name, devices)
+    finally:
+        down(name)
 
 
 @pytest.mark.slow
