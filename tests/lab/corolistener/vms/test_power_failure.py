@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.decision.vms.master.dead_nodes import BOOTING
+from coroctl.catalogue import reasons
 from coroctl.lab.fencing import fencing
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.vms.vm_cluster import VmCluster
@@ -36,7 +36,7 @@ def test_two_of_three_nodes_lose_power_and_one_boots_20_s_later(cluster: Cluster
     lab.until(lambda: not lab.snapshot(survivor)["corosync"]["quorate"], 60, f"{survivor} to lose quorum")
     lab.start(early)
     cluster.checker.watch(LATER_S)
-    assert BOOTING in lab.ask(survivor, "coroctl", "check", "-v").stdout
+    assert reasons.sentence("boot-grace") in lab.ask(survivor, "coroctl", "vms").stdout
     lab.start(late)
     cluster.settle()
     vm_cluster.make_whole()
