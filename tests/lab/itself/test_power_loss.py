@@ -51,7 +51,7 @@ def wait_released(name, devices):
 
 
 def test_a_cut_loses_what_is_unsynced_and_nothing_stays_behind():
-    name = f"test-{os.getpid()}-loss"
+    name = f"t{os.getpid()}-loss"
     try:
         made = coroctl("lab", "up", "--name", name, "--nodes", "2", "--token", "1000", "--lose-unsynced")
         assert made.returncode == 0, made.stderr
@@ -74,7 +74,7 @@ def test_a_cut_loses_what_is_unsynced_and_nothing_stays_behind():
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL], ids=["Ctrl-C", "killed, then gc"])
 def test_an_interrupted_start_leaves_no_disk(number):
-    name = f"test-{os.getpid()}-ended"
+    name = f"t{os.getpid()}-ended"
     # A shell's background job ignores SIGINT, and its children would inherit that.
     words = ["env", "--default-signal=INT", *COROCTL, "lab", "up", "--name", name, "--nodes", "2", "--lose-unsynced"]
     try:

@@ -1,0 +1,45 @@
+"""Each promise of the README has a test on a real cluster that `make test` runs."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+TOP = Path(__file__).parents[2]
+PROMISES = {
+    "fails over in about a second": "test_the_master_loses_its_power",
+    "majority lease, enforced by the kernel, prevents split brain": "test_the_master_is_isolated_silently",
+    "even if all of its processes hang": "test_the_whole_node_is_frozen",
+    "restart libvirt VMs": "test_a_snapshot_a_second_disk_nvram_and_tpm_survive_moves_and_a_power_cut",
+    "shows quorum, links, alarms and logs": "test_the_console_lives_through_the_daemons_freeze_and_end",
+    "including Pacemaker": "test_what_pacemaker_knows_is_told",
+    "make demo": "test_the_demo_shows_a_failover_and_leaves_nothing",
+    "Nothing has to be installed on the nodes": "test_nodes_without_coroctl_or_python",
+    "automatic failover of shared disks": "test_no_row_is_lost_in_a_promotion_a_power_cut_and_a_network_cut",
+    "if a hypervisor can pause the nodes": "test_the_next_master_waits_until_the_former_one_is_fenced",
+    "IPv4 and IPv6 addresses": "test_all_addresses_leave_a_frozen_node",
+    "two hosts and a small witness": "test_the_other_host_has_every_commit_after_the_master_loses_power",
+    "the master loses its uplink": "test_the_uplink_of_the_master_loses_carrier",
+    "upgraded one node at a time": "test_a_rolling_upgrade_from_the_last_release_costs_one_switchover",
+    "Installation starts nothing": "test_an_ordinary_lab_has_it_and_runs_nothing_of_it",
+    "tested recipes": "test_no_commit_is_lost_with_a_lagging_successor_or_a_primary_that_runs_on",
+    "Common commands": "test_the_common_commands_work_on_a_node_and_check_from_outside",
+    "Follow the merged logs of all nodes": "test_following_the_logs_of_all_nodes_through_a_restart",
+    "first shows its effects": "test_a_dry_run_changes_nothing_and_a_lost_terminal_stops_nothing",
+}
+
+
+def test_the_readme_makes_them():
+    readme = " ".join((TOP / "README.md").read_text().split())
+    assert [promise for promise in PROMISES if promise not in readme] == []
+
+
+@pytest.mark.thorough
+def test_make_test_runs_their_tests(monkeypatch):
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    words = ["-p", "pytest_timeout", "-p", "no:cacheprovider", "--collect-only", "-q", "-m", "lab and not slow"]
+    listed = subprocess.check_output([sys.executable, "-m", "pytest", *words, "tests/lab"], cwd=TOP, text=True)
+    assert set(PROMISES.values()) - {line.rpartition("::")[2] for line in listed.splitlines()} == set()
