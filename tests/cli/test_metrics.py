@@ -9,6 +9,7 @@ import shutil
 import socket
 import subprocess
 import threading
+import urllib.error
 import urllib.request
 from functools import partial
 from pathlib import Path
@@ -122,6 +123,9 @@ def answers(where: str, path: str) -> str:
         with urllib.request.urlopen(f"http://{where}{path}", timeout=60) as answer:
             text: str = answer.read().decode()
             return text
+    except urllib.error.HTTPError as refusal:
+        refusal.close()
+        return ""
     except OSError:
         return ""
 
