@@ -16,6 +16,9 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(300)]
 
 def test_a_one_way_link_a_partition_a_split_brain_and_a_changed_key(make_lab):
     lab = make_lab(Wanted(bare=True, networks=2))
+    # A cluster forms with one link. One that is cut while it comes up has had pings both ways, and is only "down".
+    for name in lab.names:
+        lab.until(lambda at=name: lab.run(at, "corosync-cfgtool", "-s").split().count("connected") == 4, 60, "links")
     with RemoteFeed(["node1"], ssh=shlex.split(ssh.command(lab.plan))) as feed:
         feed.wait()
 
