@@ -1,7 +1,8 @@
 """Operators at every node's own control socket who hand machines over again and again, and the history of it outside.
 
 Each has machines of its own, one on every node, and asks about one after the other: so the changes of one machine have
-an order, and its number in a replica has to be that of the last acknowledged one, or of an unanswered one since.
+an order, and its number in a replica has to be that of the last acknowledged one, or one that it was defined with since.
+The latter may be stored whatever the answer was, because an owner reports each new definition by itself (M7).
 
 Whoever sees a new term waits until somebody has compared the replicas with the history: what a failover has lost cannot
 be written over before it is found.
@@ -11,7 +12,7 @@ from __future__ import annotations
 
 import random
 import threading
-from collections import Counter
+from collections import Counter, defaultdict
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -54,6 +55,8 @@ class Operators:
         """Acknowledged, by the term that the operator saw."""
         self._wanted = wanted
         self._history: dict[str, list[Change]] = {}
+        self._defined: dict[str, list[int]] = defaultdict(list)
+        """By machine: the numbers that it has had on its node, which rise."""
         self._compared = 0
         """The newest term in which the replicas have been compared."""
         self._turn = threading.Condition()
@@ -108,13 +111,18 @@ class Operators:
     def broken(self, replicas: Mapping[str, Mapping[str, str]]) -> list[str]:
         """P3: where replicas (node -> machine -> number) differ, or from what operators were told."""
         with self._turn:
-            known = {name: list(changes) for name, changes in self._history.items()}
-            pending = dict(self.under_way)
+            known = {name: self._possible(name) for name in self._history}
         found: list[str] = []
         for name, changes in known.items():
             held = {node: {name: row[name]} if name in row else {} for node, row in replicas.items()}
-            found += violations([*changes, *([pending[name]] if name in pending else ())], held)
+            found += violations(changes, held)
         return found
+
+    def _possible(self, name: str) -> list[Change]:
+        """Return a machine's last acknowledged change, and each later definition as one that may have been made."""
+        last = [change for change in self._history[name] if change.verdict is Verdict.OK][-1:]
+        later = [value for value in self._defined[name] if all(value > int(one.value) for one in last)]
+        return [*last, *(Change(f"{name} {value}", name, str(value), Verdict.UNKNOWN, 0, 0) for value in later)]
 
     # One of them
 
@@ -142,6 +150,8 @@ class Operators:
     def _ask(self, at: str, mine: Mine, value: int, seen: Seen) -> Verdict:
         """CoroctlError: it could not be asked for, so it never was."""
         client = Asking(self.cluster, at).client
+        with self._turn:
+            self._defined[mine.name].append(value)
         self.definitions.number(mine.node, mine.name, value)
         change = Change(f"{mine.name} {value}", mine.name, str(value), Verdict.UNKNOWN, now_us(), 0)
         with self._turn:

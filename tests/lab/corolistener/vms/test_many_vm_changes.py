@@ -1,6 +1,6 @@
 """The inventory's replicas amid thousands of changes, asked at all nodes while one master after the other loses power.
 
-Every acknowledged change is there, no refused one is, and the replicas are the same.
+Every acknowledged change is there, unless a later definition has replaced it, and the replicas are the same.
 """
 
 from __future__ import annotations
