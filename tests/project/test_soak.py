@@ -55,10 +55,11 @@ def test_the_commit_decides_with_which_part_ci_begins():
     assert all(sorted(order) == sorted(PARTS) for order in orders)
 
 
-def test_an_unknown_part_is_refused(capsys):
+@pytest.mark.parametrize(("typed", "unknown"), [("core,fault", "fault"), (",", "")])
+def test_an_unknown_part_is_refused(capsys, typed, unknown):
     with pytest.raises(SystemExit, match="2"):
-        main(["core,fault"])
-    assert "there is no part 'fault'; the parts are core, " in capsys.readouterr().err
+        main([typed])
+    assert f"there is no part '{unknown}'; the parts are core, " in capsys.readouterr().err
 
 
 def test_a_failure_keeps_its_report_spoils_no_later_test_and_is_all_that_runs_again(soak, tmp_path):

@@ -11,13 +11,15 @@ from coroctl.lab.lifecycle import end_on_signals
 from tests.soak import ledger, parts
 from tests.soak.soak import Rules, Soak
 
+EXAMPLE = 'make soak PART=core,vms MINUTES=5 PYTEST_ARGS="-k migration"'
+
 
 def parser() -> argparse.ArgumentParser:
     listed = "\n".join(f"  {part.name:<12} {part.about}" for part in parts.PARTS)
     made = argparse.ArgumentParser(
         prog="python -m tests.soak",
         description="Run the slow tests, except those that have passed at this commit.",
-        epilog=f"parts:\n{listed}\n\nOptions after -- go to pytest.",
+        epilog=f"parts:\n{listed}\n\nOptions after -- go to pytest. With make:\n  {EXAMPLE}",
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     made.add_argument("parts", nargs="*", metavar="PART", help="default: all")
@@ -30,7 +32,7 @@ def main(words: list[str]) -> int:
     ours = words[: words.index("--")] if "--" in words else words
     args = parser().parse_args(ours)
     by_name = {part.name: part for part in parts.PARTS}
-    names = [name for word in args.parts for name in word.split(",") if name]
+    names = [name for word in args.parts for name in word.split(",")]
     if unknown := [name for name in names if name not in by_name]:
         parser().error(f"there is no part {unknown[0]!r}; the parts are {', '.join(by_name)}")
     every = parts.PARTS if args.ci is None else parts.beginning_with(ledger.commit(parts.TOP))

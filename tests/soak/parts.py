@@ -48,6 +48,8 @@ PARTS = (
     Part("install", "packages, the tutorial, the recording of a release", ("lab/test_recording", "lab/installing/")),
     Part("pythons", "the quick tests on Python 3.13 and 3.14", ("pythons/",), 1),
     Part("console", "the console, ssh and Pacemaker", ("lab/test_trial", "lab/test_over_ssh", "lab/")),
+    # These keep both cores busy: beside other labs, masters would lose their leases without being killed.
+    Part("inventory", "ten thousand changes of VMs while masters lose power", _daemon("vms/test_many_vm_changes"), 1),
     Part("debian13", "the .deb on Debian 13 with cgroup v2 alone", ("debian13/",)),
 )
 

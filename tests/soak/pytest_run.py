@@ -125,6 +125,8 @@ class _Follower:
 
     def _take(self, step: dict[str, Any]) -> None:
         if step["step"] == "collected":
+            if not self.run.tests and step["tests"]:  # each of pytest's processes reports the same
+                print(f"{len(step['tests'])} to run, {step['passed_before']} have passed before", flush=True)
             self.run.tests, self.run.passed_before = step["tests"], step["passed_before"]
             self.run.trouble = "\n".join(f"cannot collect {error}" for error in step["errors"])
         elif step["step"] == "violated":

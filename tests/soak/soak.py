@@ -49,7 +49,7 @@ class Soak:
         for part in wanted:
             if self.clock() > self.rules.last_start or any(self._must_stop(run) for run, _ in self._done.values()):
                 break
-            print(f"Part {part.name}: {part.about}", flush=True)
+            print(f"Part {part.name}: {part.about}\nCollecting its tests", flush=True)
             began = self.clock()
             run = self._run_part(part)
             self._done[part.name] = run, self.clock() - began
