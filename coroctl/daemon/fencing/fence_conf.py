@@ -49,6 +49,8 @@ _ALL = "*"
 _AGENT = re.compile(r"fence_[A-Za-z0-9_.-]{1,64}")
 _SECRET = re.compile(r"pass|secret|token|community|(api|access)_?key", re.IGNORECASE)
 _PYTHON_WARNING = re.compile(r"^\S+:\d+: \w+Warning: .*\n(  .*\n?)?", re.MULTILINE)
+_TRACEBACK = re.compile(r"^Traceback \(most recent call last\):\n(  .*\n)*", re.MULTILINE)
+"""All of it but the exception, which follows."""
 _LOG_TIME = re.compile(r"^\d{4}-\d\d-\d\d [\d:,]+ ", re.MULTILINE)
 ON, OFF = 0, 2
 """Exit codes of `status`. Every other one, and every delay, proves nothing."""
@@ -246,7 +248,10 @@ async def _unfit(device: Device) -> str:
 def _words(action: str, said: Said, device: Device) -> str:
     """Return how a call ended. Only its beginning fits into an alarm, so noise is left out."""
     how = "was not called or did not end" if said.code is None else f"ended with {said.code}"
-    text = " ".join(_LOG_TIME.sub("", _PYTHON_WARNING.sub("", _masked(said.text, device))).split())
+    text = _masked(said.text, device)
+    for noise in (_PYTHON_WARNING, _TRACEBACK, _LOG_TIME):
+        text = noise.sub("", text)
+    text = " ".join(text.split())
     return f"{action} {how}" + (f": {text}" if text else "")
 
 

@@ -1,8 +1,8 @@
 """Operators at every node's own control socket who hand machines over again and again, and the history of it outside.
 
 Each has machines of its own, one on every node, and asks about one after the other: so the changes of one machine have
-an order, and its number in a replica has to be that of the last acknowledged one, or one that it has had since. That may
-be stored whatever the answer was, because an owner reports each new definition by itself (M7).
+an order, and its number in a replica has to be that of the last acknowledged one, or one that it has had since. That
+may be stored whatever the answer was, because an owner reports each new definition by itself (M7).
 
 Whoever sees a new term waits until somebody has compared the replicas with the history: what a failover has lost cannot
 be written over before it is found.

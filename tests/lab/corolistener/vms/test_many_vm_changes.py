@@ -165,6 +165,7 @@ def test_acknowledged_changes_outlive_a_master(cluster: Cluster) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(3000)
 def test_ten_thousand_changes_while_masters_die(cluster: Cluster) -> None:
     mourners = change_while_masters_die(cluster, CHANGES, A_DEATH)
     assert len(mourners.killed) >= 5
