@@ -20,15 +20,18 @@ _FIRST = (
     "test_on_node.py",
     "test_actions.py",
     "test_cuts.py",
-    "test_distribution.py",
+    "test_one_round.py",
+    "test_faults.py",
 )
 """Files that take longest. Begun last, one would keep its process busy when the others have nothing left to do."""
 _MOST = 200
 """Lines: the last ones are nearest to the failure."""
 
 
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """The longest files first; nothing else changes places."""
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """The longest files first; nothing else changes places. The soak names its files in its own order."""
+    if "not slow" not in config.getoption("markexpr"):
+        return
     items.sort(key=lambda item: _FIRST.index(item.path.name) if item.path.name in _FIRST else len(_FIRST))
 
 

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 TOP = Path(__file__).parents[2]
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 class Output:

@@ -42,7 +42,9 @@ PARTS = (
     Part("data", "databases and recipes", (*_daemon("replicated/"), "lab/recipes/", *_daemon("services/"))),
     _simulated("sim-data", "schedules with migrations and databases", "sim/test_migration", "sim/test_database"),
     Part(
-        "operations", "changes of a running cluster, upgrades, the lab itself", (*_daemon("operations/"), "lab/itself/")
+        "operations",
+        "changes and upgrades of a running cluster",
+        _daemon("operations/test_upgrade", "operations/test_thousand", "operations/"),
     ),
     _simulated("others", "the remaining slow tests without a cluster", ""),
     Part("install", "packages, the tutorial, the recording of a release", ("lab/test_recording", "lab/installing/")),
@@ -50,6 +52,7 @@ PARTS = (
     Part("console", "the console, ssh and Pacemaker", ("lab/test_trial", "lab/test_over_ssh", "lab/")),
     # These keep both cores busy: beside other labs, masters would lose their leases without being killed.
     Part("inventory", "ten thousand changes of VMs while masters lose power", _daemon("vms/test_many_vm_changes"), 1),
+    Part("lab", "the lab itself, and the tests that run on a node", ("lab/test_on_node", "lab/itself/")),
     Part("debian13", "the .deb on Debian 13 with cgroup v2 alone", ("debian13/",)),
 )
 

@@ -12,7 +12,7 @@ from coroctl.recipes.recipe import filled
 from tests.lab.corolistener.cluster import CONF
 from tests.lab.recipes import page
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 @pytest.fixture
@@ -32,7 +32,6 @@ def wait_barred(lab, *reasons):
     until(lambda: tuple(page.barred(lab, "node3").values()) == reasons, 60, f"the reasons {reasons}")
 
 
-@pytest.mark.slow
 def test_the_page_leads_to_a_cluster_that_serves():
     with page.lab_with("haproxy", set_up=False) as lab:
         for name in lab.names:
@@ -59,7 +58,6 @@ def test_with_haproxy_dead_on_the_master_and_the_next_node_the_third_serves_with
     assert "suspended" not in lab.run("node1", "cat", CONF)
 
 
-@pytest.mark.slow
 def test_a_master_that_hangs_stays_until_another_node_passes(lab):
     for name in ("node2", "node1"):
         lab.run(name, "systemctl", "stop", "haproxy")
@@ -76,7 +74,6 @@ def test_a_master_that_hangs_stays_until_another_node_passes(lab):
     assert list(lab.roles("node1").values()) == ["S", "M", "S"]
 
 
-@pytest.mark.slow
 def test_a_reload_or_a_crash_moves_nothing_and_a_rebooted_node_passes_again(lab):
     wait_answer(lab, "node1")
     wait_barred(lab, None, None, None)

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 FOLDER = "/var/lib/corolistener"
 TAKEOVER_MS = 2500
@@ -55,7 +55,6 @@ def change_attribute(cluster: Cluster, name: str, attribute: str, file: str = ST
     subprocess.run(["chattr", attribute, f"/proc/{cluster.lab.init_pid(name)}/root{file}"], check=True)
 
 
-@pytest.mark.slow
 def test_a_disk_that_takes_nothing_is_an_alarm_before_anybody_needs_it(cluster: Cluster, standby: str) -> None:
     master, marks = cluster.settle(), cluster.marks()
     change_attribute(cluster, standby, "+i")

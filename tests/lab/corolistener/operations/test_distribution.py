@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from coroctl.control.client import Json
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 CATCHES_UP_S = 10
 KEY = "/etc/corolistener/authkey"

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
     from tests.lab.lab import Lab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 FORWARDING = "3"
 """Of a bridge's port."""
@@ -68,7 +68,7 @@ def manager_with(cluster: Cluster, name: str, *lines: str) -> None:
     "fault",
     [
         ("ExecStart=", "ExecStart=/bin/false"),
-        pytest.param(("ExecStartPre=/bin/sleep 600",), marks=pytest.mark.slow),
+        ("ExecStartPre=/bin/sleep 600",),
     ],
     ids=["fails", "hangs"],
 )
@@ -164,7 +164,6 @@ def test_a_node_whose_systemd_hangs_as_it_is_elected_hands_the_role_on(cluster: 
 
 
 @HOLD_UP
-@pytest.mark.slow
 def test_a_node_whose_systemd_hangs_delays_no_change_and_no_failover(cluster: Cluster, hold_up: HoldUp) -> None:
     master, lab = settled_master(cluster), cluster.lab
     second = cluster.best(without=master)
@@ -185,7 +184,6 @@ def test_a_node_whose_systemd_hangs_delays_no_change_and_no_failover(cluster: Cl
 
 
 @HOLD_UP
-@pytest.mark.slow
 def test_a_master_whose_systemd_hangs_goes_on_serving_and_makes_changes(cluster: Cluster, hold_up: HoldUp) -> None:
     master, lab = settled_master(cluster), cluster.lab
     second, undisturbed = cluster.best(without=master), change_took_s(cluster, master)

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 HAND_OVER_MS = 400
 DEAD_MAN_BACK_MS = 200
@@ -82,7 +82,6 @@ def test_the_masters_daemon_stops_right_after_a_slaves(cluster: Cluster) -> None
     cluster.finish(silence_ms=HAND_OVER_MS, answered=(master, following))
 
 
-@pytest.mark.slow
 def test_nodes_are_rebooted_one_by_one(cluster: Cluster) -> None:
     leases, marks = cluster.leases(), cluster.marks()
     for name in cluster.lab.names:
@@ -147,7 +146,6 @@ def test_the_address_is_removed_by_somebody_else(cluster: Cluster) -> None:
     assert cluster.leases() == leases
 
 
-@pytest.mark.slow
 def test_an_ordinary_users_connections_hold_no_change_up(cluster: Cluster) -> None:
     master = settled_master(cluster)
     user_at = cluster.best(without=master)
@@ -185,7 +183,6 @@ def test_a_change_does_not_wait_for_a_node_whose_corosync_is_stopped(cluster: Cl
     cluster.finish(answered=(master,))
 
 
-@pytest.mark.slow
 def test_only_root_can_take_a_stopped_daemons_port_and_then_every_node_warns(cluster: Cluster) -> None:
     master, lab = settled_master(cluster), cluster.lab
     slave = cluster.best(without=master)
