@@ -58,7 +58,7 @@ def hears(lab: Lab, name: str, other: str) -> bool:
 
 def test_a_one_way_cut_is_named_by_who_sees_both_ends(lab: Lab) -> None:
     lab.until(lambda: kinds(lab, "node1") == set(), 60, "a cluster that is well")
-    well = lab.ask("node1", "coroctl", "check")
+    well = lab.ask("node1", "coroctl", "check", "--ignore", "starved")
     assert (well.returncode, well.stdout[:13]) == (0, "COROCTL OK - ")
 
     lab.part(["node2"], ["node3"], outward=False)

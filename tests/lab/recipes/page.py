@@ -45,11 +45,14 @@ def follow(lab: Lab, recipe: str) -> None:
 
 
 def wait_check(lab: Lab, name: str, code: int, *words: str) -> None:
-    """Wait until `coroctl check` on the node has that exit code and these words."""
+    """Wait until `coroctl check` on the node has that exit code and these words.
+
+    After a busy host has kept corosync waiting once, the warning `starved` stays for ten minutes. It does not count.
+    """
     said = []
 
     def says() -> bool:
-        result = lab.ask(name, "coroctl", "check", "-v")
+        result = lab.ask(name, "coroctl", "check", "-v", "--ignore", "starved")
         said[:] = [result.stdout]
         return result.returncode == code and all(word in result.stdout for word in words)
 

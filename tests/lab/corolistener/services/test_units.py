@@ -7,6 +7,7 @@ import pytest
 from coroctl.lab.host.run import run, until
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.cluster import PORT
+from tests.lab.recipes.page import wait_check
 
 pytestmark = pytest.mark.lab
 
@@ -33,16 +34,6 @@ def wanted():
     return Wanted(token_ms=1000, lease_ms=2000)
 
 
-def wait_check(cluster, name, code, *words):
-    """Wait until `coroctl check` on the node has that exit code and these words."""
-
-    def says():
-        result = cluster.lab.ask(name, "coroctl", "check", "-v")
-        return result.returncode == code and all(word in result.stdout for word in words)
-
-    until(says, 90, f"check on {name} to exit with {code} and say {words}", every_s=0.5)
-
-
 def mounted(cluster):
     return [name for name in cluster.on() if not cluster.lab.ask(name, "mountpoint", "-q", "/srv/data").returncode]
 
@@ -60,7 +51,7 @@ def test_a_target_with_an_alias_and_a_mount_runs_on_the_master_alone(cluster):
         cluster.shell(name, UNITS)
     cluster.edit(lambda text: text.replace("service: vmmgr.service", "service: app.target"))
     assert "0 errors, 0 warnings" in cluster.lab.run(master, "coroctl", "conf", "lint")
-    wait_check(cluster, third, 1, "the master still runs vmmgr.service")
+    wait_check(cluster.lab, third, 1, "the master still runs vmmgr.service")
     cluster.lab.run(master, "coroctl", "promote", following, "--yes", timeout_s=90)
     assert cluster.settle() == following
     gate = "/run/systemd/system/app.target.d/50-corolistener.conf"
@@ -94,9 +85,9 @@ def test_a_blocked_port_and_an_address_conflict_show_on_every_node_and_move_noth
     rule = f"type filter hook input priority 0; iif != lo tcp dport {PORT} reject with tcp reset;"
     cluster.lab.run(master, "nft", f"table inet blocks {{ chain input {{ {rule} }}; }}")
     for name in cluster.lab.names:
-        wait_check(cluster, name, 2, "DOWN", f"cannot reach {cluster.ip} on {master}", "firewall")
+        wait_check(cluster.lab, name, 2, "DOWN", f"cannot reach {cluster.ip} on {master}", "firewall")
     cluster.lab.run(master, "nft", "delete table inet blocks")
-    wait_check(cluster, slave, 0, "SERVING")
+    wait_check(cluster.lab, slave, 0, "SERVING")
 
     plan = cluster.lab.plan
     cluster.checker.report().must_be_safe()
@@ -111,7 +102,7 @@ def test_a_blocked_port_and_an_address_conflict_show_on_every_node_and_move_noth
             slave, f"ip netns add other; ip link set o0 netns other; ip netns exec other sh -c '{inside}' || true"
         )
         for name in (master, slave):
-            wait_check(cluster, name, 1, "AT RISK", OTHER_MAC)
+            wait_check(cluster.lab, name, 1, "AT RISK", OTHER_MAC)
     finally:
         run(["ip", "link", "delete", cable])
     assert cluster.leases() == leases
@@ -132,7 +123,7 @@ def test_a_bad_unit_does_not_end_the_daemon(cluster):
     slave = next(name for name in cluster.lab.names if name != master)
     cluster.shell(slave, "printf '[Service]\\nExecCondition=\\n' > /etc/systemd/system/vmmgr.service.d/z.conf")
     cluster.shell(slave, "systemctl daemon-reload; systemctl restart corolistener")
-    wait_check(cluster, master, 1, f"{slave}: the service cannot run here: vmmgr.service ignores")
+    wait_check(cluster.lab, master, 1, f"{slave}: the service cannot run here: vmmgr.service ignores")
     assert "ignores" in cluster.lab.run(slave, "coroctl", "conf", "lint")
     assert "ignores" in cluster.lab.ask(slave, "corolistener", "--check-config").stderr
     assert cluster.lab.run(slave, "systemctl", "show", "-P", "NRestarts", "corolistener").strip() == "0"
