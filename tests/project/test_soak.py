@@ -50,7 +50,7 @@ def test_every_test_file_belongs_to_one_part_and_every_path_has_a_file():
 
 
 def test_the_commit_decides_with_which_part_ci_begins():
-    orders = [parts.beginning_with(f"{number:040x}") for number in range(len(PARTS))]
+    orders = [parts.beginning_with(f"{number:040x}", PARTS) for number in range(len(PARTS))]
     assert {order[0] for order in orders} == set(PARTS)
     assert all(sorted(order) == sorted(PARTS) for order in orders)
 

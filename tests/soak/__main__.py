@@ -35,11 +35,13 @@ def main(words: list[str]) -> int:
     names = [name for word in args.parts for name in word.split(",")]
     if unknown := [name for name in names if name not in by_name]:
         parser().error(f"there is no part {unknown[0]!r}; the parts are {', '.join(by_name)}")
-    every = parts.PARTS if args.ci is None else parts.beginning_with(ledger.commit(parts.TOP))
+    wanted = tuple(by_name[name] for name in dict.fromkeys(names)) or parts.PARTS
+    if args.ci is not None:
+        wanted = parts.beginning_with(ledger.commit(parts.TOP), wanted)
     os.environ["COROCTL_SOAK_MINUTES"] = str(args.minutes)
     kept = ledger.Ledger(parts.TOP / ".soak" / ledger.state(parts.TOP))
     soak = Soak(parts.TOP, kept, Rules() if args.ci is None else Rules.of_ci(args.ci), words[len(ours) + 1 :])
-    return 0 if soak.run([by_name[name] for name in dict.fromkeys(names)] or every) else 1
+    return 0 if soak.run(wanted) else 1
 
 
 if __name__ == "__main__":

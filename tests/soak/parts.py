@@ -70,7 +70,7 @@ def _path_of(file: str) -> str:
     return max((path for path in paths if file.startswith(path)), key=len)
 
 
-def beginning_with(commit: str) -> tuple[Part, ...]:
-    """Return all parts, beginning with one that depends on the commit: CI has time for a few only."""
-    first = int(commit or "0", 16) % len(PARTS)
-    return PARTS[first:] + PARTS[:first]
+def beginning_with(commit: str, parts: tuple[Part, ...]) -> tuple[Part, ...]:
+    """Return the parts, beginning with one that depends on the commit: CI has time for a few only."""
+    first = int(commit or "0", 16) % len(parts)
+    return parts[first:] + parts[:first]
