@@ -86,7 +86,6 @@ class Simulated:
         """End the simulation. After that nothing is logged."""
         self._stopping.set()
         self._cluster.log = lambda _text: None
-        self._begun.set()
         if self._thread.is_alive():
             self._thread.join(LATE_S)
 
@@ -100,8 +99,9 @@ class Simulated:
         return VmList((), known=False) if known is None else from_json(inventory_json(*known))
 
     def past(self, period_s: float) -> Past:
-        """Return what the nodes have recorded. Waits until the night has been simulated."""
-        self._begun.wait()
+        """Return what the nodes have recorded. If the simulation runs, waits until the night is over."""
+        while self._thread.is_alive() and not self._begun.wait(STEP_S):
+            pass
         with self._lock:
             until, records = time.time(), tuple(self._cluster.records)
         return Past(
