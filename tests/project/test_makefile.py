@@ -30,7 +30,8 @@ def test_the_two_commands_install_what_they_need(target: str) -> None:
 
 
 def test_ci_runs_what_the_readme_says() -> None:
-    assert (TOP / ".ci/run").read_text().splitlines()[-2:] == ["make test", 'make soak CI_BEGAN="$began"']
+    test, soak = (line for line in (TOP / ".ci/run").read_text().splitlines() if line.startswith("make "))
+    assert (test, soak.split()[:3]) == ("make test", ["make", "soak", 'CI_BEGAN="$began"'])
     assert "--ci 1700000000" in make("--dry-run", "soak", "CI_BEGAN=1700000000")
     assert "make test" in (TOP / "README.md").read_text()
 

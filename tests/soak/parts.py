@@ -30,7 +30,6 @@ def _daemon(*paths: str) -> tuple[str, ...]:
     return tuple(f"lab/corolistener/{path}" for path in paths)
 
 
-# Parts with and without labs take turns, so that each run of CI has both.
 PARTS = (
     _simulated("core", "new random schedules, the exhaustive searches, the mutations", "soak/", "sim/test_search"),
     Part(
@@ -39,15 +38,21 @@ PARTS = (
     _simulated("sim-lease", "schedules of the lease and of VMs", "sim/test_machines", "sim/test_schedules"),
     Part("vms", "recovery, migration and disks of VMs", (*_daemon("vms/"), "lab/test_machines")),
     _simulated("sim-fencing", "schedules with fencing and shared disks", "sim/test_fencing", "sim/test_shared_disk"),
-    Part("data", "databases and recipes", (*_daemon("replicated/"), "lab/recipes/", *_daemon("services/"))),
-    _simulated("sim-data", "schedules with migrations and databases", "sim/test_migration", "sim/test_database"),
     Part(
-        "operations",
-        "changes and upgrades of a running cluster",
-        _daemon("operations/test_upgrade", "operations/test_thousand", "operations/"),
+        "data",
+        "replicated databases and the recipes",
+        (*_daemon("replicated/"), "lab/recipes/test_rolling_reboot", "lab/recipes/"),
     ),
+    _simulated("sim-data", "schedules with migrations and databases", "sim/test_migration", "sim/test_database"),
+    Part("operations", "changes of a running cluster", _daemon("operations/test_thousand", "operations/")),
     _simulated("others", "the remaining slow tests without a cluster", ""),
     Part("install", "packages, the tutorial, the recording of a release", ("lab/test_recording", "lab/installing/")),
+    Part("services", "systemd units, and databases on a shared disk", _daemon("services/")),
+    Part(
+        "upgrades",
+        "rolling upgrades, and clusters of several releases",
+        ("lab/installing/test_rolling_upgrade", *_daemon("operations/test_upgrade", "operations/test_mixed")),
+    ),
     Part("pythons", "the quick tests on Python 3.13 and 3.14", ("pythons/",), 1),
     Part("console", "the console, ssh and Pacemaker", ("lab/test_trial", "lab/test_over_ssh", "lab/")),
     # These keep both cores busy: beside other labs, masters would lose their leases without being killed.
