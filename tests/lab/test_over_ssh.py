@@ -98,7 +98,7 @@ def tell(costs: dict[str, Cost], idle: dict[str, float]) -> None:
 
 def still(screen: str) -> list[str]:
     """Its lines, without what lives: numbers, and bars of their course."""
-    return [re.sub(r"[-\d.:▁-█· ]+", " ", line) for line in screen.splitlines()]
+    return [re.sub(r"[-\d.:▁-█·─━ ]+", " ", line) for line in screen.splitlines()]
 
 
 def whole(picture: str) -> Callable[[str], bool]:
@@ -118,11 +118,11 @@ def visit(terminal: Terminal, screens: dict[str, tuple[str, ...]]) -> dict[str, 
     """Each twice, from the overview and back: once to have its picture, and once to see how soon it is whole."""
     costs = {}
     terminal.calm()
-    overview = terminal.screen()
     for name, keys in screens.items():
         go(terminal, f"›  {name}", *keys)
         picture = terminal.screen()
         go(terminal, OVERVIEW, "Escape")
+        overview = terminal.screen()  # anew, since its time lines grow
         costs[f"to the {name}"] = terminal.cost(lambda keys=keys: terminal.press(*keys), done=whole(picture))  # type: ignore[misc]
         terminal.calm()
         costs[f"back from the {name}"] = terminal.cost(lambda: terminal.press("Escape"), done=whole(overview))
