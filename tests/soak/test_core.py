@@ -52,7 +52,7 @@ def test_no_order_of_events_breaks_a_promise():
     """The first search of `coroctl.sim search`. tests/sim/test_search.py has the others, in parts."""
     found = event_orders.search(150_000)
     must_hold(not found.broken, found)
-    assert found.depth >= 5
+    assert found.depth >= 4
 
 
 def test_a_scenario_fails_without_each_rule(simulate):

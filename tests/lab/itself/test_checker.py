@@ -274,7 +274,7 @@ def test_a_second_holder_of_any_virtual_ip_is_flagged(make_lab) -> None:
     def change(name, verb, one):
         lab.run(name, "ip", "address", verb, one.ip, "dev", one.device, *(["nodad"] if one.is_ipv6 else []))
 
-    with Checker(lab) as checker:
+    with Checker(lab, provoked=True) as checker:
         for one in lab.plan.virtual_ips:
             change("node1", "add", one)
         checker.wait_answer("node1")

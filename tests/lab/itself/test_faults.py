@@ -224,8 +224,8 @@ def test_a_service_watchdog_bites(three_nodes: Lab) -> None:
 
 def test_node_and_host_keep_their_state_apart(three_nodes: Lab) -> None:
     assert three_nodes.run("node1", "ls", "/etc/corosync").split() == ["corosync.conf", "uidgid.d"]
-    units = three_nodes.run("node1", "ls", "/etc/systemd/system").split()
-    assert [unit for unit in units if not unit.startswith("coroctl-lab")] == []
+    units = three_nodes.run("node1", "find", "/etc/systemd/system", "!", "-type", "d").split()
+    assert [unit for unit in units if "/coroctl-lab" not in unit] == []
     mark = f"/etc/corosync/mark-{three_nodes.plan.name}"
     three_nodes.run("node1", "touch", mark, "/root/mark")
     assert not Path(mark).exists()
