@@ -93,7 +93,7 @@ remove_programs() {
     done
 }
 
-# Removes the runtime state that the daemon deliberately keeps across restarts.
+# Removes the runtime state that the daemon and the console deliberately keep across restarts.
 remove_traces() {
     for drop_in in /run/systemd/system/*.d/50-corolistener*.conf; do
         if [ -e "$drop_in" ]; then
@@ -101,7 +101,7 @@ remove_traces() {
             rmdir --ignore-fail-on-non-empty "$(dirname "$drop_in")"
         fi
     done
-    rm -rf /run/corolistener
+    rm -rf /run/corolistener /run/coroctl-links.json
     for family in arp inet netdev; do
         nft delete table $family corolistener 2>/dev/null || true
     done
