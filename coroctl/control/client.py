@@ -132,6 +132,10 @@ class Client:
         """Return what a change would do (docs/control-sockets.md); `more` has the arguments of the verb."""
         return self._once(STATUS, {"verb": "preflight", "change": verb, "node": node, **(more or {})}, timeout_s)
 
+    def claim(self, bid: Json, timeout_s: float = HOST_S) -> Json:
+        """Take, renew, release or look at the claim of ``maintenance --all`` (docs/control-sockets.md)."""
+        return self._once(CONTROL if bid.get("run") else STATUS, {"verb": "claim", **bid}, timeout_s)
+
     def change(
         self,
         verb: str,

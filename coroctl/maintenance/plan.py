@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 RESTART: Final = "restart"
 """The check whose override allows VMs to be stopped and started."""
 OK_TO_STOP: Final = "ok-to-stop"
+COMMAND: Final = "command"
+JOINED: Final = "joined"
 SHOWN: Final = 8
 
 
@@ -29,7 +31,7 @@ def to_leave(situation: Situation, nodeid: NodeId, suspension: PreflightResult, 
     is_out = nodeid in situation.closed() and not trips and bool(suspension.nothing)
     checks = (
         *(one for one in suspension.checks if one.name != "machines"),
-        *_reachable(situation, nodeid, trips, is_out=is_out),
+        *_reachable(situation, nodeid, trips, suspension, is_out=is_out),
         *_room(trips, has_targets=bool(steps.room(situation, nodeid))),
         restart(trips),
         _verdict(OK_TO_STOP, objection, f"the cluster keeps running without {name}"),
@@ -56,9 +58,9 @@ def to_return(situation: Situation, nodeid: NodeId, resumption: PreflightResult,
         return resumption._replace(checks=(restart([]),), effects=effects, nothing=nothing, loses=None, gains=None)
     pending = f"the command of --all was started, and may still take {name} down: run that again to continue"
     checks = (
-        *(one for one in resumption.checks if one.name not in ("joined", "maintenance")),
-        _verdict("joined", steps.why_not_back(node), f"{name} is online", safety=True),
-        *([Check("command", Verdict.FAIL, pending)] if stage is Stage.COMMAND else []),
+        *(one for one in resumption.checks if one.name not in (JOINED, "maintenance")),
+        _verdict(JOINED, steps.why_not_back(node), f"{name} is online", safety=True),
+        *([Check(COMMAND, Verdict.FAIL, pending)] if stage is Stage.COMMAND else []),
         *_room_at_home(situation, nodeid, trips),
         restart(trips, "; --leave-vms leaves them where they are"),
     )
@@ -68,6 +70,18 @@ def to_return(situation: Situation, nodeid: NodeId, resumption: PreflightResult,
     if not with_vms and (away := situation.away_from(nodeid)):
         told.append(Effect("machines", f"not moved back: {_names(vm.name for vm in away)}"))
     return resumption._replace(checks=checks, effects=tuple(told), nothing="")
+
+
+def to_cancel(situation: Situation, nodeid: NodeId, marking: PreflightResult) -> PreflightResult:
+    """Extend the preflight of a change to the record of a node that is not back, and so stays in maintenance."""
+    name = situation.name(nodeid)
+    why = f"{steps.why_not_back(situation.node(nodeid))}, and would stay in maintenance"
+    effect = Effect("role", stays(name))
+    return marking._replace(checks=(*marking.checks, Check(JOINED, Verdict.FAIL, why)), effects=(effect,), nothing="")
+
+
+def stays(name: str) -> str:
+    return f"{name} stays in maintenance; when it is back, run coroctl maintenance {name} --end"
 
 
 def restart(trips: Sequence[Trip], hint: str = "") -> Check:
@@ -80,11 +94,15 @@ def _verdict(name: str, wrong: str, well: str, *, safety: bool = False) -> Check
     return Check(name, Verdict.FAIL if wrong else Verdict.PASS, wrong or well, safety)
 
 
-def _reachable(situation: Situation, nodeid: NodeId, trips: Sequence[Trip], *, is_out: bool) -> Iterator[Check]:
+def _reachable(
+    situation: Situation, nodeid: NodeId, trips: Sequence[Trip], suspension: PreflightResult, *, is_out: bool
+) -> Iterator[Check]:
     node, name = situation.node(nodeid), situation.name(nodeid)
     if not is_out and (node.status is not NodeStatus.JOINED or node.role is None):
-        text = f"{steps.why_not_back(node)}; coroctl suspend {name} keeps it out of service"
-        yield Check("node", Verdict.FAIL, text, safety=True)
+        hint = (
+            "" if suspension.nothing or suspension.failing(()) else f"; coroctl suspend {name} keeps it out of service"
+        )
+        yield Check("node", Verdict.FAIL, f"{steps.why_not_back(node)}{hint}", safety=True)
     elif trips and node.suspended:
         text = f"{name} is suspended, and its paused VMs cannot move: run coroctl resume {name} first"
         yield Check("node", Verdict.FAIL, text, safety=True)

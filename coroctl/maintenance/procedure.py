@@ -2,6 +2,9 @@
 
 `Procedure` has the two methods of a change, so the command line and the console's dialog treat it as one. Every step
 is an ordinary change with its own preflight.
+
+A record is changed only in the corosync.conf from which the step was derived: the request names that file, and the
+lease holder refuses it if the file has changed. So of two operators who act at once, the second sees the first.
 """
 
 from __future__ import annotations
@@ -55,6 +58,8 @@ class Procedure:
         self.tell: Callable[[str], object] = lambda _text: None
         self._force: frozenset[str] = frozenset()
         self._has_asked = False
+        self._shown: Situation | None = None
+        """The state from which the plan was made."""
 
     def look(self) -> Situation:
         """Return the cluster's present state. Raises CoroctlError with the reason if corolistener does not tell it."""
@@ -70,7 +75,8 @@ class Procedure:
 
     def preflight(self, operation: OperationRequest) -> PreflightResult:
         self._force = operation.force
-        found = self.planned(self.look(), operation)
+        self._shown = self.look()
+        found = self.planned(self._shown, operation)
         check_force(found, operation.force)
         return found
 
@@ -81,7 +87,7 @@ class Procedure:
             return plan.to_return(situation, node, resumption, with_vms=self._with_vms)
         suspension = self.changes.preflight(OperationRequest(ChangeKind.SUSPEND, node))
         found = plan.to_leave(situation, node, suspension, self.objection(situation, node))
-        if isinstance(first := steps.begin(situation, node), Do):
+        if isinstance(first := steps.begin(situation, node, situation.closed()), Do):
             known = {one.name for one in found.checks}
             more = (one for one in self.changes.preflight(first.operation).failing(()) if one.name not in known)
             found = found._replace(checks=(*found.checks, *more))
@@ -120,11 +126,12 @@ class Procedure:
     def run(self, operation: OperationRequest) -> str:
         """Return the result in words. Raises Stopped."""
         if operation.action is ChangeKind.MAINTENANCE_END:
-            return self.bring_back(operation.node)
+            return self.bring_back(operation.node, despite_command=plan.COMMAND in self._force)
+        self.follow(partial(steps.begin, nodeid=operation.node, known=self._shown.closed() if self._shown else ()))
         return self.take_out(operation.node)
 
     def take_out(self, node: NodeId) -> str:
-        self.follow(partial(steps.begin, nodeid=node))
+        """Empty and suspend a node whose maintenance has begun."""
         self.follow(partial(steps.leave, nodeid=node, may_restart=plan.RESTART in self._force))
         objections = []
 
@@ -137,8 +144,8 @@ class Procedure:
             return f"{name} is in maintenance, but it is NOT safe to switch it off: {objections[-1]}"
         return f"{name} is in maintenance, and may be switched off"
 
-    def bring_back(self, node: NodeId) -> str:
-        self.follow(partial(steps.begin_return, nodeid=node))
+    def bring_back(self, node: NodeId, *, despite_command: bool = False) -> str:
+        self.follow(partial(steps.begin_return, nodeid=node, despite_command=despite_command))
         may_restart = plan.RESTART in self._force
         done = self.follow(partial(steps.come_back, nodeid=node, may_restart=may_restart, with_vms=self._with_vms))
         later = "; failback will return the master role to it in a switchover" * steps.awaits_failback(done, node)
@@ -150,10 +157,13 @@ class Procedure:
         refused_since: float | None = None
         while True:
             situation, step = self._next(next_of)
-            if step is None:
+            if isinstance(step, Wait):
+                why: str | None = step.why
+            else:
                 assert situation is not None
-                return situation
-            why = step.why if isinstance(step, Wait) else self._take(step)
+                if step is None:
+                    return situation
+                why = self._take(step, situation)
             now = self.clock()
             if why is None:
                 since, refused_since, said = now, None, ""
@@ -174,12 +184,14 @@ class Procedure:
         except CoroctlError as error:  # the node that is asked may be rebooting
             return None, Wait(str(error))
 
-    def _take(self, step: Do) -> str | None:
+    def _take(self, step: Do, situation: Situation) -> str | None:
         """Return None if the step is done, else why not; that is empty if only the snapshot is behind."""
         try:
             found = self.changes.preflight(step.operation)
         except CoroctlError as error:
             return str(error)
+        if step.operation.action is ChangeKind.MARK and found.seen.digest != situation.digest():
+            return ""
         # The operator has agreed to what the plan showed, which never includes pausing a VM.
         force = self._force & {one.name for one in found.checks if not one.safety} - {"machines"}
         if found.nothing or found.failing(force):
@@ -187,9 +199,10 @@ class Procedure:
         if step.operation.vm and not step.operation.cold and found.interrupts:
             return f"{step.operation.vm} cannot move live now"
         self.tell(step.text)
-        self._has_asked = True
+        had_asked, self._has_asked = self._has_asked, True
         operation = step.operation._replace(force=force)
         report = self.changes.carry_out(operation, found, lambda _step: None)
+        self._has_asked = had_asked or report.verdict != "refused"
         if report.done and report.about_master:
             self.tell(next((f"{one.name} is master" for one in report.nodes if one.role == "master"), "no master"))
         if report.verdict == "failed":
@@ -208,5 +221,7 @@ class Procedure:
         begun = [node for node, record in marked if record.stage is not Stage.QUEUED]
         states = "".join(f". {label(node)}: {steps.standing_of(situation, node)}" for node in begun)
         states += f". Not begun: {listed(queued)}" if queued else ""
-        cancel = ", or cancel with coroctl maintenance --all --end" * any(one.rolling for _, one in marked)
-        return f"{states}. Run the same command again to continue{cancel}"
+        return f"{states}. {self._advice(situation)}"
+
+    def _advice(self, situation: Situation) -> str:  # noqa: ARG002
+        return "Run the same command again to continue"

@@ -2,25 +2,29 @@
 
 A node has come back when it runs under another boot ID than before the command, and has been healthy for STEADY_S.
 So a node that merely has not gone down yet never gets its VMs back. The records in corosync.conf hold the progress.
+They have no owner: it is the claim (claim.py) that keeps a second run from continuing one that is still alive.
 """
 
 from __future__ import annotations
 
 import os
 import subprocess
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.changes import Check, Effect, Verdict
-from coroctl.control.operations import ALL_NODES
+from coroctl.changes import ChangeKind, Check, Effect, Verdict
+from coroctl.control.operations import ALL_NODES, OperationRequest, check_force
+from coroctl.errors import CoroctlError
 from coroctl.maintenance import plan, steps
 from coroctl.maintenance.procedure import REFUSED_S, Procedure
-from coroctl.maintenance.steps import Next, Situation, Stopped, Wait
-from coroctl.model import Maintenance, Stage, label
+from coroctl.maintenance.record import value_of
+from coroctl.maintenance.steps import Do, Next, Situation, Stopped, Wait
+from coroctl.model import Maintenance, NodeId, Stage, label
 
 if TYPE_CHECKING:
-    from coroctl.control.operations import OperationRequest
     from coroctl.control.preflight import PreflightResult
-    from coroctl.model import Node, NodeId
+    from coroctl.maintenance.claimant import Claimant
+    from coroctl.model import Node
     from coroctl.sources.access import Changes, ClusterAccess
 
 STEADY_S: Final = 5.0
@@ -70,26 +74,54 @@ def _merged(results: list[PreflightResult], more: list[Check]) -> tuple[Check, .
 
 
 class EndOfAll(Procedure):
-    """Ends every maintenance, and cancels the rest of an unfinished run."""
+    """Ends every maintenance, and cancels the rest of an unfinished run. A node that is not back can be left out."""
 
     def planned(self, situation: Situation, operation: OperationRequest) -> PreflightResult:
         marked = [node for node in situation.snapshot.nodes if node.maintenance]
         nodes = marked or situation.snapshot.nodes[:1]
-        results = [Procedure.planned(self, situation, operation._replace(node=node.nodeid)) for node in nodes]
+        results = [self._planned_for(situation, operation, node) for node in nodes]
         effects = tuple(dict.fromkeys(effect for one in results for effect in one.effects))
         nothing = "" if marked else "no node is in maintenance"
-        return results[0]._replace(name=ALL_NODES, checks=_merged(results, []), effects=effects, nothing=nothing)
+        checks = tuple(
+            one._replace(safety=False) if one.name == plan.JOINED else one
+            for one in _merged(results, [plan.restart([])])
+        )
+        return results[0]._replace(name=ALL_NODES, checks=checks, effects=effects, nothing=nothing)
 
-    def run(self, operation: OperationRequest) -> str:  # noqa: ARG002
+    def _planned_for(self, situation: Situation, operation: OperationRequest, node: Node) -> PreflightResult:
+        if not _is_away(node):
+            return Procedure.planned(self, situation, operation._replace(node=node.nodeid))
+        marking = OperationRequest(ChangeKind.MARK, node.nodeid, record=value_of(node.maintenance))
+        return plan.to_cancel(situation, node.nodeid, self.changes.preflight(marking))
+
+    def run(self, operation: OperationRequest) -> str:
+        left = []
         for node in self.follow(lambda _situation: None).snapshot.nodes:
-            self.bring_back(node.nodeid)
-        return "no node is in maintenance"
+            if _is_away(node) and plan.JOINED in operation.force:
+                self.follow(partial(steps.leave_out, nodeid=node.nodeid))
+                left.append(plan.stays(label(node)))
+            else:
+                self.bring_back(node.nodeid, despite_command=plan.COMMAND in operation.force)
+        return ". ".join(left) or "no node is in maintenance"
+
+
+def _is_away(node: Node) -> bool:
+    return _has_begun(node) and bool(steps.why_not_back(node))
 
 
 class Rolling(Procedure):
-    def __init__(self, cluster: ClusterAccess, changes: Changes | None, timeout_s: float, job: Job) -> None:
+    def __init__(
+        self, cluster: ClusterAccess, changes: Changes | None, timeout_s: float, job: Job, claimant: Claimant
+    ) -> None:
         super().__init__(cluster, changes, timeout_s)
-        self._job = job
+        self._job, self._claimant = job, claimant
+
+    def preflight(self, operation: OperationRequest) -> PreflightResult:
+        claim = self._claimant.check(self.pause, self.tell)  # First, because it may wait.
+        found = super().preflight(operation._replace(force=operation.force - {claim.name}))
+        found = found._replace(checks=(claim, *found.checks))
+        check_force(found, operation.force)
+        return found
 
     def planned(self, situation: Situation, operation: OperationRequest) -> PreflightResult:
         """Check every node that is left. While one is out, the others can be judged only when their turn comes."""
@@ -137,14 +169,33 @@ class Rolling(Procedure):
         ]
 
     def run(self, operation: OperationRequest) -> str:  # noqa: ARG002
-        situation = self.follow(_queue)
-        while _is_unfinished(situation):
-            node = order(situation, self._job.own)[0]
-            if node.maintenance is None or node.maintenance.stage is not Stage.RETURNING:
-                self._service(node)
-            self.tell(self.bring_back(node.nodeid))
-            situation = self.follow(lambda _situation: None)
+        with self._claimant.held(self.pause):
+            situation = self.follow(partial(_queue, continues=bool(self._shown and _is_unfinished(self._shown))))
+            while _is_unfinished(situation):
+                node = order(situation, self._job.own)[0]
+                if node.maintenance is None or node.maintenance.stage is not Stage.RETURNING:
+                    self._service(node)
+                self.tell(self.bring_back(node.nodeid, despite_command=True))
+                situation = self.follow(lambda _situation: None)
         return "all nodes are back in service"
+
+    def _take(self, step: Do, situation: Situation) -> str | None:
+        """The claim may have passed to another run while this process was stopped or cut off."""
+        return self._claimant.renew() or super()._take(step, situation)
+
+    def _advice(self, situation: Situation) -> str:
+        """Ask the preflight of the cancellation what it needs now."""
+        cancel = OperationRequest(ChangeKind.MAINTENANCE_END, NodeId(0), words=("--all",))
+        try:
+            if self._claimant.has_rival():
+                return "Another run has taken over, and coroctl maintenance shows its progress"
+            failing = EndOfAll(self.cluster, self.changes).planned(situation, cancel).failing(())
+        except CoroctlError:
+            return super()._advice(situation)
+        if obstacles := [one.reason for one in failing if one.safety]:
+            return f"The run can be continued or cancelled once this has cleared: {'; '.join(obstacles)}"
+        words = ["coroctl maintenance --all --end", *(f"--force {one.name}" for one in failing)]
+        return f"{super()._advice(situation)}, or cancel with {' '.join(words)}"
 
     def _service(self, node: Node) -> None:
         """Take the node out, run the command unless it has already rebooted the node, and wait until that is back."""
@@ -152,7 +203,8 @@ class Rolling(Procedure):
         if not before or self._awaited_boot(nodeid) == before:
             if not _has_begun(node):
                 self.follow(_all_ready)
-                self.follow(lambda now: _waiting(self.objection(now, nodeid)), REFUSED_S)
+                judged = self.follow(lambda now: _waiting(self.objection(now, nodeid)), REFUSED_S)
+                self.follow(partial(_begin, nodeid=nodeid, known=judged.closed()))
             self.tell(self.take_out(nodeid))
             before = self._awaited_boot(nodeid) if self._job.reboots else ""
             self._record(nodeid, Stage.COMMAND, before)
@@ -161,6 +213,8 @@ class Rolling(Procedure):
 
     def _record(self, nodeid: NodeId, stage: Stage, boot: str) -> None:
         def step(situation: Situation) -> Next:
+            if why := self._claimant.renew():  # Also if the record is there already: the command comes next.
+                return Wait(why)
             node = situation.node(nodeid)
             if node.maintenance is None or not node.maintenance.is_closed:
                 raise Stopped(f"somebody has ended the maintenance of {label(node)}")
@@ -216,9 +270,17 @@ class Rolling(Procedure):
         return boot
 
 
-def _queue(situation: Situation) -> Next:
+def _begin(situation: Situation, nodeid: NodeId, known: list[NodeId]) -> Next:
+    if situation.node(nodeid).maintenance is None:
+        raise Stopped(f"somebody has removed {situation.name(nodeid)} from the queue")
+    return steps.begin(situation, nodeid, known)
+
+
+def _queue(situation: Situation, *, continues: bool) -> Next:
     if _is_unfinished(situation):
         return None
+    if continues:
+        raise Stopped("changed since you looked: the run that this one was to continue has ended")
     return steps.mark(situation.snapshot.nodes[0], Maintenance(Stage.QUEUED, rolling=True), "queueing all nodes")
 
 

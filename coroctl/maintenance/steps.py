@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.catalogue.row import size
+from coroctl.catalogue.row import listed, size
 from coroctl.changes import ChangeKind
 from coroctl.control.operations import OperationRequest
 from coroctl.decision.vms.master.placement import preference
@@ -16,6 +16,8 @@ from coroctl.maintenance.record import value_of
 from coroctl.model import Maintenance, NodeStatus, ReplicaHealth, Role, Stage, label, named
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from coroctl.model import Node, NodeId, Snapshot
     from coroctl.sources.corolistener.vms import VmList, VmView
 
@@ -72,6 +74,11 @@ class Situation(NamedTuple):
     def closed(self) -> list[NodeId]:
         return [node.nodeid for node in self.snapshot.nodes if node.maintenance and node.maintenance.is_closed]
 
+    def digest(self) -> str:
+        """Return the digest of the corosync.conf from which the records were read."""
+        own = self.snapshot.node(self.snapshot.local)
+        return own.config_sha256 if own else ""
+
     def is_live(self, vm: VmView) -> bool:
         runs = vm.state in ("running", "migrating", "starting")
         return self.vms.migrates and runs and (self.retries or not vm.stayed)
@@ -107,12 +114,17 @@ def mark(node: Node, record: Maintenance | None, text: str) -> Next:
     return None if node.maintenance == record else Do(operation, text)
 
 
-def begin(situation: Situation, nodeid: NodeId) -> Next:
-    """Close the node to VMs. If an earlier maintenance has not ended, its VMs still return with this one's."""
+def begin(situation: Situation, nodeid: NodeId, known: Collection[NodeId]) -> Next:
+    """Close the node to VMs. If an earlier maintenance has not ended, its VMs still return with this one's.
+
+    `known`: the nodes that were in maintenance when the checks found that this one may stop, too.
+    """
     node = situation.node(nodeid)
     former = node.maintenance or Maintenance(Stage.RETURNING)
     if former.is_closed:
         return None
+    if others := [situation.name(one) for one in situation.closed() if one not in known]:
+        raise Stopped(f"changed since you looked: somebody has begun the maintenance of {listed(others)}")
     record = Maintenance(Stage.OUT, former.since or situation.vms.position, rolling=former.rolling)
     return mark(node, record, f"marking {label(node)} as in maintenance")
 
@@ -132,10 +144,12 @@ def leave(situation: Situation, nodeid: NodeId, *, may_restart: bool) -> Next:
     return Wait(f"{name} has not stepped down") if node.role not in (Role.SUSPENDED, None) else None
 
 
-def begin_return(situation: Situation, nodeid: NodeId) -> Next:
+def begin_return(situation: Situation, nodeid: NodeId, *, despite_command: bool) -> Next:
     node = situation.node(nodeid)
     if node.maintenance is None or not node.maintenance.is_closed:
         return None
+    if node.maintenance.stage is Stage.COMMAND and not despite_command:
+        raise Stopped(f"changed since you looked: the command of --all was started for {label(node)}")
     if why := why_not_back(node):
         return Wait(why)
     record = node.maintenance._replace(stage=Stage.RETURNING, boot="")
@@ -162,6 +176,15 @@ def come_back(situation: Situation, nodeid: NodeId, *, may_restart: bool, with_v
     if with_vms and (trips := returns(situation, nodeid)):
         return _move(situation, trips[0], may_restart=may_restart)
     return mark(node, None, f"ending the maintenance of {name}")
+
+
+def leave_out(situation: Situation, nodeid: NodeId) -> Next:
+    """Take the node out of a run that is cancelled, but keep it in maintenance."""
+    node = situation.node(nodeid)
+    if (record := node.maintenance) is None or record.stage is Stage.QUEUED:
+        return mark(node, None, f"removing {label(node)} from the queue")
+    kept = Maintenance(Stage.OUT if record.is_closed else record.stage, record.since)
+    return mark(node, kept, f"leaving {label(node)} in maintenance")
 
 
 def why_not_back(node: Node) -> str:

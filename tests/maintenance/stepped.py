@@ -4,12 +4,15 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
+from coroctl.maintenance.claim import Slot, bid_of, standing
+from coroctl.maintenance.claimant import Claimant
 from coroctl.model import NodeId
 from coroctl.sim.clock import SECOND
 from coroctl.sources import simulated
 from coroctl.sources.feed import Update
 from coroctl.sources.forecasts import forecasts
 from coroctl.status.recent_history import RecentHistory
+from coroctl.typed_json import plain
 
 
 class Stepped(simulated.Simulated):
@@ -19,6 +22,7 @@ class Stepped(simulated.Simulated):
         self._histories = {node: RecentHistory() for node in self.world.sim_nodes}
         self._stopping = SimpleNamespace(wait=lambda _seconds: self.pass_time(0.25))
         self.meanwhile = lambda: None
+        self._slots = {node: Slot() for node in self.world.sim_nodes}
         self.world.start()
         self.pass_time(simulated.WARM_UP_S)
 
@@ -34,6 +38,15 @@ class Stepped(simulated.Simulated):
     def host_reader(self, _snapshot, node):
         return lambda: SimpleNamespace(boot_id=f"{self.world.sim_nodes[node].boots:x}")
 
+    def bid(self, said):
+        now, nodes = self.world.timeline.now / SECOND, self.world.sim_nodes
+        answers = [self._slots[node].answer(bid_of(said), now) for node in nodes if nodes[node].state is not None]
+        return plain(standing(answers, len(nodes)))
+
+    def claimant(self, who="a test"):
+        """Its thread never renews: real time must not decide anything here."""
+        return Claimant(self.bid, who, renew_s=None)
+
     def timed(self, procedure):
         procedure.clock, procedure.pause = lambda: self.world.timeline.now / SECOND, self.pass_time
         return procedure
@@ -46,5 +59,6 @@ class Stepped(simulated.Simulated):
 
     def power(self, number, *, on):
         node = self.world.sim_nodes[number]
+        self._slots[number] = Slot()
         node.power_on() if on else node.power_off()
         self.world.corosync.changed(graceful=True)

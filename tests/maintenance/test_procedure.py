@@ -108,7 +108,7 @@ def test_a_vm_that_an_operator_has_moved_on_or_forgotten_does_not_return(cluster
 
 def rolling(cluster, tmp_path, then="", *, reboots=True):
     command = f'echo "$COROCTL_NODE $COROCTL_NODE_ADDRESS" >> {tmp_path}/ran; {then}'
-    return Rolling(cluster, None, 60, Job(command, reboots))
+    return Rolling(cluster, None, 60, Job(command, reboots), cluster.claimant())
 
 
 def ran(tmp_path):
@@ -142,16 +142,20 @@ def test_all_nodes_reboot_late_and_an_interrupted_run_repeats_none(cluster, tmp_
 
 
 @pytest.mark.parametrize(
-    ("then", "why", "stage"), [("exit 3", "exited with 3", Stage.OUT), ("", "node2 has not rebooted", Stage.COMMAND)]
+    ("then", "why", "stage", "forced"),
+    [
+        ("exit 3", "exited with 3", Stage.OUT, "restart"),
+        ("", "node2 has not rebooted", Stage.COMMAND, "restart --force command"),
+    ],
 )
-def test_a_run_stops_at_the_first_node_that_fails(cluster, tmp_path, then, why, stage):
+def test_a_run_stops_at_the_first_node_that_fails(cluster, tmp_path, then, why, stage, forced):
     procedure = rolling(cluster, tmp_path, then)
     procedure.timeout_s = 8
     report = perform(cluster, BEGIN, 0, procedure)
     assert (report.verdict, ran(tmp_path), cluster.node(2).maintenance.stage) == ("failed", ["node2"], stage)
     assert why in report.why
     assert "Not begun: node1 and node3" in report.why
-    assert report.why.endswith("cancel with coroctl maintenance --all --end")
+    assert report.why.endswith("cancel with coroctl maintenance --all --end --force " + forced)
     assert 2 not in cluster.places().values()
     if stage is Stage.OUT:
         assert perform(cluster, END, 0, EndOfAll(cluster, with_vms=False)).done

@@ -17,6 +17,7 @@ from coroctl.control.client import Client
 from coroctl.control.operations import OperationRequest, find_node
 from coroctl.errors import CoroctlError
 from coroctl.maintenance import steps
+from coroctl.maintenance.claimant import Claimant
 from coroctl.maintenance.plan import RESTART
 from coroctl.maintenance.procedure import TIMEOUT_S, Procedure
 from coroctl.maintenance.rolling import EndOfAll, Job, Rolling
@@ -108,8 +109,16 @@ def _way(args: argparse.Namespace, cluster: ClusterAccess) -> tuple[Procedure, S
     if args.run:
         own = _node_of_this_host(snapshot) if chosen.hosts else snapshot.local
         job = Job(args.run, not args.no_reboot, own, sys.stderr.fileno() if args.json else None)
-        procedure = Rolling(cluster, changes, args.timeout, job)
+        procedure = Rolling(cluster, changes, args.timeout, job, _claimant(args))
+        procedure.tell = lambda text: print(f"coroctl: {plain(text)}", file=sys.stderr)  # until the run begins
     return procedure, snapshot
+
+
+def _claimant(args: argparse.Namespace) -> Claimant:
+    from coroctl.sources.remote.changes import claim, operator
+
+    chosen, who = target.of(args), f"process {os.getpid()} of {operator()}"
+    return Claimant((lambda bid: claim(chosen.remote.main_host(), bid)) if chosen.hosts else Client().claim, who)
 
 
 def _node_of_this_host(snapshot: Snapshot) -> NodeId | None:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import argparse
+import json
+import sys
 from functools import partial
 from pathlib import Path
 
@@ -12,10 +14,12 @@ from coroctl.cli import change, target
 from coroctl.cli.commands.keygen import key_file
 from coroctl.cli.text import plain
 from coroctl.conf.files import DEFAULT_FILE
+from coroctl.control.client import Client, Rejected
 from coroctl.control.operations import OperationRequest, find_node
 from coroctl.model import NodeId, Snapshot
 
 OVER_SSH = True
+EXIT_USAGE = 2
 COROSYNC_KEY = "/etc/corosync/authkey"
 
 
@@ -36,6 +40,10 @@ def configure(parser: argparse.ArgumentParser) -> None:
     mark = verbs.add_parser("mark", help=ChangeKind.MARK.help)
     mark.add_argument("node", metavar="NODE", help="name or node ID")
     mark.add_argument("record", metavar="RECORD", help="as coroctl maintenance writes it; off removes the record")
+    claim = verbs.add_parser("claim", help="show the claim of maintenance --all, as JSON")
+    claim.add_argument("--run", dest="run_id", default="", metavar="ID", help="take or renew the claim for this run")
+    claim.add_argument("--who", default="", help="with --run: where an operator finds the run")
+    claim.add_argument("--release", action="store_true", help="with --run: give up the claim")
     change.configure_options(mark, ChangeKind.MARK)
     change.configure_options(add, ChangeKind.NODE_ADD)
     change.configure_options(remove, ChangeKind.NODE_REMOVE)
@@ -47,6 +55,8 @@ def run(args: argparse.Namespace) -> int:
             raise target.local_only("node add")
         addresses = tuple(args.addresses.split(","))
         return change.perform(args, partial(_newcomer, args, addresses), lambda: _next_steps(args.name, addresses[0]))
+    if args.verb == "claim":
+        return _claim(args)
     if args.verb == "mark":
         mark = OperationRequest(ChangeKind.MARK, NodeId(0), words=(args.node, args.record), record=args.record)
         return change.perform(args, lambda snapshot: mark._replace(node=find_node(snapshot, args.node)))
@@ -59,6 +69,20 @@ def run(args: argparse.Namespace) -> int:
             f"  {shell.SYNC}",
         ],
     )
+
+
+def _claim(args: argparse.Namespace) -> int:
+    """Pass a bid to the daemon. This is how a run over ssh keeps its claim."""
+    if target.of(args).hosts:
+        raise target.local_only("node claim")
+    try:
+        print(json.dumps(Client().claim({"run": args.run_id, "who": args.who, "release": args.release})))
+    except Rejected as error:
+        if error.code != "verb":
+            raise
+        print("coroctl: the running corolistener is of an earlier release, and knows no claims", file=sys.stderr)
+        return EXIT_USAGE
+    return change.EXIT_OK
 
 
 def _newcomer(args: argparse.Namespace, addresses: tuple[str, ...], snapshot: Snapshot) -> OperationRequest:

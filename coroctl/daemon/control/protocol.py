@@ -17,6 +17,7 @@ from coroctl.daemon.event_log.log_query import ArgumentError, LogWanted, flag, l
 from coroctl.decision.lease_types import NOBODY, Identity
 from coroctl.decision.operator_requests import AS_WITNESS, COLD, Edit, Request
 from coroctl.errors import CoroctlError
+from coroctl.maintenance import claim
 from coroctl.maintenance.record import OFF, record_of
 from coroctl.model import NodeId
 
@@ -34,7 +35,7 @@ _DEPTH = 200
 
 
 class Verb(Enum):
-    """The requests that change nothing. The others are in `ChangeKind`."""
+    """The requests that do not change the cluster. The others are in `ChangeKind`."""
 
     SNAPSHOT = "snapshot"
     ROLES = "roles"
@@ -46,6 +47,8 @@ class Verb(Enum):
     CONF = "conf"
     VMS = "machines"
     PREFLIGHT = "preflight"
+    CLAIM = "claim"
+    """With a run, only control.sock takes it."""
 
 
 CHANGES = {one.verb: one for one in ChangeKind if one not in PROCEDURES}
@@ -143,6 +146,13 @@ def plan_of(call: Call) -> tuple[Edit, Seen | None]:
     if kind is None:
         raise ArgumentError(f"change must be one of {', '.join(CHANGES)}")
     return _edit(call, kind), _seen(call) if "configuration" in call.arguments else None
+
+
+def bid_of(call: Call) -> claim.Bid:
+    try:
+        return claim.bid_of(call.arguments)
+    except ValueError as error:
+        raise ArgumentError(str(error)) from None
 
 
 def forced_of(call: Call) -> frozenset[str]:

@@ -180,7 +180,7 @@ class Sockets:
 
     # Verbs
 
-    def take(self, connection: Connection, call: Call) -> None:
+    def take(self, connection: Connection, call: Call) -> None:  # noqa: C901 - one case for each verb
         match call.verb:
             case Verb.SNAPSHOT:
                 connection.send(protocol.answer_with(call.id, self.snapshots.snapshot.latest()))
@@ -203,6 +203,8 @@ class Sockets:
             case Verb.PREFLIGHT:
                 edit, seen = protocol.plan_of(call)
                 self._answer(connection, call, lambda: self._change_requests.preflight(edit, seen))
+            case Verb.CLAIM:
+                self._claim(connection, call)
             case kind:
                 self._change(connection, call, kind)
 
@@ -241,6 +243,12 @@ class Sockets:
         """Return a node's corosync.conf. Only root gets the secrets in it."""
         conf = await self._node_info.conf(node)
         return conf if connection.actor.uid == 0 else {**conf, "text": concealed(conf["text"])}
+
+    def _claim(self, connection: Connection, call: Call) -> None:
+        bid = protocol.bid_of(call)
+        if bid.run and not connection.control:
+            raise Refused("denied", f"claim with a run is accepted only at {CONTROL}")
+        self._answer(connection, call, lambda: self._node_info.claims.bid(bid))
 
     def _change(self, connection: Connection, call: Call, kind: ChangeKind) -> None:
         actor = connection.actor._replace(stated=protocol.stated_origin_of(call))

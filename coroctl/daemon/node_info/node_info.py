@@ -17,6 +17,7 @@ from coroctl.daemon.event_log.log_query import LogName, LogWanted, as_row
 from coroctl.daemon.node_config import Loaded, identity_of
 from coroctl.daemon.node_info.helper_process import SILENCE_S, Places, ReaderError, read_by
 from coroctl.daemon.node_info.host_meter import HostMeter, Loads, own_load
+from coroctl.daemon.node_info.run_claims import RunClaims
 from coroctl.daemon.peers.tcp_protocol import About, PullError, Question, Reply
 from coroctl.daemon.service.systemctl import ServiceError
 from coroctl.daemon.service.unit_checks import Fault
@@ -65,6 +66,7 @@ class NodeInfo:
         self._service = service
         self._host_meter = HostMeter(self._subject)
         self.loads = Loads(others.pull, lambda: others.heard() if watched() else ())
+        self.claims = RunClaims(node, others.pull, lambda: [one.nodeid for one in loaded().cluster.nodes if one.nodeid])
         self._own, self._others, self._routed = Places(OWN_READERS), Places(OWN_READERS), Places(ROUTED)
 
     async def close(self) -> None:
@@ -122,6 +124,8 @@ class NodeInfo:
                 return own_load()._asdict()
             case About.FIT:
                 return await fit_of(self._service())
+            case About.CLAIM if question.bid is not None:
+                return self.claims.answer(question.bid)
             case _:
                 return None
 

@@ -39,6 +39,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.peers.cluster_keys import Key
     from coroctl.decision.lease_types import Identity
     from coroctl.decision.vms.types import Position
+    from coroctl.maintenance.claim import Bid
     from coroctl.model import NodeId
     from coroctl.preflight.inputs import Fit
 
@@ -122,6 +123,12 @@ class PullClient:
     async def look(self, source: NodeId, about: About, within_s: float) -> dict[str, Any]:
         """Return what `source` reports about its host: LOAD or HOST. Raises PullError within `within_s`."""
         return await self._ask(source, Question(None, self.own, "", about), within_s, tcp_protocol.looked)
+
+    async def bid(self, source: NodeId, bid: Bid, within_s: float) -> dict[str, Any]:
+        """Return the answer of `source` to a bid for the claim of a maintenance. Raises PullError within `within_s`."""
+        return await self._ask(
+            source, Question(None, self.own, "", About.CLAIM, bid=bid), within_s, tcp_protocol.looked
+        )
 
     async def link(self, source: NodeId) -> int:
         """Return the number of the link over which `source` answers now. If none does: the one that did last, or 0."""

@@ -20,6 +20,7 @@ from coroctl.daemon.peers.wire_format import NAME_MAX
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.vms.types import Position
 from coroctl.errors import CoroctlError
+from coroctl.maintenance.claim import Bid, bid_of
 from coroctl.preflight.inputs import Fit
 
 PULL_S = 5.0
@@ -71,6 +72,7 @@ class About(Enum):
     INVENTORY = "inventory"
     VM = "machine"
     KEYS = "keys"
+    CLAIM = "claim"
 
 
 class NewKeys(NamedTuple):
@@ -97,12 +99,14 @@ class Question(NamedTuple):
     """Only for MACHINE: the name of a VM that the answering node's hypervisor has."""
     keys: NewKeys | None = None
     """Only for KEYS; None asks only for the fingerprints."""
+    bid: Bid | None = None
+    """Only for CLAIM."""
 
 
 Flow = AsyncGenerator[bytes, None]
 """The answer to LOG, INVENTORY and MACHINE: any number of pieces, each at most DATA_MAX bytes."""
 Json = dict[str, Any]
-"""The answer to LOAD, HOST or KEYS: plain values, not checked."""
+"""The answer to LOAD, HOST, KEYS or CLAIM: plain values, not checked."""
 Reply = Pulled | LoadedFile | Fit | Json | Flow | None
 
 
@@ -141,6 +145,8 @@ def question_bytes(question: Question) -> bytes:
         row["machine"] = question.vm
     if question.keys is not None:
         row["keys"] = question.keys
+    if question.bid is not None:
+        row["bid"] = question.bid._asdict()
     return json.dumps(row).encode()
 
 
@@ -154,7 +160,8 @@ def question(data: bytes) -> Question:
         position = _position(row["position"]) if about is About.INVENTORY else None
         vm = _text(row["machine"], NAME_MAX) if about is About.VM else ""
         keys = _new_keys(row["keys"]) if about is About.KEYS and "keys" in row else None
-        return Question(wanted, _identity(row["own"]), _text(row["nonce"], 64), about, log, position, vm, keys)
+        bid = bid_of(row["bid"]) if about is About.CLAIM else None
+        return Question(wanted, _identity(row["own"]), _text(row["nonce"], 64), about, log, position, vm, keys, bid)
     except KeyError as error:
         raise PullError(f"a request without {error}") from error
     except (ValueError, AttributeError, ArgumentError) as error:

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
 _UNSTATED: Final = Seen(0, 0, "")
 """The state in a preflight of a coroctl that has no ``--expect``, ``--steps`` and ``--asked-by``."""
+_EXIT_USAGE: Final = 2
 _CHECK: Final = "the change may have been made: check coroctl status and coroctl events before you retry"
 
 
@@ -39,19 +40,19 @@ class RemoteChanges:
     def __init__(self, choose: Callable[[], Host], asked_by: str = "") -> None:
         """`choose` returns the host for a preflight. The change then goes through the same host."""
         self._choose = choose
-        self._operator = asked_by or f"{_user()}@{os.uname().nodename}"
+        self._operator = asked_by or operator()
         self._hosts: dict[OperationRequest, Host] = {}
 
     def preflight(self, operation: OperationRequest) -> PreflightResult:
         """Return what the change would do. Raises Rejected if the node refuses to say, else CoroctlError."""
-        host = self._hosts[operation] = self._choose()
+        host = self._hosts[_unforced(operation)] = self._choose()
         return _preflight(host, operation)
 
     def carry_out(
         self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object]
     ) -> Report:
         """Make the change, unless the cluster is no longer as `preflight` has seen it."""
-        begin, host = time.monotonic(), self._hosts[operation]
+        begin, host = time.monotonic(), self._hosts[_unforced(operation)]
 
         def ended(verdict: str, why: str) -> Report:
             return Report(verdict, why, "", (), time.monotonic() - begin, about_master=False)
@@ -75,6 +76,26 @@ class RemoteChanges:
         if command.code == EXIT_REFUSED:
             return ended("refused", _refusal(command))
         return ended("unknown", f"{host.answer.host} sent no report ({command.reason}); {_CHECK}")
+
+
+def _unforced(operation: OperationRequest) -> OperationRequest:
+    """A maintenance learns only from the preflight which checks of a step it has to force."""
+    return operation._replace(force=frozenset())
+
+
+def claim(host: Host, bid: Json) -> Json:
+    """Like `Client.claim`, through the host's coroctl."""
+    options = [f"--run={bid['run']}", f"--who={bid['who']}", *["--release"] * bid["release"]]
+    with NodeCommand(host, ["node", "claim", *options], change=True) as command:
+        told = as_object(b"".join(command.output()))
+    if told is None:  # An earlier release does not have the command.
+        raise Rejected("verb" if command.code == _EXIT_USAGE else "failed", f"{host.answer.host}: {command.reason}")
+    return told
+
+
+def operator() -> str:
+    """Return ``USER@COMPUTER``."""
+    return f"{_user()}@{os.uname().nodename}"
 
 
 def _user() -> str:
@@ -112,13 +133,13 @@ def _preflight(host: Host, operation: OperationRequest) -> PreflightResult:
         raise ProtocolError(f"{host.answer.host} sent a preflight that this coroctl cannot read") from None
 
 
-def _guards(host: Host, operation: OperationRequest, confirmed: PreflightResult, operator: str) -> list[str]:
+def _guards(host: Host, operation: OperationRequest, confirmed: PreflightResult, asked_by: str) -> list[str]:
     """Return the options that tie the change to the confirmed preflight, and that name the operator.
 
     An earlier release has none, so its preflight is repeated instead. Raises Rejected if the outcome would differ.
     """
     if confirmed.seen != _UNSTATED:
-        return [f"--expect={confirmed.seen.text}", f"--asked-by={operator}", "--steps"]
+        return [f"--expect={confirmed.seen.text}", f"--asked-by={asked_by}", "--steps"]
     if _essence(_preflight(host, operation)) != _essence(confirmed):
         raise Rejected("refused", "the cluster has changed since the preflight")
     return []
