@@ -176,6 +176,7 @@ def _incident(one: Incident) -> dict[str, Any]:
         "successor": one.successor or None,
         "downtime_s": one.downtime_s,
         "downtime_at_most": one.downtime_at_most,
+        "downtime_at_least": one.downtime_at_least,
         "fenced": list(one.fenced),
         "restarted": list(one.restarted),
         "open": text.still_open(one),

@@ -347,7 +347,10 @@ class Daemon:
 
     def _checked(self, error: str) -> None:
         self._share_at = 0
-        self.reporter.note("node-check-fails" if error else "node-check-passes", why=error)
+        if error:
+            self.reporter.note("node-check-fails", why=error, failing_ms=round(self.node_check.failing_s * 1000))
+        else:
+            self.reporter.note("node-check-passes", why=error)
 
     def _share_alarms(self) -> None:
         """Include this node's alarms and warnings in the next heartbeats."""

@@ -25,7 +25,18 @@ if TYPE_CHECKING:
 FOLLOWS_S: Final = 120.0
 """An effect follows its cause within this time."""
 HAND_OVER_S: Final = 0.5
+_SERVES_NOBODY: Final = ("node-check", "service")
+"""With these troubles, a master is of no use to its clients although it still has the virtual IP."""
 END: Final = attrgetter("end")
+
+
+def _with_useless_time(effect: Fact, gap: Gap, case: Case) -> Fact:
+    """Count the downtime from when the former master was first seen to fail. It may have failed earlier."""
+    own = (one for one in case.episodes if one.node == gap.former and one.cause.code in _SERVES_NOBODY)
+    begin = min((one.begin for one in own if one.begin < gap.begin <= one.end), default=None)
+    if begin is None or gap.successor is None:
+        return effect
+    return effect._replace(fields={**effect.fields, "seconds": effect.at - begin, "at_least": True})
 
 
 class Effects:
@@ -53,7 +64,7 @@ class Effects:
             case = self._own_case(gap.former, gap.begin, effect, *self._lease_cause(gap, effect.at))
         if case is not None:
             said = self._facts.find("lease-lost hand-over", gap.former, gap.begin - 30, effect.at)[-1:]
-            case.effects += [effect, *said]
+            case.effects += [_with_useless_time(effect, gap, case), *said]
             if not said and gap.former and gap.measured and effect.at - gap.begin > HAND_OVER_S:
                 case.effects.append(Fact(gap.begin, "last-heard", gap.former, effect.observer, {}))
             case.effects += self._facts.find("failover-waits", None, gap.begin, min(effect.at, gap.begin + 600))

@@ -106,6 +106,7 @@ def _incident(case: Case) -> Incident:
         restarted=tuple(dict.fromkeys(name for step in restarts for name in step.fields["names"])),
         open=still,
         downtime_at_most=any("at_most" in one.fields for one in gaps),
+        downtime_at_least=any("at_least" in one.fields for one in gaps),
     )
 
 

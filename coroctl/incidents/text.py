@@ -78,19 +78,22 @@ def _step(template: str, step: Step) -> str:
     return _filled(f"{template}[ ({{times}} times)]", fields)
 
 
-def _bounded(seconds: float, *, at_most: bool) -> str:
-    return f"at most {lasting(seconds)}" if at_most else lasting(seconds)
+def _bounded(seconds: float, *, at_most: bool, at_least: bool) -> str:
+    bound = "about " if at_most and at_least else "at most " * at_most + "at least " * at_least
+    return f"{bound}{lasting(seconds)}"
 
 
 def downtime(*incidents: Incident) -> str:
     """Return the sum of the known downtimes; empty if there is none."""
     seconds = sum(one.downtime_s or 0.0 for one in incidents)
-    return _bounded(seconds, at_most=any(one.downtime_at_most for one in incidents)) if seconds else ""
+    at_most, at_least = any(one.downtime_at_most for one in incidents), any(one.downtime_at_least for one in incidents)
+    return _bounded(seconds, at_most=at_most, at_least=at_least) if seconds else ""
 
 
 def _duration(*steps: Step) -> str:
     seconds = sum(step.fields["seconds"] for step in steps)
-    return _bounded(seconds, at_most=any("at_most" in step.fields for step in steps))
+    at_most, at_least = (any(bound in step.fields for step in steps) for bound in ("at_most", "at_least"))
+    return _bounded(seconds, at_most=at_most, at_least=at_least)
 
 
 def severity_of(step: Step) -> Severity:
@@ -145,7 +148,9 @@ def _outage(incident: Incident, steps: Mapping[str, Step], still: set[str]) -> I
         yield "switchover" + ("" if step.node in incident.nodes else _printable(f" to {step.node}"))
     elif step:
         slow = (step.fields.get("seconds") or 0) >= NOTICED_S
-        yield _printable(f"{step.node} took over") + (f" in {_duration(step)}" if slow else "")
+        yield _printable(f"{step.node} took over") + (
+            f" {'after' if 'at_least' in step.fields else 'in'} {_duration(step)}" if slow else ""
+        )
     elif "master-again" in steps and (incident.downtime_s or 0) >= NOTICED_S:
         yield f"no master for {downtime(incident)}"
     if step := steps.get("no-quorum"):

@@ -107,6 +107,8 @@ class Incident(NamedTuple):
     """Whether only a witness has failed."""
     downtime_at_most: bool = False
     """Whether `downtime_s` counts from the end of a log, after which the node may have gone on for any time."""
+    downtime_at_least: bool = False
+    """Whether `downtime_s` counts from when a failure of the master's service or check was noticed."""
 
 
 class ClusterState(NamedTuple):

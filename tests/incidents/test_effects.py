@@ -40,3 +40,22 @@ def test_a_daemon_that_starts_long_after_a_boot_has_not_died(uptime_s, died):
         cluster.lose(100, [1, 2], [3]).boot(120, 3, [1, 2])
     cluster.log(209.5, 3, "systemd[1]: Started cron.service.").event(210, 3, f"incarnation life=2 uptime_s={uptime_s}")
     assert ("likely daemon-died node3" in cluster.causes()) is died
+
+
+@pytest.mark.parametrize(
+    ("events", "downtime"),
+    [
+        ({100: "node-check-fails why=refused failing_ms=4000"}, "at least 6.2 s"),
+        ({100: "node-check-fails why=refused"}, "at least 2.2 s"),
+        ({95: "alarm what=service detail=ended"}, "at least 7.2 s"),
+        ({90: "node-check-fails why=refused failing_ms=4000", 99: "node-check-passes"}, "0.2 s"),
+    ],
+)
+def test_the_downtime_includes_the_time_in_which_the_master_was_failing(events, downtime):
+    cluster = Cluster().event(10, 1, "master").event(102, 1, "hand-over")
+    for at, event in events.items():
+        cluster.event(at, 1, event)
+    cluster.event(102.2, 2, 'step step="add address" silent_ms=200').event(102.3, 2, "master")
+    [incident] = (one for one in cluster.analysis().incidents if one.successor)
+    assert text.downtime(incident) == downtime
+    assert f"takes over from node1, after {downtime} of downtime" in map(text.sentence, incident.steps)

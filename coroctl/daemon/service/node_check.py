@@ -81,6 +81,8 @@ class NodeCheck:
         self._verdict = Verdict(None)
         self.error = ""
         """The latest error, while the node fails the check."""
+        self.failing_s = 0.0
+        """How long ago the first of the runs began that have failed in a row."""
         self.is_unusable = False
         """True if that error says nothing about the node's health: the check itself cannot be run."""
 
@@ -98,8 +100,12 @@ class NodeCheck:
 
     async def _repeat(self, wanted: Wanted) -> None:
         check = Check("node_check", wanted.check)
+        first_failure: float | None = None
         while True:
+            begun = time.monotonic()
             result = await check.run(wanted.timeout_s)
+            first_failure = None if result.outcome is Outcome.YES else first_failure or begun
+            self.failing_s = time.monotonic() - first_failure if first_failure else 0.0
             former, verdict = self._verdict.reason, self._verdict.after(_reason(result, wanted), time.monotonic())
             has_failed = verdict.reason not in (None, Reason.CHECK_PENDING)
             self.error = (result.text or self.error) if has_failed else ""

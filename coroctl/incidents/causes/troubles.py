@@ -20,6 +20,8 @@ REPEATS_S: Final = 10.0
 LASTS_S: Final = 120.0
 """A repeating complaint that is this recent has not ended."""
 FEW_RETRANSMITS: Final = 5
+LONGEST_FALL_S: Final = 3600.0
+"""Bounds the time for which a check had been failing when that was logged."""
 
 
 @dataclass(slots=True, eq=False)
@@ -216,6 +218,7 @@ def _complete(facts: Facts, trouble: Trouble, one: Episode) -> None:
         one.end = inf
     if trouble.cause == "daemon-died":
         one.cause = _hang(facts, one) or one.cause
+    one.begin -= min(max(opening[0].number("failing_ms") / 1000, 0), LONGEST_FALL_S)
     if seconds := pause_s(opening[0]) if opening[0].kind in ("paused", "stalled") else 0:
         one.begin, one.cause = one.begin - seconds, one.cause._replace(fields={"seconds": seconds})
 

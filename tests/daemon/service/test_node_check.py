@@ -93,10 +93,11 @@ async def test_changes_are_events_and_repetitions_are_not() -> None:
             assert [await events.get(), await events.get()] == [NodeChecked(Reason.CHECK_PENDING), NodeChecked(None)]
             for _ in range(10):
                 await server.requests.get()
-            assert (events.empty(), errors) == (True, [])
+            assert (events.empty(), errors, check.failing_s) == (True, [], 0)
             for server.status, reason in ((503, Reason.NOT_SELECTED), (500, Reason.CHECK_FAILED)):
                 assert await events.get() == NodeChecked(reason)
                 assert f"HTTP Error {server.status}" in check.error
+                assert check.failing_s > 0
             check.configure(Wanted())
             assert (await events.get(), check.error, len(errors)) == (NodeChecked(None), "", 1)
             await tasks.close()

@@ -56,6 +56,8 @@ def test_with_haproxy_dead_on_the_master_and_the_next_node_the_third_serves_with
     wait_barred(lab, "check-failed", "check-failed", None)
     page.wait_check(lab, "node3", 1, "node_check fails", "Connection refused")
     assert "suspended" not in lab.run("node1", "cat", CONF)
+    assert "failing_ms=" in lab.run("node1", "cat", "/var/log/corolistener.log")
+    assert "node3 took over after at least" in " ".join(lab.run("node3", "coroctl", "why").split())
 
 
 def test_a_master_that_hangs_stays_until_another_node_passes(lab):
