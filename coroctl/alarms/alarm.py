@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from coroctl.alarms.advice import advised
 from coroctl.catalogue.alarms import ROWS
 from coroctl.catalogue.alarms.row import Impact
 from coroctl.catalogue.row import Severity, fill
@@ -110,7 +111,8 @@ def worded(finding: Finding, snapshot: Snapshot, names: Names) -> Alarm:
         cause = worded(because, snapshot, names)
         fields |= {"cause": cause.text, "advice": cause.todo}
     text = fill(row.sentence, {**fields, "outage": nobody_serves(snapshot)}, names)
-    brief, todo = fill(row.sentence, fields, names), fill(row.advice, fields, names)
+    brief = fill(row.sentence, fields, names)
+    todo, action = advised(row, fields, snapshot, names)
     if fields.get("reported") and finding.node is not None:
         who = fill("{node:node}", fields, names)
         text = brief = f"{who}: {text}"
@@ -122,9 +124,7 @@ def worded(finding: Finding, snapshot: Snapshot, names: Names) -> Alarm:
         todo = (f"on {who}: " if is_own or row.needs_a_node else "") + todo.replace(THIS_NODE, who)
     kind, _, which = row.code.partition(".")
     which = fields.get("which", which)
-    return Alarm(
-        row.impact.severity, Kind(kind), text, todo, finding.node, which, row.action, row.impact, finding, brief
-    )
+    return Alarm(row.impact.severity, Kind(kind), text, todo, finding.node, which, action, row.impact, finding, brief)
 
 
 def serves(who: str, mastership: Mastership | None) -> str:

@@ -6,6 +6,7 @@ import time
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
+from coroctl.alarms.advice import is_proxmox
 from coroctl.alarms.alarm import Finding, found
 from coroctl.catalogue.alarms import ROWS
 from coroctl.catalogue.alarms.row import Impact
@@ -43,16 +44,12 @@ def corosync(snapshot: Snapshot) -> Iterator[Finding]:
         return
     key = _UNANSWERED[known]
     if known is Availability.DOWN and conf and conf.newer_version is not None:
-        fetches = snapshot.mastership is not None and not _is_proxmox(snapshot)
+        fetches = snapshot.mastership is not None and not is_proxmox(snapshot)
         key += "/updated" if (conf.version or 0) >= conf.newer_version else "/fetching" if fetches else "/outdated"
     elif known is Availability.DOWN and conf and conf.problem:
         key += "/bad-file"
     reason = snapshot.reason or f"corosync: {known.value}"
     yield found(key, snapshot.local, reason=reason, problem=conf and conf.problem)
-
-
-def _is_proxmox(snapshot: Snapshot) -> bool:
-    return snapshot.manager is not None and snapshot.manager.name == "Proxmox VE"
 
 
 def quorum(snapshot: Snapshot) -> Iterator[Finding]:
@@ -193,7 +190,7 @@ def configuration(snapshot: Snapshot) -> Iterator[Finding]:
         return  # The nodes are loading the new file.
     for node in snapshot.nodes:
         if node.status is NodeStatus.JOINED and _is_stale(node, most):
-            case = "/proxmox" if _is_proxmox(snapshot) else "" if node.current is None else "/corolistener"
+            case = "/proxmox" if is_proxmox(snapshot) else "" if node.current is None else "/corolistener"
             current = None if most == node.config_version else most
             yield found(f"configuration{case}", node.nodeid, version=node.config_version, current=current)
     if conf and conf.version is not None and conf.loaded_version not in (None, conf.version):

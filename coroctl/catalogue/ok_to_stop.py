@@ -83,6 +83,8 @@ _ANSWERS: Final = {
     "vm-restarts": "{names:names} {names:verb is/are} stopped, and started on {node:node}",
     "no-reserve": "{nodes:nodes} must then stay up: the cluster cannot lose {nodes:verb it/any of them}",
 }
+_RESUME: Final = "[`coroctl resume {paused}`, then ]"
+_COLD: Final = "[; add --cold if {vms:names} cannot move live]"
 _FIRST_STEPS: Final = {
     "do-bring-back": ("bring the offline nodes back", "votes-missing"),
     "do-repair-link": ("repair the link; see `coroctl links`", "no-link no-heartbeats"),
@@ -99,7 +101,7 @@ _FIRST_STEPS: Final = {
     ),
     "do-check-replicas": ("wait until the replicas have caught up, or repair them", "too-few-copies"),
     "do-maintenance": (
-        "run `coroctl maintenance {name}`, which moves the VMs and the master role away",
+        f"run {_RESUME}`coroctl maintenance {{word}}`, which moves the VMs and the master role away{_COLD}",
         "master-changes vm-restarts vm-waits vm-kept vm-paused",
     ),
     "do-check-constraints": (

@@ -7,6 +7,7 @@ text. A part in square brackets is left out if one of its fields is missing or e
 from __future__ import annotations
 
 import re
+import shlex
 import time
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -106,8 +107,14 @@ def size(count: int) -> str:
     return f"{value:.{1 if power and value < 9.95 else 0}f} {('B', 'KiB', 'MiB', 'GiB', 'TiB')[power]}"
 
 
-def _node(node: Any, _argument: str, names: Names) -> str:
-    return names.get(int(node)) or f"node {node}"  # type: ignore[call-overload]
+def word_for(name: str) -> str:
+    """Return a node's label as the argument of a command: quoted, and the ID if the node has no name."""
+    return shlex.quote(re.sub(r"^node (?=[0-9]+$)", "", name))
+
+
+def _node(node: Any, form: str, names: Names) -> str:
+    name: str = names.get(int(node)) or f"node {node}"  # type: ignore[call-overload]
+    return word_for(name) if form == "word" else name
 
 
 def _sides(sides: Any, between: str, names: Names) -> str:
@@ -117,10 +124,10 @@ def _sides(sides: Any, between: str, names: Names) -> str:
 
 
 TYPES: Final[Mapping[str, Callable[[Any, str, Names], str]]] = {
-    "text": lambda value, *_: str(value),
+    "text": lambda value, form, _: shlex.quote(str(value)) if form == "word" else str(value),
     "int": lambda value, *_: str(int(value)),
     "node": _node,
-    "nodes": lambda value, _, names: listed(_node(node, "", names) for node in value),
+    "nodes": lambda value, form, names: listed(_node(node, form, names) for node in value),
     "names": lambda value, *_: listed(map(str, value)),
     "verb": lambda value, forms, _: forms.split("/")[len(value) > 1],
     "sides": _sides,
@@ -130,4 +137,4 @@ TYPES: Final[Mapping[str, Callable[[Any, str, Names], str]]] = {
     "clock": lambda value, *_: time.strftime("%H:%M:%S", time.localtime(float(value))),
 }
 """How each type is shown. ``{n:count VM}`` is "1 VM" or "2 VMs", and ``{nodes:verb is/are}`` agrees with a list.
-A clock is in seconds since 1970."""
+``{node:node word}`` and ``{vm:text word}`` are arguments of a command. A clock is in seconds since 1970."""

@@ -156,7 +156,8 @@ class RoleOutcome:
         reason = f" ({row['reason']})" if row["reason"] else ""
         # L13 postpones a hand-over that follows too soon on the last one to that node.
         postponed = self._action is ChangeKind.PRIORITY and self._master is not None
-        hint = "; coroctl promote switches over without this delay" if postponed else ""
+        force = " --force failback" if self._snapshot["configuration"]["failback"] else ""
+        hint = f"; coroctl promote {row['nodeid']}{force} switches over without this delay" if postponed else ""
         return f"{called(row)} is not master yet{reason}{hint}"
 
     def _row(self, node: NodeId | None) -> Json | None:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.catalogue.forecast import sentence
 from coroctl.catalogue.ok_to_stop import ADVICE
-from coroctl.catalogue.row import size
+from coroctl.catalogue.row import size, word_for
 from coroctl.forecast.values import Note, Outcome, Question
 from coroctl.forecast.votes import count, no_quorum, votes_after
 from coroctl.model import Availability, NodeStatus, ReplicaHealth, Role, label, named
@@ -73,13 +73,28 @@ def answer(snapshot: Snapshot, forecast: Forecast) -> Answer:
     changes = _unique(note for note in (*_interruptions(snapshot, forecast), *effects) if note not in reasons)
     causes = [note.fields["why"] if note.code == "stay-down" else note for note in (*reasons, *changes)]
     about = {"nodes": asked.stopped, "name": named(snapshot, asked.stopped[0]) if len(asked.stopped) == 1 else "NODE"}
+    steps = _unique(Note(ADVICE[note.code], about) for note in causes if note.code in ADVICE)
     return Answer(
         Verdict.NO if obstacles else Verdict.UNKNOWN if unknowns else Verdict.YES,
         reasons,
         changes,
-        _unique(Note(ADVICE[note.code], about) for note in causes if note.code in ADVICE),
+        tuple(_with_maintenance(steps, snapshot, forecast, causes[: len(reasons)] if obstacles or unknowns else ())),
         tuple(note for note in assumptions if note not in reasons),
     )
+
+
+def _with_maintenance(
+    steps: Iterable[Note], snapshot: Snapshot, forecast: Forecast, reasons: Iterable[Note]
+) -> Iterator[Note]:
+    """Yield the steps, but a maintenance only if it removes all `reasons` against the stop: else it is refused."""
+    helps = all(ADVICE.get(note.code) == "do-maintenance" for note in reasons)
+    for step in steps:
+        if step.code != "do-maintenance":
+            yield step
+        elif helps:
+            word, vms = word_for(step.fields["name"]), [move.name for move in forecast.moves]
+            is_paused = vms and any(node.suspended for node in snapshot.nodes if node.nodeid in step.fields["nodes"])
+            yield Note(step.code, {**step.fields, "word": word, "vms": vms, "paused": word if is_paused else ""})
 
 
 def text(note: Note, snapshot: Snapshot) -> str:

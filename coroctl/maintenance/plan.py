@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.catalogue.row import listed
+from coroctl.catalogue.row import listed, word_for
 from coroctl.changes import Check, Effect, Verdict
 from coroctl.maintenance import steps
 from coroctl.model import NodeStatus, Role, Stage
@@ -39,7 +39,7 @@ def to_leave(situation: Situation, nodeid: NodeId, suspension: PreflightResult, 
     effects = [*_trips(situation, trips), *_staying(situation, nodeid)]
     effects += [one for one in suspension.effects if one.what in ("address", "manager", "quorum")]
     meanwhile = "is suspended, but still votes," if node.witness else "is suspended, and gets no VMs,"
-    effects.append(Effect("role", f"{name} {meanwhile} until coroctl maintenance {name} --end"))
+    effects.append(Effect("role", f"{name} {meanwhile} until coroctl maintenance {word_for(name)} --end"))
     nothing = ""
     if is_out and not objection and node.role in (Role.SUSPENDED, None):
         nothing = f"{name} is in maintenance, and may be switched off"
@@ -52,7 +52,11 @@ def to_return(situation: Situation, nodeid: NodeId, resumption: PreflightResult,
     trips = steps.returns(situation, nodeid) if with_vms else []
     stage = node.maintenance.stage if node.maintenance else None
     if stage in (None, Stage.QUEUED):
-        hint = f"; coroctl resume {name} ends its suspension" if node.suspended else ""
+        hint = (
+            f"; coroctl resume {word_for(name)} ends its suspension"
+            if node.suspended and not resumption.failing(())
+            else ""
+        )
         effects = (Effect("role", f"{name} is left out of the unfinished coroctl maintenance --all"),)
         nothing = "" if stage else f"{name} is not in maintenance{hint}"
         return resumption._replace(checks=(restart([]),), effects=effects, nothing=nothing, loses=None, gains=None)
@@ -81,7 +85,7 @@ def to_cancel(situation: Situation, nodeid: NodeId, marking: PreflightResult) ->
 
 
 def stays(name: str) -> str:
-    return f"{name} stays in maintenance; when it is back, run coroctl maintenance {name} --end"
+    return f"{name} stays in maintenance; when it is back, run coroctl maintenance {word_for(name)} --end"
 
 
 def restart(trips: Sequence[Trip], hint: str = "") -> Check:
@@ -100,11 +104,13 @@ def _reachable(
     node, name = situation.node(nodeid), situation.name(nodeid)
     if not is_out and (node.status is not NodeStatus.JOINED or node.role is None):
         hint = (
-            "" if suspension.nothing or suspension.failing(()) else f"; coroctl suspend {name} keeps it out of service"
+            ""
+            if suspension.nothing or suspension.failing(())
+            else f"; coroctl suspend {word_for(name)} keeps it out of service"
         )
         yield Check("node", Verdict.FAIL, f"{steps.why_not_back(node)}{hint}", safety=True)
     elif trips and node.suspended:
-        text = f"{name} is suspended, and its paused VMs cannot move: run coroctl resume {name} first"
+        text = f"{name} is suspended, and its paused VMs cannot move: run coroctl resume {word_for(name)} first"
         yield Check("node", Verdict.FAIL, text, safety=True)
 
 

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from coroctl.catalogue import reasons
+from coroctl.catalogue.row import word_for
 from coroctl.changes import ChangeKind, Check, Verdict
 from coroctl.decision.config import adopt
 from coroctl.decision.lease import peers
@@ -17,6 +18,7 @@ from coroctl.decision.lease.eligibility import ADDRESS_CHECKS, quorate
 from coroctl.decision.lease_types import NOBODY, PASSING, Identity, Reason
 from coroctl.decision.operator_requests import Request
 from coroctl.decision.settings import SECOND
+from coroctl.model import Stage
 from coroctl.preflight import replica_checks
 from coroctl.preflight.observed import master_of, reason_of, surveyed_holder
 from coroctl.preflight.votes import afterwards, changes_list, margin, quorum_at_risk, votes_in_words
@@ -87,8 +89,8 @@ def _own_files(subject: Subject) -> Iterator[Check]:
     own = sorted(node for node, loaded in found.items() if loaded != decided and loaded.version >= decided.version)
     if own:
         names = ", ".join(subject.label(node) for node in own)
-        text = f"{names} has loaded a file that was edited by hand: run coroctl conf adopt there"
-        yield safe("own-file", "", text)
+        hint = "" if ctx.files.settings.read_only else ": run coroctl conf adopt there"
+        yield safe("own-file", "", f"{names} has loaded a file that was edited by hand{hint}")
 
 
 def _releases(subject: Subject) -> Iterator[Check]:
@@ -166,11 +168,25 @@ def _is_in_maintenance(subject: Subject) -> bool:
     return member is not None and member.maintenance is not None and member.maintenance.is_closed
 
 
+def _way_back(subject: Subject) -> str:
+    """Return what returns the suspended node to service now."""
+    settings, word = subject.ctx.files.settings, word_for(subject.name)
+    member = settings.member(subject.node)
+    if settings.read_only:
+        return "set suspended: off"
+    if member is None or member.maintenance is None or not member.maintenance.is_closed:
+        return f"coroctl resume {word}"
+    if member.maintenance.stage is Stage.COMMAND:
+        return "let maintenance --all go on, or run it again"
+    cold = " --cold" if subject.inventory.vms and not settings.migrates else ""
+    is_here = subject.node == subject.ctx.instance.node or subject.node in subject.ctx.heard
+    return f"{'' if is_here else 'when it is back, '}coroctl maintenance {word} --end{cold}"
+
+
 def maintenance_goes_on(subject: Subject) -> Iterator[Check]:
     """Warn that `resume` is not the end of a maintenance."""
     if subject.plan.verb is ChangeKind.RESUME and _is_in_maintenance(subject):
-        name = subject.name
-        text = f"{name} stays in maintenance, and its VMs do not return: use coroctl maintenance {name} --end instead"
+        text = f"{subject.name} stays in maintenance, and its VMs do not return (instead: {_way_back(subject)})"
         yield Check("maintenance", Verdict.WARN, text)
 
 
@@ -200,8 +216,7 @@ def _eligible(subject: Subject) -> Iterator[Check]:
     elif reason in PASSING:
         yield Check("eligible", Verdict.WARN, f"{name}: {reasons.sentence(reason.value)}; this is temporary")
     else:
-        cure = f"maintenance {name} --end" if _is_in_maintenance(subject) else f"resume {name}"
-        first = f" (first: coroctl {cure})" if reason is Reason.SUSPENDED else ""
+        first = f" (first: {_way_back(subject)})" if reason is Reason.SUSPENDED else ""
         yield Check("eligible", _grave(subject), f"{name}: {reasons.sentence(reason.value)}{first}")
 
 
@@ -219,7 +234,8 @@ def _leaver(subject: Subject) -> Iterator[Check]:
     """Check that the node to be removed is not master, and that its corosync does not run."""
     ctx, node, name = subject.ctx, subject.node, subject.name
     if master_of(ctx) == node:
-        text = f"{name} is master: removing it causes a failover (promote another node first)"
+        how = ", with --force failback" if ctx.files.settings.failback and not ctx.files.settings.read_only else ""
+        text = f"{name} is master: removing it causes a failover (promote another node first{how})"
         yield Check("master", Verdict.FAIL, text)
     else:
         yield Check("master", Verdict.PASS, f"{name} is not master")
@@ -235,10 +251,17 @@ def _vms(subject: Subject) -> Iterator[Check]:
     owned = sorted(vm.name for vm in subject.inventory.owned(subject.node))
     if owned:
         names = ", ".join(owned[:VMS_SHOWN]) + (" ..." if len(owned) > VMS_SHOWN else "")
-        text = f"{subject.name} owns VMs: {names} (move them first: coroctl vm move)"
+        text = f"{subject.name} owns VMs: {names} ({way_to_empty(subject)})"
         yield Check("machines", Verdict.FAIL, text)
     elif subject.inventory.vms:
         yield Check("machines", Verdict.PASS, f"{subject.name} owns no VM")
+
+
+def way_to_empty(subject: Subject) -> str:
+    """Return how the node's VMs get to other nodes. A move would wait for a node that is unreachable."""
+    if subject.node == subject.ctx.instance.node or subject.node in subject.ctx.heard:
+        return "move them first: coroctl vm move NAME NODE"
+    return f"bring it back and move them or, if it is powered off: coroctl confirm-dead {word_for(subject.name)}"
 
 
 def _configuration(subject: Subject) -> Iterator[Check]:

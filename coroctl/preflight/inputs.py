@@ -90,6 +90,8 @@ class Draft(NamedTuple):
     """The settings that differ."""
     lines: tuple[str, ...] = ()
     """The differences for people to read: first settings, then lines."""
+    ips: tuple[str, ...] | None = None
+    """The file's virtual IPs, without their prefixes; None if they are not known."""
 
 
 class Fit(NamedTuple):

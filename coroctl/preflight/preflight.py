@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.catalogue import reasons
+from coroctl.catalogue.row import listed
 from coroctl.changes import ChangeKind, Effect
 from coroctl.control.preflight import SILENCE_MS, PreflightResult, Seen
 from coroctl.preflight import checks, proxmox_check, replica_checks, vm_checks, votes
@@ -182,9 +183,12 @@ def _address(subject: Subject) -> str:
     if gains is None:
         assert loses is not None
         return f"{what} leaves {subject.label(loses)}, and no node takes it over"
+    others = _other_ips(subject)
     if loses is None:
-        return f"{subject.label(gains)} takes {what}, which is unassigned now"
+        return f"{subject.label(gains)} takes {others or f'{what}, which is unassigned now'}"
     moves = f"{what} moves from {subject.label(loses)} to {subject.label(gains)}"
+    if others:
+        moves = f"{what} leaves {subject.label(loses)}, and {subject.label(gains)} takes {others}"
     if subject.without_systemd is not None:
         return f"{moves} when systemd answers on {subject.label(subject.without_systemd)}"
     settings = subject.ctx.files.settings
@@ -194,6 +198,12 @@ def _address(subject: Subject) -> str:
         f"with a downtime of less than {SILENCE_MS / 1000:g} s" if mastership.address else "without a gap in the lease"
     )
     return f"{moves} {_when(subject)}, {silence}"
+
+
+def _other_ips(subject: Subject) -> str:
+    """Name the virtual IPs that a new master takes, if the present one still has those of an earlier file."""
+    ips, in_use = subject.looked_up.draft.ips, {one.ip for one in subject.facts.mastership.virtual_ips}
+    return "" if ips is None or set(ips) == in_use else listed(ips) or "no virtual IP"
 
 
 def _when(subject: Subject) -> str:

@@ -19,7 +19,7 @@ from coroctl.decision.settings import SECOND
 from coroctl.decision.vms.master.requests import CLOSED, misfit
 from coroctl.decision.vms.node.live_migration import may_be_live
 from coroctl.decision.vms.types import BY_ITSELF, STOP_GRACE_S, ManagedVm, Seen, Wanted
-from coroctl.preflight.checks import Finder, quorate_here, safe, view
+from coroctl.preflight.checks import Finder, quorate_here, safe, view, way_to_empty
 from coroctl.preflight.observed import master_of, surveyed_holder
 from coroctl.status.vms import notices, waits
 
@@ -47,7 +47,7 @@ def beside(subject: Subject) -> str:
             )
         case ChangeKind.NODE_REMOVE if owned:
             text = _count(len(owned), "still belongs to it", "still belong to it")
-            return f"{text}: coroctl vm move NAME NODE first"
+            return f"{text} ({way_to_empty(subject)})"
         case _:
             return _count(len(vms), "is not affected", "are not affected")
 

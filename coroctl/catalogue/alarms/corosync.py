@@ -90,7 +90,7 @@ ROWS = (
     Row("node/witness", DEGRADED, "{node:node}, the witness, is offline",
         "check power and network of {node:node}, then systemctl status corosync on it; stop no host meanwhile"),
     Row("node/maintenance", DEGRADED, "{node:node} is in maintenance, and offline",
-        "when the work is done, start {node:node}, then run coroctl maintenance {node:node} --end",
+        "when the work is done, start {node:node}, then run coroctl maintenance {node:node word} --end",
         explains="node.suspended/maintenance daemon/maintenance flapping token.lost host/member"),
     Row("node/fenced", DEGRADED, "{node:node} was fenced at {at:clock}", "power on {node:node}"),
     Row("node/link-up", DEGRADED, "{node:node} is not a member, although its link is up",

@@ -15,6 +15,7 @@ MISSING_DATA = (
     " if a node's data is gone for good: coroctl accept-data-loss NODE"
 )
 _STAYS = "the alarm ends when the node serves again, or when you restart its corolistener"
+_SWITCH_OVER = "coroctl promote NODE; with failback: on, add --force failback, and switch back in the same way"
 _DISK = "check whether the file system of /var/lib/corolistener is full, read-only or damaged"
 _CONFIRM = "if that node is certainly powered off: coroctl confirm-dead NODE"
 
@@ -101,9 +102,9 @@ ROWS = (
     Row("corolistener.unknown-node", DEGRADED, "a host that is not in the nodelist sends heartbeats",
         "coroctl events has its address; if it is a removed node, stop and disable corosync and corolistener on it"),
     Row("configuration.former-service", MINOR, "the new service is not in use yet[: {detail}]",
-        "switch over to put the new service into use: coroctl promote NODE"),
+        f"switch over to put the new service into use: {_SWITCH_OVER}"),
     Row("configuration.former-addresses", MINOR, "the new virtual IPs are not in use yet[: the master has {detail}]",
-        "switch over to put them into use: coroctl promote NODE"),
+        f"switch over to put them into use: {_SWITCH_OVER}"),
 )
 
 VM_ROWS = (

@@ -8,20 +8,20 @@ _NOBODY = "[{outage}: ]"
 _UNREACHABLE = "{nodes:nodes} cannot reach {address} on {node:node}: {detail}"
 _NO_VOTE = "{node:node} cannot vote or be master: {reason}"
 _RECOVERY = "recovery of {node:node} waits for {waits_for}[, {left:seconds} more]"
-_CONFIRM = "make sure that {node:node} is powered off, then coroctl confirm-dead {node:node}"
+_CONFIRM = "make sure that {node:node} is powered off, then coroctl confirm-dead {node:node word}"
 
 # fmt: off
 ROWS = (
     Row("master.takeover-waits", OUTAGE,
         f"{_NOBODY}the failover waits until {{nodes:nodes}} has confirmed its stop or is fenced",
-        "if {former:node} is certainly powered off: coroctl confirm-dead {former:node};"
+        "if {former:node} is certainly powered off: coroctl confirm-dead {former:node word};"
         " if it is running, check why it cannot stop the service or unmount"),
     Row("master.data-awaited", OUTAGE,
         f"{_NOBODY}{{node:node}} may lack commits, and waits for the data of {{nodes:nodes}}",
         MISSING_DATA, explains="corolistener.positions"),
     Row("master.data-awaited/stale", OUTAGE,
         f"{_NOBODY}the copy on {{node:node}} is stale, and only {{nodes:nodes}} has the newest commits",
-        "bring {nodes:nodes} back; only if its data is gone for good: coroctl accept-data-loss {nodes:nodes}",
+        "bring {nodes:nodes} back; only if its data is gone for good: coroctl accept-data-loss {nodes:nodes word}",
         explains="corolistener.positions"),
     Row("master.not-ended", OUTAGE,
         f"{_NOBODY}no node may start the service until {{node:node}} has confirmed its stop",
@@ -31,9 +31,9 @@ ROWS = (
     Row("master.none-may", OUTAGE, f"{_NOBODY}no node is eligible ({{reasons}})",
         "fix one of these causes; coroctl priority changes a priority of 0"),
     Row("master.none-may/suspended", OUTAGE, f"{_NOBODY}no node is eligible ({{reasons}})",
-        "coroctl resume {node:node}", action="resume"),
+        "coroctl resume {node:node word}", action="resume"),
     Row("master.none-may/all-suspended", OUTAGE, f"{_NOBODY}all nodes are suspended",
-        "coroctl resume {node:node}", action="resume"),
+        "coroctl resume {node:node word}", action="resume"),
     Row("master.none", OUTAGE, f"{_NOBODY}no node holds the lease[ ({{reasons}})]",
         "after a failure, an election takes about one lease; if this persists, fix the listed causes"),
     Row("master.none/minority", OUTAGE, f"{_NOBODY}this node reaches too few corolisteners[ ({{reasons}})]",
@@ -56,7 +56,8 @@ ROWS = (
         "bring those nodes back, or fix their standby service; commits complete once enough replicas have caught up",
         explains="failover.too-few-copies"),
     Row("manager.commits-wait/two", CRITICAL, "writes are waiting: there is no working replica on {nodes:nodes}",
-        "bring {nodes:nodes} back, or go on with one copy of the data: coroctl accept-single-copy {node:node}",
+        "bring {nodes:nodes} back or fix its standby service, or go on with one copy of the data:"
+        " coroctl accept-single-copy {node:node word}",
         explains="failover.too-few-copies failover.no-successor", action="accept-single-copy"),
     Row("manager.unreachable/some", IMPAIRED, _UNREACHABLE, UNREACHABLE),
 
@@ -75,7 +76,7 @@ ROWS = (
         explains="margin/too-few-voters"),
     Row("failover.device", LAST_SPARE,
         "the online nodes have no majority without the quorum device, which does not count for the lease",
-        "bring nodes back online, or add a witness: coroctl node add --witness NAME ADDRESS"),
+        "bring nodes back online; then add a witness: coroctl node add --witness NAME ADDRESS"),
     Row("failover.no-successor", LAST_SPARE, "no other node can take over ({reasons})",
         "fix one of these causes; coroctl resume ends a suspension, coroctl priority changes a priority of 0"),
     Row("failover.too-few-copies", LAST_SPARE, "a failover would have to wait: no usable copy on {nodes:nodes}",
@@ -88,13 +89,14 @@ ROWS = (
     Row("daemon/unreachable", DEGRADED, "{node:node}: {reason}",
         "on {node:node}: check systemctl status corolistener, the key (coroctl keygen --show), and the firewall"),
     Row("daemon/maintenance", DEGRADED, "{node:node} is in maintenance, and its corolistener is unreachable",
-        "when the work is done, start corolistener on {node:node}, then run coroctl maintenance {node:node} --end",
+        "when the work is done, start corolistener on {node:node},"
+        " then run coroctl maintenance {node:node word} --end",
         explains="node.suspended/maintenance"),
     Row("corolistener/warning", DEGRADED, "{detail}", "check journalctl -u corolistener"),  # from another release
     Row("node.suspended", MINOR, "{node:node} is suspended and cannot take over",
-        "when its maintenance is over: coroctl resume {node:node}", action="resume"),
+        "when its maintenance is over: coroctl resume {node:node word}", action="resume"),
     Row("node.suspended/maintenance", MINOR, "{node:node} is in maintenance",
-        "when the work is done: coroctl maintenance {node:node} --end", action="maintenance --end"),
+        "when the work is done: coroctl maintenance {node:node word} --end", action="maintenance --end"),
     Row("node.suspended/unfinished", MINOR, "{node:node} is entering or leaving maintenance",
         "coroctl maintenance shows the progress; if it was interrupted, run the same command again"),
     Row("clock/ahead", MINOR, "the clock of {node:node} is {skew:seconds} ahead of this node's",
@@ -108,14 +110,14 @@ VM_ROWS = (
         "{node:node} is offline, and its recovery waits for {waits_for}[ ({why})]", _CONFIRM,
         explains="node", action="confirm-dead"),
     Row("recovery/failed", CRITICAL, f"{_RECOVERY} ({{why}})",
-        f"fencing is retried; check the agent with coroctl fence test {{node:node}}. Or {_CONFIRM}",
+        f"fencing is retried; check the agent with coroctl fence test {{node:node word}}. Or {_CONFIRM}",
         explains="machines.fencing"),
     Row("recovery", UNDER_WAY, _RECOVERY, "no action is needed"),
     Row("machines.not-placed/retry", CRITICAL, "no node could start {vm}: {why}",
-        "{attempt}; coroctl vm move {vm} NODE tries at once"),
+        "{attempt}; coroctl vm move {vm:text word} NODE tries at once"),
     Row("machines", CRITICAL, "{detail}", "check coroctl events"),
     Row("machines.paused", IMPAIRED, "{count:count VM} paused on {node:node}, which is suspended",
-        "coroctl resume {node:node}", explains="node.suspended", action="resume"),
+        "coroctl resume {node:node word}", explains="node.suspended", action="resume"),
     Row("machines.paused/no-quorum", IMPAIRED, "{count:count VM} paused on {node:node}, which has no quorum",
         "restore quorum; VMs then resume by themselves, unless an operator has suspended their node"),
     Row("machines.warning", IMPAIRED, "{vm} on {node:node}: {why}",

@@ -36,7 +36,8 @@ def _two_node(subject: Subject) -> Iterator[Remark]:
         yield warning(subject.line("quorum.two_node"), message, "leave one of the two out")
     elif nodes == 2 and not (quorum.two_node or quorum.device or subject.ours or _is_on(subject, "auto_tie_breaker")):
         message = "two nodes without two_node: quorum is lost when either one fails"
-        yield warning(subject.line("quorum.two_node"), message, "two_node: 1, or a quorum device")
+        hint = "for corolistener, leave it out: coroctl init adds a witness; otherwise two_node: 1, or a quorum device"
+        yield warning(subject.line("quorum.two_node"), message, hint)
 
 
 def _is_on(subject: Subject, key: str) -> bool:

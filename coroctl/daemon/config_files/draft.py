@@ -9,8 +9,10 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
+from coroctl.conf.cluster import read_cluster
 from coroctl.conf.diff import diff, in_lines
 from coroctl.conf.document import Document
+from coroctl.conf.virtual_ips import usable
 from coroctl.daemon.config_files.edits import edited, restored
 from coroctl.daemon.node_config import insist_sound
 from coroctl.decision.operator_requests import ChangeKind, Edit
@@ -57,7 +59,8 @@ def _judged(before: bytes, after: bytes, settings_of: Callable[[bytes], Settings
         lines = in_lines(found)
         shown = lines if len(lines) <= LINES else [*lines[:LINES], f"and {len(lines) - LINES} more lines"]
         changes = tuple(str(one) for one in found.changes if one.key != "totem.config_version")
-        draft = Draft("", settings_of(after), changes, tuple(shown))
+        ips = tuple(one.ip for one in usable(read_cluster(Document.parse(after)).listener.cloud_ip))
+        draft = Draft("", settings_of(after), changes, tuple(shown), ips)
     except CoroctlError as error:
         return Draft(str(error))
     try:

@@ -331,6 +331,6 @@ async def test_a_node_that_owns_machines_is_not_removed_unless_that_is_forced(
         owner = await asyncio.to_thread(here.preflight, OperationRequest(ChangeKind.NODE_REMOVE, TWO))
         [check] = [one for one in owner.checks if one.name == "machines"]
         assert (check.verdict, check.safety) == (Verdict.FAIL, False)
-        assert check.reason == "node2 owns VMs: a (move them first: coroctl vm move)"
+        assert check.reason == "node2 owns VMs: a (move them first: coroctl vm move NAME NODE)"
         other = await asyncio.to_thread(here.preflight, OperationRequest(ChangeKind.NODE_REMOVE, THREE))
         assert [one.verdict for one in other.checks if one.name == "machines"] == [Verdict.PASS]

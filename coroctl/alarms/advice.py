@@ -1,0 +1,82 @@
+"""Word the advice of an alarm so that the command in it is accepted in the present state. Pure.
+
+The rules go by the command, not by the alarm, so they also cover a new row that names one of these commands.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Any, Final
+
+from coroctl.catalogue.alarms import instead
+from coroctl.catalogue.row import fill
+from coroctl.model import NodeStatus, ReplicaHealth, Stage
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from coroctl.catalogue.alarms.row import AlarmRow
+    from coroctl.catalogue.row import Names
+    from coroctl.model import Mastership, Node, Snapshot
+
+_CHANGE: Final = rf"coroctl ({'|'.join(instead.ON_PROXMOX)}|accept-data-loss)\b(?! shows)"
+
+
+def is_proxmox(snapshot: Snapshot) -> bool:
+    return snapshot.manager is not None and snapshot.manager.name == "Proxmox VE"
+
+
+def advised(row: AlarmRow, fields: Mapping[str, Any], snapshot: Snapshot, names: Names) -> tuple[str, str]:
+    """Return the advice, and the console's action that follows it; that is empty if there is none."""
+    usual, named = fill(row.advice, fields, names), re.findall(_CHANGE, row.advice)
+    if not named or snapshot.mastership is None:
+        return usual, row.action
+    template, more = _instead(named[-1], fields, snapshot, snapshot.mastership)
+    if not template:
+        return usual, row.action
+    return fill(template, {**fields, **more, "advice": usual}, names), row.action if "{advice}" in template else ""
+
+
+def _instead(
+    command: str, fields: Mapping[str, Any], snapshot: Snapshot, mastership: Mastership
+) -> tuple[str, dict[str, Any]]:
+    """Return the advice that fits better, with its further fields; an empty one if the usual advice fits."""
+    if command == "accept-data-loss":
+        return _for_awaited_data(snapshot)
+    if is_proxmox(snapshot):
+        return instead.ON_PROXMOX[command], {}
+    if command == "promote":
+        return _for_a_switchover(snapshot, mastership)
+    if command == "maintenance" and (node := snapshot.node(fields.get("node"))):
+        return _for_an_end(snapshot, node), {}
+    return instead.NO_HOLDER if command == "node add" and mastership.lease is None else "", {}
+
+
+def _for_an_end(snapshot: Snapshot, node: Node) -> str:
+    if node.maintenance is not None and node.maintenance.stage is Stage.COMMAND:
+        return instead.COMMAND_STARTED
+    if node.role is None:
+        return instead.NOT_BACK
+    return instead.WITH_VMS if snapshot.vm_summary and snapshot.vm_summary.managed else ""
+
+
+def _for_a_switchover(snapshot: Snapshot, mastership: Mastership) -> tuple[str, dict[str, Any]]:
+    able = [node for node in snapshot.nodes if node.eligible and node.nodeid != mastership.master]
+    if not able or mastership.master is None:
+        return instead.NO_SUCCESSOR, {}
+    successor = max(able, key=lambda node: (node.prio or 0, -node.nodeid))
+    has_failback = mastership.settings is not None and mastership.settings.failback
+    template = instead.SWITCH_OVER_AND_BACK if has_failback else instead.SWITCH_OVER
+    return template, {"successor": successor.nodeid, "master": mastership.master}
+
+
+def _for_awaited_data(snapshot: Snapshot) -> tuple[str, dict[str, Any]]:
+    """A node that is online cannot be brought back, and its data must not be given up while it has any."""
+    online = [one for one in snapshot.nodes if one.replica and one.replica.awaited and one.status is NodeStatus.JOINED]
+    for node in online:
+        if node.role is None:
+            return instead.DATA_WITHOUT_DAEMON, {"awaited": node.nodeid}
+        if node.replica is not None and node.replica.state is not ReplicaHealth.NO_COPY:
+            return instead.DATA_IS_ONLINE, {"awaited": node.nodeid, "why": node.reason}
+    is_all = len(online) == sum(bool(one.replica and one.replica.awaited) for one in snapshot.nodes)
+    return (instead.NO_COPY, {"awaited": online[0].nodeid}) if online and is_all else ("", {})

@@ -1,0 +1,39 @@
+"""The advice that replaces an alarm's own in a state in which its command would be refused (alarms/advice.py)."""
+
+from typing import Final
+
+_FILE: Final = "in /etc/pve/corosync.conf, and raise config_version"
+
+ON_PROXMOX: Final = {
+    "resume": f"set suspended: off for the node {_FILE}",
+    "priority": f"fix one of these causes; change the keys prio and suspended {_FILE}",
+    "promote": f"switch over: give another node the highest prio {_FILE}",
+    "node add": "add a third node with pvecm add",
+    "conf adopt": f"put the settings that you want {_FILE} above that of every node",
+    "accept-single-copy": "bring {nodes:nodes} back, or fix its standby service",
+    "maintenance": f"when the work is done, remove the node's keys maintenance and suspended {_FILE}",
+}
+"""By command. Proxmox VE owns corosync.conf, so none of them may change it."""
+
+NO_HOLDER: Final = "bring a majority of the nodes online, with corolistener running; until then, no node can be added"
+NOT_BACK: Final = (
+    "when the work is done, start {node:node} and its corolistener, then run coroctl maintenance {node:node word} --end"
+)
+WITH_VMS: Final = "{advice} (with --cold if VMs cannot move live)"
+COMMAND_STARTED: Final = (
+    "the command of maintenance --all was started for {node:node}: let that run go on or, if it has stopped,"
+    " run it again"
+)
+SWITCH_OVER: Final = "switch over to put the change into use: coroctl promote {successor:node word}"
+SWITCH_OVER_AND_BACK: Final = (
+    f"{SWITCH_OVER} --force failback; then switch back: coroctl promote {{master:node word}} --force failback"
+)
+NO_SUCCESSOR: Final = "the change takes effect at the next switchover; first make another node able to take over"
+DATA_IS_ONLINE: Final = (
+    "{awaited:node} is online, and its data is not lost: fix what keeps it from becoming master[ ({why})]"
+)
+DATA_WITHOUT_DAEMON: Final = "{awaited:node} is online: start corolistener there, or let it reach the other nodes"
+NO_COPY: Final = (
+    "{awaited:node} is online, but has no usable copy; only if its data is gone for good:"
+    " coroctl accept-data-loss {awaited:node word}"
+)
