@@ -29,6 +29,8 @@ FOLDER = "/run/corolistener"
 RUN_FILE = "run.json"
 SOCKET = "guard.sock"
 PERMIT = "may-start"
+ASKING, SETTLED, STRUCK = "units.asking", "units.settled", "units.struck"
+"""The names of the list of units that have no start under way (settled_units.py)."""
 _DONE = "guard.done"
 DAEMON = "corolistener.service"
 GRACE_US = 100_000
@@ -41,7 +43,7 @@ _HELPERS_S = 5.0
 """Most seconds for systemctl and nft together; the kills do not wait for them."""
 _AGAIN_S = 0.01
 _PATIENCE_S = 0.15
-"""Seconds for which new processes are spared while systemd has not said whether they clean up."""
+"""Seconds for which new processes are spared while systemd has not said whether they clean up or start."""
 _FAMILIES = ("arp", "inet", "netdev")
 _SLICE = ".slice"
 
@@ -97,7 +99,17 @@ def now_us() -> int:
 def may_start(folder: str, _daemon: str = DAEMON) -> int:
     """Return 0 if this node is master and its lease runs at this moment, else 1."""
     facts = read(folder)
-    return 0 if facts is not None and facts.may_start and now_us() < facts.lease_until else 1
+    if facts is None or not facts.may_start or now_us() >= facts.lease_until:
+        return 1
+    for name in (ASKING, SETTLED, STRUCK):
+        try:
+            os.unlink(f"{folder}/{name}")  # noqa: PTH108
+        except FileNotFoundError:
+            continue
+        except OSError as error:
+            print(f"guard: the start is refused: {error}", file=sys.stderr)
+            return 1
+    return 0
 
 
 def watch(folder: str, daemon: str = DAEMON) -> int:
@@ -211,11 +223,11 @@ def end(folder: str, facts: Facts) -> tuple[set[int], list[str]]:
     The kill comes first: the address has been silent since the lease ended. The restarted daemon completes the stop.
     """
     until = time.monotonic() + _HELPERS_S
-    killed = kill_all(facts.units)
+    killed = strike(folder, facts.units)
     for path in filter(None, (f"{folder}/{PERMIT}", facts.lock)):
         _unlink(path)
     dropped = [ip for ip, prefix, device in facts.virtual_ips if remove_address(ip, prefix, device)]
-    kill_work(facts.units, until)
+    kill_work(folder, facts.units, until)
     for family in _FAMILIES:
         for name in ("running", "lease"):  # the tables of earlier releases have only the second
             _run(("nft", "flush", "set", family, "corolistener", name), time.monotonic() + 1)
@@ -224,27 +236,69 @@ def end(folder: str, facts: Facts) -> tuple[set[int], list[str]]:
     return killed, dropped
 
 
-def kill_work(units: Sequence[str], until: float) -> bool:
+def strike(folder: str, units: Sequence[str]) -> set[int]:
+    """Kill all processes of the units, and return them. New starts must have been forbidden.
+
+    A settled unit is struck only once, be it by the daemon or a guard: its later processes are its clean-up.
+    """
+    spared = struck(folder)
+    killed = kill_all(unit for unit in units if unit not in spared)
+    try:
+        os.replace(f"{folder}/{SETTLED}", f"{folder}/{STRUCK}")  # noqa: PTH105
+    except OSError:
+        return killed
+    return killed
+
+
+def struck(folder: str) -> set[str]:
+    """Return the units that were killed while no start was under way, and have not started since."""
+    try:
+        with open(f"{folder}/{STRUCK}", encoding="utf-8") as file:  # noqa: PTH123
+            return set(file.read().split())
+    except (OSError, ValueError):
+        return set()
+
+
+def kill_work(folder: str, units: Sequence[str], until: float, answer_s: float = 0) -> bool:
     """Kill all processes of the units but their running ExecStop= or ExecStopPost=, and cancel starts under way.
 
     New starts must have been forbidden. Return True once systemd has said that no start is under way, and nothing but
     clean-up was found after that. Return False if that is not so by `until` (time.monotonic), or systemctl fails.
+    Each call of systemctl has until then, and at least `answer_s`. While it is slow, units that may be starting lose
+    all their processes.
     """
+
+    def unsure() -> list[str]:
+        spared = struck(folder)
+        return [unit for unit in units if unit not in spared]
+
+    def systemctl(*words: str) -> str:
+        return _run(("systemctl", *words), max(until, time.monotonic() + answer_s), unsure)
+
     units, settled = with_work(units), False
     while units:
         suspects = [processes(unit) for unit in units]
-        text = _run(("systemctl", "show", "-p", "ActiveState,SubState,ControlPID", "--", *units), until, units)
+        text = systemctl("show", "-p", "ActiveState,SubState,ControlPID", "--", *units)
         states = [dict(line.partition("=")[::2] for line in block.splitlines()) for block in text.split("\n\n")]
         if not text or len(states) != len(units):
-            kill_all(units)
+            kill_all(unsure())
             return False
-        work = [pid for pids, state in zip(suspects, states, strict=True) for pid in pids if not _cleans(pid, state)]
+        spared = struck(folder)
+        work = [
+            pid
+            for unit, pids, state in zip(units, suspects, states, strict=True)
+            if unit not in spared or state.get("ActiveState") != "deactivating"
+            for pid in pids
+            if not _cleans(pid, state)
+        ]
         _kill(work)
         starting = [unit for unit, state in zip(units, states, strict=True) if state.get("ActiveState") == "activating"]
         if starting:
-            _run(("systemctl", "stop", "--no-block", "--job-mode=ignore-dependencies", "--", *starting), until, units)
+            systemctl("stop", "--no-block", "--job-mode=ignore-dependencies", "--", *starting)
         elif settled and not work:
             break
+        if (work or starting) and time.monotonic() >= until:
+            return False
         settled = not starting
     return True
 
@@ -258,7 +312,7 @@ def _cleans(pid: int, state: dict[str, str]) -> bool:
         return True
 
 
-def _run(words: Sequence[str], until: float, units: Sequence[str] = ()) -> str:
+def _run(words: Sequence[str], until: float, units: Callable[[], list[str]] = list) -> str:
     """Return a program's output; nothing if it fails or is late. If it is slow, keep killing the units' processes."""
     import subprocess
 
@@ -276,7 +330,7 @@ def _run(words: Sequence[str], until: float, units: Sequence[str] = ()) -> str:
             try:
                 output = child.communicate(timeout=_AGAIN_S)[0]
             except subprocess.TimeoutExpired:
-                kill_all(units if time.monotonic() - began > _PATIENCE_S else ())
+                kill_all(units() if time.monotonic() - began > _PATIENCE_S else ())
             else:
                 return "" if child.returncode else output.decode(errors="replace").strip()
         child.kill()
@@ -308,6 +362,11 @@ def kill_group(unit: str) -> set[int]:
         return found
     _kill(found)
     return found
+
+
+def kills_atomically() -> bool:
+    """Return True if no process can escape `kill_group` by forking. That takes cgroup v2 and Linux 5.14."""
+    return any(os.path.exists(f"{top}/init.scope/cgroup.kill") for top in _hierarchies())  # noqa: PTH110
 
 
 def processes(unit: str) -> set[int]:

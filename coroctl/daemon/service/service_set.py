@@ -16,13 +16,14 @@ from coroctl.conf.cluster import unit_names
 from coroctl.daemon.clock import TooLate, expired
 from coroctl.daemon.service import drop_ins, guard, systemctl, unit_checks
 from coroctl.daemon.service.members import Member, Members, resolve
+from coroctl.daemon.service.settled_units import SettledUnits
 from coroctl.daemon.service.stopper import KILL_AGAIN_S, Stopper, is_mount, processes
 from coroctl.daemon.service.systemctl import ANSWER_S, ServiceError, Unit
 from coroctl.daemon.service.unit_checks import Fault, Problem
 from coroctl.daemon.worker_thread import on_thread
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Sequence
 
 _JOBS_AGAIN_S = 0.05
 _DIAGNOSIS_S = 0.5
@@ -70,6 +71,9 @@ class ServiceSet:
         self._preparing = asyncio.Lock()
         self._unheeded: list[Unit] = []
         self._stopper = Stopper(owner.stuck)
+        self._settled = SettledUnits()
+        self._doomed: set[int] = set()
+        """The processes that the last kill has struck."""
         self._needs_reload = False
         self._may_run = False
         """True from a permitted start until the kill or the confirmed stop."""
@@ -133,7 +137,10 @@ class ServiceSet:
 
     async def find_members(self) -> None:
         """Ask systemd who the members are now. Raises ServiceError."""
+        question = self._settled.ask() if self._may_run else None
         self.found = await resolve(unit_names(self.name))
+        if question is not None:
+            self._settled.answered(question, (member.unit for member in self.found.members))
         members = {member.name: member.shared_disk for member in self.found.members}
         self._stopper.note(self.found.members)
         self._expected.update(member.name for member in self.found.members if member.unit.running)
@@ -180,7 +187,7 @@ class ServiceSet:
                         raise ServiceError(f"{name}: start refused: it was to be stopped meanwhile")
                     self._permit()
                     await self._start(name, before)
-                while (members := await self.states()) and any(member.unit.Job for member in members):
+                while (members := await self._settle()) and any(member.unit.Job for member in members):
                     await asyncio.sleep(_JOBS_AGAIN_S)  # a wanted unit need not be ordered before its target
         except TimeoutError:
             raise ServiceError(f"{await self._slowest()} did not start within {timeout_s:g} s") from None
@@ -189,9 +196,17 @@ class ServiceSet:
 
     async def states(self) -> list[Member]:
         """Return the members that should run, with their present state. Raises ServiceError."""
-        members = [member for member in self.found.members if member.started and member.name in self._expected]
-        units = await systemctl.show([member.name for member in members])
-        return [member._replace(unit=unit) for member, unit in zip(members, units, strict=True)]
+        return await _with_states(self._should_run(self.found.members))
+
+    async def _settle(self) -> list[Member]:
+        """Do the same, and note which of all members have no start under way."""
+        question = self._settled.ask()
+        members = await _with_states(self.found.members)
+        self._settled.answered(question, (member.unit for member in members))
+        return self._should_run(members)
+
+    def _should_run(self, members: Iterable[Member]) -> list[Member]:
+        return [member for member in members if member.started and member.name in self._expected]
 
     async def _slowest(self) -> str:
         """Return the first member that is still starting, or the whole service if systemd does not say so at once."""
@@ -211,6 +226,7 @@ class ServiceSet:
     def _permit(self) -> None:
         self._permits += 1
         self._may_run = True
+        self._settled.permitted()
         self._owner.permit(may_start=True)
 
     async def _start(self, name: str, before: int) -> None:
@@ -242,12 +258,21 @@ class ServiceSet:
         permits = self._permits
         if self._may_run:  # Otherwise they have been killed before, and their clean-up may be running.
             self._may_run = False
-            guard.kill_all(self.units)
+            self._doomed = guard.strike(guard.FOLDER, self.units)
             self._owner.struck()
-        kill_work = partial(guard.kill_work, self.units, time.monotonic() + limits.kill_s)
-        if not await on_thread("kill", kill_work):
+        until = time.monotonic() + limits.kill_s
+        is_certain = guard.struck(guard.FOLDER).issuperset(guard.with_work(self.units))
+        if is_certain:  # No start was under way, so this need not wait for systemd.
+            while self._doomed & processes(self.units):
+                if time.monotonic() >= until:
+                    raise self._not_ended(limits.kill_s)
+                await asyncio.sleep(KILL_AGAIN_S)
+            killed()
+        self._doomed = set()
+        if not await on_thread("kill", partial(guard.kill_work, guard.FOLDER, self.units, until, ANSWER_S)):
             raise self._not_ended(limits.kill_s)
-        killed()
+        if not is_certain:
+            killed()
         try:
             await self._wind_down(permits, limits.clean_up_s, unmount=unmount)
         except ServiceError:
@@ -278,6 +303,7 @@ class ServiceSet:
             raise self._not_ended(timeout_s) from None
         if unmount and permits == self._permits:
             self._permits_at_last_end, self._may_run = permits, False
+            self._settled.ended()
             self._set_units({member.name: member.shared_disk for member in self.found.members})
             self._stopper.stuck = {name: text for name, text in self._stopper.stuck.items() if name in self._units}
 
@@ -291,6 +317,11 @@ class ServiceSet:
         why = f"processes left: {left}" if left else "no process is left, but systemd has not confirmed that"
         why = next(iter(self._stopper.stuck.values()), why)
         return ServiceError(f"{self.name} has not ended in {timeout_s:g} s; {why}")
+
+
+async def _with_states(members: Sequence[Member]) -> list[Member]:
+    units = await systemctl.show([member.name for member in members])
+    return [member._replace(unit=unit) for member, unit in zip(members, units, strict=True)]
 
 
 def failed(members: list[Member]) -> Member | None:

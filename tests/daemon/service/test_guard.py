@@ -311,6 +311,34 @@ def test_may_start_while_the_lease_runs(tmp_path: Path, text: str | None, code: 
     print(f"{(time.monotonic() - began) * 1000:.0f} ms")
 
 
+def test_a_settled_unit_is_struck_once_and_any_other_each_time(units, tmp_path):
+    other = f"other-{SERVICE}"
+    (tmp_path / guard.SETTLED).write_text(SERVICE)
+    for is_first in (True, False):
+        settled, starting = units.run(SERVICE), units.run(other)
+        killed = guard.strike(str(tmp_path), [SERVICE, other])
+        assert killed == ({settled.pid, starting.pid} if is_first else {starting.pid})
+        assert starting.ended()
+        assert settled.ended() if is_first else settled.ended_by(now_us()) is None
+
+
+@pytest.mark.parametrize("passes", [True, False])
+def test_no_unit_is_settled_once_a_start_has_passed(tmp_path, passes):
+    lists = [tmp_path / name for name in (guard.ASKING, guard.SETTLED, guard.STRUCK)]
+    for path in lists:
+        path.write_text(SERVICE)
+    arm(tmp_path, now_us() + 1_000_000_000, may_start=passes)
+    assert guard.may_start(str(tmp_path)) == (not passes)
+    assert [path.exists() for path in lists] == [not passes] * 3
+
+
+def test_a_start_is_refused_if_its_unit_would_stay_settled(tmp_path, capsys):
+    (tmp_path / guard.SETTLED).mkdir()
+    arm(tmp_path, now_us() + 1_000_000_000)
+    assert guard.may_start(str(tmp_path)) == 1
+    assert guard.SETTLED in capsys.readouterr().err
+
+
 def test_usage() -> None:
     run = subprocess.run([sys.executable, "-IS", guard.__file__], capture_output=True, text=True, check=False)
     assert run.returncode == 2

@@ -17,12 +17,13 @@ from coroctl.daemon.service.service_set import Limits, ServiceSet
 from coroctl.daemon.service.systemctl import ServiceError
 from coroctl.daemon.service.unit_checks import Fault
 from coroctl.model import VirtualIp
-from tests.on_node.daemon.units import PATIENT, SLEEP, STUBBORN, TMPFS, is_dead, note, noted, systemctl, until
+from tests.on_node.daemon.units import JOURNAL, PATIENT, SLEEP, STUBBORN, TMPFS, is_dead, note, noted, systemctl, until
 
 UNIT = "t-a.service"
 MOUNT = "srv-t1.mount"
 ALWAYS = "Restart=always\nRestartSec=0\n"
 QUICK_MS = 500
+SILENT_UNTIL_ENDED = f"until systemctl -q is-failed {UNIT}; do :; done; echo ended > {JOURNAL}"
 
 
 async def one(units, text):
@@ -179,6 +180,52 @@ async def test_a_start_that_goes_on_after_the_kill_is_killed_again(units):
     assert not left
     assert is_dead(UNIT)
     await asyncio.gather(starting, return_exceptions=True)
+
+
+@pytest.fixture
+def slow_systemctl():
+    """Return a function after which each call of systemctl takes far longer than the guard's patience."""
+    wrapper = Path("/usr/sbin/systemctl")
+
+    def slow_down():
+        wrapper.write_text('#!/bin/sh\nsleep 0.4; exec /usr/bin/systemctl "$@"\n')
+        wrapper.chmod(0o755)
+
+    yield slow_down
+    wrapper.unlink(missing_ok=True)
+
+
+@pytest.mark.parametrize("first", ["daemon", "guard"])
+async def test_a_slow_node_lets_the_clean_up_of_a_running_service_end(units, slow_systemctl, first):
+    cleans = f"ExecStopPost=/usr/bin/setsid --fork --wait /bin/sleep 2\nExecStopPost={note('cleaned')}\n"
+    service = await one(
+        units, f"{STUBBORN}ProtectSystem=strict\nReadOnlyPaths=/run\nReadWritePaths={JOURNAL}\n{cleans}"
+    )
+    JOURNAL.touch()
+    await service.start(0, 60)
+    slow_systemctl()
+    if first == "guard":
+        units.owner.permit(may_start=False)
+        assert guard.strike(guard.FOLDER, [UNIT])
+        await until(lambda: systemctl("show", "-P", "SubState", UNIT) != "running")
+    await kill(service, Limits(0.5, 30))
+    assert noted() == ["cleaned"]
+
+
+async def test_a_start_that_the_daemon_has_not_seen_does_not_outlive_the_kill_while_systemd_is_silent(
+    units, monkeypatch
+):
+    hangs = f"ExecStartPre=-/bin/sh -c '[ ! -e {JOURNAL} ] || exec sleep 1000'\nTimeoutStopSec=1000\n"
+    service = await one(units, SLEEP + hangs)
+    await service.start(0, 60)
+    JOURNAL.touch()
+    systemctl("restart", "--no-block", UNIT)
+    await until(lambda: systemctl("show", "-P", "SubState", UNIT) == "start-pre")
+    run = guard._run
+    monkeypatch.setattr(guard, "_run", lambda _words, *more: run(("sh", "-c", SILENT_UNTIL_ENDED), *more))
+    with pytest.raises(ServiceError):
+        await kill(service)
+    assert noted() == ["ended"]
 
 
 async def test_an_end_wins_over_a_start_that_has_only_been_asked_for(units):

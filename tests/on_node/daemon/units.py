@@ -11,6 +11,7 @@ from pathlib import Path
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.service import drop_ins, guard
 from coroctl.daemon.service.service_set import Limits, ServiceSet
+from coroctl.daemon.service.settled_units import SettledUnits
 
 RUN_FILE = Path(guard.FOLDER) / guard.RUN_FILE
 PERMIT = Path(guard.FOLDER) / guard.PERMIT
@@ -110,6 +111,7 @@ class Units:
         for path in paths:
             shutil.rmtree(path) if path.is_dir() else path.unlink(missing_ok=True)
         drop_ins.write((), free_others=True)
+        SettledUnits().ended()
         for path in (RUN_FILE, JOURNAL):
             path.unlink(missing_ok=True)
         systemctl("reset-failed")
