@@ -1,9 +1,11 @@
-"""System calls that the module os lacks in a Python that was built for an old C library, such as conda's."""
+"""System calls that the module os lacks, in any Python or in one that was built for an old C library, as conda's."""
 
 from __future__ import annotations
 
 import os
 
+_AT_FDCWD = -100
+_RENAME_EXCHANGE = 2
 _PIDFD_OPEN = 434
 """The C library has a function for this call only since glibc 2.36."""
 
@@ -20,6 +22,11 @@ def pidfd_open(pid: int) -> int:
     if hasattr(os, "pidfd_open"):
         return os.pidfd_open(pid)
     return _call("syscall", _PIDFD_OPEN, pid, 0)
+
+
+def exchange(one: os.PathLike[str], other: os.PathLike[str]) -> None:
+    """Give each of two files the name of the other, atomically. Raises OSError."""
+    _call("renameat2", _AT_FDCWD, os.fsencode(one), _AT_FDCWD, os.fsencode(other), _RENAME_EXCHANGE)
 
 
 def _call(function: str, *arguments: bytes | int) -> int:

@@ -95,6 +95,8 @@ class Master:
         self.shared_disk = bool(config.service) and self._former.shared_disk
         """Whether the service mounts a block device, as reported to the core."""
         self._run_file = RunFile(run_file)
+        self._run_trouble = ""
+        """Why the run file could not be written the last time. It is logged once, although each renewal fails."""
         self._guard = guard
         self._note = note
         self._nudge_at = 0
@@ -257,8 +259,11 @@ class Master:
             self._run_file.write(run, facts)
         except RunFileError as error:
             self.guarded = False
-            self._note("run-file", why=str(error))
+            if str(error) != self._run_trouble:
+                self._run_trouble = str(error)
+                self._note("run-file", why=self._run_trouble)
             return
+        self._run_trouble = ""
         if not run.guard_until:
             self.guarded = False
         elif not self.guarded or now_us() >= self._nudge_at:

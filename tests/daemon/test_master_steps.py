@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import shutil
 import tempfile
 import threading
 from pathlib import Path
@@ -132,6 +133,20 @@ async def test_the_guard_gives_a_daemon_that_has_killed_the_service_time_to_conf
     assert read_run(file).guard_until == 7_300_000
     master.permit(may_start=True)
     assert read_run(file).guard_until == 7_000_000
+    guard.close()
+
+
+async def test_a_run_file_that_cannot_be_written_is_logged_once_for_each_outage(tmp_path):
+    config, logged = MasterConfig((), "", 30, 30, 500, (), str(tmp_path), ""), []
+    guard, folder = GuardLink(tmp_path / "guard"), tmp_path / "run"
+    master = Master(config, unposted, folder / "run.json", guard, lambda name, **_: logged.append(name), None, Tasks())
+    for outages in (1, 2):
+        for counter in range(5):
+            master.write_run(RuntimeState(1, counter, None, 0, 0, 0))
+        assert logged == ["run-file"] * outages
+        folder.mkdir()
+        master.write_run(RuntimeState(1, 5, None, 0, 0, 0))
+        shutil.rmtree(folder)
     guard.close()
 
 

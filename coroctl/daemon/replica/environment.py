@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
+from coroctl.daemon.state import spare_files
 from coroctl.model import Stale
 
 if TYPE_CHECKING:
@@ -52,13 +53,11 @@ def _name(row: NodeConf) -> str:
 def publish(path: Path, values: Mapping[str, str]) -> None:
     """Replace the file; without values, remove it. On OSError it is removed, too: it must not name a former master."""
     if not values:
-        path.unlink(missing_ok=True)
+        spare_files.remove(path)
         return
-    beside = path.with_name(f"{path.name}.new")
+    text = "".join(f"{name}={_quoted(value)}\n" for name, value in values.items())
     try:
-        beside.write_text("".join(f"{name}={_quoted(value)}\n" for name, value in values.items()), errors="replace")
-        beside.chmod(0o644)
-        beside.replace(path)
+        spare_files.replace(path, text.encode(errors="replace"), 0o644)
     except OSError:
         path.unlink(missing_ok=True)
         raise

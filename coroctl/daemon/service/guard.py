@@ -79,16 +79,20 @@ def _word(value: object) -> str:
 def read(folder: str) -> Facts | None:
     """Read the run file. Return None if it is missing or cannot be understood."""
     try:
-        with open(f"{folder}/{RUN_FILE}", "rb", buffering=0) as file:  # noqa: PTH123 - pathlib costs 10 ms
-            # During an upgrade, a former daemon may still overwrite the times in place: one read could mix digits.
-            before, text = None, file.read()
-            while text != before:
-                file.seek(0)
-                before, text = text, file.read()
+        # One read could mix two versions: on a full /run, the file that was opened is reused two renewals later.
+        # During an upgrade, a former daemon may also still overwrite the times in place.
+        before, text = None, _text_of_run_file(folder)
+        while text != before:
+            before, text = text, _text_of_run_file(folder)
         values = json.loads(text)
     except (OSError, ValueError):
         return None
     return Facts(values) if isinstance(values, dict) else None
+
+
+def _text_of_run_file(folder: str) -> bytes:
+    with open(f"{folder}/{RUN_FILE}", "rb", buffering=0) as file:  # noqa: PTH123 - pathlib costs 10 ms
+        return file.read()
 
 
 def now_us() -> int:

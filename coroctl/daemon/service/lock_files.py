@@ -190,8 +190,9 @@ def single_instance(path: Path) -> FileIO:
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         os.fchmod(lock.fileno(), MODE)  # Release 0.1 may have left the file readable.
-        lock.truncate(0)
-        lock.write(f"{os.getpid()}\n".encode())
+        with suppress(OSError):  # /run is full. The process ID is only for the message below.
+            lock.truncate(0)
+            lock.write(f"{os.getpid()}\n".encode())
     except BlockingIOError as error:
         pid = lock.read(20).decode("ascii", "replace").strip()
         lock.close()

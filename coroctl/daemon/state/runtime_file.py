@@ -7,11 +7,13 @@ so its keys must not change.
 from __future__ import annotations
 
 import json
+from contextlib import suppress
 from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 from coroctl import typed_json
 from coroctl.daemon.service.guard import PERMIT
-from coroctl.daemon.state.atomic_files import read, replace
+from coroctl.daemon.state.atomic_files import read
+from coroctl.daemon.state.spare_files import replace
 from coroctl.decision.lease_types import RuntimeState
 from coroctl.errors import CoroctlError
 from coroctl.model import VirtualIp
@@ -52,7 +54,7 @@ class _OneAddress(NamedTuple):
 
 
 class RunFile:
-    """Writes the file by replacing it, so that a reader sees the old one or the new one."""
+    """Writes the file by replacing it, so that a reader sees the old one or the new one. /run may be full."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -63,20 +65,28 @@ class RunFile:
         document = run._asdict() | facts._asdict() | one._asdict()
         document["virtual_ips"] = [ip._asdict() for ip in facts.virtual_ips]
         try:
-            replace(self._path, json.dumps(document).encode("ascii") + b"\n", durable=False)
+            replace(self._path, json.dumps(document).encode("ascii") + b"\n")
         except OSError as error:
             raise RunFileError(f"{self._path}: {error.strerror}") from error
 
     def permit(self, *, may_start: bool) -> None:
-        """Create or remove the file that members other than services need for their start. Raises RunFileError."""
+        """Create or remove the file that members other than services need for their start. Raises RunFileError.
+
+        The file is empty, and is kept under another name meanwhile, so it needs neither a block nor a new inode.
+        """
         path = self._path.with_name(PERMIT)
+        spare = path.with_name(f"{PERMIT}.spare")
+        source, target = (spare, path) if may_start else (path, spare)
         try:
+            with suppress(FileNotFoundError):
+                source.replace(target)
             if may_start:
                 path.touch()
-            else:
-                path.unlink(missing_ok=True)
         except OSError as error:
             raise RunFileError(f"{path}: {error.strerror}") from error
+        if not may_start:
+            with suppress(OSError):
+                spare.touch()
 
 
 def read_run(path: Path) -> RuntimeState | None:
