@@ -134,7 +134,26 @@ def compare(ctx: StepContext, target: Identity) -> None:
     elif ctx.is_due(ctx.files.loaded_at + BY_HAND_US):
         same = target.version == own.version
         over(ctx, Alarm.MINORITY if same else Alarm.CONFLICT)
-        alarm(ctx, Alarm.CONFLICT if same else Alarm.MINORITY, str(own))
+        if same or not may_be_the_clusters(ctx, own):
+            alarm(ctx, Alarm.CONFLICT if same else Alarm.MINORITY, str(own))
+
+
+def may_be_the_clusters(ctx: StepContext, own: Identity) -> bool:
+    """Return True while this node cannot tell whether the file that it has started with was or will be decided.
+
+    Its stored decision is from before it went down, and the file may have come since, by `coroctl fetch` or by hand.
+    Only a holder knows the newest decision, once it has decided what was accepted (C4) or loaded by a majority (C8).
+    """
+    files, others = ctx.files, ctx.heard.values()
+    if files.loaded_at > ctx.instance.grants_from:
+        return False
+    if LeaseState.HOLDER not in (ctx.claim.lease_state, *(one.lease_state for one in others)):
+        return True
+    entries = [files.staged, *(one.staged for one in others), *(one.proposal.entry for one in others if one.proposal)]
+    if any(entry and entry.identity == own and entry.ballot > ctx.decided.ballot for entry in entries):
+        return True
+    having = peers.having(ctx, own)
+    return files.voters.has_majority(having) and peers.voters_of(ctx, files.loaded.votes).has_majority(having)
 
 
 def cluster_file(ctx: StepContext) -> Identity:
