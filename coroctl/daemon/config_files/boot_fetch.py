@@ -1,9 +1,9 @@
 """Before this node's corosync starts: asks the other nodes which file they have loaded, and puts that file in place.
 
 A corosync that starts with an older version than the running ones exits at the first sync, so this comes first. It
-takes the highest version that one of the nodes received as the cluster's: such a file was decided before any node
-loaded it, even if most nodes, this one among them, were off at that time. Or it takes the file that a majority of the
-voters has loaded, if that is newer. A file that somebody has loaded by hand on a minority is neither, and never taken.
+takes the highest version that one of the nodes knows as the cluster's, because it received it as such or has the
+decision in its state file: that file counts even if most nodes, this one among them, are off. Or it takes the file that
+a majority of the voters has loaded, if that is newer. One that was loaded by hand on a minority is never taken.
 
 Meanwhile it answers the same question itself: when a whole cluster is powered on, no daemon runs anywhere, and the
 nodes that ask are the ones that know. Knows neither corosync nor the daemon.

@@ -15,8 +15,10 @@ from coroctl.conf.files import load
 from coroctl.daemon.config_files.history import FOUND, History
 from coroctl.daemon.config_files.staged_file import File, StagedFile
 from coroctl.daemon.node_config import identity_of, insist_sound
+from coroctl.daemon.paths import Paths
 from coroctl.daemon.peers import change_author
 from coroctl.daemon.peers.tcp_protocol import LoadedFile, Pulled, Question
+from coroctl.daemon.state import atomic_files, state_file
 from coroctl.errors import ConfigError, CoroctlError
 
 if TYPE_CHECKING:
@@ -47,6 +49,7 @@ class LocalFiles(StagedFile):
     def __init__(self, conf: Path, state: Path) -> None:
         super().__init__(conf, state)
         self._history = History(state / "conf")
+        self._record = Paths(state=state).record
 
     def _is_kept(self, identity: Identity) -> bool:
         return self._history.find(identity) is not None
@@ -73,8 +76,17 @@ class LocalFiles(StagedFile):
         return None if file is None else Pulled(file.data, known, file.actor)
 
     def was_the_clusters(self, identity: Identity) -> bool:
-        """Return True if this node remembers that it received the file as the cluster's."""
-        return any(entry.identity == identity and entry.actor != FOUND for entry in self._history.entries())
+        """Return True if this node received the file as the cluster's, or knows that the cluster has decided it."""
+        received = any(entry.identity == identity and entry.actor != FOUND for entry in self._history.entries())
+        return received or identity == self._decided()
+
+    def _decided(self) -> Identity | None:
+        """Return the file that a holder has had decided, by the state file. It may have been installed by hand."""
+        try:
+            decided = state_file.newest(atomic_files.read(self._record)).record.decided
+        except (OSError, ValueError):
+            return None
+        return decided.identity if decided.ballot.term else None
 
     # Whether a file may replace this node's
 

@@ -20,7 +20,8 @@ from coroctl.daemon.peers.cluster_keys import load_keys, write_new
 from coroctl.daemon.peers.tcp_client import PullClient
 from coroctl.daemon.peers.tcp_protocol import LoadedFile
 from coroctl.daemon.peers.tcp_server import PullServer
-from coroctl.decision.lease_types import Identity
+from coroctl.daemon.state.state_file import StateFile
+from coroctl.decision.lease_types import FIRST, INHERITED, Ballot, Entry, Identity, PersistentState
 from coroctl.model import NodeId
 from tests.conf.samples import GOOD, changed
 from tests.daemon.vip.namespaces import in_namespace, ip
@@ -205,6 +206,25 @@ async def test_a_file_that_one_node_has_by_hand_is_not_taken() -> None:
             nodes[N9].history.keep(cluster.base, FOUND)
             assert not await cluster.fetch()
         assert cluster.node.conf.read_bytes() == cluster.base
+
+
+@in_namespace
+async def test_a_file_that_was_installed_by_hand_is_taken_from_one_node_once_it_is_decided() -> None:
+    with clustered() as cluster:
+        newer = cluster.newer()
+        async with cluster.running(n9=newer) as nodes:
+            for data in (cluster.base, newer):
+                nodes[N9].history.keep(data, FOUND)
+            state = StateFile(nodes[N9].state / "state.json", N9, str)
+            for ballot, data, is_taken in (
+                (FIRST, newer, False),
+                (INHERITED, newer, False),
+                (Ballot(3, 1, 1), cluster.base, False),
+                (Ballot(3, 1, 2), newer, True),
+            ):
+                state.write(PersistentState(decided=Entry(ballot, identity_of(data), ((N7, 1), (N9, 1), (N13, 1)))))
+                assert await cluster.fetch() is is_taken
+        assert cluster.node.conf.read_bytes() == newer
 
 
 @in_namespace

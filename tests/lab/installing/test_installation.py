@@ -115,7 +115,7 @@ def test_the_units_are_sound_and_confined(two_nodes: Lab) -> None:
     [name, *_] = two_nodes.names
     verified = two_nodes.ask(name, "systemd-analyze", "verify", DAEMON, GUARD, FETCH, LEAVING, "corosync.service")
     assert (verified.returncode, verified.stdout + verified.stderr) == (0, "")
-    assert two_nodes.run(name, "systemctl", "show", "-P", "Restart", "corosync") == "on-failure\n"
+    assert two_nodes.run(name, "systemctl", "show", "-P", "Restart", "corosync") == "always\n"
     assert FETCH in two_nodes.run(name, "systemctl", "show", "-P", "After", "corosync").split()
     for unit in (DAEMON, GUARD, FETCH, LEAVING):
         line = two_nodes.run(name, "systemd-analyze", "security", "--no-pager", unit).splitlines()[-1]
