@@ -11,6 +11,7 @@ systemd/corolistener-guard.service $1/lib/systemd/system/corolistener-guard.serv
 systemd/corolistener-leaving.service $1/lib/systemd/system/corolistener-leaving.service
 systemd/corolistener-fetch.service $1/lib/systemd/system/corolistener-fetch.service
 systemd/corosync.service.d/50-corolistener.conf $1/lib/systemd/system/corosync.service.d/50-corolistener.conf
+systemd/one-cpu-generator $1/lib/systemd/system-generators/coroctl-one-cpu
 sysusers.conf $1/lib/sysusers.d/coroctl.conf
 tmpfiles.conf $1/lib/tmpfiles.d/coroctl.conf
 logrotate /etc/logrotate.d/corolistener

@@ -101,6 +101,7 @@ _NO_REAL_TIME = """\
 [Service]
 CapabilityBoundingSet=~CAP_SYS_NICE
 LimitRTPRIO=0
+Nice=0
 # Without that priority, it would move itself out of its unit, into the root of cgroup v2.
 ProtectControlGroups=yes
 """
