@@ -97,6 +97,8 @@ class ChangeKind(Enum):
 
 PROCEDURES = frozenset({ChangeKind.MAINTENANCE, ChangeKind.MAINTENANCE_END})
 """The sequences of other changes, which a client carries out (maintenance/). No daemon takes their verbs."""
+ENDS_A_WAIT = frozenset({ChangeKind.CONFIRM_DEAD, ChangeKind.ACCEPT_DATA_LOSS})
+"""These may also name a node that is no longer in the nodelist, by its ID."""
 ABOUT_VMS = frozenset(kind for kind in ChangeKind if "machine" in kind.arguments) | {ChangeKind.CONFIRM_DEAD}
 """The changes that the VM core carries out. They do not change the configuration."""
 KEEP_THE_FILE = ABOUT_VMS | {ChangeKind.ACCEPT_DATA_LOSS}

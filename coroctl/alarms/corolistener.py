@@ -136,7 +136,9 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
     if (holder.nodeid, "corolistener.not-ended") in reports:
         return found("master.not-ended", holder.nodeid)
     awaited = [node.nodeid for node in snapshot.nodes if node.replica and node.replica.awaited]
-    if awaited and (holder.nodeid, "corolistener.positions") in reports:
+    positions = reports.get((holder.nodeid, "corolistener.positions"))
+    awaited += [node for node in positions.fields.get("nodes", ()) if not snapshot.node(node)] if positions else []
+    if awaited and positions:
         if holder.replica is not None and holder.replica.stale is not Stale.OFF:
             return found("master.data-awaited/stale", holder.nodeid, nodes=awaited)
         return found("master.data-awaited", holder.nodeid, nodes=awaited)

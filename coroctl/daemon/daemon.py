@@ -47,6 +47,7 @@ from coroctl.decision.core import Start
 from coroctl.decision.lease.former_holders import may_mount
 from coroctl.decision.lease.peers import contacts
 from coroctl.decision.lease_types import LeaseState
+from coroctl.decision.replicas import in_force
 from coroctl.status import fenced_nodes
 from coroctl.status.recent_history import RecentHistory
 from coroctl.status.report import status, visible
@@ -304,7 +305,7 @@ class Daemon:
             self.master.configure(config)
 
     def _stepped(self, state: State) -> None:
-        self.replica.follow(self.file.now.cluster, state.replica.master)
+        self.replica.follow(self.file.now.cluster, state.replica.master, in_force.commits(state))
         self._realtime.review()
         if (source := (state.files, state.disk.wanted)) != self._contacts_from:
             self._contacts_from = source

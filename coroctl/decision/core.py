@@ -154,8 +154,8 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
             own_copy.failed(ctx)
         case CaughtUp(term):
             ctx.replica = ctx.replica._replace(caught_up=term)
-        case Synchronous(version):
-            ctx.replica = ctx.replica._replace(synchronous=version)
+        case Synchronous(ballot):
+            ctx.replica = ctx.replica._replace(synchronous=ballot)
         case Stored(number):
             persistence.stored(ctx, number)
         case StoreFailed(number, why):

@@ -13,7 +13,17 @@ from coroctl.decision.config import rollout
 from coroctl.decision.lease import former_holders, holder, promotion, voter
 from coroctl.decision.lease.cleanup import begin, holds_back_release
 from coroctl.decision.lease.survey import Survey, survey_peers
-from coroctl.decision.lease_types import CLAIMS, FAILS_CHECK, NOBODY, Eligibility, LeaseId, LeaseLoss, LeaseState
+from coroctl.decision.lease_types import (
+    CANNOT_VOTE,
+    CLAIMS,
+    FAILS_CHECK,
+    NOBODY,
+    Eligibility,
+    LeaseId,
+    LeaseLoss,
+    LeaseState,
+    nonce_of,
+)
 from coroctl.decision.log import log
 from coroctl.decision.replicas import comparison
 from coroctl.decision.settings import SECOND
@@ -30,6 +40,8 @@ CATCH_UP_US = 1 * SECOND
 PAUSE_LEASES = 10
 """After a hand-over to a node, the next one to the same node waits for so many leases, then twice as long each time."""
 LONGEST_PAUSE_US = 300 * SECOND
+LONGEST_CLAIM_US = 10 * SECOND
+"""For so long at most a candidate waits for voters whose disks are slow (L11)."""
 
 
 def run_lease_state(ctx: StepContext) -> Survey:
@@ -105,7 +117,8 @@ def handed_over_cleanly(ctx: StepContext) -> bool:
 def begin_claim(ctx: StepContext, *, handed_over: bool) -> None:
     """Draw a new lease id, and store the own vote for it before any node hears of the claim (L11)."""
     settings, instance, old = ctx.files.settings, ctx.instance, ctx.claim
-    lease_id = LeaseId(ctx.voter_state.term + 1, instance.node, instance.boot, ctx.draw)
+    nonce = nonce_of(ctx.draw, witness=settings.is_witness(instance.node))
+    lease_id = LeaseId(ctx.voter_state.term + 1, instance.node, instance.boot, nonce)
     ctx.peers = {node: peer._replace(echoed_with_vote=0) for node, peer in ctx.peers.items()}
     ctx.claim = LeaseHolderState(
         LeaseState.STORING,
@@ -127,7 +140,7 @@ def begin_claim(ctx: StepContext, *, handed_over: bool) -> None:
 
 
 def as_candidate(ctx: StepContext, survey: Survey) -> None:
-    """Repeat the same claim in every heartbeat until a majority has granted it, or for L."""
+    """Repeat the same claim in every heartbeat until a majority has granted it: for L, or while it is granted."""
     claim, disk = ctx.claim, ctx.disk
     if claim.lease_state is LeaseState.STORING:
         # The claim is announced once the own vote is on disk. If the disk refuses, no node has heard of it: drop it.
@@ -145,10 +158,21 @@ def as_candidate(ctx: StepContext, survey: Survey) -> None:
         ctx.claim = claim._replace(lease_state=LeaseState.HOLDER, failures=0, service_from=service_from)
         log(ctx, LogEvent.LEASE, claim.lease_id, ctx.now - claim.since)
         holder.write_run(ctx)
-    elif ctx.now >= claim.until or survey.quorum_lost:
+    elif survey.quorum_lost or (ctx.is_due(claim.until) and not is_being_granted(ctx)):
         holder.fail_claim(ctx)
-    else:
-        ctx.wake_at(claim.until)
+
+
+def is_being_granted(ctx: StepContext) -> bool:
+    """Return True if a majority has voted for this claim, or is storing a vote, which may take longer than L."""
+    lease_id = ctx.claim.lease_id
+    assert lease_id is not None
+    storing = {
+        node
+        for node, one in ctx.heard.items()
+        if one.vote is None and one.pre_vote == NOBODY and one.term == lease_id.term and one.reason not in CANNOT_VOTE
+    }
+    enough = ctx.files.voters.has_majority(storing | rollout.supporters(ctx))
+    return enough and not ctx.is_due(ctx.claim.since + LONGEST_CLAIM_US)
 
 
 # Holder
@@ -199,6 +223,8 @@ def decide_role_change(ctx: StepContext, survey: Survey) -> None:
     elif data_term := comparison.term_of_newer_data(ctx):
         ctx.voter_state = ctx.voter_state._replace(term=max(ctx.voter_state.term, data_term))  # R7
         hand_over(ctx, NOBODY)
+    elif fit and ctx.claim.lease_id is not None and ctx.claim.lease_id.of_witness:
+        hand_over(ctx, NOBODY)  # No later holder would wait for this lease: claim another one.
     elif fit and not has_resources:
         if comparison.confirm(ctx):
             promotion.promote(ctx)
@@ -211,10 +237,12 @@ def decide_role_change(ctx: StepContext, survey: Survey) -> None:
 
 
 def stays_despite_check(ctx: StepContext, survey: Survey) -> bool:
-    """Return True if this master fails only node_check, and no node passes it or the service could not be stopped."""
+    """Return True if this master fails only node_check, and no node could take over, or the service could not stop."""
     if not ctx.role_change.has_resources or ctx.environment.unfit not in FAILS_CHECK:
         return False
-    return survey.ranks[survey.best][0] is not Eligibility.MASTER or not ctx.environment.systemd_answers
+    if survey.ranks[survey.best][0] is not Eligibility.MASTER or not ctx.environment.systemd_answers:
+        return True
+    return comparison.would_wait(ctx, survey.best)
 
 
 def consider_handover(ctx: StepContext, survey: Survey, *, urgent: bool) -> None:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from coroctl.decision.actions import Step
-    from coroctl.decision.lease_types import Entry, Heartbeat, Identity, Reason
+    from coroctl.decision.lease_types import Ballot, Entry, Heartbeat, Identity, Reason
     from coroctl.decision.operator_requests import Answer, Request
     from coroctl.decision.replicas.types import DataPosition
     from coroctl.decision.settings import Settings
@@ -87,9 +87,9 @@ class CaughtUp(NamedTuple):
 
 
 class Synchronous(NamedTuple):
-    """Under this version of the file, commits wait for the rejoining copy, and it has all that did not (R11)."""
+    """Under the entry with this ballot, commits wait for k standbys, and k have all earlier commits (R11)."""
 
-    version: int
+    ballot: Ballot
 
 
 class Stored(NamedTuple):

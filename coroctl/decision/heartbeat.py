@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import Send
 from coroctl.decision.config import requests
-from coroctl.decision.lease import voter
+from coroctl.decision.lease import peers, voter
 from coroctl.decision.lease.duplicate_nodeids import established
 from coroctl.decision.lease_types import CLAIMS, NOBODY, AdvertisedState, Heartbeat, LeaseState, MessageId
 from coroctl.decision.replicas import own_copy
@@ -28,6 +28,8 @@ if TYPE_CHECKING:
 ANNOUNCES_HAND_OVER = frozenset({LeaseState.RELEASING, LeaseState.VOTER})
 HOLDER_LEAD = 16
 """A holder sends heartbeat_ms / 16 early: by more than timers are late on a host that is not busy."""
+BEATS_A_LEASE = 4
+"""Lint accepts no heartbeat_ms that gives a lease fewer."""
 SMALL_CLUSTER_VOTERS = 5
 """With so many voters at most, every voter gets each answer and all echoes: they are few."""
 LEAST_BEATS = 5
@@ -40,7 +42,7 @@ def send_if_due(ctx: StepContext, survey: Survey) -> None:
     """Send a heartbeat if it is due, or if anything but the echoes has changed since the last one."""
     heartbeat, advertised = ctx.heartbeat, compose(ctx, survey)
     # The holder was just heard. This voter answers, unless it has sent something within half a heartbeat_ms.
-    quiet_us = ctx.files.settings.heartbeat_us // 2
+    quiet_us = interval(ctx) // 2
     answers = ctx.answers and ctx.claim.lease_state is LeaseState.VOTER and ctx.now - heartbeat.sequence >= quiet_us
     due = ctx.now >= heartbeat.due or answers
     if ctx.operations.pending_requests:
@@ -79,23 +81,32 @@ def left_out_of_answer(ctx: StepContext) -> frozenset[NodeId]:
     )
 
 
+def interval(ctx: StepContext) -> int:
+    """Return heartbeat_ms, or less if the lease that has this node's vote needs it: a lease keeps its L to its end."""
+    vote, lease_us = ctx.disk.durable.vote, ctx.claim.lease_us
+    if not lease_us and vote is not None and (peer := ctx.peers.get(vote.node)) and peer.advertised is not None:
+        lease_us = peer.advertised.lease_us
+    interval_us = ctx.files.settings.heartbeat_us
+    return min(interval_us, lease_us // BEATS_A_LEASE) if lease_us else interval_us
+
+
 def holders_beat(ctx: StepContext) -> int:
     """Return the time between two heartbeats of a holder, in microseconds."""
-    interval_us = ctx.files.settings.heartbeat_us
+    interval_us = interval(ctx)
     return interval_us - interval_us // HOLDER_LEAD
 
 
 def send(ctx: StepContext, advertised: AdvertisedState, *, regular: bool, only_answers: bool) -> None:
     """Send a heartbeat. Its sequence is the clock, made strictly rising: s is read before the datagram leaves (L5)."""
     sequence = max(ctx.heartbeat.sequence + 1, ctx.now)
-    interval_us = holders_beat(ctx) if ctx.claim.lease_state is LeaseState.HOLDER else ctx.files.settings.heartbeat_us
-    peers = ctx.peers.items()
+    interval_us = holders_beat(ctx) if ctx.claim.lease_state is LeaseState.HOLDER else interval(ctx)
+    known = ctx.peers.items()
     # Holders, and who has this vote, get all echoes: before a holder fences a node, it checks whom others hear.
     # In a small cluster everybody gets them: one datagram for all costs less than a shorter one for each.
     small = len(ctx.files.voters.weights) <= SMALL_CLUSTER_VOTERS
     get_all_echoes = {
         node
-        for node, peer in peers
+        for node, peer in known
         if small or (peer.advertised is not None and peer.advertised.lease_state is LeaseState.HOLDER)
     }
     if advertised.vote is not None:
@@ -106,8 +117,8 @@ def send(ctx: StepContext, advertised: AdvertisedState, *, regular: bool, only_a
         ctx.instance.node,
         ctx.instance.incarnation,
         sequence,
-        {node: MessageId(peer.incarnation, peer.sequence) for node, peer in peers},
-        {node: peer.stranger for node, peer in peers if peer.stranger is not None},
+        {node: MessageId(peer.incarnation, peer.sequence) for node, peer in known},
+        {node: peer.stranger for node, peer in known if peer.stranger is not None},
         advertised,
     )
     ctx.do(Send(heartbeat, frozenset(get_all_echoes), left_out))
@@ -142,10 +153,10 @@ def compose(ctx: StepContext, survey: Survey) -> AdvertisedState:
         handed_to=claim.handed_to if claim.clean and claim.lease_state in ANNOUNCES_HAND_OVER else NOBODY,
         identity=files.loaded.identity,
         decided=decided,
-        loaded=files.loaded if files.loaded[1:] != decided[1:] else None,
+        loaded=None if decided.follows(files.loaded) else files.loaded,
         serving=ctx.role_change.serving,
         stopping=ctx.instance.stopping,
-        staged=files.staged,
+        staged=peers.own_accepted(ctx),
         proposal=change.proposal if change is not None and claim.lease_state is LeaseState.HOLDER else None,
         vm_status=ctx.vm_status,
         former=wanted.former,

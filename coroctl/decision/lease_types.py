@@ -9,7 +9,7 @@ from __future__ import annotations
 from enum import Enum, IntEnum
 from typing import TYPE_CHECKING, Annotated, NamedTuple
 
-from coroctl.decision.replicas.types import NO_STATUS, ReplicaStatus
+from coroctl.decision.replicas.types import NO_STATUS, ReplicaStatus, Replication
 from coroctl.model import NodeId
 
 if TYPE_CHECKING:
@@ -30,6 +30,19 @@ class LeaseId(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.term}/{self.node}"
+
+    @property
+    def of_witness(self) -> bool:
+        """True if a witness has claimed the lease. No node becomes master under such a lease."""
+        return self.nonce >= WITNESS_NONCES
+
+
+WITNESS_NONCES = (1 << 63) - (1 << 32)
+"""The nonces of witnesses begin here. Every release passes a nonce on unchanged, and stores it with its vote."""
+
+
+def nonce_of(draw: int, *, witness: bool) -> int:
+    return WITNESS_NONCES + draw % (1 << 32) if witness else draw % WITNESS_NONCES
 
 
 class MessageId(NamedTuple):
@@ -80,6 +93,12 @@ class Entry(NamedTuple):
     """Nodes that operators have suspended. The entry lists them so that a node knows it before it has the file."""
     takeover_waits: bool = False
     """The setting `takeover_waits: fence`, in the entry for the same reason as `suspended`."""
+    replication: Replication | None = None
+    """None without `replica_position`, and in an entry that has come through protocol 4 or earlier."""
+
+    def follows(self, loaded: Entry) -> bool:
+        """Return True if this entry has the file that `loaded` stands for, and all its votes."""
+        return self[1:-1] == loaded[1:-1]
 
 
 UNDECIDED = Entry(FIRST, Identity(0, ""), ())
@@ -215,6 +234,8 @@ class PersistentState(NamedTuple):
     decided: Entry = UNDECIDED
     """The newest entry that this node knows to be decided."""
     former: FormerHolders = FormerHolders()
+    accepted: Entry | None = None
+    """The newest entry that this node has accepted without staging a file (config/member.py)."""
 
 
 class RuntimeState(NamedTuple):
@@ -287,7 +308,7 @@ class AdvertisedState(NamedTuple):
     """The sender holds the address, and the service runs there."""
     stopping: bool
     staged: Entry | None
-    """The newest entry that the sender has accepted: the entry's file and ballot are on the sender's disk."""
+    """The newest entry that the sender has accepted. Its file is on the sender's disk, or was decided before."""
     proposal: Proposal | None
     vm_status: VmStatus
     """The state of the sender's VMs. Only the VM core (decision/vms/) uses it."""

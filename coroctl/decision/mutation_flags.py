@@ -50,6 +50,8 @@ class MutationFlags(NamedTuple):
     """R3: a holder needs N - k copies that are not ahead of its own."""
     only_usable_copies: bool = True
     """R3: a node without a usable copy is not one of the N - k."""
+    last_master_vouches: bool = True
+    """R3: nodes without a usable copy are passed over only beside the last master's copy."""
     follow_only_confirmed: bool = True
     """R3: standbys learn of a master only when it is confirmed."""
     data_term_first: bool = True
@@ -60,14 +62,26 @@ class MutationFlags(NamedTuple):
     """R6: a switchover waits until the replica has caught up."""
     terms_above_data: bool = True
     """R7: no master opens a term below that of the data."""
+    term_is_opened_once: bool = True
+    """R7: nor a term that is in the data already."""
     copies_by_decided_file: bool = True
-    """R8: N and k are those of the cluster's configuration."""
+    """R8: N, k and the marks are those of the decided entry."""
     vote_only_for_comparing: bool = True
     """R9: a node that would not compare the copies gets no vote."""
     stale_copy_does_not_count: bool = True
-    """R10: a copy that is marked as stale is not one of the N - k."""
+    """R10: while the copies are marked, the holder needs the last master's."""
+    marks_outlast_files: bool = True
+    """R10: a new file leaves the marks as they are."""
+    change_marks_copies: bool = True
+    """R10: a change of N or k marks the copies."""
     synchronous_before_unmarked: bool = True
     """R11: the mark stays until commits wait for the copy, and it has all that did not."""
+    entry_before_serving: bool = True
+    """R12: a holder has an entry of its own term decided before it serves."""
+    stays_for_stale_copy: bool = True
+    """R13: a master that fails node_check hands over only to a node that can be confirmed."""
+    waits_whatever_the_file: bool = True
+    """P1c: no change of the nodelist ends the wait for a former holder."""
 
 
 NO_MUTATION = MutationFlags()

@@ -7,6 +7,7 @@ from math import gcd
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.lease_types import FIRST, Entry
+from coroctl.decision.replicas.types import Replication
 from coroctl.model import Maintenance, Stale
 
 if TYPE_CHECKING:
@@ -127,9 +128,16 @@ class Settings(NamedTuple):
         return tuple(member.node for member in self.members if member.replica)
 
     @property
-    def stale(self) -> dict[NodeId, Stale]:
-        """The nodes whose copies are marked as stale, with their marks."""
-        return {one.node: one.stale for one in self.members if one.replica and one.stale is not Stale.OFF}
+    def replication(self) -> Replication | None:
+        """What this file says about the data. It names the last master only by marking every other copy."""
+        if self.replica_sync is None:
+            return None
+        marks = {one.node: one.stale for one in self.members if one.replica}
+        found = Replication(tuple(sorted(marks)), self.replica_sync)
+        unmarked = [node for node, mark in marks.items() if mark is Stale.OFF]
+        if len(unmarked) != 1 or len(marks) == 1:
+            return found
+        return found._replace(master=unmarked[0], others=Stale.ON if Stale.ON in marks.values() else Stale.REJOINING)
 
     @property
     def inventory_replicas(self) -> frozenset[NodeId]:
@@ -149,6 +157,9 @@ class Settings(NamedTuple):
                 return member
         return None
 
+    def is_witness(self, node: NodeId) -> bool:
+        return any(member.witness for member in self.members if member.node == node)
+
     def largest(self) -> int:
         """Return the largest configured priority."""
         return max((member.prio for member in self.members), default=0)
@@ -158,4 +169,4 @@ class Settings(NamedTuple):
         """What this file says, as an entry that no holder has decided."""
         votes = in_lowest_terms((member.node, member.votes) for member in self.members)
         suspended = tuple(sorted(one.node for one in self.members if one.suspended))
-        return Entry(FIRST, self.identity, votes, suspended, self.takeover_waits)
+        return Entry(FIRST, self.identity, votes, suspended, self.takeover_waits, self.replication)

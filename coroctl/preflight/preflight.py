@@ -41,7 +41,7 @@ def run_checks(
 ) -> PreflightResult:
     """Run all checks, and describe the effects. `now` is the daemon's clock, in microseconds.
 
-    The node must be in the loaded node list, unless it is added.
+    The node must be in the loaded node list, unless it is added or waited for.
     """
     ctx = surveyed(state, now)
     forecast = _role_move(ctx, plan, looked_up)

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from coroctl.catalogue.row import listed, size
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
 from coroctl.decision.lease.peers import skips_comparison
-from coroctl.decision.replicas import stale_copy
+from coroctl.decision.replicas import in_force, marks
 from coroctl.model import ReplicaHealth, Stale
 from coroctl.preflight.observed import master_of, surveyed_holder
 from coroctl.preflight.role_move import STAYS
@@ -66,7 +66,8 @@ def copies(subject: Subject) -> Iterator[Check]:
     here = {subject.ctx.instance.node, *subject.ctx.heard, *subject.ctx.environment.members}
     if running := [subject.label(node) for node in before.replicas if node not in after.replicas and node in here]:
         problems.append(f"{listed(running)} may still acknowledge commits: stop the standby service there first")
-    problems += [f"the copy on {subject.label(node)} is stale" for node in before.stale if node in after.replicas]
+    stale = (node for node in before.replicas if in_force.mark(subject.ctx, node) is not Stale.OFF)
+    problems += [f"the copy on {subject.label(node)} is stale" for node in stale if node in after.replicas]
     if after.replica_sync is None:
         problems.append("without replica_position, a lagging replica can become master")
     elif after.replica_sync > before.replica_sync:
@@ -134,13 +135,13 @@ def _standbys(subject: Subject) -> list[NodeId]:
 
 
 def commits_alone(subject: Subject) -> bool:
-    marks = subject.ctx.files.settings.stale
-    return master_of(subject.ctx) == subject.node and {marks.get(one) for one in _standbys(subject)} == {Stale.ON}
+    found = {in_force.mark(subject.ctx, node) for node in _standbys(subject)}
+    return master_of(subject.ctx) == subject.node and found == {Stale.ON}
 
 
 def single_copy(subject: Subject) -> Iterator[Check]:
     """Check that the node is the master of two copies, and that its commits have a reason to wait."""
-    if why := stale_copy.objection(subject.ctx.files.settings, subject.node, master_of(subject.ctx)):
+    if why := marks.objection(subject.ctx.files.settings, subject.node, master_of(subject.ctx)):
         yield Check("master", Verdict.FAIL, why, safety=True)
         return
     yield Check("master", Verdict.PASS, f"{subject.name} is master, and has every acknowledged commit", safety=True)
@@ -153,7 +154,7 @@ def single_copy(subject: Subject) -> Iterator[Check]:
 
 
 def single_copy_effects(subject: Subject) -> Iterator[Effect]:
-    if stale_copy.objection(subject.ctx.files.settings, subject.node, master_of(subject.ctx)):
+    if marks.objection(subject.ctx.files.settings, subject.node, master_of(subject.ctx)):
         return
     name, standby = subject.name, subject.label(_standbys(subject)[0])
     yield Effect("configuration", f"the copy on {standby} is marked as stale until it has caught up")

@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.lease.survey import survey_peers
 from coroctl.decision.lease_types import LeaseState
-from coroctl.model import Replica, ReplicaHealth, Stale
+from coroctl.decision.replicas import in_force
+from coroctl.model import Replica, ReplicaHealth
 from coroctl.status.node_roles import holder_of
 
 if TYPE_CHECKING:
@@ -61,10 +62,10 @@ def lagging_successor(ctx: StepContext) -> NodeId | None:
 
 def replica_of(ctx: StepContext, reports: Mapping[NodeId, ReplicaReport], node: NodeId) -> Replica | None:
     """Return a node's copy as the snapshot shows it. During an election that is its answer to the holder."""
-    settings = ctx.files.settings
-    if settings.replica_sync is None or node not in settings.replicas:
+    now = in_force.replication(ctx)
+    if now is None or not (node in now.copies or node in awaited_by_holder(ctx)):
         return None
-    stale = settings.stale.get(node, Stale.OFF)
+    stale = now.mark(node)
     if (report := current_report(ctx, reports, node)) is not None:
         data_term, offset = report.position or (None, None)
         return Replica(report.health, data_term, offset, report.lag_bytes, stale=stale)

@@ -13,6 +13,7 @@ from coroctl.decision.actions import Alarm
 from coroctl.decision.lease import peers
 from coroctl.decision.lease.eligibility import quorate
 from coroctl.decision.lease_types import CANNOT_VOTE, NOBODY, Reason, eligibility_of
+from coroctl.decision.replicas import in_force
 from coroctl.decision.state import State, StepContext
 from coroctl.model import Cause, FailoverSettings, Lease, Mastership, Node, NodeId, NodeStatus, Reachability
 from coroctl.status import fenced_nodes
@@ -37,7 +38,8 @@ def status(state: State, now: int, facts: DaemonFacts) -> Json:
     peers.find_heard(ctx)
     holder = holder_of(ctx)
     nodes = [_node_row(ctx, facts, _node(ctx, facts, node, holder)) for node in _known(ctx, facts)]
-    sync, successor = state.files.settings.replica_sync, lagging_successor(ctx)
+    replication = in_force.replication(state)
+    sync, successor = replication.sync if replication else None, lagging_successor(ctx)
     mastership = plain(_mastership(facts, holder)._replace(replica_sync=sync, switchover_waits_for=successor))
     pre_vote = ctx.heartbeat.advertised.pre_vote if ctx.heartbeat.advertised else NOBODY
     return {

@@ -15,8 +15,9 @@ from coroctl.daemon.replica import environment, watch
 from coroctl.daemon.replica.program import Result, result_of
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.events import CaughtUp, Event, PositionFailed, PositionRead, Synchronous
-from coroctl.decision.replicas.types import ConfirmedMaster, DataPosition
-from coroctl.model import NodeId, ReplicaHealth, Stale
+from coroctl.decision.lease_types import Ballot
+from coroctl.decision.replicas.types import Commits, ConfirmedMaster, DataPosition
+from coroctl.model import NodeId, ReplicaHealth
 from coroctl.status.replica_report import ReplicaReport, lag_of
 from tests.conf.samples import GOOD, with_keys
 from tests.daemon.test_hooks import put
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
 
 N7, N9 = NodeId(7), NodeId(9)
 MASTER = ConfirmedMaster(N7, 5, serving=True)
+COMMITS = Commits((N7, N9), 1)
 WITH_COPIES = GOOD.replace(b"prio: 100\n", b"prio: 100\nreplication: on\n").replace(
     b"prio: 40\n", b"prio: 40\nreplication: on\n"
 )
@@ -43,7 +45,7 @@ class Standby:
         self.watch = watch.ReplicaWatch(
             N9, self.file, self.tasks, self.events.put_nowait, lambda *_, **__: None, lambda: self.reports
         )
-        self.watch.follow(self.cluster, None)
+        self.watch.follow(self.cluster, None, COMMITS)
 
     def program(self, text: str, mode: int = 0o755) -> None:
         put(self.folder / "bin", "next", text, mode).replace(self.folder / "bin" / "p")
@@ -100,24 +102,24 @@ def test_a_shell_reads_every_value_as_it_is(tmp_path: Path) -> None:
 
 def test_the_file_names_only_a_confirmed_master(standby: Standby) -> None:
     assert 'COROLISTENER_MASTER=""\n' in standby.file.read_text()
-    standby.watch.follow(standby.cluster, MASTER._replace(serving=False))
+    standby.watch.follow(standby.cluster, MASTER._replace(serving=False), COMMITS)
     assert standby.file.read_text().replace("COROLISTENER_", "").splitlines() == [
         *('NODE="n9"', 'NODEID="9"', 'REPLICAS="n7 n9"', 'REPLICA_IDS="7 9"', 'REPLICA_ADDRESSES="10.0.0.7 10.0.0.9"'),
         *('REPLICA_SYNC="1"', 'MASTER="n7"', 'MASTER_ID="7"', 'MASTER_ADDRESS="10.0.0.7"', 'MASTER_STATE="starting"'),
         'TERM="5"',
     ]
     assert standby.file.stat().st_mode & 0o777 == 0o644
-    standby.watch.follow(parsed(GOOD).cluster, None)
+    standby.watch.follow(parsed(GOOD).cluster, None, None)
     assert not standby.file.exists()
 
 
 def test_a_file_that_cannot_be_replaced_is_removed(standby: Standby) -> None:
     (standby.folder / "replication.env.new").mkdir()
-    standby.watch.follow(standby.cluster, MASTER._replace(serving=False))
+    standby.watch.follow(standby.cluster, MASTER._replace(serving=False), COMMITS)
     assert not standby.file.exists()
     assert [code for code, _ in standby.watch.warnings()] == ["REPLICA_ENVIRONMENT"]
     (standby.folder / "replication.env.new").rmdir()
-    standby.watch.follow(standby.cluster, MASTER._replace(serving=False))
+    standby.watch.follow(standby.cluster, MASTER._replace(serving=False), COMMITS)
     assert 'COROLISTENER_TERM="5"' in standby.file.read_text()
 
 
@@ -138,7 +140,7 @@ async def test_the_position_is_asked_with_the_term(standby: Standby) -> None:
 @as_root
 async def test_lag_and_a_replica_that_does_not_follow_are_reported(standby: Standby) -> None:
     standby.program("echo 5 1000")
-    standby.watch.follow(standby.cluster, MASTER)
+    standby.watch.follow(standby.cluster, MASTER, COMMITS)
     assert await standby.event() == CaughtUp(5)
     assert standby.watch.pause_s() == watch.CALM_S
     standby.program("echo 5 400")
@@ -150,26 +152,22 @@ async def test_lag_and_a_replica_that_does_not_follow_are_reported(standby: Stan
     standby.program("echo the WAL is gone; exit 1")
     assert await standby.event() == CaughtUp(0)
     assert list(standby.watch.warnings()) == [("REPLICA_NOT_FOLLOWING", "the WAL is gone")]
-    standby.watch.follow(standby.cluster, None)
+    standby.watch.follow(standby.cluster, None, COMMITS)
     assert N9 not in standby.reports
     assert not list(standby.watch.warnings())
     await standby.tasks.close()
 
 
-@pytest.mark.parametrize(("mark", "master", "other"), [("on", "0", "1"), ("rejoining", "1", "1")])
-def test_only_the_master_of_a_stale_copy_commits_alone(mark: str, master: str, other: str) -> None:
-    cluster = parsed(WITH_COPIES.replace(b"prio: 40\n", f"prio: 40\nstale: {mark}\n".encode())).cluster
-    assert [environment.variables(cluster, node, MASTER)["COROLISTENER_REPLICA_SYNC"] for node in (N7, N9)] == [
-        master,
-        other,
-    ]
+def test_the_copies_and_k_are_those_of_the_core_whatever_the_file_says() -> None:
+    cluster = parsed(WITH_COPIES.replace(b"prio: 40\n", b"prio: 40\nstale: on\n")).cluster
+    told = environment.variables(cluster, N7, MASTER, Commits((N7, NodeId(99)), 2))
+    assert (told["COROLISTENER_REPLICA_IDS"], told["COROLISTENER_REPLICA_SYNC"]) == ("7", "2")
 
 
-async def test_a_rejoining_copy_must_reach_the_first_position_under_the_new_file(standby: Standby) -> None:
-    nodes = tuple(one._replace(stale=Stale.REJOINING) if one.nodeid == N7 else one for one in standby.cluster.nodes)
-    standby.watch._cluster = standby.cluster._replace(nodes=nodes)
+async def test_a_rejoining_copy_must_reach_the_first_position_under_the_new_entry(standby: Standby) -> None:
+    standby.watch.follow(standby.cluster, None, COMMITS._replace(rejoining=Ballot(5, 1, 7)))
     for own, theirs in ((100, 99), (200, 99), (300, 100)):
         assert standby.events.empty()
         standby.reports[N7] = ReplicaReport(5, ReplicaHealth.FOLLOWING, DataPosition(5, theirs), 0)
         standby.watch._review_rejoining(5, DataPosition(5, own))
-    assert await standby.event() == Synchronous(7)
+    assert await standby.event() == Synchronous(Ballot(5, 1, 7))

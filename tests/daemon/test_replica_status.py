@@ -96,3 +96,9 @@ def test_the_outage_names_the_node_whose_data_is_awaited() -> None:
 @pytest.mark.parametrize(("count", "text"), [(0, "0 B"), (1023, "1023 B"), (1024, "1.0 KiB"), (25 << 30, "25 GiB")])
 def test_sizes(count: int, text: str) -> None:
     assert size(count) == text
+
+
+def test_the_outage_names_a_last_master_that_was_removed_by_hand() -> None:
+    shown = snapshot("8 off 1\n8.1 by-hand-everywhere 1 remove=1\n8.1 position-fails 3\n", at=3)
+    (outage,) = (one for one in alarms(shown, 0) if one.finding.key.startswith("master.data-awaited"))
+    assert "coroctl accept-data-loss 1" in outage.todo

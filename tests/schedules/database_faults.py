@@ -40,8 +40,18 @@ def position_slow(cluster: Cluster, fault: Fault) -> None:
 
 
 def data_lost(cluster: Cluster, fault: Fault) -> None:
-    """Destroy a node's copy, as the replacement of its disk does."""
-    copy_of(cluster, fault).log = None
+    """Destroy a node's copy, as the replacement of its disk does. A primary writes nothing more."""
+    copy = copy_of(cluster, fault)
+    copy.drop()
+    copy.opened = 0
+
+
+def recopy(cluster: Cluster, fault: Fault) -> None:
+    """Let a standby that reaches a master begin a new copy, as when the master has dropped the log that it needs."""
+    assert cluster.database is not None
+    if cluster.database.may_copy(cluster.sim_nodes[NodeId(fault.node)]):
+        copy_of(cluster, fault).drop()
+        lag(cluster, fault)
 
 
 def data_term(cluster: Cluster, fault: Fault) -> None:
@@ -50,11 +60,13 @@ def data_term(cluster: Cluster, fault: Fault) -> None:
 
 
 def earlier_release(cluster: Cluster, fault: Fault) -> None:
-    """Have a running daemon ignore `replica_position` until it restarts or loads another file."""
+    """Have a running daemon ignore `replica_position` until it restarts."""
     sim_node = cluster.sim_nodes[NodeId(fault.node)]
     if (state := sim_node.state) is not None:
         settings = state.files.settings._replace(replica_sync=None)
-        sim_node.state = state._replace(files=state.files._replace(settings=settings))
+        flags = state.instance.mutation_flags._replace(copies_by_decided_file=False)
+        files = state.files._replace(settings=settings, loaded=settings.entry)
+        sim_node.state = state._replace(files=files, instance=state.instance._replace(mutation_flags=flags))
 
 
 BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
@@ -62,6 +74,7 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.POSITION_FAILS: position_fails,
     Kind.POSITION_SLOW: position_slow,
     Kind.DATA_LOST: data_lost,
+    Kind.RECOPY: recopy,
     Kind.DATA_TERM: data_term,
     Kind.EARLIER_RELEASE: earlier_release,
 }

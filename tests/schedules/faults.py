@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
+from coroctl.conf.rules.corolistener import slack_ms
 from coroctl.daemon.service.supervisors import PROBE_US, RECOVERY_US
 from coroctl.decision.actions import LoadFile, RenewDeadMan, RunStep, Send, StageFile, Step, Store
 from coroctl.decision.events import (
@@ -20,10 +22,11 @@ from coroctl.decision.lease_types import Reason
 from coroctl.decision.operator_requests import ABOUT_VMS, COLD, ChangeKind
 from coroctl.decision.settings import Member
 from coroctl.decision.vms.actions import Command, StoreOperations
-from coroctl.model import NodeId
+from coroctl.model import NodeId, Stale
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.dead_man import CommitDeadMan
 from tests.schedules import database_faults, vm_faults
+from tests.simulator.cluster import is_sound
 from tests.simulator.corosync import Mode
 from tests.simulator.fault_types import CrashPoint, Fault, Kind
 from tests.simulator.node import CLONES, Node
@@ -135,10 +138,11 @@ def state_old(cluster: Cluster, fault: Fault) -> None:
 
 
 def forgets(cluster: Cluster, sim_node: Node) -> None:
-    """Mark a node as forgetful. If it is the only voter, no other node knows the former terms: they begin anew."""
+    """Mark a node as forgetful. If no other voter knows the former terms, they begin anew."""
     sim_node.forgot = True
     record = sim_node.disk.record
-    if record is not None and len(record.decided.votes) == 1:
+    others = [cluster.sim_nodes[node] for node, _ in record.decided.votes if node != sim_node.node] if record else []
+    if record is not None and all(other.disk.record is None for other in others):
         cluster.checker.leases.clear()
 
 
@@ -213,6 +217,11 @@ def both(one: int, other: int) -> list[tuple[NodeId, NodeId]]:
 def isolate(cluster: Cluster, fault: Fault) -> None:
     """Cut a node off from all others."""
     cuts(cluster, fault, [pair for node in cluster.sim_nodes if node != fault.node for pair in both(node, fault.node)])
+
+
+def isolate_proposer(cluster: Cluster, fault: Fault) -> None:
+    """Cut a node off when it next proposes an entry, so that only its own disk gets that."""
+    cluster.sim_nodes[NodeId(fault.node)].when_proposing = partial(begin, cluster, fault._replace(kind=Kind.ISOLATE))
 
 
 def cut(cluster: Cluster, fault: Fault) -> None:
@@ -477,7 +486,8 @@ def by_hand(cluster: Cluster, fault: Fault) -> None:
     """Edit the file on one node by hand, and load it."""
     node = NodeId(fault.node)
     settings = cluster.files[cluster.sim_nodes[node].loaded].settings
-    cluster.load_by_hand(node, rewritten(settings, fault.extra), f"hand{node}")
+    if is_sound(after := rewritten(settings, fault.extra)):
+        cluster.load_by_hand(node, after, f"hand{node}")
 
 
 def copy(cluster: Cluster, fault: Fault) -> None:
@@ -491,35 +501,58 @@ def copy(cluster: Cluster, fault: Fault) -> None:
 def by_hand_everywhere(cluster: Cluster, fault: Fault) -> None:
     """Edit the newest file by hand, copy it to all nodes that run, and load it."""
     settings = cluster.files[cluster.newest().loaded].settings
-    cluster.load_by_hand_everywhere(rewritten(settings, fault.extra), "hand")
+    if is_sound(after := rewritten(settings, fault.extra)):
+        cluster.load_by_hand_everywhere(after, "hand")
+
+
+def first_file(cluster: Cluster, fault: Fault) -> None:
+    """Install the file with which the cluster began, on one node or on all that run, as Ansible would.
+
+    `extra` says by how much its version is above the newest.
+    """
+    identity = cluster.newest().loaded
+    settings = rewritten(cluster.template._replace(identity=identity), fault.extra)
+    if fault.node:
+        cluster.load_by_hand(NodeId(fault.node), settings, f"first{fault.node}")
+    else:
+        cluster.load_by_hand_everywhere(settings, "first")
 
 
 def rewritten(settings: Settings, extra: tuple[int | str, ...]) -> Settings:
     """Return edited settings. `extra` says by how much to raise config_version, then prio=NODE:PRIO, votes=NODE:VOTES,
-    add=NODE, remove=NODE or sync=K.
+    add=NODE, remove=NODE, sync=K (-1: no database), times=LEASE_MS:HEARTBEAT_MS, copy=NODE:0 or 1,
+    witness=NODE or stale=NODE.
     """
     raised, *words = extra
-    members = {member.node: member for member in settings.members}
     for word in words:
         what, _, value = str(word).partition("=")
-        node, number = (int(one) for one in f"{value}:0".split(":")[:2])
-        match what:
-            case "prio" if node in members:
-                members[NodeId(node)] = members[NodeId(node)]._replace(prio=number)
-            case "votes" if node in members:
-                members[NodeId(node)] = members[NodeId(node)]._replace(votes=number)
-            case "sync":
-                settings = settings._replace(replica_sync=node)
-            case "add":
-                members[NodeId(node)] = Member(NodeId(node), 1)
-            case "remove" if len(members) > 1:
-                members.pop(NodeId(node), None)
-            case _:
-                pass
-    version = settings.identity.version + int(raised)
-    return settings._replace(
-        identity=settings.identity._replace(version=version), members=tuple(members[node] for node in sorted(members))
-    )
+        first, second = (int(one) for one in f"{value}:0".split(":")[:2])
+        if what == "sync":
+            settings = settings._replace(replica_sync=first if first >= 0 else None)
+        elif what == "times":
+            settings = settings._replace(lease_us=first * MS, heartbeat_us=second * MS, slack_us=slack_ms(first) * MS)
+        else:
+            settings = settings._replace(members=with_node_edited(settings.members, what, NodeId(first), second))
+    return settings._replace(identity=settings.identity._replace(version=settings.identity.version + int(raised)))
+
+
+def with_node_edited(before: tuple[Member, ...], what: str, node: NodeId, number: int) -> tuple[Member, ...]:
+    members = {member.node: member for member in before}
+    fields = {
+        "prio": {"prio": number},
+        "votes": {"votes": number},
+        "copy": {"replica": bool(number)},
+        "witness": {"witness": True, "prio": 0, "replica": False},
+    }
+    if what in fields and node in members:
+        members[node] = members[node]._replace(**fields[what])
+    elif what == "stale":
+        members = {one: row._replace(stale=Stale.ON if one == node else Stale.OFF) for one, row in members.items()}
+    elif what == "add":
+        members[node] = Member(node, 1)
+    elif what == "remove" and len(members) > 1:
+        members.pop(node, None)
+    return tuple(members[one] for one in sorted(members))
 
 
 BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
@@ -539,6 +572,7 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.STATE_OLD: state_old,
     Kind.CLONE: clone,
     Kind.ISOLATE: isolate,
+    Kind.ISOLATE_PROPOSER: isolate_proposer,
     Kind.CUT: cut,
     Kind.ONE_WAY: one_way,
     Kind.SPLIT: split,
@@ -567,6 +601,7 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.BY_HAND: by_hand,
     Kind.COPY: copy,
     Kind.BY_HAND_EVERYWHERE: by_hand_everywhere,
+    Kind.FIRST_FILE: first_file,
     Kind.SERVES: serves,
     **vm_faults.BEGIN,
     **database_faults.BEGIN,

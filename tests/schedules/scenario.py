@@ -119,7 +119,7 @@ def build(
         nftables=nftables,
         replicas=script.number("replicas", 0),
         witness=script.options.get("witness") == "1",
-        hypervisors="replicas" in script.options and "sync" not in script.options,
+        hypervisors="vms" in script.options or ("replicas" in script.options and "sync" not in script.options),
         vm_mutation_flags=vm_mutation_flags,
     )
     cluster.power.timeout_us = script.number("watchdog", 0) * SECOND

@@ -61,6 +61,11 @@ class Schedule(NamedTuple):
     """Faults that are not repaired in the end, as far as they leave a healthy majority (health.py)."""
     witness: bool = False
     """Whether node 1 is a witness."""
+    vms: bool = False
+    """Whether there are VMs beside the database."""
+    service_first: bool = False
+    first_file_again: bool = False
+    """Whether operators install the first file on all nodes when the faults are over, with the highest version."""
 
     def __str__(self) -> str:
         head = f"nodes={self.nodes} lease={self.lease_ms} heartbeat={self.heartbeat_ms} seed={self.seed}"
@@ -71,6 +76,8 @@ class Schedule(NamedTuple):
         words += ["takeover_waits=fence"] if self.takeover_waits else []
         words += [f"shared_disk={','.join(map(str, self.shared_disk))}"] if self.shared_disk else []
         words += ["witness=1"] if self.witness else []
+        words += ["vms=1"] if self.vms else []
+        words += ["order=service-first"] if self.service_first else []
         words += ["migration=on"] if self.migrates else []
         words += (
             [f"lasting={','.join(f'{node}:{fault_name}' for node, fault_name in self.lasting)}"] if self.lasting else []
@@ -102,6 +109,9 @@ def run(
     leave_broken(cluster, schedule.lasting)
     cluster.repair()
     cluster.run_until(partial(is_up, cluster), UP_US)
+    if schedule.first_file_again:
+        cluster.install_everywhere(cluster.template)
+        cluster.run(UP_US)  # A daemon that has just refused a file, or has lost its quorum, waits before it goes on.
     cluster.run(SERVES_US)
     return judged(schedule, cluster)
 
@@ -124,7 +134,7 @@ def cluster_of(
         nftables=schedule.nftables,
         replicas=schedule.replicas,
         witness=schedule.witness,
-        hypervisors=schedule.replicas > 0 and schedule.replica_sync is None,
+        hypervisors=schedule.vms or (schedule.replicas > 0 and schedule.replica_sync is None),
         vm_mutation_flags=vm_mutation_flags,
     )
     cluster.power.timeout_us = schedule.watchdog_s * SECOND
@@ -176,6 +186,7 @@ def settings_of(schedule: Schedule) -> Settings:
         recover_stopped=schedule.fencing is not Fencing.NONE,
         migrates=schedule.migrates,
         replica_sync=schedule.replica_sync,
+        service_first=schedule.service_first,
     )
 
 

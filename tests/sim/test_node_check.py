@@ -27,9 +27,7 @@ def with_checks(seed: int) -> schedule.Schedule:
 
 
 @pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 100)])
-def test_random_schedules(seeds: range, monkeypatch: pytest.MonkeyPatch) -> None:
-    settings_of = schedule.settings_of
-    monkeypatch.setattr(schedule, "settings_of", lambda drawn: settings_of(drawn)._replace(service_first=True))
+def test_random_schedules(seeds: range) -> None:
     for seed in seeds:
-        result, _ = schedule.run(with_checks(seed))
+        result, _ = schedule.run(with_checks(seed)._replace(service_first=True))
         assert not result.violations, f"seed {seed}: {result.violations[0]}"

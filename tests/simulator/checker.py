@@ -122,9 +122,10 @@ class Checker:
                 self.violated("P1b", f"the manager runs on {sim_node.node} and {other.node}")
 
     def excused(self, sim_node: Node) -> bool:
-        """Return whether P1b needs fencing for this node now: it is or just was frozen as a whole, or stopped."""
+        """Return whether P1b needs fencing that takeovers do not wait for: the node is or was frozen, or stopped."""
         thawed = self.cluster.timeline.now < sim_node.all_thawed_at + AFTER_THAW_US
-        return sim_node.all_frozen or thawed or self.stopped_unfenced(sim_node)
+        frozen = (sim_node.all_frozen or thawed) and not self.cluster.template.takeover_waits
+        return frozen or self.stopped_unfenced(sim_node)
 
     def stopped_unfenced(self, sim_node: Node) -> bool:
         """Return whether a node goes on after its hypervisor stopped it, and takeovers do not await fencing."""
@@ -152,6 +153,9 @@ class Checker:
             if file.by_hand:
                 # By copying this file to a majority, the operator has given up the changes that it lacks.
                 self.answers = {one: verdicts for one, verdicts in self.answers.items() if one in file.requests}
+        passed = not after.replica.waits_for and after.environment.unfit is None
+        if after.replica.abandoned and passed and self.cluster.database is not None:
+            self.cluster.database.give_up(sim_node, after.replica.abandoned)
         if claim.lease_state is not LeaseState.HOLDER or not claim.sent_at or claim.lease_id is None:
             return
         if before.claim.lease_id == claim.lease_id and before.claim.sent_at:

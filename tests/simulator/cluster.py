@@ -20,7 +20,7 @@ from coroctl.decision.replicas.types import NO_STATUS
 from coroctl.decision.settings import Member, Settings
 from coroctl.decision.vms.mutation_flags import NO_MUTATION as NO_VM_MUTATION
 from coroctl.decision.vms.mutation_flags import MutationFlags as VmMutationFlags
-from coroctl.model import NodeId
+from coroctl.model import NodeId, Stale
 from coroctl.sim.clock import MS
 from coroctl.sim.world import cluster
 from coroctl.sim.world.cluster import EDIT_US, PULL_US, RELOAD_US, File
@@ -73,8 +73,8 @@ class Cluster(cluster.Cluster):
         self.daemon_first = 0.5
         """The probability that the daemon runs before the guard when a whole node thaws."""
         self.keep_events = keep_events
-        self.losses: set[str] = set()
-        """The ids of requests to accept a loss of data."""
+        self.losses: dict[str, NodeId] = {}
+        """The requests to accept a loss of data, each with the node that it gives up."""
         self.clones: list[Node] = []
         """Additional nodes that have the node ID of another one."""
         members = tuple(
@@ -114,7 +114,7 @@ class Cluster(cluster.Cluster):
         self.corosync.frozen.clear()
         self.power.agents.clear()
         for sim_node in self.sim_nodes.values():
-            sim_node.crash_point = None
+            sim_node.crash_point = sim_node.when_proposing = None
             sim_node.turn_us = 0
             sim_node.dead_man_refuses = sim_node.lasting == "gate"
             sim_node.disk.mend()
@@ -205,8 +205,6 @@ class Cluster(cluster.Cluster):
     ) -> str:
         if verb is ChangeKind.ADOPT and self.sim_nodes[at].state is not None:
             self.checker.adoptions.add(request or f"r{self.asked + 1}")
-        if verb is ChangeKind.ACCEPT_DATA_LOSS:
-            self.losses.add(request or f"r{self.asked + 1}")
         return super().ask(at, verb, node, value, request, name=name)
 
     def request(self, sim_node: SimNode, edit: Edit, ident: str) -> Request:
@@ -226,7 +224,6 @@ class Cluster(cluster.Cluster):
         if has_it and answer.verdict is Verdict.OK and answer.id in self.checker.adoptions:
             self.checker.loaded.add(answer.id)
         if answer.id in self.losses and self.database is not None:
-            self.database.loss_accepted |= answer.verdict is Verdict.OK
             super().answer(sim_node, answer)
             return
         self.checker.answered(answer)
@@ -244,6 +241,13 @@ class Cluster(cluster.Cluster):
         took_us = EDIT_US + (PULL_US if source is not sim_node else 0)
         settings = restored(self.files[action.base].settings, self.files[former].settings) if source else None
         self.finish_edit(sim_node, action, settings, took_us, "it differs in nothing but the number")
+
+    def finish_edit(
+        self, sim_node: SimNode, action: EditFile, settings: Settings | None, took_us: int, why: str
+    ) -> None:
+        if settings is not None and not is_sound(settings):
+            settings, why = None, "the file would have an error"
+        super().finish_edit(sim_node, action, settings, took_us, why)
 
     def pulled(self, sim_node: SimNode, incarnation: int, action: FetchFile) -> None:
         """A file that was made by hand on this node is replaced only if an operator wants that."""
@@ -280,6 +284,14 @@ class Cluster(cluster.Cluster):
             if sim_node.node not in self.corosync.frozen | self.corosync.down:
                 self.reload(sim_node, identity)
 
+    def install_everywhere(self, settings: Settings) -> None:
+        """Load a file on all nodes, with a version above all others."""
+        version = max(identity.version for identity in self.files) + 1
+        identity = self.write_by_hand(self.newest(), settings._replace(identity=Identity(version, "")), "last")
+        self.checker.answers.clear()
+        for sim_node in self.sim_nodes.values():
+            self.reload(sim_node, identity)
+
     def write_by_hand(self, sim_node: Node, settings: Settings, digest: str) -> Identity:
         """Add a file that an operator has made from the one that `sim_node` has loaded. Return its identity."""
         identity = settings.identity._replace(digest=digest)
@@ -293,6 +305,15 @@ class Cluster(cluster.Cluster):
         """Have corosync load a file, as `corosync-cfgtool -R` does, and report that to the daemon."""
         self.put_in_force(sim_node, identity)
         sim_node.deliver(ConfigurationLoaded(self.files[identity].settings))
+
+
+def is_sound(settings: Settings) -> bool:
+    """Return whether lint accepts what a file says about the data. No daemon goes by a file with an error."""
+    if settings.replica_sync is None:
+        return True
+    marked = [one for one in settings.members if one.replica and one.stale is not Stale.OFF]
+    copies = len(settings.replicas)
+    return settings.replica_sync < copies and (not marked or (len(marked), copies) == (1, 2))
 
 
 def summed_up(sim_node: Node) -> str:

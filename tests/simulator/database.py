@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.events import CaughtUp, PositionFailed, PositionRead, Synchronous
-from coroctl.decision.replicas.types import ConfirmedMaster, DataPosition
-from coroctl.model import Stale
+from coroctl.decision.replicas import in_force
+from coroctl.decision.replicas.types import Commits, ConfirmedMaster, DataPosition
 from coroctl.sim.clock import MS
 
 if TYPE_CHECKING:
@@ -36,14 +36,22 @@ class Copy:
 
     def __init__(self) -> None:
         self.log: tuple[Record, ...] | None = None
+        self.had: set[Record] = set()
+        """The records of its former logs."""
         self.lowest_term = 0
         """The copy accepts nothing from masters of lower terms."""
         self.opened = 0
         """The term that the running service writes in."""
         self.follows: ConfirmedMaster | None = None
+        self.commits = Commits((), 0)
+        """What the environment file says. It stays as it is while the daemon is down."""
         self.rebuilt_at = 0
         self.lags_until = self.fails_until = 0
         self.position_us = POSITION_US
+
+    def drop(self) -> None:
+        self.had.update(self.log or ())
+        self.log = None
 
     def position(self) -> DataPosition | None:
         return None if self.log is None else DataPosition(self.log[-1].term if self.log else 0, len(self.log))
@@ -57,7 +65,10 @@ class Database:
         self.acknowledged: set[Record] = set()
         self.newest: tuple[int, frozenset[Record]] = (0, frozenset())
         """The highest term that was opened, and the records with which it began."""
-        self.loss_accepted = False
+        self.given_up: set[Record] = set()
+        """Commits that the next master may lack: an operator has given up a copy that had them."""
+        self.asynchronous: set[Record] = set()
+        """Commits that were acknowledged while k was 0."""
         cluster.timeline.after(BEAT_US, self.beat)
 
     def copy(self, sim_node: Node) -> Copy:
@@ -91,12 +102,12 @@ class Database:
             return
         copy.opened, copy.rebuilt_at, copy.log = master.term, 0, copy.log or ()
         lost = self.acknowledged - set(copy.log)
-        if lost and (self.loss_accepted or not self.sync(sim_node)):
+        if missing := lost - self.given_up - self.asynchronous:
+            self.cluster.checker.violated("P9", f"{sim_node.node} serves without {len(missing)} acknowledged commits")
+        elif lost:
             sim_node.note(f"{len(lost)} acknowledged commits are given up")
             self.acknowledged -= lost
-        elif lost:
-            self.cluster.checker.violated("P9", f"{sim_node.node} serves without {len(lost)} acknowledged commits")
-        self.loss_accepted = False
+        self.given_up.clear()
         self.write(copy)
         self.newest = (master.term, frozenset(copy.log))
 
@@ -105,10 +116,19 @@ class Database:
         copy = self.copy(sim_node)
         if sim_node.state is not None:
             copy.follows = sim_node.state.replica.master or copy.follows
+            copy.commits = in_force.commits(sim_node.state) or copy.commits
         return copy.follows
 
-    def sync(self, sim_node: Node) -> int:
-        return self.cluster.files[sim_node.loaded].settings.replica_sync or 0
+    def give_up(self, holder: Node, nodes: frozenset[NodeId]) -> None:
+        """Note that a lease has passed the comparison without these nodes, as operators have asked under that lease.
+
+        That excuses the loss of what those nodes have ever had, and the holder lacks now.
+        """
+        if not nodes <= set(self.cluster.losses.values()):
+            self.cluster.checker.violated("P9", f"{holder.node} gives up data, and nobody has asked for that")
+        for node in nodes:
+            copy = self.copies.setdefault(node, Copy())
+            self.given_up |= copy.had.union(copy.log or ()) - set(self.copy(holder).log or ())
 
     def write(self, copy: Copy) -> None:
         self.written += 1
@@ -118,7 +138,7 @@ class Database:
         self.cluster.timeline.after(BEAT_US, self.beat)
         running = [one for one in self.cluster.sim_nodes.values() if one.powered and not one.all_frozen]
         primaries = {one.node: one for one in running if one.service_runs and self.copy(one).opened}
-        flushed = dict.fromkeys(primaries, 0)
+        flushed: dict[NodeId, set[NodeId]] = {node: set() for node in primaries}
         for primary in primaries.values():
             self.write(self.copy(primary))
         for standby in running:
@@ -127,20 +147,30 @@ class Database:
                 continue
             follows = master is not None and self.replicate(standby, master, primaries.get(master.node))
             if master is not None and follows:
-                flushed[master.node] += 1
+                flushed[master.node].add(standby.node)
             term = master.term if master is not None and follows else 0
             if standby.state is not None and standby.state.replica.caught_up != term and not standby.frozen:
                 standby.deliver(CaughtUp(term))
         for node, primary in primaries.items():
-            settings = self.cluster.files[primary.loaded].settings
-            marks = {mark for other, mark in settings.stale.items() if other != node}
-            if flushed[node] >= (0 if Stale.ON in marks else self.sync(primary)):
-                self.acknowledge(primary)
-            if Stale.REJOINING in marks and flushed[node] and primary.state is not None and not primary.frozen:
-                primary.deliver(Synchronous(settings.identity.version))
+            commits = self.copy(primary).commits
+            if len(flushed[node].intersection(commits.copies)) < commits.sync:
+                continue
+            self.acknowledge(primary)
+            if commits.rejoining and primary.state is not None and not primary.frozen:
+                primary.deliver(Synchronous(commits.rejoining))
 
     def has_copy(self, sim_node: Node) -> bool:
-        return sim_node.node in self.cluster.files[sim_node.loaded].settings.replicas
+        self.published(sim_node)
+        return sim_node.node in self.copy(sim_node).commits.copies
+
+    def may_copy(self, standby: Node) -> bool:
+        """Return whether the contract allows this node to begin a copy from the master now."""
+        master, copy = self.published(standby), self.copy(standby)
+        if master is None or master.node == standby.node or master.term < copy.lowest_term or standby.service_runs:
+            return False
+        source = self.cluster.sim_nodes[master.node]
+        reached = standby.powered and self.cluster.network.hears(standby.node, master.node)
+        return reached and source.service_runs and self.copy(source).opened == master.term
 
     def replicate(self, standby: Node, master: ConfirmedMaster, primary: Node | None) -> bool:
         """Have a standby stream, rewind or copy. Return True if it has flushed all that the master has."""
@@ -154,7 +184,7 @@ class Database:
             if master.term <= copy.log[-1].term:
                 return False
             standby.note("the copy is rewound")
-            copy.log = None
+            copy.drop()
         if primary is None:
             copy.rebuilt_at = 0
             return False
@@ -168,10 +198,19 @@ class Database:
     def acknowledge(self, primary: Node) -> None:
         copy, (term, began_with) = self.copy(primary), self.newest
         assert copy.log is not None
+        if is_asynchronous := self.is_asynchronous(primary):
+            self.asynchronous.add(copy.log[-1])
         if copy.opened >= term or copy.log[-1] in began_with:
             self.acknowledged.add(copy.log[-1])
-        elif self.sync(primary):
+        elif not is_asynchronous:
             self.cluster.checker.violated("P9", f"{primary.node} acknowledges a commit after term {term} has begun")
+
+    def is_asynchronous(self, primary: Node) -> bool:
+        """Return whether the master commits alone because the file that it knows to be decided has k = 0."""
+        record = primary.state.disk.wanted if primary.state is not None else primary.disk.record
+        if self.copy(primary).commits.sync or record is None or record.decided.identity not in self.cluster.files:
+            return False
+        return not self.cluster.files[record.decided.identity].settings.replica_sync
 
     def finally_good(self) -> None:
         """Check that every node with a copy follows the master in the end."""

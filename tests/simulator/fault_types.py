@@ -39,6 +39,7 @@ class Kind(Enum):
     PROTOCOL_2 = "protocol-2"
     BUSY = "busy"
     ISOLATE = "isolate"
+    ISOLATE_PROPOSER = "isolate-proposer"
     CUT = "cut"
     ONE_WAY = "one-way"
     SPLIT = "split"
@@ -66,6 +67,7 @@ class Kind(Enum):
     ASK = "ask"
     BY_HAND = "by-hand"
     BY_HAND_EVERYWHERE = "by-hand-everywhere"
+    FIRST_FILE = "first-file"
     COPY = "copy"
     SERVES = "serves"
     """No fault: the scenario expects a master at that moment."""
@@ -85,6 +87,7 @@ class Kind(Enum):
     POSITION_FAILS = "position-fails"
     POSITION_SLOW = "position-slow"
     DATA_LOST = "data-lost"
+    RECOPY = "recopy"
     DATA_TERM = "data-term"
     EARLIER_RELEASE = "earlier-release"
 

@@ -6,7 +6,8 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import RunStep, Send, WriteRun
-from coroctl.decision.events import DeadManRefused
+from coroctl.decision.events import Asked, DeadManRefused
+from coroctl.decision.operator_requests import ChangeKind
 from coroctl.model import NodeId, Role
 from coroctl.sim.clock import MILLION, SECOND
 from coroctl.sim.world.dead_man import NETLINK_US, CommitDeadMan
@@ -18,6 +19,8 @@ from tests.simulator.services import Disk, Services
 from tests.simulator.vm_core import VmCore
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from coroctl.decision.lease_types import Identity
     from coroctl.sim.clock import Clock
     from coroctl.sim.world.effects import AnyAction
@@ -53,6 +56,8 @@ class Node(SimNode):
         """Whether the daemon's state was once lost or replaced by an older copy, or a clone may have a newer one."""
         self.dead_man_refuses = False
         """Whether the kernel refuses every renewal of the dead-man."""
+        self.when_proposing: Callable[[], None] | None = None
+        """What happens just before the next proposal is sent."""
         self.mad_term = False
         """Whether the next heartbeat names the highest term that a datagram can hold."""
         self.protocol_2 = False
@@ -174,6 +179,8 @@ class Node(SimNode):
 
     def take(self, event: AnyEvent | RunStep) -> None:
         """Handle one event, or begin a step that the event loop has come to."""
+        if isinstance(event, Asked) and event.request.edit.verb is ChangeKind.ACCEPT_DATA_LOSS:
+            self.cluster.losses[event.request.id] = event.request.edit.node
         if isinstance(event, RunStep):
             self.waiting -= 1
             begin_step(self, event)
@@ -210,6 +217,9 @@ class Node(SimNode):
     def send(self, action: Send) -> None:
         """Send a heartbeat, if its term fits into a datagram."""
         advertised = action.heartbeat.advertised
+        if self.when_proposing is not None and advertised.proposal is not None:
+            self.when_proposing, happen = None, self.when_proposing
+            happen()
         if self.mad_term:
             self.mad_term, advertised = False, advertised._replace(term=MOST_TERM)
             action = action._replace(heartbeat=action.heartbeat._replace(advertised=advertised))

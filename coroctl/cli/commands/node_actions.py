@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import argparse
 
-from coroctl.changes import ChangeKind
+from coroctl.changes import ENDS_A_WAIT, ChangeKind
 from coroctl.cli import change
 from coroctl.control.operations import OperationRequest, find_node
+from coroctl.model import NodeId, Snapshot
 
 OVER_SSH = True
 
@@ -22,4 +23,12 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     value = getattr(args, "value", None)
-    return change.perform(args, lambda snapshot: OperationRequest(args.asks_for, find_node(snapshot, args.node), value))
+    return change.perform(args, lambda snapshot: OperationRequest(args.asks_for, _node(snapshot, args), value))
+
+
+def _node(snapshot: Snapshot, args: argparse.Namespace) -> NodeId:
+    """Return the node that is named. Of an ID that is not listed, the daemon knows whether it is waited for."""
+    word: str = args.node
+    is_id = word.isascii() and word.isdecimal() and len(word) <= 10 and 0 < int(word) < 1 << 32
+    is_listed = any(word in (node.name, str(node.nodeid)) for node in snapshot.nodes)
+    return NodeId(int(word)) if args.asks_for in ENDS_A_WAIT and is_id and not is_listed else find_node(snapshot, word)

@@ -23,14 +23,13 @@ from coroctl.conf import proxmox
 from coroctl.conf.files import load
 from coroctl.daemon.node_config import identity_of
 from coroctl.daemon.state.atomic_files import dress, look_of, read, rename, replace, sync_directory, write
-from coroctl.daemon.state.state_format import entry_from_json
+from coroctl.daemon.state.state_format import FORMAT, WITH_DATABASE, entry_from_json, entry_to_json, format_of
 from coroctl.decision.lease_types import Entry, Identity
 from coroctl.errors import ConfigError
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-_FORMAT = 2
 _FORMER = 1
 """The format of release 0.1, which is read, but never written."""
 _IN_PLACE = Identity(0, "")
@@ -180,7 +179,7 @@ def _intact(path: Path, identity: Identity) -> bytes | None:
 
 
 def _encoded(staged: Entry, actor: str) -> bytes:
-    row = {"format": _FORMAT, "entry": staged._asdict(), "actor": actor}
+    row = {"format": format_of(staged), "entry": entry_to_json(staged), "actor": actor}
     return json.dumps({**row, "sha256": _checksum(row)}).encode() + b"\n"
 
 
@@ -194,7 +193,7 @@ def _decoded(data: bytes) -> tuple[Entry, str]:
         row = json.loads(data)
         if row.pop("sha256") != _checksum(row):
             raise ValueError("its checksum is wrong")
-        entry = row["entry"] if row["format"] == _FORMAT else _former(row)
+        entry = row["entry"] if row["format"] in (FORMAT, WITH_DATABASE) else _former(row)
         return entry_from_json(entry), str(row["actor"])
     except (KeyError, TypeError, AttributeError, RecursionError) as error:
         raise ValueError("it is not an entry") from error
@@ -202,5 +201,5 @@ def _decoded(data: bytes) -> tuple[Entry, str]:
 
 def _former(row: dict[str, Any]) -> dict[str, Any]:
     if row["format"] != _FORMER:
-        raise ValueError(f"format {row['format']!r:.40} instead of {_FORMAT}")
+        raise ValueError(f"format {row['format']!r:.40} instead of {FORMAT} or {WITH_DATABASE}")
     return {"ballot": row["ballot"], "identity": row["identity"] or list(_IN_PLACE), "votes": [], "suspended": []}

@@ -10,17 +10,19 @@ import asyncio
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.catalogue.events.former import change_of
-from coroctl.changes import KEEP_THE_FILE
+from coroctl.changes import ENDS_A_WAIT, KEEP_THE_FILE
 from coroctl.control.preflight import FORECAST, FORECAST_S, PreflightResult, Seen
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.control.protocol import Refused
 from coroctl.daemon.peers.change_author import ChangeAuthor
 from coroctl.decision.events import Asked
+from coroctl.decision.lease.former_holders import waited_for
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
 from coroctl.preflight.inputs import NOT_ASKED, Draft, Fit, LookedUp, Lookup, Plan, Prediction
 from coroctl.preflight.observed import surveyed
 from coroctl.preflight.preflight import refusal, run_checks
 from coroctl.preflight.role_move import MAY_MOVE_ROLE, basis, question, role_move
+from coroctl.status.replica_report import awaited_by_holder
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Hashable
@@ -168,6 +170,9 @@ class ChangeRequests:
         if edit.verb is ChangeKind.ADOPT:
             return state.disk.wanted.decided.identity
         known = settings.member(edit.node) is not None
+        if not known and edit.verb in ENDS_A_WAIT:  # A node that was removed by hand is still waited for.
+            ctx = surveyed(state, self._daemon.clock())
+            known = edit.node in {*waited_for(ctx), *awaited_by_holder(ctx)}
         if "node" in edit.verb.arguments and known is (edit.verb is ChangeKind.NODE_ADD):
             who = f"node {edit.node}"
             raise Refused("argument", f"{who} is in the node list" if known else f"there is no {who} in the node list")

@@ -30,9 +30,9 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 
-VERSION = 4
+VERSION = 5
 """The newest protocol version that this daemon understands. Since 3, heartbeats name the decided configuration.
-Since 4, they have more reasons, and the positions of replicas."""
+Since 4, they have more reasons, and the positions of replicas. Since 5, entries say where the commits are."""
 OLDEST = 2
 """The oldest protocol version that this daemon uses: that of release 0.1, whose datagrams name no newest version."""
 

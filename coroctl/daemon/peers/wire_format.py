@@ -44,9 +44,9 @@ from coroctl.decision.lease_types import (
 )
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
 from coroctl.decision.release_0_1 import FormerProposal, FormerStaged, from_release_0_1, to_release_0_1
-from coroctl.decision.replicas.types import NO_STATUS, DataPosition, Reading, ReplicaStatus
+from coroctl.decision.replicas.types import NO_STATUS, DataPosition, Reading, ReplicaStatus, Replication
 from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Seen, VmStatus, Wait, WaitsFor
-from coroctl.model import NodeId, ReplicaHealth
+from coroctl.model import NodeId, ReplicaHealth, Stale
 from coroctl.status.replica_report import ReplicaReport
 
 NODES_MAX = 1024
@@ -130,16 +130,30 @@ class Votes:
         return value, end
 
 
-ENTRY = Record(
-    Entry,
-    ballot=BALLOT,
-    identity=IDENTITY,
-    votes=Votes(),
-    suspended=Several(NODE, NODES_MAX),
-    takeover_waits=FLAG,
+REPLICATION = Record(
+    Replication,
+    copies=NODES,
+    sync=Number("I", 0, 2**32 - 1),
+    master=ANYBODY,
+    others=Choice(Stale.OFF, Stale.REJOINING, Stale.ON),
 )
+
+
+def _entry(replication: Codec[Replication | None]) -> Record[Entry]:
+    return Record(
+        Entry,
+        ballot=BALLOT,
+        identity=IDENTITY,
+        votes=Votes(),
+        suspended=Several(NODE, NODES_MAX),
+        takeover_waits=FLAG,
+        replication=replication,
+    )
+
+
+ENTRY = _entry(optional(REPLICATION))
+ENTRY_4 = _entry(Absent(None))
 FORMER = Record(FormerHolders, before=COUNT, lease_ids=Several(LEASE_ID, NODES_MAX))
-PROPOSAL = Record(Proposal, entry=ENTRY, source=NODE)
 MESSAGE_ID_ROWS: Rising[tuple[NodeId, int, int]] = Rising(
     Numbers(tuple, node=NODE, incarnation=COUNT, sequence=COUNT),
     NODES_MAX,
@@ -202,17 +216,6 @@ COMMON: dict[str, Codec[Any]] = {
     "handed_to": ANYBODY,
 }
 """The fields with which AdvertisedState begins in every protocol version."""
-SINCE_3: dict[str, Codec[Any]] = {
-    "identity": IDENTITY,
-    "decided": ENTRY,
-    "loaded": optional(ENTRY),
-    "serving": FLAG,
-    "stopping": FLAG,
-    "staged": optional(ENTRY),
-    "proposal": optional(PROPOSAL),
-    "vm_status": VM_STATUS,
-    "former": FORMER,
-}
 DATA_POSITION = optional(Numbers(DataPosition, data_term=COUNT, offset=COUNT))
 REPLICA_STATUS = Record(
     ReplicaStatus,
@@ -226,10 +229,28 @@ REPLICA_STATUS = Record(
 )
 
 
+def _advertised(entry: Record[Entry], replica: Codec[ReplicaStatus]) -> Record[AdvertisedState]:
+    """Return the fields of AdvertisedState since protocol version 3."""
+    return Record(
+        AdvertisedState,
+        **COMMON,
+        identity=IDENTITY,
+        decided=entry,
+        loaded=optional(entry),
+        serving=FLAG,
+        stopping=FLAG,
+        staged=optional(entry),
+        proposal=optional(Record(Proposal, entry=entry, source=NODE)),
+        vm_status=VM_STATUS,
+        former=FORMER,
+        replica=replica,
+    )
+
+
 class CurrentFormat:
     """Codec for AdvertisedState in this release's format. If `staged` equals `decided`, a flag stands for it."""
 
-    _codec = Record(AdvertisedState, **COMMON, **SINCE_3, replica=Sparse(REPLICA_STATUS, NO_STATUS))
+    _codec = _advertised(ENTRY, Sparse(REPLICA_STATUS, NO_STATUS))
 
     def write(self, value: AdvertisedState) -> bytes:
         decided = value.staged == value.decided
@@ -243,15 +264,26 @@ class CurrentFormat:
         return value._replace(staged=value.decided) if decided else value, at
 
 
+class Format4(CurrentFormat):
+    """Codec for AdvertisedState in protocol version 4."""
+
+    _codec = _advertised(ENTRY_4, Sparse(REPLICA_STATUS, NO_STATUS))
+
+    def write(self, value: AdvertisedState) -> bytes:
+        # Two entries that differ only in `replication` are the same there.
+        staged = value.staged and value.staged._replace(replication=None)
+        return super().write(value._replace(decided=value.decided._replace(replication=None), staged=staged))
+
+
 def known_to_3(value: AdvertisedState) -> AdvertisedState:
     """Replace a reason that protocol 3 cannot decode by one that bars the same: the address, but not the lease."""
     return value._replace(reason=Reason.PROMOTION_FAILED) if value.reason in REASONS_SINCE_4 else value
 
 
-class Format3(CurrentFormat):
+class Format3(Format4):
     """Codec for AdvertisedState in protocol version 3."""
 
-    _codec = Record(AdvertisedState, **COMMON, **SINCE_3, replica=Absent(NO_STATUS))
+    _codec = _advertised(ENTRY_4, Absent(NO_STATUS))
 
     def write(self, value: AdvertisedState) -> bytes:
         return super().write(known_to_3(value))
@@ -331,7 +363,12 @@ def _heartbeat(advertised: Codec[AdvertisedState]) -> Record[Heartbeat]:
     )
 
 
-HEARTBEATS = {2: _heartbeat(FormerFormat()), 3: _heartbeat(Format3()), 4: _heartbeat(CurrentFormat())}
+HEARTBEATS = {
+    2: _heartbeat(FormerFormat()),
+    3: _heartbeat(Format3()),
+    4: _heartbeat(Format4()),
+    5: _heartbeat(CurrentFormat()),
+}
 """Heartbeat formats by protocol version. A version that is missing here has the format of the version before it."""
 LAST_FORMAT = max(HEARTBEATS)
 

@@ -6,28 +6,27 @@ import re
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.state import spare_files
-from coroctl.model import Stale
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
     from pathlib import Path
 
     from coroctl.conf.cluster import Cluster, NodeConf
-    from coroctl.decision.replicas.types import ConfirmedMaster
+    from coroctl.decision.replicas.types import Commits, ConfirmedMaster
     from coroctl.model import NodeId
 
 
-def variables(cluster: Cluster, node: NodeId, master: ConfirmedMaster | None) -> dict[str, str]:
-    """Return the variables of the file. A master that the loaded configuration does not list counts as none."""
+def variables(cluster: Cluster, node: NodeId, master: ConfirmedMaster | None, commits: Commits) -> dict[str, str]:
+    """Return the variables of the file. Nodes that the loaded configuration does not list are left out."""
     rows = {one.nodeid: one for one in cluster.nodes if one.nodeid is not None}
-    replicas = [one for one in rows.values() if one.replication]
+    replicas = [one for one in rows.values() if one.nodeid in commits.copies]
     values = {
         "NODE": _name(rows[node]) if node in rows else "",
         "NODEID": str(node),
         "REPLICAS": " ".join(map(_name, replicas)),
         "REPLICA_IDS": " ".join(str(one.nodeid) for one in replicas),
         "REPLICA_ADDRESSES": " ".join(one.address for one in replicas),
-        "REPLICA_SYNC": "0" if _commits_alone(replicas, node) else str(cluster.listener.replica_sync),
+        "REPLICA_SYNC": str(commits.sync),
         **dict.fromkeys(("MASTER", "MASTER_ID", "MASTER_ADDRESS", "MASTER_STATE", "TERM"), ""),
     }
     if master is not None and master.node in rows:
@@ -39,11 +38,6 @@ def variables(cluster: Cluster, node: NodeId, master: ConfirmedMaster | None) ->
             "TERM": str(master.term),
         }
     return {f"COROLISTENER_{name}": value for name, value in values.items()}
-
-
-def _commits_alone(replicas: list[NodeConf], node: NodeId) -> bool:
-    """Return True if every other copy is marked `stale: on` (R10)."""
-    return {one.stale for one in replicas if one.nodeid != node} == {Stale.ON}
 
 
 def _name(row: NodeConf) -> str:

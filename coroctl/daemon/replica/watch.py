@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.replica import environment, program
 from coroctl.decision.events import CaughtUp, PositionFailed, PositionRead, Synchronous
-from coroctl.model import ReplicaHealth, Stale
+from coroctl.model import ReplicaHealth
 from coroctl.status.replica_report import ReplicaReport, lag_of
 
 if TYPE_CHECKING:
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from coroctl.conf.cluster import Cluster
     from coroctl.daemon.worker_thread import Tasks
     from coroctl.decision.events import Event
-    from coroctl.decision.replicas.types import ConfirmedMaster, DataPosition
+    from coroctl.decision.replicas.types import Commits, ConfirmedMaster, DataPosition
     from coroctl.model import NodeId
 
 EVERY_S = 3.0
@@ -50,6 +50,7 @@ class ReplicaWatch:
         self._post_event, self._note, self._reports = post_event, note, reports
         self._cluster: Cluster | None = None
         self._master: ConfirmedMaster | None = None
+        self._commits: Commits | None = None
         self._variables: dict[str, str] | None = None
         self._changed = asyncio.Event()
         self._watching = False
@@ -58,17 +59,18 @@ class ReplicaWatch:
         self._status_trouble = self._position_trouble = self._file_trouble = ""
         self._report: ReplicaReport | None = None
         self._synchronous_from: DataPosition | None = None
-        """This master's first position under the loaded file. A rejoining copy must reach it (R11)."""
+        """This master's first position under the decided entry. Rejoining copies must reach it (R11)."""
 
-    def follow(self, cluster: Cluster, master: ConfirmedMaster | None) -> None:
-        """Take in the loaded configuration and the confirmed master. Call it after every whole step of the core."""
-        if cluster is self._cluster and master == self._master and not self._file_trouble:
+    def follow(self, cluster: Cluster, master: ConfirmedMaster | None, commits: Commits | None) -> None:
+        """Take in the loaded configuration, and what the core says. Call it after every whole step of the core."""
+        is_same = cluster is self._cluster and master == self._master and commits == self._commits
+        if is_same and not self._file_trouble:
             return
-        if master != self._master or cluster is not self._cluster:
+        if not is_same:
             self._synchronous_from = None
             self._changed.set()
-        self._cluster, self._master = cluster, master
-        self._publish(environment.variables(cluster, self._node, master) if self._program() else {})
+        self._cluster, self._master, self._commits = cluster, master, commits
+        self._publish(environment.variables(cluster, self._node, master, commits) if commits else {})
         if master is not None or not self._program():
             self._position_trouble = ""
         if not self._is_watched():
@@ -96,7 +98,7 @@ class ReplicaWatch:
         """Return True if this node has a copy, and there is a master that serves."""
         if self._cluster is None or self._master is None or not self._master.serving or not self._program():
             return False
-        return any(one.nodeid == self._node and one.replication for one in self._cluster.nodes)
+        return self._commits is not None and self._node in self._commits.copies
 
     def _publish(self, variables: dict[str, str]) -> None:
         if variables == self._variables and not self._file_trouble:
@@ -128,7 +130,7 @@ class ReplicaWatch:
         self._watching = False
 
     def pause_s(self) -> float:
-        if self._rejoining():
+        if self._commits is not None and self._commits.rejoining:
             return SOON_S
         if self._caught_up:
             return CALM_S
@@ -136,11 +138,11 @@ class ReplicaWatch:
 
     async def _check(self) -> None:
         """Call `status` once. The master's position is taken before, so that later writes do not count as lag."""
-        master, cluster = self._master, self._cluster
+        master, cluster, commits = self._master, self._cluster, self._commits
         assert master is not None
         theirs = self._reports().get(master.node)
         result = await program.status(self._program(), self._variables or {})
-        if master != self._master or cluster is not self._cluster or not self._is_watched():
+        if (master, commits) != (self._master, self._commits) or cluster is not self._cluster or not self._is_watched():
             return
         self._status_trouble = result.why
         if result.position is None and master.node == self._node:
@@ -156,17 +158,16 @@ class ReplicaWatch:
             lag = None if known is None else lag_of(result.position, known)
             self._set_report(ReplicaReport(master.term, ReplicaHealth.FOLLOWING, result.position, lag))
 
-    def _rejoining(self) -> list[NodeId]:
-        nodes = self._cluster.nodes if self._cluster is not None else ()
-        return [one.nodeid for one in nodes if one.stale is Stale.REJOINING and one.nodeid]
-
     def _review_rejoining(self, term: int, position: DataPosition) -> None:
-        """Tell the core when the rejoining copy has every commit. `status` has succeeded, so k is in force."""
-        assert self._cluster is not None
+        """Tell the core when k rejoining copies have every commit. `status` has succeeded, so N and k are in force."""
+        commits = self._commits
+        if commits is None or commits.rejoining is None:
+            return
         wanted = self._synchronous_from = self._synchronous_from or position
-        reports = [self._reports().get(node) for node in self._rejoining()]
-        if reports and all(one and one.term == term and one.position and one.position >= wanted for one in reports):
-            self._post_event(Synchronous(self._cluster.config_version))
+        reports = [self._reports().get(node) for node in commits.copies if node != self._node]
+        reached = [one for one in reports if one and one.term == term and one.position and one.position >= wanted]
+        if len(reached) >= commits.sync:
+            self._post_event(Synchronous(commits.rejoining))
 
     def _set_report(self, report: ReplicaReport | None) -> None:
         self._report = report

@@ -1,7 +1,7 @@
 """Convert a PersistentState to bytes and back. Strict: whatever this module would not have written itself is damaged.
 
 This module defines the format of the state file's documents. Format 1 is that of release 0.1; it is read but never
-written.
+written. Format 3 adds what a replicated database needs. Other clusters keep format 2, which earlier releases read.
 """
 
 from __future__ import annotations
@@ -23,8 +23,9 @@ from coroctl.decision.lease_types import (
 )
 from coroctl.decision.settings import in_lowest_terms
 from coroctl.model import NodeId
-from coroctl.typed_json import Json, JsonError, parse, read_exact
+from coroctl.typed_json import Json, JsonError, parse, plain, read_exact
 
+WITH_DATABASE = 3
 FORMAT = 2
 FORMER = 1
 
@@ -49,18 +50,22 @@ def encode(document: StateDocument) -> bytes:
 
     Raises ValueError if a value is out of range, so that nothing is ever written that cannot be read back.
     """
-    former = document.record.former
+    record = document.record
+    row = {
+        **record._asdict(),
+        "decided": entry_to_json(record.decided),
+        "former": {"before": record.former.before, "tenures": record.former.lease_ids},
+    }
+    del row["accepted"]
+    if record.accepted is not None:
+        row["accepted"] = entry_to_json(record.accepted)
     data = _sealed(
         {
-            "format": FORMAT,
+            "format": format_of(record.accepted, record.decided),
             "number": document.number,
             "node": document.node,
             "cluster": document.cluster,
-            "record": {
-                **document.record._asdict(),
-                "decided": document.record.decided._asdict(),
-                "former": {"before": former.before, "tenures": former.lease_ids},
-            },
+            "record": row,
         }
     )
     if decode(data) != document:
@@ -72,23 +77,35 @@ def decode(data: bytes) -> StateDocument:
     """Return the document. Raises Unreadable if a single byte is not as `encode` writes it."""
     row = _parse(data)
     version = row.get("format")
-    if version not in (FORMER, FORMAT) or type(version) is not int:
-        raise Unreadable(f"format {version!r:.40} instead of {FORMAT}")
+    if version not in (FORMER, FORMAT, WITH_DATABASE) or type(version) is not int:
+        raise Unreadable(f"format {version!r:.40} instead of {FORMAT} or {WITH_DATABASE}")
     row.pop("sha256", None)
     # Compare all bytes, and so the checksum too: a bit that flipped in a blank is as bad a sign as any other.
     if _sealed(row) != data:
         raise Unreadable("damaged: the checksum does not match the content")
     try:
-        counted = read_exact(int, row["number"]) if version == FORMAT else 0
-        record = _record(row["record"]) if version == FORMAT else _former_record(row["record"])
+        counted = read_exact(int, row["number"]) if version != FORMER else 0
+        record = _record(row["record"]) if version != FORMER else _former_record(row["record"])
         return StateDocument(counted, read_exact(SomeNode, row["node"]), record, str(row.get("cluster", "")))
     except (KeyError, TypeError, ValueError) as error:
         raise Unreadable(f"damaged: {error}") from None
 
 
+def format_of(*entries: Entry | None) -> int:
+    """Return the oldest format that can hold these entries."""
+    return WITH_DATABASE if any(entry is not None and entry.replication for entry in entries) else FORMAT
+
+
+def entry_to_json(entry: Entry) -> Json:
+    row = entry._asdict()
+    if (replication := row.pop("replication")) is not None:
+        row["replication"] = plain(replication)
+    return row
+
+
 def entry_from_json(value: Any) -> Entry:
     """Convert an object with an entry's fields. Raises ValueError, KeyError or TypeError for anything else."""
-    entry = read_exact(Entry, {"takeover_waits": False, **value})
+    entry = read_exact(Entry, {"takeover_waits": False, "replication": None, **value})
     return entry._replace(votes=_ordered(entry.votes))
 
 
@@ -114,7 +131,11 @@ def _parse(data: bytes) -> Json:
 
 
 def _record(value: Json) -> PersistentState:
-    return read_exact(PersistentState, value, decided=entry_from_json(value["decided"]))
+    decided, accepted = (
+        entry_from_json(value["decided"]),
+        entry_from_json(value["accepted"]) if "accepted" in value else None,
+    )
+    return read_exact(PersistentState, value, decided=decided, accepted=accepted)
 
 
 def _former_record(value: Json) -> PersistentState:
@@ -123,7 +144,7 @@ def _former_record(value: Json) -> PersistentState:
     lists = [_ordered(one) for one in read_exact(tuple[Weights, ...], value["lists"])]
     votes = in_lowest_terms(lists[-1]) if lists else ()
     decided = Entry(INHERITED, Identity(0, ""), votes) if votes else UNDECIDED
-    return read_exact(PersistentState, kept, trusted=True, decided=decided, former=FormerHolders())
+    return read_exact(PersistentState, kept, trusted=True, decided=decided, former=FormerHolders(), accepted=None)
 
 
 def _ordered(weights: Weights) -> Weights:

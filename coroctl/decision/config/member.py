@@ -79,14 +79,25 @@ def proposed(ctx: StepContext) -> Proposal | None:
 
 
 def accept(ctx: StepContext, proposal: Proposal) -> None:
-    """Store the entry with its file. If the file is not on this node yet, fetch it first."""
+    """Store the entry with its file, which may have to be fetched first. With a database, a loaded file will do."""
     entry = proposal.entry
+    if needs_no_file(ctx, entry) or (entry.replication is not None and entry.identity == ctx.files.loaded.identity):
+        ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(accepted=entry))
+        return
     if not is_here(ctx, entry.identity):
         fetch(ctx, entry.identity, proposal.source)
         return
     number = ctx.number()
     ctx.files = ctx.files._replace(number=number, staging=entry)
     ctx.do(StageFile(number, entry))
+
+
+def needs_no_file(ctx: StepContext, entry: Entry) -> bool:
+    """Return True if the entry is stored with the vote: a majority has its file, and a failover may wait for it (R12).
+
+    So every node that can vote can accept it, also with a full disk or a file of its own.
+    """
+    return entry.replication is not None and entry.identity == ctx.decided.identity
 
 
 def is_here(ctx: StepContext, identity: Identity) -> bool:
@@ -167,13 +178,11 @@ def cluster_file(ctx: StepContext) -> Identity:
 
 
 def source_of(ctx: StepContext, identity: Identity) -> NodeId:
-    """Return a node that is heard and has the file, or NOBODY."""
-    for node, advertised in ctx.heard.items():
-        if advertised.identity == identity or (
-            advertised.staged is not None and advertised.staged.identity == identity
-        ):
-            return node
-    return NOBODY
+    """Return a node that is heard and has loaded the file; else any that has accepted an entry for it; else NOBODY."""
+    if loaded := [node for node, advertised in ctx.heard.items() if advertised.identity == identity]:
+        return loaded[0]
+    accepted = [node for node, one in ctx.heard.items() if one.staged is not None and one.staged.identity == identity]
+    return accepted[ctx.draw % len(accepted)] if accepted else NOBODY
 
 
 def fetched(ctx: StepContext, number: int, identity: Identity) -> None:

@@ -11,12 +11,11 @@ from typing import TYPE_CHECKING
 from coroctl.changes import KEEP_THE_FILE
 from coroctl.decision.actions import ForwardToVms, Relay, Reply
 from coroctl.decision.config import rollout
-from coroctl.decision.lease import former_holders
 from coroctl.decision.lease.eligibility import removed
 from coroctl.decision.lease.holder import holds
 from coroctl.decision.lease_types import LeaseState
 from coroctl.decision.operator_requests import ABOUT_VMS, Answer, ChangeKind, Request, Verdict
-from coroctl.decision.replicas import comparison, stale_copy
+from coroctl.decision.replicas import comparison, marks
 from coroctl.decision.settings import SECOND
 
 if TYPE_CHECKING:
@@ -117,7 +116,7 @@ def handle(ctx: StepContext, request: Request) -> None:
         return
     if operations.change is not None and operations.change.edit.request == request.id:
         return
-    why = objection(ctx, request) or stale_copy.refusal(ctx, request.edit)
+    why = objection(ctx, request) or marks.refusal(ctx, request.edit)
     if not why and request.edit.verb in ABOUT_VMS:
         ctx.do(ForwardToVms(request))
     elif why:
@@ -146,12 +145,6 @@ def objection(ctx: StepContext, request: Request) -> str:
     known = settings.member(request.edit.node) is not None
     if "node" in request.edit.verb.arguments and known is (request.edit.verb is ChangeKind.NODE_ADD):
         return "that node is already in the node list" if known else "no such node"
-    if request.edit.verb is ChangeKind.NODE_REMOVE and former_holders.waits(ctx):
-        # Once the node is not in the file any more, no fence agent can be asked about it.
-        if request.edit.node == ctx.instance.node:
-            return "with takeover_waits or a shared disk the master is not removed: promote another node first"
-        if request.edit.node in former_holders.waited_for(ctx):
-            return "the failover waits until that node is known to be down: see coroctl confirm-dead"
     if request.edit.verb is ChangeKind.PROMOTE and settings.failback and not request.despite_failback:
         return "failback is on: a promotion makes that node the preferred master permanently"
     why = rollout.why_not_now(ctx)

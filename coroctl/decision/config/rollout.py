@@ -17,12 +17,12 @@ from typing import TYPE_CHECKING
 
 from coroctl.changes import LARGEST_PRIO
 from coroctl.decision.actions import Alarm, EditFile, LogEvent
-from coroctl.decision.config import member, requests
+from coroctl.decision.config import member, needed_nodes, requests
 from coroctl.decision.lease import eligibility, peers
 from coroctl.decision.lease_types import NOBODY, Ballot, Proposal
 from coroctl.decision.log import alarm, log, over
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Verdict
-from coroctl.decision.replicas import stale_copy
+from coroctl.decision.replicas import in_force, marks
 from coroctl.decision.settings import SECOND
 from coroctl.decision.state import Change
 
@@ -53,11 +53,12 @@ def manage(ctx: StepContext) -> None:
         following = next_entry(ctx)
         if following is not None:
             propose(ctx, following)
+        elif (edit := next_marks(ctx)) is not None:
+            begin(ctx, edit, ctx.instance.node)
+        elif (replication := marks.next_step(ctx)) is not None:
+            propose(ctx, ctx.decided._replace(replication=replication))
         elif not ctx.files.settings.read_only and is_outranked(ctx):
             raise_version(ctx)
-        elif not ctx.files.settings.read_only and (edit := stale_copy.next_edit(ctx)) is not None:
-            if ctx.is_due(operations.raise_at) and not why_not_now(ctx):
-                begin(ctx, edit, ctx.instance.node)
         else:
             raise_priority(ctx)
 
@@ -71,8 +72,8 @@ def settle(ctx: StepContext) -> None:
     if not ctx.files.voters.has_majority(voted):
         return
     ctx.operations = ctx.operations._replace(settled=True)
-    every = [ctx.files.staged, *(advertised.staged for node, advertised in ctx.heard.items() if node in voted)]
-    newest = max(filter(None, every), key=lambda entry: entry.ballot, default=ctx.decided)
+    every = [peers.own_accepted(ctx), *(advertised.staged for node, advertised in ctx.heard.items() if node in voted)]
+    newest = max(filter(None, every), key=lambda one: (one.ballot, one.replication is not None), default=ctx.decided)
     if newest.ballot > ctx.decided.ballot and ctx.instance.mutation_flags.former_first:
         propose(ctx, newest)
 
@@ -82,7 +83,8 @@ def propose(ctx: StepContext, entry: Entry) -> None:
     votes = entry.votes or ctx.decided.votes  # empty: accepted from a holder of release 0.1
     proposal = proposal_of(ctx, entry._replace(votes=votes))
     ctx.operations = ctx.operations._replace(change=Change(OF_ITS_OWN_ACCORD, ctx.instance.node, 0, ctx.now, proposal))
-    log(ctx, LogEvent.PROPOSED, entry.identity)
+    if not member.needs_no_file(ctx, entry):
+        log(ctx, LogEvent.PROPOSED, entry.identity)
 
 
 def proposal_of(ctx: StepContext, entry: Entry) -> Proposal:
@@ -104,9 +106,14 @@ def next_entry(ctx: StepContext) -> Entry | None:
         ctx.files.loaded,
         *(advertised.loaded for advertised in ctx.heard.values() if advertised.loaded is not None),
     ]
+    loaded.sort(key=lambda one: one.replication is None)  # An earlier release leaves that part out.
     wanted = max(loaded, key=lambda one: (is_wanted(ctx, one), one.identity != decided.identity, one.identity))
     if is_wanted(ctx, wanted):
-        entry = wanted._replace(votes=toward(ctx, wanted.votes))
+        is_new = wanted.identity != decided.identity
+        replication = in_force.with_file(ctx, wanted.replication, is_new=is_new)
+        if not is_new:
+            replication = decided.replication or replication
+        entry = wanted._replace(votes=toward(ctx, wanted.votes), replication=replication)
         if entry[1:] != decided[1:]:
             return entry
     return None if decided.ballot.term else decided
@@ -222,11 +229,14 @@ def edited(ctx: StepContext, number: int, identity: Identity, settings: Settings
         why = "the reachable nodes would not be a majority"
     elif after.votes != ctx.decided.votes and (former := peers.of_release_0_1(ctx)):
         why = f"node {former} runs release 0.1: upgrade it before the nodes or their votes are changed"
-    if why:
+    if why := why or needed_nodes.objection(ctx, settings):
         conclude(ctx, change, Verdict.REFUSED, why)
         return
     ctx.files = ctx.files._replace(fetched=identity)
-    proposal = proposal_of(ctx, after._replace(identity=identity, votes=toward(ctx, after.votes)))
+    replication = marks.after_edit(ctx, change.edit, settings)
+    proposal = proposal_of(
+        ctx, after._replace(identity=identity, votes=toward(ctx, after.votes), replication=replication)
+    )
     ctx.operations = ctx.operations._replace(change=change._replace(proposal=proposal, after=settings, since=ctx.now))
     log(ctx, LogEvent.PROPOSED, identity)
 
@@ -246,8 +256,10 @@ def advance(ctx: StepContext, change: Change, entry: Entry) -> None:
         if not may_decide(ctx, change, entry):
             wait(ctx, change, entry)
             return
+        is_news = not member.needs_no_file(ctx, entry)
         peers.learn_decision(ctx, entry)
-        log(ctx, LogEvent.COMMITTED, entry.identity)
+        if is_news:
+            log(ctx, LogEvent.COMMITTED, entry.identity)
     if change.why:
         conclude(ctx, change, Verdict.REFUSED, change.why)
     elif change.after is None or costs_the_role(ctx) or change.after.member(change.origin) is None:
@@ -276,7 +288,7 @@ def accepted(ctx: StepContext, entry: Entry) -> set[NodeId]:
     found = {
         node for node, advertised in ctx.heard.items() if advertised.staged and advertised.staged.ballot == entry.ballot
     }
-    staged = ctx.files.staged
+    staged = peers.own_accepted(ctx)
     return found | {ctx.instance.node} if staged is not None and staged.ballot == entry.ballot else found
 
 
@@ -321,6 +333,8 @@ def wait(ctx: StepContext, change: Change, entry: Entry) -> None:
     """Wait until enough nodes accept the entry. After 5 s, withdraw an edited file, and settle any other entry anew."""
     if not ctx.is_due(change.since + STAGE_US):
         return
+    if change.after is None and entry.votes == ctx.decided.votes and member.needs_no_file(ctx, entry):
+        return  # Any majority can accept it. Under a new ballot, slow disks would have to begin again.
     if change.after is None:
         # Nodes that had accepted the entry may be gone. If it was decided, any majority knows it: ask the present one
         # anew.
@@ -350,6 +364,12 @@ def conclude(ctx: StepContext, change: Change, verdict: Verdict, why: str) -> No
 
 
 # The master's own
+
+
+def next_marks(ctx: StepContext) -> Edit | None:
+    """Return the edit that writes the marks to the file, if it is needed and can be made now."""
+    edit = None if ctx.files.settings.read_only else marks.next_edit(ctx)
+    return edit if edit is not None and ctx.is_due(ctx.operations.raise_at) and not why_not_now(ctx) else None
 
 
 def is_outranked(ctx: StepContext) -> bool:

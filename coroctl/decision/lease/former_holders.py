@@ -17,8 +17,9 @@ silent.
 
 What ends the wait. The former holder gives its lease up, which a node with a shared disk does only after the unmount
 (`cleanup.holds_back_release`); or it is heard as a voter whose clean-up is over; or its fence agent has switched it
-off, or, if only the disk is waited for, has cut off its storage; or an operator confirms that it is dead. A witness is
-not waited for: it has held the lease only as coordinator.
+off, or, if only the disk is waited for, has cut off its storage; or an operator confirms that it is dead. The lease of
+a witness is not waited for: its ID says that it was never a master's. No file ends the wait, for a node that is removed
+or made a witness may still have the disk mounted.
 """
 
 from __future__ import annotations
@@ -133,33 +134,15 @@ def review(ctx: StepContext) -> None:
 
 def is_silent(ctx: StepContext, lease_id: LeaseId) -> bool:
     """Return True if the holder of that lease is known to use neither the virtual IP nor the disk."""
-    if lease_id.node == ctx.instance.node or lease_id == ctx.voter_state.given_up:
+    if lease_id.node == ctx.instance.node or lease_id == ctx.voter_state.given_up or lease_id.of_witness:
         return True
     advertised = ctx.heard.get(lease_id.node)
-    if advertised is None and is_witness(ctx, lease_id.node):
-        return True
-    if advertised is None and not ctx.decided.takeover_waits and was_removed(ctx, lease_id.node):
+    if not ctx.instance.mutation_flags.waits_whatever_the_file and ctx.files.settings.member(lease_id.node) is None:
         return True
     # This node may have been stopped, too: what it heard before its own claim may be older than that lease.
     if advertised is None or ctx.peers[lease_id.node].echoed < ctx.claim.since:
         return False
     return advertised.lease_state is LeaseState.VOTER and advertised.reason not in NOT_CLEAN
-
-
-def is_witness(ctx: StepContext, node: NodeId) -> bool:
-    """Return True if the cluster's file makes the node a witness, and its last heartbeat does not say otherwise."""
-    member, peer = ctx.files.settings.member(node), ctx.peers.get(node)
-    if peer is not None and peer.advertised is not None and peer.advertised.prio:
-        return False
-    return member is not None and member.witness and ctx.files.loaded.identity == ctx.decided.identity
-
-
-def was_removed(ctx: StepContext, node: NodeId) -> bool:
-    """Return True if an operator has taken the node out of the cluster, perhaps long before the service had a disk.
-
-    It can be neither fenced nor confirmed dead then. The removal of a node that is waited for is refused.
-    """
-    return ctx.files.loaded.identity == ctx.decided.identity and ctx.files.settings.member(node) is None
 
 
 def silenced(ctx: StepContext, node: NodeId) -> None:

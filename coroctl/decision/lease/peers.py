@@ -76,7 +76,7 @@ def contacts(state: State | StepContext) -> frozenset[NodeId]:
     """
     files, wanted = state.files, state.disk.wanted
     found = {member.node for member in files.settings.members}
-    for entry in (wanted.decided, files.staged):
+    for entry in (wanted.decided, files.staged, wanted.accepted):
         if entry is not None:
             found.update(node for node, _ in entry.votes)
     if wanted.vote is not None:
@@ -101,10 +101,18 @@ def leaps(ctx: StepContext, sender: NodeId, advertised: AdvertisedState) -> bool
 def learn_decision(ctx: StepContext, decided: Entry) -> None:
     """Take over a newer decided entry at once, whichever node sends it, before any vote is counted (C2)."""
     mine = ctx.decided
-    if decided.ballot <= mine.ballot:
+    # An entry that has come through an earlier release lacks `replication`.
+    completes = mine.replication is None and decided.replication is not None and decided.ballot.term > 0
+    if decided.ballot < mine.ballot or (decided.ballot == mine.ballot and not completes):
         return
     if not decided.votes:  # sent by release 0.1
         decided = mine._replace(ballot=decided.ballot, identity=decided.identity)
+    accepted = ctx.disk.wanted.accepted
+    if decided.replication is None and accepted is not None:
+        if accepted.ballot == decided.ballot:
+            decided = accepted
+        elif accepted.ballot < decided.ballot:  # The state file can have the former format again.
+            ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(accepted=None))
     go_by(ctx, decided)
 
 
@@ -222,7 +230,13 @@ def hears_majority(ctx: StepContext) -> bool:
 
 def newest_known(ctx: StepContext) -> Ballot:
     """Return the highest ballot that this node has accepted, or knows to be decided."""
-    return max(ctx.decided.ballot, (ctx.files.staged or ctx.decided).ballot)
+    return max(entry.ballot for entry in (ctx.decided, ctx.files.staged, ctx.disk.wanted.accepted) if entry)
+
+
+def own_accepted(ctx: StepContext) -> Entry | None:
+    """Return the newest entry that this node has accepted, and has on disk."""
+    staged, accepted = ctx.files.staged, ctx.disk.durable.accepted
+    return accepted if accepted is not None and (staged is None or accepted.ballot > staged.ballot) else staged
 
 
 def accepted_elsewhere(ctx: StepContext) -> Proposal | None:

@@ -11,12 +11,14 @@ from coroctl.decision.actions import Alarm, ReadPosition
 from coroctl.decision.lease import peers
 from coroctl.decision.lease_types import LeaseState, Reason
 from coroctl.decision.log import alarm, over
+from coroctl.decision.replicas import in_force
 from coroctl.decision.replicas.types import NO_STATUS, ConfirmedMaster, Reading, ReplicaState, ReplicaStatus
 from coroctl.decision.settings import MS
 
 if TYPE_CHECKING:
     from coroctl.decision.replicas.types import DataPosition
     from coroctl.decision.state import StepContext
+    from coroctl.model import NodeId
 
 RETRY_US = 500 * MS
 STILL_ABLE = frozenset({None, Reason.BEHIND, Reason.NO_SYSTEMD})
@@ -43,7 +45,7 @@ def follow(ctx: StepContext) -> None:
     if master is not None:
         if ctx.replica.reading is not None or ctx.replica.failed_at:
             ctx.replica = ctx.replica._replace(reading=None, failed_at=0)
-    elif asks and has_copy(ctx):
+    elif asks and is_asked(ctx, ctx.instance.node):
         answer(ctx, term)
 
 
@@ -111,13 +113,17 @@ def failed(ctx: StepContext) -> None:
     ctx.replica = ctx.replica._replace(running=False, reading=None, failed_at=ctx.now)
 
 
-def has_copy(ctx: StepContext) -> bool:
-    return ctx.instance.node in ctx.files.settings.replicas
+def is_asked(ctx: StepContext, node: NodeId) -> bool:
+    """Return True if the node's position counts. The last master's does so even if it is no longer one of the N."""
+    now = in_force.replication(ctx)
+    return now is not None and (node in now.copies or node == now.master)
 
 
 def is_missing(ctx: StepContext) -> bool:
-    """Return True if the service needs a copy of the data, and this node has no `replication: on`."""
-    return ctx.files.settings.replica_sync is not None and not has_copy(ctx)
+    """Return True if the service needs a copy of the data, and this node has none, or no program to compare it."""
+    now = in_force.replication(ctx)
+    cannot_compare = ctx.files.settings.replica_sync is None and not ctx.role_change.has_resources
+    return now is not None and (ctx.instance.node not in now.copies or cannot_compare)
 
 
 def is_ahead(ctx: StepContext, one: DataPosition | None, other: DataPosition | None) -> bool:
@@ -137,8 +143,7 @@ def is_behind(ctx: StepContext) -> bool:
     if own is None or ctx.role_change.has_resources or not ctx.instance.mutation_flags.yield_to_newer:
         return False
     terms = {lease_id.term} if ctx.claim.lease_state is LeaseState.HOLDER and lease_id is not None else None
-    replicas = ctx.files.settings.replicas
-    others = (one.replica.reading for node, one in ctx.heard.items() if one.replica.able and node in replicas)
+    others = (one.replica.reading for node, one in ctx.heard.items() if one.replica.able and is_asked(ctx, node))
     return any(
         other is not None and is_ahead(ctx, other.position, own.position) and terms in (None, {own.term, other.term})
         for other in others

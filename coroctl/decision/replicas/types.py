@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.model import NodeId, Stale
+
 if TYPE_CHECKING:
-    from coroctl.model import NodeId
+    from coroctl.decision.lease_types import Ballot
 
 
 class DataPosition(NamedTuple):
@@ -17,6 +19,31 @@ class DataPosition(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.data_term} {self.offset}"
+
+
+class Replication(NamedTuple):
+    """The part of an entry that says where the acknowledged commits are (R8)."""
+
+    copies: tuple[NodeId, ...]
+    """The N nodes, in rising order."""
+    sync: int
+    """k."""
+    master: NodeId = NodeId(0)
+    """The last master (R12); 0 if there has been none, as far as is known."""
+    others: Stale = Stale.OFF
+    """The mark of all copies but the last master's (R10)."""
+
+    def mark(self, node: NodeId) -> Stale:
+        return Stale.OFF if node == self.master else self.others
+
+
+class Commits(NamedTuple):
+    """When the service on this node acknowledges a commit: once `sync` standbys among `copies` have it."""
+
+    copies: tuple[NodeId, ...]
+    sync: int
+    rejoining: Ballot | None = None
+    """The ballot of the decided entry, if its mark is `rejoining` (R11)."""
 
 
 class Reading(NamedTuple):
@@ -69,8 +96,8 @@ class ReplicaState(NamedTuple):
     """When the program last failed; 0 if it has succeeded since, or a master was confirmed."""
     master: ConfirmedMaster | None = None
     caught_up: int = 0
-    synchronous: int | None = None
-    """The version of the file under which this master has found that a rejoining copy has every commit (R11)."""
+    synchronous: Ballot | None = None
+    """The entry under which this master has found that k rejoining copies have every commit (R11)."""
     asking_since: int = 0
     """Since when this node, as a holder, has asked for positions; 0 if it does not ask."""
     waits_for: tuple[NodeId, ...] = ()

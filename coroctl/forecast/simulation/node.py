@@ -50,6 +50,8 @@ class ReportedNode(QuietNode):
         """Start the daemon as after a quick restart, which keeps the vote, the lease and the service (L15)."""
         settings, term = self.world.template, self.world.term
         decided = settings.entry._replace(ballot=Ballot(term, 0, 1))
+        if decided.replication is not None and self.world.snapshot.master is not None:
+            decided = decided._replace(replication=decided.replication._replace(master=self.world.snapshot.master))
         former = FormerHolders(term)
         self.disk.record = PersistentState(1, lease_id, settings.promise_us, None, term, True, decided, former)
         holds = lease_id is not None and lease_id.node == self.node

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.actions import LogEvent
 from coroctl.decision.lease import former_holders
 from coroctl.decision.lease_types import Eligibility, Reason, eligibility_of
+from coroctl.decision.replicas import in_force
 from coroctl.decision.settings import Fencing
 from coroctl.decision.vms.actions import LogEvent as VmEvent
 from coroctl.forecast.values import Memory, Move, NextFailure, Note, Service
@@ -135,9 +136,8 @@ def effects(world: World, question: Question, served: Service) -> Iterator[Note]
     sync = world.template.replica_sync
     if served.after is None or sync is None:
         return
-    marks = _states(world)[served.after].files.settings.stale
-    is_alone = any(mark is Stale.ON for node, mark in marks.items() if node != served.after)
-    if len(_standbys(world, served)) < sync and not is_alone:
+    commits = in_force.commits(_states(world)[served.after])
+    if commits is not None and len(_standbys(world, served)) < commits.sync:
         yield Note("commits-wait", {"sync": sync})
     if not sync and served.after != served.before and served.before not in question.stopped and not question.change:
         yield Note("commits-lost")
@@ -170,9 +170,10 @@ def _why_fatal(world: World, question: Question, served: Service, node: NodeId) 
     if set(served.eligible) <= {node}:
         return Note("last-eligible")
     copies = {served.after, *_standbys(world, served)}
-    if settings.stale and node == served.after:
+    mark = replication.others if (replication := in_force.replication(state)) else Stale.OFF
+    if mark is not Stale.OFF and node == served.after:
         return Note("not-enough-copies")
-    if settings.replica_sync and node in copies and Stale.ON not in settings.stale.values():
+    if settings.replica_sync and node in copies and mark is not Stale.ON:
         if len(copies) - 1 < max(len(settings.replicas) - settings.replica_sync, 0) and node == served.after:
             return Note("not-enough-copies")
         if len(copies) - 2 < settings.replica_sync:

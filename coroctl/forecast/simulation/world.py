@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from coroctl.changes import ChangeKind
 from coroctl.decision.actions import Log
 from coroctl.decision.events import Heard
-from coroctl.decision.lease_types import NOBODY, LeaseId
+from coroctl.decision.lease_types import NOBODY, LeaseId, nonce_of
 from coroctl.decision.settings import Fencing
 from coroctl.decision.vms.inventory import EMPTY, Inventory
 from coroctl.decision.vms.types import BY_ITSELF, ManagedVm, Position, Seen
@@ -83,7 +83,9 @@ class World(Cluster):
         """Resume the daemons, and let them exchange their first heartbeats."""
         assert self.snapshot.mastership is not None
         lease, inventory = self.snapshot.mastership.lease, self.inventory()
-        lease_id = LeaseId(self.term, lease.holder, 1, 0) if lease else None
+        lease_id = lease and LeaseId(
+            self.term, lease.holder, 1, nonce_of(0, witness=self.template.is_witness(lease.holder))
+        )
         for sender, receiver in reported.unheard(self.snapshot, self.template.lease_us):
             self.network.cut(sender, receiver, on=True)
         self.corosync.views = {node: self.corosync.view(node) for node in self.nodes}

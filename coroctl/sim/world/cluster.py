@@ -22,7 +22,7 @@ from coroctl.decision.lease.peers import contacts
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.mutation_flags import NO_MUTATION
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request
-from coroctl.decision.replicas.stale_copy import mark_of
+from coroctl.decision.replicas.marks import mark_of
 from coroctl.decision.settings import Member, Settings, renumbered
 from coroctl.decision.vms.actions import Log as VmLog
 from coroctl.decision.vms.mutation_flags import NO_MUTATION as NO_VM_MUTATION

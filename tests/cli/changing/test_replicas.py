@@ -5,11 +5,18 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any
 
+import pytest
+
+from coroctl.decision.actions import Alarm
+from coroctl.decision.events import SharedDisk
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import Settings
+from coroctl.model import Stale
 from tests.cli.changing.test_machine import ONE, THREE, TWO, typed, until
 from tests.daemon.simulated import master, simulated
+from tests.schedules import faults
 from tests.schedules.database_faults import FOR_GOOD
+from tests.simulator.fault_types import Fault, Kind
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -72,4 +79,31 @@ async def test_a_single_copy_is_accepted_for_the_master_until_the_other_has_caug
         assert "lost for good if the disk of node2 fails" in capsys.readouterr().out
         await until(lambda: len(cluster.database.acknowledged) > before)
         cluster.database.copies[THREE].lags_until = 0
-        await until(lambda: not cluster.sim_nodes[TWO].state.files.settings.stale)
+        await until(lambda: cluster.sim_nodes[TWO].state.files.settings.replication.others is Stale.OFF)
+
+
+@pytest.mark.parametrize(("command", "disk"), [("accept-data-loss", False), ("confirm-dead", True)])
+async def test_the_wait_for_a_node_that_was_removed_by_hand_is_ended_by_its_id(
+    tmp_path, monkeypatch, capsys, nobody, command, disk
+):
+    async with simulated(tmp_path, None if disk else WITH_DATABASE, replicas=0 if disk else 3) as cluster:
+        for sim_node in cluster.sim_nodes.values():
+            sim_node.services.shared_disk = disk
+            sim_node.deliver(SharedDisk(disk))
+        second = cluster.sim_nodes[TWO]
+        await until(lambda: second.state.disk.wanted.former.before or second.state.replica.caught_up)
+        cluster.sim_nodes[ONE].power_off()
+        faults.begin(cluster, Fault(0, Kind.BY_HAND_EVERYWHERE, extra=(1, "remove=1")))
+        if not disk:  # The two others would be enough, until the removal is decided.
+            cluster.database.copies[THREE].fails_until = FOR_GOOD
+        await until(lambda: second.holds() and second.state.alarms & {Alarm.TAKEOVER, Alarm.POSITIONS})
+        await until(
+            lambda: ONE not in second.state.files.voters.weights and ONE not in second.state.environment.members
+        )
+        silent_at = cluster.timeline.now + cluster.template.promise_us
+        await until(lambda: cluster.timeline.now > silent_at)
+        assert master(cluster) is None
+        assert await typed(cluster, THREE, monkeypatch, command, "7", "--yes") != 0
+        assert "there is no node 7" in capsys.readouterr().err
+        assert await typed(cluster, THREE, monkeypatch, command, "1", "--yes") == 0
+        await until(lambda: master(cluster) == TWO)

@@ -37,9 +37,9 @@ from coroctl.decision.lease_types import (
     eligibility_of,
 )
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
-from coroctl.decision.replicas.types import DataPosition, Reading, ReplicaStatus
+from coroctl.decision.replicas.types import DataPosition, Reading, ReplicaStatus, Replication
 from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Report, Seen, VmStatus, Wait, WaitsFor
-from coroctl.model import NodeId, ReplicaHealth
+from coroctl.model import NodeId, ReplicaHealth, Stale
 from coroctl.status.replica_report import ReplicaReport
 from tests.examples import examples
 
@@ -55,7 +55,11 @@ identities = st.builds(Identity, st.integers(0, 2**64 - 1), st.binary(min_size=3
 ballots = st.builds(Ballot, counts, counts, counts)
 marks = st.dictionaries(nodes, st.builds(MessageId, counts, counts), max_size=5)
 weights = st.dictionaries(nodes, durations, max_size=5).map(lambda one: tuple(sorted(one.items())))
-entries = st.builds(Entry, ballots, identities, weights, st.lists(nodes, max_size=3).map(tuple), st.booleans())
+copies = st.sets(nodes, max_size=3).map(lambda found: tuple(sorted(found)))
+replications = st.none() | st.builds(Replication, copies, durations, anybody, st.sampled_from(Stale))
+entries = st.builds(
+    Entry, ballots, identities, weights, st.lists(nodes, max_size=3).map(tuple), st.booleans(), replications
+)
 positions = st.builds(Position, counts, counts)
 made_positions = positions.filter(lambda one: one.epoch or not one.seq)
 """No operation has epoch 0. What stands for changed definitions and notices is in test_vm_status_format.py."""
@@ -254,6 +258,15 @@ def test_release_0_1_knows_every_word_of_a_heartbeat() -> None:
     assert told == set(wire_format.REASON.members[:17])
     assert len(wire_format.LEASE_STATE.members) == 5
     assert [len(enum) for enum in (Seen, WaitsFor)] == [6, 6]
+
+
+@pytest.mark.parametrize("version", [3, 4])
+def test_earlier_protocols_carry_an_entry_without_its_replication(version) -> None:
+    known = entry(3)._replace(replication=Replication((1, 2), 1, 1, Stale.ON))
+    for staged in (known, entry(3)):
+        sent = heartbeat(3, decided=known, staged=staged)
+        assert decode_heartbeat(encode_heartbeat(sent)) == sent
+        assert encode_heartbeat(sent, version) == encode_heartbeat(heartbeat(3, staged=entry(3)), version)
 
 
 def test_a_version_that_changes_no_heartbeat_has_the_format_before_it() -> None:

@@ -31,7 +31,8 @@ from coroctl.decision.lease_types import (
     LeaseId,
     PersistentState,
 )
-from coroctl.model import NodeId
+from coroctl.decision.replicas.types import Replication
+from coroctl.model import NodeId, Stale
 from tests.daemon.state.disk import SmallDisk, needs_root, small_disk
 
 if TYPE_CHECKING:
@@ -71,14 +72,26 @@ entries = st.builds(
     weights,
     st.lists(nodes, max_size=3).map(tuple),
     st.booleans(),
+    st.none() | st.builds(Replication, st.lists(nodes, max_size=3).map(tuple), numbers, nodes, st.sampled_from(Stale)),
 )
 former = st.builds(FormerHolders, numbers, st.lists(tenures.filter(bool), max_size=2).map(tuple))
-records = st.builds(PersistentState, numbers, tenures, numbers, tenures, numbers, st.booleans(), entries, former)
+records = st.builds(
+    PersistentState, numbers, tenures, numbers, tenures, numbers, st.booleans(), entries, former, st.none() | entries
+)
 
 
 @given(st.builds(StateDocument, numbers, nodes, records, st.just("") | st.just("ab" * 8)))
 def test_what_is_written_is_read(document: StateDocument) -> None:
     assert decode(encode(document)) == document
+
+
+def test_only_a_cluster_with_a_database_has_the_format_that_earlier_releases_cannot_read() -> None:
+    plain = decode(GOOD)
+    assert b'"format":2' in GOOD
+    assert b"replication" not in GOOD
+    assert b"accepted" not in GOOD
+    decided = plain.record.decided._replace(replication=Replication((NodeId(1), NodeId(2)), 1))
+    assert b'"format":3' in encode(plain._replace(record=plain.record._replace(decided=decided)))
 
 
 def test_every_flipped_bit_is_noticed() -> None:
@@ -144,7 +157,7 @@ def test_junk_is_damaged_and_nothing_else(junk: bytes) -> None:
     [
         (b"[" * 100_000, "not JSON"),
         (b"[]", "not a JSON object"),
-        (b'{"format":3}', "format 3 instead of 2"),
+        (b'{"format":4}', "format 4 instead of 2 or 3"),
         (b'{"format":true}', "format True instead of 2"),
         (b'{"format":2,"number":1,"node":7}', "checksum"),
         (b"\0" * 512, "not JSON"),
