@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
 from coroctl.sim.clock import SECOND
 from tests.schedules import (
+    data_moves,
     event_orders,
+    mixed_schedule,
     mutations,
     random_schedule,
     rounds,
@@ -53,14 +55,19 @@ def soak(args: argparse.Namespace) -> int:
     return 1 if bad else 0
 
 
+def drawn_from(seed: int) -> schedule.Schedule:
+    """Return the schedule of a seed: one in four has the lease's rare faults, and the others mix all features."""
+    return mixed_schedule.draw_mixed(seed) if seed % 4 else random_schedule.draw(seed)
+
+
 def outcome(seed: int) -> schedule.Result:
     """Run the schedule of a seed, and return its result."""
-    return schedule.run(random_schedule.draw(seed))[0]
+    return schedule.run(drawn_from(seed))[0]
 
 
 def replay(args: argparse.Namespace) -> int:
     """Run a seed again, shrunk to the faults that it takes, and print its log."""
-    drawn = random_schedule.draw(args.seed)
+    drawn = drawn_from(args.seed)
     result, _ = schedule.run(drawn)
     promises = {violation.promise for violation in result.violations}
 
@@ -86,10 +93,11 @@ def mutate(args: argparse.Namespace) -> int:
 
 
 def explore(args: argparse.Namespace) -> int:
-    """Search every order of events up to a depth, then every plan of rounds; with all rules, or without one."""
+    """Search every order of events up to a depth, then every plan; with all rules, or without one."""
     mutation_flags = mutations.without(args.without) if args.without else NO_MUTATION
     searches: list[tuple[str, str, Callable[..., event_orders.Found]]] = [
         ("any order", "events", partial(event_orders.search, args.places, mutation_flags=mutation_flags)),
+        *((plan.name, "moves", partial(data_moves.search, plan, mutation_flags)) for plan in data_moves.PLANS),
         *((plan.name, "rounds", partial(rounds.search, plan, mutation_flags)) for plan in rounds.PLANS),
     ]
     bad = 0

@@ -6,7 +6,8 @@ import pytest
 
 from coroctl.decision.lease_types import LeaseState
 from coroctl.decision.mutation_flags import NO_MUTATION
-from tests.schedules import rounds
+from tests.safety import must_hold
+from tests.schedules import data_moves, rounds
 from tests.schedules.event_orders import search, settled
 from tests.schedules.mutations import without
 
@@ -63,6 +64,31 @@ def test_the_parts_of_a_plan_play_its_last_round_once() -> None:
 def test_whole_plans_break_nothing(plan: rounds.Plan, part: int) -> None:
     found = rounds.search(plan._replace(part=(part, PARTS)))
     assert (found.complete, found.broken) == (True, "")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("plan", data_moves.PLANS, ids=lambda plan: plan.name)
+def test_no_sequence_of_moves_loses_a_commit(plan) -> None:
+    found = data_moves.search(plan)
+    must_hold(not found.broken, found)
+    assert found.complete
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("plan", "rule"),
+    [
+        (0, "copies_by_decided_file"),
+        (0, "marks_outlast_files"),
+        (0, "stale_copy_does_not_count"),
+        (2, "last_master_vouches"),
+        (3, "term_is_opened_once"),
+        (4, "change_marks_copies"),
+    ],
+)
+def test_moves_lose_a_commit_without_a_rule(plan, rule) -> None:
+    found = data_moves.search(data_moves.PLANS[plan], without(rule))
+    assert found.broken.startswith("P9"), found
 
 
 @pytest.mark.slow

@@ -47,6 +47,7 @@ PARTS = (
     Part("operations", "changes of a running cluster", _daemon("operations/test_thousand", "operations/")),
     _simulated("others", "the remaining slow tests without a cluster", ""),
     Part("install", "packages, the tutorial, the recording of a release", ("lab/test_recording", "lab/installing/")),
+    _simulated("sim-mixed", "schedules that mix all features", "sim/test_mixed"),
     Part("services", "systemd units, and databases on a shared disk", _daemon("services/")),
     Part(
         "upgrades",
