@@ -158,6 +158,17 @@ def frozen_with_disk(random: Random, drawn: Schedule, at: int) -> list[Fault]:
     return found + random.choice((edit, change_of_nodes))(random, drawn, at + seconds(random, 1, 6))
 
 
+def restore_without_master(random: Random, drawn: Schedule, at: int) -> list[Fault]:
+    """Remove a host, add it as the preferred one, freeze it, and restore one of the files from before."""
+    node, asked = random.sample(hosts(drawn), 2)
+    return [
+        Fault(at, Kind.ASK, asked, 0, ("NODE_REMOVE", node)),
+        Fault(at + SECOND, Kind.ASK, asked, 0, ("NODE_ADD", node, 500)),
+        Fault(at + seconds(random, 6, 9), Kind.FREEZE_ALL, node, 14 * SECOND),
+        Fault(at + seconds(random, 12, 16), Kind.ASK, asked, 0, ("RESTORE", 0, random.randint(2, 3))),
+    ]
+
+
 def halt(random: Random, drawn: Schedule, at: int) -> list[Fault]:
     return [Fault(at, Kind.HALT, anywhere(random, drawn), span(random, at))]
 
@@ -211,6 +222,7 @@ STORIES: tuple[tuple[Story, Callable[[Schedule], bool]], ...] = (
         for story in (blow, blow, failing_check, slow_disks, lost_proposal, edit, change_of_nodes, switchover)
     ),
     (frozen_with_disk, lambda drawn: bool(drawn.shared_disk)),
+    (restore_without_master, lambda drawn: bool(drawn.shared_disk)),
     (halt, lambda drawn: drawn.takeover_waits),
     (fence, lambda drawn: drawn.fencing is not Fencing.NONE),
     *((story, has_database) for story in (replica_trouble, replica_trouble, destroyed_copy, accepted_loss)),
