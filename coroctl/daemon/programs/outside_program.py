@@ -49,13 +49,15 @@ async def run(
     given: bytes = b"",
     environment: Mapping[str, str] = {},
     quiet: bool = False,
+    anyhow: bool = False,
 ) -> Said:
     """Run a program to its end, with `given` on its standard input. Raises nothing.
 
     systemd refuses a second program for a `unit` until the first one has ended. With `quiet`, it does not log
-    that the unit starts and ends.
+    that the unit starts and ends. With `anyhow`, the program runs in the daemon's sandbox while /run has no room for
+    the unit's file.
     """
-    systemd = await asyncio.to_thread(SYSTEMD.is_dir)
+    systemd = await asyncio.to_thread(lambda: SYSTEMD.is_dir() and not (anyhow and _is_full(SYSTEMD)))
     try:
         with os.fdopen(memfd_create("program"), "r+b", buffering=0) as exchange:
             exchange.write(given)
@@ -74,6 +76,11 @@ async def run(
         return Said(**json.loads(output))
     except (ValueError, TypeError):
         return Said(None, complaints.decode(errors="replace").strip() or "it ended without an answer", begun=False)
+
+
+def _is_full(folder: Path) -> bool:
+    room = os.statvfs(folder)
+    return bool(room.f_blocks and not room.f_bfree) or bool(room.f_files and not room.f_ffree)
 
 
 async def _to_its_end(command: tuple[str, ...], environment: Mapping[str, str], timeout_s: float) -> bytes:

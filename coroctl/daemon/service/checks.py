@@ -31,7 +31,9 @@ class Result(NamedTuple):
 
 
 class Check:
-    def __init__(self, key: str, target: str) -> None:
+    def __init__(self, key: str, target: str, *, anyhow: bool = False) -> None:
+        """`anyhow`: as in `outside_program.run`, for a check that counts as failed if it cannot be run."""
+        self._anyhow = anyhow
         self._key = key
         self._target = target
         self._blocking: asyncio.Future[Result] | None = None
@@ -52,7 +54,9 @@ class Check:
 
     async def _execute(self, timeout_s: float) -> Result:
         description = f"{self._key} of corolistener"
-        code, text, begun = await outside_program.run(Path(self._target), timeout_s, description, quiet=True)
+        code, text, begun = await outside_program.run(
+            Path(self._target), timeout_s, description, quiet=True, anyhow=self._anyhow
+        )
         if not begun:
             return Result(Outcome.UNUSABLE, text)
         if code == 0:

@@ -99,7 +99,7 @@ class NodeCheck:
         self._task = self._tasks.begin(self._repeat(wanted)) if wanted.check else None
 
     async def _repeat(self, wanted: Wanted) -> None:
-        check = Check("node_check", wanted.check)
+        check = Check("node_check", wanted.check, anyhow=True)
         first_failure: float | None = None
         while True:
             begun = time.monotonic()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import subprocess
 import sys
@@ -11,10 +12,14 @@ from pathlib import Path
 
 import pytest
 
+from coroctl.daemon.programs import outside_program
 from coroctl.daemon.replica.environment import publish
 from coroctl.daemon.service import guard, lock_files
+from coroctl.daemon.service.node_check import NodeCheck, Wanted
 from coroctl.daemon.state import spare_files
 from coroctl.daemon.state.runtime_file import RunFile, read_run
+from coroctl.daemon.worker_thread import Tasks
+from coroctl.decision.lease_types import Reason
 from tests.daemon.state.disk import needs_root
 from tests.daemon.state.test_runtime_file import FACTS, RUN
 
@@ -100,6 +105,16 @@ def test_a_file_that_outgrows_its_spare_stays_as_it_was(run):
     with pytest.raises(OSError, match="No space left"):
         spare_files.replace(run / "file", bytes(100_000))
     assert (run / "file").read_bytes() == b"old"
+
+
+async def test_a_node_passes_its_check_although_systemd_could_not_create_a_unit(run, monkeypatch):
+    monkeypatch.setattr(outside_program, "SYSTEMD", run)
+    monkeypatch.setattr(outside_program, "_outside", lambda *_, **__: ("false",))
+    fill(run)
+    events, tasks = asyncio.Queue(), Tasks()
+    NodeCheck(tasks, events.put_nowait, print).configure(Wanted("/usr/bin/true", 0.01, 60))
+    assert [(await events.get()).reason for _ in range(2)] == [Reason.CHECK_PENDING, None]
+    await tasks.close()
 
 
 def test_a_daemon_can_restart(run):
