@@ -8,6 +8,7 @@ They have no owner: it is the claim (claim.py) that keeps a second run from cont
 from __future__ import annotations
 
 import os
+import shlex
 import subprocess
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
@@ -189,13 +190,16 @@ class Rolling(Procedure):
         try:
             if self._claimant.has_rival():
                 return "Another run has taken over, and coroctl maintenance shows its progress"
-            failing = EndOfAll(self.cluster, self.changes).planned(situation, cancel).failing(())
+            found = EndOfAll(self.cluster, self.changes).planned(situation, cancel)
         except CoroctlError:
             return super()._advice(situation)
-        if obstacles := [one.reason for one in failing if one.safety]:
+        if obstacles := [one.reason for one in found.failing(()) if one.safety]:
             return f"The run can be continued or cancelled once this has cleared: {'; '.join(obstacles)}"
-        words = ["coroctl maintenance --all --end", *(f"--force {one.name}" for one in failing)]
-        return f"{super()._advice(situation)}, or cancel with {' '.join(words)}"
+        # The host that the operator has named may be the one that is down.
+        host = f" --host {shlex.quote(found.host)}" if found.host else ""
+        forced = "".join(f" --force {one.name}" for one in found.failing(()))
+        again = f"Run the same command again{host and f', with{host},'} to continue"
+        return f"{again}, or cancel with coroctl{host} maintenance --all --end{forced}"
 
     def _service(self, node: Node) -> None:
         """Take the node out, run the command unless it has already rebooted the node, and wait until that is back."""

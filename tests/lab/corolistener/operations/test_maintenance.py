@@ -15,6 +15,7 @@ from coroctl.lab import ssh
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.cluster import CONF
 from tests.lab.corolistener.operations.test_upgrade import install, unpack
+from tests.lab.recipes.page import wait_check
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
 
@@ -37,6 +38,26 @@ def test_of_two_maintenances_at_the_same_moment_one_is_refused(cluster):
     assert sorted(one.returncode for one in ended) == [0, 4], ended
     assert cluster.shell("node1", f"cat {CONF}").count("maintenance: out") == 1
     assert coroctl(cluster, "node1", "maintenance", "--all", "--end", "--yes").returncode == 0
+
+
+def test_a_run_over_ssh_whose_host_stays_off_is_cancelled_as_advised_and_another_reboots_all(cluster):
+    def run(*words):
+        environment = os.environ | {"COROCTL_SSH": ssh.command(cluster.lab.plan)}
+        return subprocess.run(
+            command("coroctl", *words, "--yes"), env=environment, capture_output=True, text=True, check=False
+        )
+
+    assert cluster.settle() == "node1"
+    begin, systemctl = ("--host", "node2", "maintenance", "--all"), '$COROCTL_SSH "$COROCTL_NODE" systemctl'
+    stopped = run(*begin, "--timeout", "30", "--run", f"{systemctl} poweroff")
+    assert (stopped.returncode, "node2 is offline" in stopped.stderr) == (1, True), stopped
+    cancelled = run(*stopped.stderr.rpartition("cancel with coroctl ")[2].split())
+    assert (cancelled.returncode, "node2 stays in maintenance" in cancelled.stdout) == (0, True), cancelled
+    cluster.lab.start("node2")
+    cluster.lab.until(lambda: not run("--host", "node1", "maintenance", "node2", "--end").returncode, 120, "the end")
+    wait_check(cluster.lab, "node1", 0)
+    rebooted = run(*begin, "--run", f"{systemctl} reboot")
+    assert rebooted.returncode == 0, rebooted
 
 
 def test_with_a_former_release_a_run_over_ssh_keeps_its_claim_until_it_is_killed(cluster, tmp_path):
