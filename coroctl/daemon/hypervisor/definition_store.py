@@ -17,11 +17,10 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
-from coroctl.daemon.hypervisor import libvirt_metadata, state_files
+from coroctl.daemon.hypervisor import libvirt_metadata, portability, state_files
 from coroctl.daemon.hypervisor.definition import SNAPSHOT, Definition, Record, StateCopy, from_text, unpacked
 from coroctl.daemon.hypervisor.interface import HypervisorError, HypervisorUnknown
 from coroctl.daemon.hypervisor.libvirt_session import Session
-from coroctl.daemon.hypervisor.requirements import hot_plugged_disks
 from coroctl.daemon.state.atomic_files import replace
 from coroctl.daemon.worker_thread import on_thread
 
@@ -44,7 +43,7 @@ class Reading(NamedTuple):
     warnings: tuple[str, ...]
     """What of the VM would be lost in a move or a recovery."""
     text: str = ""
-    """The definition's text for the inventory; only `read` with `state` makes it."""
+    """The definition's text for the inventory; only `read` makes it."""
 
 
 class FileCalls:
@@ -126,20 +125,30 @@ class DefinitionStore:
         """Pending records that are not in their file, by UUID."""
         self._copies: dict[Path, tuple[state_files.Stamp, StateCopy | None]] = {}
 
-    async def read(self, name: str, known: ManagedVm | None = None, *, state: bool = True) -> Reading | None:
-        """Return the VM's definition; None if it is not defined. Without `state`, no file is read or written.
-
-        `known`: the VM as the inventory has it.
-        """
+    async def read(self, name: str, known: ManagedVm | None = None) -> Reading | None:
+        """Return the VM's definition; None if it is not defined. `known`: the VM as the inventory has it."""
         async with self._locks[name]:
             found = await self._metadata(name)
             if found is None:
                 return None
-            if not state:
-                return Reading(Definition(found.xml), tuple(_warnings(found)))
             definition, warnings, _ = await self._complete(name, found, known)
             text = await _beside_the_loop(definition.text) if definition.records else definition.text()
             return Reading(definition, (*warnings, *await self._add_pending(name, found.uuid)), text)
+
+    async def warnings(self, name: str) -> tuple[str, ...]:
+        """Return what of a VM would be lost in a move or a recovery. Nothing is written: it may not be managed."""
+        async with self._locks[name]:
+            found = await self._metadata(name)
+            if found is None:
+                return ()
+            warnings = portability.warnings(found)
+            for where in state_files.paths_of(found.xml):
+                try:
+                    if not await self._on_disk(str(where.path), partial(state_files.check, where)):
+                        warnings += portability.absent(found, where)
+                except HypervisorError as error:
+                    warnings.append(portability.not_copied(where, str(error)))
+            return tuple(warnings)
 
     async def install(self, vm: ManagedVm) -> None:
         """Define the VM as the inventory has it, unless it is defined: then the definition here is the newest."""
@@ -213,12 +222,14 @@ class DefinitionStore:
         records = found.records
         if pending := await self._pending(name, found.uuid):
             records = await _beside_the_loop(partial(libvirt_metadata.in_order, (*records, *pending)))
-        copies, warnings = [], _warnings(found)
+        copies, warnings = [], portability.warnings(found)
         for where in state_files.paths_of(found.xml):
             try:
                 self._copies[where.path] = await self._on_disk(str(where.path), partial(self._copy, where))
+                if self._copies[where.path][1] is None:
+                    warnings += portability.absent(found, where)
             except HypervisorError as error:
-                warnings.append(f"its {where.what} cannot be copied to other nodes: {error}")
+                warnings.append(portability.not_copied(where, str(error)))
             copies.append(self._copies.get(where.path, ((), None))[1] or _stored_copy(known, where))
         return Reading(Definition(found.xml, records, tuple(filter(None, copies))), tuple(warnings))
 
@@ -275,16 +286,6 @@ class DefinitionStore:
 async def _beside_the_loop(work: Callable[[], T]) -> T:
     """Work on a VM's records on a thread. Two years of daily checkpoints would hold the lease up for 0.2 s."""
     return await on_thread("snapshot records", work)
-
-
-def _warnings(found: Metadata) -> list[str]:
-    disks = hot_plugged_disks(found.live_xml, found.xml)
-    warnings = [
-        f"disk {one} is not in its persistent definition, and would be missing after a restart" for one in disks
-    ]
-    if found.saved:
-        warnings.append("its managed save is on this node only, and would be discarded by a move or a recovery")
-    return warnings
 
 
 def _stored_copy(known: ManagedVm | None, where: state_files.StatePath) -> StateCopy | None:

@@ -51,6 +51,7 @@ START_S = 60.0
 END_S = 45.0
 """libvirt waits 15 s for a qemu that is to end, and 15 s more for one that it has killed."""
 MEMORY_STEP = 0.05
+MAY_HAPPEN = "; it may still happen"
 
 
 class _Call(NamedTuple):
@@ -106,6 +107,11 @@ class Libvirt:
 
     def is_connected(self) -> bool:
         return self._session is not None
+
+    @property
+    def free_mib(self) -> int:
+        """The memory for more VMs, as it was reported last."""
+        return self._free_mib
 
     def measure_memory(self) -> None:
         """Report the free memory if it has changed much: other programs take and release it, too."""
@@ -238,7 +244,7 @@ class Libvirt:
                 self._worn = True
                 self._connected.clear()  # the next call waits for the connection that replaces this one
                 self._changed.set()
-            raise HypervisorUnknown(f"{what}: libvirtd has not answered within {timeout_s:g} s; it may still happen")
+            raise HypervisorUnknown(f"{what}: libvirtd has not answered within {timeout_s:g} s{MAY_HAPPEN}")
         return answer.result()
 
     async def _ready(self, what: str, deadline: float) -> Session:

@@ -93,7 +93,7 @@ def remove_snapshot_records(session: Session, name: str) -> None:
 
 
 def missing(wanted: set[Requirement], session: Session) -> set[Requirement]:
-    """Return the networks, storage pools and secrets that this libvirt does not have, or has not started."""
+    """Return the firmware, networks, storage pools and secrets that this libvirt does not have, or has not started."""
     return {one for one in wanted if not _exists(session, one)}
 
 
@@ -101,6 +101,8 @@ def _exists(session: Session, one: Requirement) -> bool:
     virt = library()
     try:
         with session.kept_open() as connection:
+            if one.lookup is Lookup.UEFI:
+                return _has_uefi(connection, one.key)
             if one.lookup is Lookup.SECRET:
                 return connection.secretLookupByUUIDString(one.key) is not None
             find = (
@@ -118,3 +120,14 @@ def _exists(session: Session, one: Requirement) -> bool:
         if error.get_error_code() in absent or _NO_DAEMON.search(error.get_error_message() or ""):
             return False
         raise
+
+
+def _has_uefi(connection: Any, key: str) -> bool:
+    virt, (architecture, _, machine) = library(), key.partition(" ")
+    try:
+        offered = parsed(connection.getDomainCapabilities(None, architecture or None, machine or None, None))
+    except virt.libvirtError as error:
+        if error.get_error_code() == virt.VIR_ERR_INVALID_ARG:  # no qemu here has that architecture or machine
+            return False
+        raise
+    return offered.find("os/enum[@name='firmware'][value='efi']") is not None

@@ -277,7 +277,8 @@ def migration_flags(virt: Any, uri: str) -> int:
     """Return the flags on which M6 (docs/vm-rules.md) rests.
 
     PAUSED: the copy waits for its grant. No UNDEFINE_SOURCE: "off (migrated)" proves that the VM has left. No POSTCOPY:
-    a VM in two halves is lost with either node. UNSAFE is the operator's choice (`Route.unsafe`).
+    a VM in two halves is lost with either node. UNSAFE is the operator's choice (`Route.unsafe`). AUTO_CONVERGE slows
+    down only a guest that would otherwise never arrive.
     """
     flags: int = (
         virt.VIR_MIGRATE_LIVE
@@ -285,6 +286,7 @@ def migration_flags(virt: Any, uri: str) -> int:
         | virt.VIR_MIGRATE_PERSIST_DEST
         | virt.VIR_MIGRATE_PAUSED
         | virt.VIR_MIGRATE_ABORT_ON_ERROR
+        | virt.VIR_MIGRATE_AUTO_CONVERGE
     )
     return flags | virt.VIR_MIGRATE_TLS if uri.startswith("qemu+tls:") else flags
 

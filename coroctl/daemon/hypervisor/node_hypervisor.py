@@ -21,7 +21,7 @@ from coroctl.daemon.hypervisor.interface import (
     Route,
     State,
 )
-from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
+from coroctl.daemon.hypervisor.libvirt_driver import MAY_HAPPEN, Libvirt
 from coroctl.daemon.hypervisor.vm_watch import VmWatch
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.vms import events
@@ -81,6 +81,12 @@ def domain(one: hypervisor.Domain, definition: str = "") -> Domain:
     return Domain(one.name, one.uuid, SEEN[one.state], arriving, left, definition)
 
 
+def _in_vain(error: HypervisorUnknown) -> str:
+    """Describe a request without an answer, once it is known to have failed. A heartbeat may cut off the end."""
+    what, _, cause = str(error).partition(": ")
+    return f"{what} did not take effect: {cause.removesuffix(MAY_HAPPEN)}"
+
+
 class NodeHypervisor:
     """The hypervisor of one daemon, on its event loop. `route` returns the way to another node's hypervisor."""
 
@@ -131,8 +137,7 @@ class NodeHypervisor:
 
     async def own_warnings(self, name: str) -> tuple[str, ...]:
         """Return what of a VM on this node would be lost in a move or a recovery. Raises as `read` does."""
-        reading = await self._store.read(name, state=False)
-        return () if reading is None else reading.warnings
+        return await self._store.warnings(name)
 
     async def lacks(self, name: str, text: str) -> tuple[str, ...]:
         """Return why this node could not start a VM; nothing if it has no hypervisor. Raises as `read` does."""
@@ -232,9 +237,7 @@ class NodeHypervisor:
         except (HypervisorError, HypervisorUnknown) as error:
             # Refused or not: an earlier request, maybe of a former incarnation of this daemon, may still succeed.
             if await self._settled(vm.name) not in REACHED[command]:
-                raise HypervisorError(
-                    f"{error}; it did not take effect" if isinstance(error, HypervisorUnknown) else str(error)
-                ) from None
+                raise HypervisorError(_in_vain(error) if isinstance(error, HypervisorUnknown) else str(error)) from None
         if command is VmCommand.STOP and not ((found := self._shown(vm.name)) and domain(found).left):
             await self._watch.refresh(vm.name)  # what the guest wrote last must reach the next owner
 
@@ -280,6 +283,10 @@ class NodeHypervisor:
         if vm.seen is Seen.LEFT:
             await self._store.arrived(vm)
         await self._driver.resume(vm.name)
+        if vm.seen is Seen.LEFT:
+            # qemu writes the NVRAM that has arrived only now. What was read before must not replace the stored copy.
+            with contextlib.suppress(HypervisorError, HypervisorUnknown):
+                await self._watch.refresh(vm.name)
 
     async def _migrate(self, vm: ManagedVm) -> None:
         self._migrating[vm.name] = True

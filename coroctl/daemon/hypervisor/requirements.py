@@ -5,6 +5,7 @@ Only existence is checked. A file of the same name with other content on each no
 
 from __future__ import annotations
 
+import shutil
 from enum import Enum
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -23,12 +24,16 @@ class Lookup(Enum):
 
     PATH = "path"
     USB = "usb"
+    PROGRAM = "program"
+    MEMORY = "memory"
+    HUGE_PAGES = "huge pages"
+    UEFI = "uefi"
     NETWORK = "network"
     POOL = "pool"
     SECRET = "secret"  # noqa: S105 - the kind of a libvirt object
 
 
-IN_LIBVIRT = frozenset({Lookup.NETWORK, Lookup.POOL, Lookup.SECRET})
+IN_LIBVIRT = frozenset({Lookup.UEFI, Lookup.NETWORK, Lookup.POOL, Lookup.SECRET})
 
 
 class Requirement(NamedTuple):
@@ -36,10 +41,11 @@ class Requirement(NamedTuple):
     """For people, such as ``disk /srv/vms/web.qcow2``."""
     lookup: Lookup
     key: str
-    """A path, ``vendor:product``, or the name or UUID of a libvirt object."""
+    """A path, ``vendor:product``, a name, a UUID, a number of MiB, or for UEFI ``architecture machine``."""
 
 
 _BY_ATTRIBUTE = (
+    ("os/nvram/source", "dev", "NVRAM device", Lookup.PATH),
     ("devices/filesystem/source", "dir", "directory", Lookup.PATH),
     ("devices/tpm/backend/device", "path", "TPM device", Lookup.PATH),
     ("devices/interface[@type='network']/source", "network", "network", Lookup.NETWORK),
@@ -55,7 +61,7 @@ _BY_TEXT = ("os/loader", "os/kernel", "os/initrd", "devices/emulator")
 def requirements_of(xml: str) -> tuple[Requirement, ...]:
     """Return each requirement once, disks first. Raises HypervisorError if the XML is not well-formed."""
     domain = parsed(xml)
-    found = [*_disks(domain), *_host_devices(domain)]
+    found = [*_disks(domain), *_host_devices(domain), *_implied(domain)]
     for path, attribute, word, lookup in _BY_ATTRIBUTE:
         keys = (one.get(attribute) for one in domain.iterfind(path))
         found += [Requirement(f"{word} {key}", lookup, key) for key in keys if key]
@@ -74,6 +80,21 @@ def _disks(domain: Element) -> Iterator[Requirement]:
         path = source.get("file") or source.get("dev") or source.get("dir")
         if path and source.get("startupPolicy") != "optional":
             yield Requirement(f"disk {path}", Lookup.PATH, path)
+
+
+def _implied(domain: Element) -> Iterator[Requirement]:
+    """Yield what the XML does not name, and libvirt looks for when it starts the VM."""
+    kind = domain.find("os[@firmware='efi']/type")
+    if kind is not None and not domain.findtext("os/loader", "").strip():
+        machine = f"{kind.get('arch', '')} {kind.get('machine', '')}"
+        yield Requirement(f"UEFI firmware for {machine}", Lookup.UEFI, machine)
+    if domain.find("devices/tpm/backend[@type='emulator']") is not None:
+        yield Requirement("program swtpm", Lookup.PROGRAM, "swtpm")
+    if domain.find("memoryBacking/hugepages") is not None:
+        mib = int(domain.findtext("memory", "0")) // 1024  # libvirt always writes KiB
+        yield Requirement("huge pages", Lookup.HUGE_PAGES, "")
+        # The master places a VM by one figure, which leaves out huge pages because other VMs cannot use them.
+        yield Requirement(f"{mib} MiB of free memory besides huge pages", Lookup.MEMORY, str(mib))
 
 
 def _host_devices(domain: Element) -> Iterator[Requirement]:
@@ -101,15 +122,23 @@ def _number(element: Element, attribute: str) -> int:
     return int(element.get(attribute, "0"), 16)
 
 
-def missing_on_host(wanted: set[Requirement]) -> set[Requirement]:
-    """Return the files and devices that are known not to exist. Blocks, on a hung NFS mount for ever."""
+def missing_on_host(wanted: set[Requirement], free_mib: int) -> set[Requirement]:
+    """Return what this node is known to lack, except in libvirt. Blocks, on a hung NFS mount for ever."""
     usb = _usb_devices() if any(one.lookup is Lookup.USB for one in wanted) else set()
     return {
         one
         for one in wanted
         if (one.lookup is Lookup.PATH and _is_missing(Path(one.key)))
         or (one.lookup is Lookup.USB and one.key not in usb)
+        or (one.lookup is Lookup.PROGRAM and shutil.which(one.key) is None)
+        or (one.lookup is Lookup.MEMORY and int(one.key) > free_mib)
+        or (one.lookup is Lookup.HUGE_PAGES and not _has_huge_pages())
     }
+
+
+def _has_huge_pages() -> bool:
+    pools = SYS.glob("kernel/mm/hugepages/*/nr_*hugepages")
+    return any(int(one.read_text()) for one in pools)
 
 
 def _is_missing(path: Path) -> bool:

@@ -14,11 +14,16 @@ import pwd
 import secrets
 import shutil
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.hypervisor.definition import StateCopy, packed, parsed, unpacked
 from coroctl.daemon.state.atomic_files import replace
 
+if TYPE_CHECKING:
+    from xml.etree.ElementTree import Element
+
+NVRAM, TPM = "NVRAM", "TPM state"
+NVRAM_ROOT = Path("/var/lib/libvirt/qemu/nvram")
 TPM_ROOT = Path("/var/lib/libvirt/swtpm")
 PACKED_MAX = 512 << 10
 """The most that one copy may add to the inventory. OVMF's variables take 1 to 60 KiB, a TPM's state less than 10."""
@@ -29,7 +34,7 @@ Stamp = tuple[tuple[int, int, int] | None, ...]
 
 class StatePath(NamedTuple):
     what: str
-    """``NVRAM`` or ``TPM state``."""
+    """NVRAM or TPM."""
     path: Path
     is_directory: bool = False
 
@@ -48,19 +53,33 @@ class StatePath(NamedTuple):
 
 def paths_of(xml: str) -> list[StatePath]:
     """Return where the VM keeps its NVRAM and the state of its emulated TPM."""
-    domain, found = parsed(xml), []
-    for nvram in domain.iterfind("os/nvram"):
-        source = nvram.find("source")
-        if path := (nvram.text or "").strip() if source is None else source.get("file", ""):
-            found.append(StatePath("NVRAM", Path(path)))
+    domain = parsed(xml)
+    found = [StatePath(NVRAM, Path(path))] if (path := _nvram_file(domain)) else []
     for backend in domain.iterfind("devices/tpm/backend[@type='emulator']"):
         source = backend.find("source")
-        if source is not None:
-            found.append(StatePath("TPM state", Path(source.get("path", "")), source.get("type") == "dir"))
-        else:
+        if source is None:
             version = "tpm1.2" if backend.get("version") == "1.2" else "tpm2"
-            found.append(StatePath("TPM state", TPM_ROOT / domain.findtext("uuid", "") / version, is_directory=True))
+            found.append(StatePath(TPM, TPM_ROOT / domain.findtext("uuid", "") / version, is_directory=True))
+        else:
+            found.append(StatePath(TPM, Path(source.get("path", "")), source.get("type") == "dir"))
     return found
+
+
+def _nvram_file(domain: Element) -> str:
+    """Return the file with the VM's UEFI variables; empty if it has none, or keeps them on a device or a server.
+
+    With `firmware='efi'`, libvirt before 9.2 names the file only in the XML of a running VM, and always after the VM.
+    """
+    if (varstore := domain.find("os/varstore")) is not None:
+        return varstore.get("path", "")
+    if (source := domain.find("os/nvram/source")) is not None:
+        return source.get("file", "")
+    if named := domain.findtext("os/nvram", "").strip():
+        return named
+    has_none = any(domain.find(f"os/loader[@{which}]") is not None for which in ("stateless='yes'", "type='rom'"))
+    if has_none or domain.find("os[@firmware='efi']") is None:
+        return ""
+    return f"{NVRAM_ROOT}/{domain.findtext('name', '')}_VARS.fd"
 
 
 def stamp(paths: list[Path]) -> Stamp:
@@ -78,16 +97,30 @@ def _stamp(path: Path) -> tuple[int, int, int] | None:
 
 def read(where: StatePath) -> StateCopy | None:
     """Return a copy; None if the VM has never been started. Raises OSError if there is state that cannot be copied."""
+    content = _content(where)
+    if not content:
+        return None
+    first = where.path / min(content) if where.is_directory else where.path
+    return StateCopy(str(where.path), _origin(where) or _mark(where), *_owner(first), content)
+
+
+def check(where: StatePath) -> bool:
+    """Return True if there is state. Raises OSError if `read` would, but writes nothing."""
+    content = _content(where)
+    if content and not _origin(where) and not os.access(where.marker.parent, os.W_OK):
+        raise OSError(f"corolistener cannot write to {where.marker.parent}")
+    return bool(content)
+
+
+def _content(where: StatePath) -> dict[str, str]:
     for _ in range(READS):
         files = where.files()
-        if not files:
-            return None
         before = stamp(files)
         content = {one.name: packed(one.read_bytes()) for one in files}
         if stamp(where.files()) == before:
             if sum(map(len, content.values())) > PACKED_MAX:
                 raise OSError(f"it is larger than {PACKED_MAX >> 10} KiB when compressed")
-            return StateCopy(str(where.path), _origin(where) or _mark(where), *_owner(files[0]), content)
+            return content
     raise OSError("it changes all the time")
 
 

@@ -107,7 +107,7 @@ class VmWatch:
         """Return a warning for each of these definitions that this node could not start. Raises as the store does."""
         required = {name: _requirements(xml_of(text)) for name, text in texts.items()}
         wanted = {one for found in required.values() for one in found}
-        missing = await self._on_disk("requirements", partial(missing_on_host, wanted))
+        missing = await self._on_disk("requirements", partial(missing_on_host, wanted, self._driver.free_mib))
         if objects := {one for one in wanted if one.lookup in IN_LIBVIRT}:
             missing |= await self._driver.look("look up networks and pools", partial(libvirt_metadata.missing, objects))
         lacking = {name: [one.what for one in found if one in missing] for name, found in required.items()}

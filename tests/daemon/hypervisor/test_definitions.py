@@ -8,11 +8,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.daemon.hypervisor import requirements, state_files
+from coroctl.daemon.hypervisor import portability, requirements, state_files
 from coroctl.daemon.hypervisor.definition import SNAPSHOT, Definition, Record, StateCopy, from_text, packed, parsed
 from coroctl.daemon.hypervisor.definition_store import VmFiles
 from coroctl.daemon.hypervisor.interface import HypervisorError
 from coroctl.daemon.hypervisor.libvirt_errors import translate
+from coroctl.daemon.hypervisor.libvirt_metadata import Metadata
 from coroctl.daemon.hypervisor.requirements import hot_plugged_disks, missing_on_host, requirements_of
 from coroctl.daemon.hypervisor.state_files import StatePath
 
@@ -50,6 +51,13 @@ def test_an_archive_has_everything_as_plain_files(tmp_path: Path) -> None:
     [
         ("<os><nvram template='/t'>/n/web.fd</nvram></os>", "/n/web.fd"),
         ("<os><nvram type='file'>\n <source file='/n/web.fd'/></nvram></os>", "/n/web.fd"),
+        ("<name>web</name><os firmware='efi'/>", "/var/lib/libvirt/qemu/nvram/web_VARS.fd"),
+        ("<name>a</name><os firmware='efi'><nvram template='/t'/></os>", "/var/lib/libvirt/qemu/nvram/a_VARS.fd"),
+        ("<os firmware='efi'><nvram>/n/web.qcow2</nvram></os>", "/n/web.qcow2"),
+        ("<os firmware='efi'><loader type='rom'/><varstore template='/t' path='/v/web.json'/></os>", "/v/web.json"),
+        ("<os firmware='efi'><loader stateless='yes'/></os>", None),
+        ("<os firmware='efi'><nvram type='block'><source dev='/dev/vg/web'/></nvram></os>", None),
+        ("<os firmware='bios'/>", None),
         ("<os><nvram type='network'><source protocol='iscsi'/></nvram></os>", None),
         ("<devices><tpm><backend type='emulator' version='2.0'/></tpm></devices>", "/var/lib/libvirt/swtpm/u/tpm2"),
         ("<devices><tpm><backend type='emulator' version='1.2'/></tpm></devices>", "/var/lib/libvirt/swtpm/u/tpm1.2"),
@@ -131,9 +139,48 @@ def test_what_a_node_lacks(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> N
       <hostdev><source><vendor id='0x046d'/><product id='0xc52b'/></source></hostdev>
       <hostdev><source><vendor id='0x1234'/><product id='0xbeef'/></source></hostdev>
     </devices></domain>""")
-    lacking = {one.what for one in missing_on_host(set(wanted))}
+    lacking = {one.what for one in missing_on_host(set(wanted), 0)}
     assert lacking == {f"disk {tmp_path}/base", "bridge br1", "PCI device 0000:06:12.5", "USB device 1234:beef"}
     assert [one.what for one in wanted if one.lookup in requirements.IN_LIBVIRT] == ["network default"]
+
+
+def test_what_a_node_lacks_that_libvirt_would_look_for(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(requirements, "SYS", tmp_path)
+    monkeypatch.setenv("PATH", str(tmp_path))
+    pool = tmp_path / "kernel/mm/hugepages/hugepages-2048kB/nr_hugepages"
+    pool.parent.mkdir(parents=True)
+    pool.write_text("0\n")
+    wanted = requirements_of(f"""<domain><memory unit='KiB'>4194304</memory><memoryBacking><hugepages/></memoryBacking>
+      <os firmware='efi'><type arch='x86_64' machine='q35'/><nvram><source dev='{tmp_path}/vars'/></nvram></os>
+      <devices><tpm><backend type='emulator'/></tpm></devices></domain>""")
+    assert {one.what for one in missing_on_host(set(wanted), 4095)} == {
+        f"NVRAM device {tmp_path}/vars",
+        "program swtpm",
+        "huge pages",
+        "4096 MiB of free memory besides huge pages",
+    }
+    assert [one.what for one in wanted if one.lookup in requirements.IN_LIBVIRT] == ["UEFI firmware for x86_64 q35"]
+    pool.write_text("2048\n")
+    for name in ("vars", "swtpm"):
+        (tmp_path / name).touch(0o755)
+    assert not missing_on_host(set(wanted), 4096)
+
+
+UEFI = "<name>web</name><os firmware='efi'/>"
+
+
+@pytest.mark.parametrize(
+    ("kept", "live", "warning"),
+    [
+        (UEFI, "<os><nvram>/var/lib/libvirt/qemu/nvram/web_VARS.fd</nvram></os>", ""),
+        (UEFI, "<os><nvram>/other.fd</nvram></os>", "NVRAM /other.fd is not in its persistent definition"),
+        ("<devices><tpm><backend type='external'/></tpm></devices>", "", "its TPM is run outside libvirt"),
+        ("<devices><tpm><backend type='passthrough'/></tpm></devices>", "", "its TPM is a device of this node"),
+    ],
+)
+def test_state_that_cannot_follow_a_vm_is_a_warning(kept: str, live: str, warning: str) -> None:
+    found = Metadata("u", f"<domain>{kept}</domain>", f"<domain id='1'>{live}</domain>", (), saved=False)
+    assert [text.partition(",")[0] for text in portability.warnings(found)] == ([warning] if warning else [])
 
 
 def test_disks_that_a_restart_would_lose() -> None:
@@ -174,3 +221,16 @@ class LibvirtError(Exception):
 )
 def test_a_failed_start_is_told_by_its_cause(said: str, told: str) -> None:
     assert str(translate(LibvirtError(said), "start web")) == f"start web: {told}"
+
+
+def test_a_refused_migration_is_a_plain_failure() -> None:
+    class Refused(LibvirtError):
+        def get_error_message(self) -> str:
+            return "unable to connect to server at '10.0.0.3:16509': Connection refused"
+
+        def get_error_domain(self) -> int:
+            return 7
+
+    told = translate(Refused(), "migrate web")
+    assert isinstance(told, HypervisorError)
+    assert str(told) == "migrate web: cannot connect to libvirtd at 10.0.0.3:16509: Connection refused"

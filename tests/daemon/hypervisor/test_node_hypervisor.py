@@ -323,6 +323,24 @@ async def test_the_inventory_keeps_its_copy_of_state_that_the_owner_cannot_read(
         assert from_text((await side.read("vm1")).xml).state == from_text(with_nvram.xml).state
 
 
+async def test_state_that_cannot_be_copied_is_a_warning_before_the_adoption(
+    with_nvram: ManagedVm, nvram: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async with connected() as (side, received):
+        side.begin()
+        assert await ordered(side, received, VmCommand.START, with_nvram) == Done(7)
+        assert await side.own_warnings("vm1") == ()
+        assert list(nvram.parent.iterdir()) == [nvram]
+        monkeypatch.setattr(state_files, "PACKED_MAX", 1)
+        (warning,) = await side.own_warnings("vm1")
+        assert warning.startswith("its NVRAM cannot be copied to other nodes: it is larger than")
+        nvram.unlink()
+        (warning,) = await side.own_warnings("vm1")
+        assert warning.endswith(f"there is no regular file at {nvram}")
+        assert await ordered(side, received, VmCommand.STOP, with_nvram) == Done(7)
+        assert await side.own_warnings("vm1") == ()
+
+
 async def test_the_last_copy_of_deleted_state_is_archived_before_a_start(with_nvram: ManagedVm, nvram: Path) -> None:
     async with connected() as (side, received):
         side.begin()
