@@ -219,6 +219,10 @@ def _adopt(subject: Subject) -> Iterator[Effect]:
             "recovery",
             f"paused when {where} loses quorum; restarted on another node when {where} is fenced or confirmed dead",
         )
+    yield Effect(
+        "machine",
+        "move it with coroctl vm move; virsh migrate works too, but a fault during it can make the VM run twice",
+    )
 
 
 def _forget(subject: Subject) -> Iterator[Effect]:

@@ -11,12 +11,13 @@ from coroctl.model import NodeId
 from coroctl.sim.clock import MS
 from coroctl.sim.world.hypervisor import sim_vm
 from tests.simulator.fault_types import Fault, Kind
-from tests.simulator.migration import MigrationFault
+from tests.simulator.migration import COPY_US, MigrationFault
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from tests.simulator import Cluster
+    from tests.simulator.hypervisor import Hypervisor
     from tests.simulator.vm_core import VmCore
 
 
@@ -38,7 +39,7 @@ def vm_gone(cluster: Cluster, fault: Fault) -> None:
     for name in fault.extra or tuple(sorted(here.running()))[:1]:
         known = here.all.get(str(name))
         if known is not None:
-            here.put(known._replace(domain=known.domain._replace(seen=Seen.OFF)))
+            here.put(known._replace(domain=known.domain._replace(seen=Seen.OFF, migrated=False)))
 
 
 def command_fails(cluster: Cluster, fault: Fault) -> None:
@@ -66,12 +67,29 @@ def pull_slow(cluster: Cluster, fault: Fault) -> None:
 
 
 def arrives(cluster: Cluster, fault: Fault) -> None:
-    """Begin to migrate VMs to a node, and cancel that before they have arrived."""
+    """Migrate VMs to a node, as virsh does. A fault with a duration is cancelled then, before they have arrived."""
     here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
     for name in map(str, fault.extra):
+        if here.is_live(name):  # libvirt refuses the migration
+            continue
         vm = sim_vm(name, Seen.PAUSED)
         here.put(vm._replace(domain=vm.domain._replace(arriving=True)))
-        cluster.timeline.after(fault.us, here.drop, name)
+        if fault.us:
+            cluster.timeline.after(fault.us, here.drop, name)
+        else:
+            cluster.timeline.after(COPY_US, switch_over, cluster, here, name)
+
+
+def switch_over(cluster: Cluster, target: Hypervisor, name: str) -> None:
+    """End a migration by virsh: the VM is off on its source, and runs on the target at once."""
+    hypervisors = (sim_node.vm_core.hypervisor for sim_node in cluster.sim_nodes.values())
+    source = next((one for one in hypervisors if name in one.running() and name not in one.leaving), None)
+    if source is None:
+        target.drop(name)
+        return
+    vm = source.all[name]
+    source.put(vm._replace(domain=vm.domain._replace(seen=Seen.OFF, left=True, migrated=False)))
+    target.put(vm._replace(domain=vm.domain._replace(migrated=True)))
 
 
 def migration_fails(cluster: Cluster, fault: Fault) -> None:

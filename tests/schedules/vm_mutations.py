@@ -29,6 +29,8 @@ DIRECTED = {
     "leftover_is_destroyed": "migration-source-dies-after-the-copy",
     "copying_is_aborted": "migration-suspended",
     "definition_follows": "machines-edited-and-moved",
+    "left_is_not_started": "machines-migrated-to-a-stopped-daemon",
+    "stray_is_paused": "machines-migrated-and-cut-off",
     "status_after_off": "fence-lies-about-a-frozen-node",
     "signs_through_others": "watchdog-cut-off-in-two-steps",
     "watchdog_from_last_sign": "watchdog-cut-off-in-two-steps",

@@ -85,8 +85,12 @@ class VmChecker:
             self.checker.violated("M4", f"{sim_node.node} is suspended, and runs {names}")
 
     def pauses(self, sim_node: Node, name: str) -> None:
-        """M4: before a node pauses a VM, it notes that on its disk. Called only if the disk works as it should."""
-        if name not in sim_node.vm_core.kept.remembered.paused:
+        """M4: before a node pauses a VM, it notes that on its disk. Called only if the disk works as it should.
+
+        A VM that virsh has just brought here needs no note (M8).
+        """
+        here = sim_node.vm_core.hypervisor.all.get(name)
+        if name not in sim_node.vm_core.kept.remembered.paused and not (here is not None and here.domain.migrated):
             self.checker.violated("M4", f"{sim_node.node} pauses {name}, and would not know it after a crash")
 
     # M7

@@ -194,9 +194,9 @@ class DefinitionStore:
                 "remove the snapshot records of", vm.name, libvirt_metadata.remove_snapshot_records
             )
 
-    async def make_persistent(self, name: str) -> None:
+    async def make_persistent(self, name: str, xml: str = "") -> None:
         """Define a transient VM. When its process ends, libvirt would forget it, and delete its TPM state."""
-        await self._driver.change("define", name, Session.make_persistent)
+        await self._driver.change("define", name, partial(Session.make_persistent, xml=xml))
 
     async def remove(self, vm: ManagedVm) -> None:
         """Undefine a VM that is off. Its NVRAM and TPM state stay, for they may be on shared storage."""

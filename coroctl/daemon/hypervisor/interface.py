@@ -39,6 +39,10 @@ class State(Enum):
     UNKNOWN = "unknown"
 
 
+MIGRATED = "migrated"
+"""libvirt's reason for a VM that is off because a migration took it away, or runs because one has brought it."""
+
+
 class Domain(NamedTuple):
     name: str
     uuid: str

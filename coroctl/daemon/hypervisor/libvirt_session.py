@@ -12,7 +12,7 @@ import threading
 from functools import cache
 from typing import TYPE_CHECKING, Any
 
-from coroctl.daemon.hypervisor.interface import Domain, HypervisorAway, HypervisorError, Route, State
+from coroctl.daemon.hypervisor.interface import MIGRATED, Domain, HypervisorAway, HypervisorError, Route, State
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -55,6 +55,8 @@ class Session:
         self._calls_changed = threading.Condition()
         self._changed = changed
         self._lost = lost
+        self._departed: dict[str, Domain] = {}
+        """What `read` returns for a VM that libvirt has forgotten in the course of migrating it away."""
         # A driver without a server (test:///) has no close and no keepalive.
         with contextlib.suppress(self._virt.libvirtError):
             self._connection.registerCloseCallback(self._closed, None)
@@ -66,8 +68,21 @@ class Session:
         silent = reason == self._virt.VIR_CONNECT_CLOSE_REASON_KEEPALIVE
         self._lost("libvirtd is not responding" if silent else "libvirtd closed the connection")
 
-    def _heard(self, _connection: Any, domain: Any, _event: int, _detail: int, _: Any) -> None:
-        self._changed(domain.name())
+    def _heard(self, _connection: Any, domain: Any, event: int, detail: int, _: Any) -> None:
+        """Report a change. A VM that is transient, or migrated with --undefinesource, leaves only these events behind.
+
+        The pause before its last bytes are sent counts as well: a read may find it gone before its end is announced.
+        """
+        virt, name = self._virt, domain.name()
+        if (event, detail) in (
+            (virt.VIR_DOMAIN_EVENT_SUSPENDED, virt.VIR_DOMAIN_EVENT_SUSPENDED_MIGRATED),
+            (virt.VIR_DOMAIN_EVENT_SUSPENDED, virt.VIR_DOMAIN_EVENT_SUSPENDED_POSTCOPY),
+            (virt.VIR_DOMAIN_EVENT_STOPPED, virt.VIR_DOMAIN_EVENT_STOPPED_MIGRATED),
+        ):
+            self._departed[name] = Domain(name, domain.UUIDString(), State.OFF, MIGRATED)
+        elif event in (virt.VIR_DOMAIN_EVENT_STARTED, virt.VIR_DOMAIN_EVENT_RESUMED, virt.VIR_DOMAIN_EVENT_STOPPED):
+            self._departed.pop(name, None)
+        self._changed(name)
 
     def close(self) -> None:
         """End the connection once no call uses it. Callbacks would keep it open, so they are removed first."""
@@ -113,7 +128,7 @@ class Session:
 
     def read(self, name: str) -> Domain | None:
         domain = self.find(name)
-        return None if domain is None else self._describe(domain)
+        return (None if domain is None else self._describe(domain)) or self._departed.get(name)
 
     def xml(self, name: str) -> str:
         flags = self._virt.VIR_DOMAIN_XML_INACTIVE | self._virt.VIR_DOMAIN_XML_SECURE
@@ -169,12 +184,14 @@ class Session:
         with self.kept_open() as connection:
             connection.defineXML(xml)
 
-    def make_persistent(self, name: str) -> None:
+    def make_persistent(self, name: str, xml: str = "") -> None:
+        """Define a transient VM, by default as it is running."""
         domain = self.find(name)
         if domain is not None and not domain.isPersistent():
-            self.define(self.xml(name))
+            self.define(xml or self.xml(name))
 
     def undefine(self, name: str) -> None:
+        self._departed.pop(name, None)
         domain = self.find(name)
         if domain is None or not domain.isPersistent():
             return
@@ -310,6 +327,7 @@ def _reasons(virt: Any) -> dict[tuple[int, int], str]:
     return {
         (number, value): name.removeprefix(prefix).replace("_", " ").lower()
         for prefix, number in (
+            ("VIR_DOMAIN_RUNNING_", virt.VIR_DOMAIN_RUNNING),
             ("VIR_DOMAIN_PAUSED_", virt.VIR_DOMAIN_PAUSED),
             ("VIR_DOMAIN_SHUTOFF_", virt.VIR_DOMAIN_SHUTOFF),
             ("VIR_DOMAIN_CRASHED_", virt.VIR_DOMAIN_CRASHED),

@@ -10,8 +10,10 @@ import asyncio
 import contextlib
 from typing import TYPE_CHECKING, assert_never
 
+from coroctl.daemon.hypervisor.definition import xml_of
 from coroctl.daemon.hypervisor.definition_store import DefinitionStore
 from coroctl.daemon.hypervisor.interface import (
+    MIGRATED,
     DomainList,
     Gone,
     HypervisorAway,
@@ -48,8 +50,6 @@ SEEN = {
     State.UNKNOWN: Seen.UNKNOWN,
 }
 """A crashed guest counts as paused: its process executes nothing."""
-LEFT = "migrated"
-"""libvirt's reason for a VM that is off because a live migration took it away."""
 ARRIVING = frozenset({"migration", "starting up"})
 """libvirt's reasons for a VM that is paused, and will run or vanish again by itself."""
 REACHED: dict[VmCommand, frozenset[State]] = {
@@ -77,8 +77,9 @@ def domain(one: hypervisor.Domain, definition: str = "") -> Domain:
     libvirt shows a VM that is being migrated to this node as starting up at first, just like one that is being started.
     """
     arriving = one.state is State.PAUSED and one.reason in ARRIVING
-    left = one.state is State.OFF and one.reason == LEFT
-    return Domain(one.name, one.uuid, SEEN[one.state], arriving, left, definition)
+    left = one.state is State.OFF and one.reason == MIGRATED
+    migrated = one.state is State.RUNNING and one.reason == MIGRATED
+    return Domain(one.name, one.uuid, SEEN[one.state], arriving, left, definition, migrated)
 
 
 def _in_vain(error: HypervisorUnknown) -> str:
@@ -284,8 +285,10 @@ class NodeHypervisor:
             await self._store.arrived(vm)
         await self._driver.resume(vm.name)
         if vm.seen is Seen.LEFT:
-            # qemu writes the NVRAM that has arrived only now. What was read before must not replace the stored copy.
             with contextlib.suppress(HypervisorError, HypervisorUnknown):
+                # Without --persistent, virsh migrate leaves the definition behind.
+                await self._store.make_persistent(vm.name, xml_of(vm.xml))
+                # qemu writes the NVRAM only now. What was read before must not replace the inventory's copy.
                 await self._watch.refresh(vm.name)
 
     async def _migrate(self, vm: ManagedVm) -> None:

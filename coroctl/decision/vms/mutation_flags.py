@@ -31,6 +31,10 @@ class MutationFlags(NamedTuple):
     """M6 (e): below quorum a live migration is aborted, and the VM paused."""
     definition_follows: bool = True
     """M7: an owner reports a changed definition, and the inventory has it before the VM gets another owner."""
+    left_is_not_started: bool = True
+    """M8 (a): an owner does not start a VM that was migrated away without a request."""
+    stray_is_paused: bool = True
+    """M8 (b): a VM that was migrated here without a request is paused until it is granted."""
     pause_below_quorum: bool = True
     """M4: below quorum, or suspended, a node pauses its managed VMs."""
     noted_before_paused: bool = True

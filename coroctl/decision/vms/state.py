@@ -129,6 +129,15 @@ class OutgoingMigration(NamedTuple):
     """Why the migration failed; empty if it has not."""
 
 
+class Stray(NamedTuple):
+    """Another node's VM that was migrated here without a request (M8)."""
+
+    owner: NodeId
+    since: int
+    expired: bool = False
+    """It falls under M3 again."""
+
+
 class Released(NamedTuple):
     """A VM that is not started here any more under a grant."""
 
@@ -157,6 +166,11 @@ class LocalVms(NamedTuple):
     departures: dict[str, OutgoingMigration] = {}  # noqa: RUF012
     expected: dict[str, Position] = {}  # noqa: RUF012
     """VMs that are to come by live migration: the requests that were known here before any copy came."""
+    strays: dict[str, Stray] = {}  # noqa: RUF012
+    left_since: dict[str, int] = {}  # noqa: RUF012
+    """Own VMs that were migrated away without a request, and when that was noticed (M8)."""
+    missing: tuple[str, ...] = ()
+    """Those of them that no node has taken over in time."""
     remembered: RememberedVms = RememberedVms()
     stored: RememberedVms = RememberedVms()
     """The names as they are stored."""

@@ -166,11 +166,11 @@ class Operation(NamedTuple):
 
 
 class Report(NamedTuple):
-    """What an owner reports of one of its VMs, until the inventory says the same."""
+    """What an owner reports of one of its VMs, until the inventory says the same; or another node of a stray (M8)."""
 
     name: str
     grant: Position
-    """The grant under which the node owns the VM."""
+    """The grant under which the owner has the VM."""
     seen: Seen
     given_up: bool = False
     """The VM does not run on this node, and will not be started under that grant."""
@@ -297,3 +297,5 @@ class Domain(NamedTuple):
     """The VM is off because a live migration took it away."""
     definition: str = ""
     """What `ManagedVm.xml` would be if the VM were read now; empty if that is not known."""
+    migrated: bool = False
+    """A migration has brought the VM here and started it, and it has been running since (M8)."""

@@ -116,7 +116,7 @@ class SimHypervisor:
         if off and action.command in (VmCommand.PAUSE, VmCommand.RESUME):
             return
         if vm.domain.seen is not BECOMES[action.command]:
-            self.put(vm._replace(domain=vm.domain._replace(seen=BECOMES[action.command], arriving=False, left=False)))
+            self.put(vm._replace(domain=Domain(vm.domain.name, vm.domain.uuid, BECOMES[action.command])))
 
     def power_off(self) -> None:
         """End every VM. The definitions stay."""

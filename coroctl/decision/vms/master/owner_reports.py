@@ -10,7 +10,7 @@ from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import LogEvent, ReadDomain
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE, START_FAILED
 from coroctl.decision.vms.master import retries
-from coroctl.decision.vms.node import reports
+from coroctl.decision.vms.node import reports, strays
 from coroctl.decision.vms.state import DefinitionRead
 from coroctl.decision.vms.types import NOTHING, Adopted, GivenUp, MoveRequested, Reported, Seen
 
@@ -44,9 +44,12 @@ def present_reports(ctx: VmStepContext) -> dict[NodeId, tuple[Report, ...]]:
 
 def take_report(ctx: VmStepContext, node: NodeId, report: Report) -> None:
     vm = ctx.inventory.vms.get(report.name)
-    if vm is None or (vm.node, vm.grant) != (node, report.grant):
+    if vm is None or vm.grant != report.grant:
         return
-    if report.redefined:
+    if vm.node != node:
+        if strays.is_followed(vm, report):
+            replication.make(ctx, MoveRequested(vm.name, node, live=True))
+    elif report.redefined:
         begin_reading(ctx, node, report)
     elif report.given_up:
         release(ctx, node, report)

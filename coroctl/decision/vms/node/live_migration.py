@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms.actions import LogEvent
-from coroctl.decision.vms.node import definitions
+from coroctl.decision.vms.node import definitions, strays
 from coroctl.decision.vms.state import OutgoingMigration
 from coroctl.decision.vms.types import NOTHING, Domain, ManagedVm, Seen, shortened
 
@@ -100,7 +100,7 @@ def is_stuck(vm: ManagedVm, domain: Domain | None) -> bool:
 
 
 def expect(ctx: VmStepContext) -> None:
-    """Note which VMs are to come before they come: a copy that is here already is an old one, and is destroyed."""
+    """Note which VMs are to come before they come. A copy that is here already is an old one, or a stray (M8)."""
     asked = {
         one.name: one
         for one in ctx.inventory.vms.values()
@@ -109,7 +109,7 @@ def expect(ctx: VmStepContext) -> None:
     expected = {name: live for name, live in ctx.local.expected.items() if name in asked and asked[name].live == live}
     for name, vm in asked.items():
         domain = (ctx.local.domains or {}).get(name)
-        if domain is None or domain.seen is Seen.OFF or domain.arriving:
+        if domain is None or domain.seen is Seen.OFF or domain.arriving or strays.waits(ctx, domain):
             expected[name] = vm.live
     if expected != ctx.local.expected:
         ctx.local = ctx.local._replace(expected=expected)

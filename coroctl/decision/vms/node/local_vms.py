@@ -1,6 +1,6 @@
 """This node's own VMs: when they are started and resumed (M1), destroyed (M3), paused (M4), and given up (M2 a).
 
-`live_migration` has the rules for VMs that are moved live (M6).
+`live_migration` has the rules for VMs that are moved live (M6), and `strays` for those that virsh has moved (M8).
 
 Why a later incarnation of this node, which does not remember that a VM was given up, does not start it again: it starts
 nothing before it has caught up with a holder that has heard of it (replication.told_by_leader). What the holder has
@@ -15,7 +15,7 @@ from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import Alarm, Command, LogEvent, VmCommand
-from coroctl.decision.vms.node import definitions, live_migration
+from coroctl.decision.vms.node import definitions, live_migration, strays
 from coroctl.decision.vms.node.remembered import forget_paused, store_remembered
 from coroctl.decision.vms.state import Released
 from coroctl.decision.vms.types import (
@@ -64,6 +64,7 @@ def act(ctx: VmStepContext) -> None:
         if ctx.facts.suspended:
             pause_all(ctx)
         elif not ctx.instance.mutation_flags.heard_the_epoch or replication.caught_up(ctx):
+            strays.watch(ctx)
             live_migration.expect(ctx)
             destroy_foreign(ctx)
             for vm in owned(ctx):
@@ -154,13 +155,13 @@ def running(ctx: VmStepContext) -> list[ManagedVm]:
 
 
 def foreign(ctx: VmStepContext) -> list[ManagedVm]:
-    """Return managed VMs that are here and not this node's own, except copies that are to arrive by live migration."""
+    """Return managed VMs that are here and not this node's own, except copies that wait for their grant."""
     found = []
     for domain in (ctx.local.domains or {}).values():
         vm = ctx.inventory.vms.get(domain.name)
         if vm is None or vm.uuid != domain.uuid or vm.node == ctx.instance.node:
             continue
-        if not live_migration.is_expected(ctx, vm, domain):
+        if not live_migration.is_expected(ctx, vm, domain) and not strays.waits(ctx, domain):
             found.append(vm)
     return found
 
@@ -174,10 +175,13 @@ def arriving(ctx: VmStepContext, vm: ManagedVm) -> bool:
 def destroy_foreign(ctx: VmStepContext) -> None:
     """M3: destroy VMs that this node does not own, paused or running, before any other is started or resumed.
 
-    A VM that is arriving still runs elsewhere, and is left alone.
+    A VM that is arriving still runs elsewhere, and is left alone. A stray is paused instead (M8 b).
     """
     for vm in foreign(ctx):
-        if not arriving(ctx, vm) or not ctx.instance.mutation_flags.arriving_is_left:
+        if strays.is_kept(ctx, vm.name):
+            if ctx.instance.mutation_flags.stray_is_paused:
+                give_command(ctx, VmCommand.PAUSE, vm)
+        elif not arriving(ctx, vm) or not ctx.instance.mutation_flags.arriving_is_left:
             give_command(ctx, VmCommand.DESTROY, vm)
 
 
@@ -225,7 +229,8 @@ def keep_running(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> No
         # Also if it is shown as running: a pause may be under way, even one of a former incarnation.
         give_command(ctx, VmCommand.RESUME, vm)
     elif seen is Seen.OFF and vm.wanted is Wanted.RUNNING and not ctx.instance.leaving:
-        give_command(ctx, VmCommand.START, vm)
+        if not strays.may_run_elsewhere(ctx, vm):
+            give_command(ctx, VmCommand.START, vm)
     elif domain is None and vm.wanted is Wanted.OFF and vm.seen_on == ctx.instance.node:
         give_command(ctx, VmCommand.DEFINE, vm)
 
@@ -320,18 +325,25 @@ def ended(ctx: VmStepContext, number: int, why: str | None) -> None:
             resumed(ctx, found)
         if command is not VmCommand.START:
             allow_again(ctx, found)
-        return
-    ctx.log(LogEvent.COMMAND_FAILED, found, detail=f"{command.value}: {why}")
-    vm = ctx.inventory.vms.get(found)
+    else:
+        failed(ctx, found, command, why)
+
+
+def failed(ctx: VmStepContext, name: str, command: VmCommand, why: str) -> None:
+    """Record that a command has failed."""
+    vm = ctx.inventory.vms.get(name)
+    # A VM that a migration has left where it was has not failed. That is logged as STAYED.
+    if command is not VmCommand.MIGRATE or vm is None or is_off(ctx, vm):
+        ctx.log(LogEvent.COMMAND_FAILED, name, detail=f"{command.value}: {why}")
     if command is VmCommand.START and vm is not None and vm.node == ctx.instance.node:
         if is_off(ctx, vm):
             give_up(ctx, vm, Seen.FAILED, why)
-            allow_again(ctx, found)  # the master decides when
+            allow_again(ctx, name)  # the master decides when
     elif command is VmCommand.MIGRATE:
-        allow_again(ctx, found)  # the next request for a migration is a new one
-        not_copied(ctx, found, why)
+        allow_again(ctx, name)  # the next request for a migration is a new one
+        not_copied(ctx, name, why)
     else:
-        ctx.alarm(Alarm.COMMAND, found, f"{command.value}: {why}")
+        ctx.alarm(Alarm.COMMAND, name, f"{command.value}: {why}")
 
 
 def allow_again(ctx: VmStepContext, name: str) -> None:

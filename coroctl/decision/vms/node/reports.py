@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.vms.node import definitions, live_migration
+from coroctl.decision.vms.node import definitions, live_migration, strays
 from coroctl.decision.vms.node.local_vms import LIVE, domain_of, owned
 from coroctl.decision.vms.types import (
     NOTICES_MAX,
@@ -22,11 +22,11 @@ if TYPE_CHECKING:
 
 
 def reports(ctx: VmStepContext) -> tuple[Report, ...]:
-    """Return reports of this node's own VMs for which the inventory says otherwise, REPORTS_MAX at most.
+    """Return reports of strays, and of own VMs for which the inventory says otherwise, REPORTS_MAX at most.
 
     Those that only report a changed definition come last: a master of an earlier release never takes them.
     """
-    found = [report for vm in owned(ctx) if (report := report_of(ctx, vm)) is not None]
+    found = [*strays.reports(ctx), *(report for vm in owned(ctx) if (report := report_of(ctx, vm)) is not None)]
     return tuple(sorted(found, key=lambda one: one.redefined and not one.given_up)[:REPORTS_MAX])
 
 
@@ -53,7 +53,8 @@ def report_of(ctx: VmStepContext, vm: ManagedVm) -> Report | None:
 def notices(master: MasterState, local: LocalVms) -> list[Notice]:
     """Return this node's notices about VMs, the worst first."""
     waiting = sorted((name, one) for name, one in master.unplaced.items() if one.why)
-    return [*(Notice(name, one.why, unplaced=True, retry_s=one.retry_s) for name, one in waiting), *local.warnings]
+    unplaced = (Notice(name, one.why, unplaced=True, retry_s=one.retry_s) for name, one in waiting)
+    return [*unplaced, *(Notice(name, strays.MISSING) for name in local.missing), *local.warnings]
 
 
 def first_notices(ctx: VmStepContext, room: int) -> tuple[Notice, ...]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import fcntl
 import json
+import re
 import struct
 import subprocess
 import time
@@ -161,6 +162,53 @@ def test_a_transient_vm_survives_a_live_move(vm_cluster: VmCluster) -> None:
     vm.move(to)
     until(lambda: counts.read_bytes()[before:].count(b"\n") > 1 or None, 60, "the guest to write")
     assert int(counts.read_bytes()[before:].split()[1], 16) > 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("options", ["--live", "--live --p2p --persistent --undefinesource", "--persistent"])
+def test_a_vm_that_virsh_migrates_goes_on_and_gets_a_new_owner(vm_cluster: VmCluster, options: str) -> None:
+    vm, lab, cluster = Vm(vm_cluster, "vm2"), vm_cluster.lab, vm_cluster.cluster
+    source, to, marks = vm.node(), vm.other_node(), cluster.marks()
+    vm.shell(f"virsh desc vm2 --config 'left {source}'")
+    vm.wait_stored(f"left {source}")
+    vm.shell(f"virsh migrate {options} --unsafe vm2 qemu+tcp://{to}/system")
+    cluster.checker.prove(cluster.wait_line(to, "machine-resumed", "machine=vm2", since=marks))
+    vm_cluster.wait_nothing_of(("vm2",), source)
+    cluster.checker.wait_running("vm2", to)
+    assert vm_cluster.picture()["vm2"]["node"] == cluster.nodeid(to)
+    assert not [line for node in lab.names for line in cluster.lines(node, "machine-started", since=marks)]
+    assert vm.shell("virsh desc vm2 --config").strip() == f"left {source}"
+    vm_cluster.finish(("vm2",), source)
+
+
+@pytest.mark.slow
+def test_a_vm_that_virsh_migrates_to_a_stopped_daemon_is_not_started_again(vm_cluster: VmCluster) -> None:
+    vm, lab, cluster = Vm(vm_cluster, "vm2"), vm_cluster.lab, vm_cluster.cluster
+    source, to = vm.node(), vm.other_node(cluster.wait_master())
+    lab.run(to, "systemctl", "stop", "corolistener")
+    vm.shell(f"virsh migrate --live --persistent --undefinesource --unsafe vm2 qemu+tcp://{to}/system")
+    lab.until(lambda: "no node has taken it over" in alarms(vm_cluster, source), 60, "a warning")
+    assert vm_cluster.where("vm2") == {to}
+    marks = cluster.marks()
+    lab.run(to, "systemctl", "start", "corolistener")
+    cluster.checker.prove(cluster.wait_line(to, "machine-resumed", "machine=vm2", since=marks))
+    lab.until(lambda: "no node has taken it over" not in alarms(vm_cluster, source), 60, "the warning to end")
+    cluster.checker.wait_running("vm2", to)
+    vm_cluster.finish(("vm2",), source)
+
+
+@pytest.mark.slow
+def test_a_refused_migration_says_so_and_is_no_failure_of_the_vm(vm_cluster: VmCluster) -> None:
+    vm, lab = Vm(vm_cluster, "vm2"), vm_cluster.lab
+    source, to, marks = vm.node(), vm.other_node(), vm_cluster.cluster.marks()
+    rule = "add chain inet closed in { type filter hook input priority 0; tcp dport 16509 reject with tcp reset; }"
+    lab.run(to, "nft", f"add table inet closed; {rule}")
+    assert not vm_cluster.order("vm", "move", "vm2", to)
+    lab.run(to, "nft", "delete table inet closed")
+    stayed = str(vm_cluster.picture()["vm2"]["stayed"])
+    assert re.fullmatch(r"migrate vm2: cannot connect to libvirtd at \S+:16509: Connection refused", stayed)
+    assert not vm_cluster.cluster.lines(source, "machine-command-failed", since=marks)
+    assert vm.node() == source
 
 
 @pytest.mark.slow
