@@ -98,6 +98,7 @@ class Vm(NamedTuple):
         images = " ".join(f"{SHARED}/{one}" for one in self.disks().values())
         script = f"virsh -q suspend {self.name}; for one in {images}; do qemu-img check -U $one; done"
         lab.run(node, "sh", "-ec", f"trap 'virsh -q resume {self.name}' EXIT; {script}")
+        self.vm_cluster.cluster.checker.wait_running(self.name, node)
 
     def wait_stored(self, text: str) -> None:
         """Until the replicas of all other nodes have the text in the VM's definition."""
