@@ -1,4 +1,4 @@
-"""Exhaustive search of the replication rules: every sequence of a few moves, on simulated nodes with the real core.
+"""Exhaustive search of the rules that protect data: every sequence of a few moves, on the real core.
 
 A move is a fault, a repair or an operator's command. After each, the cluster runs until it has reacted, with a client
 that writes all the time. Sequences that lead to the same situation are continued only once: the same faults, roles,
@@ -71,10 +71,10 @@ PLANS = (
         5,
     ),
     Plan(
-        "three copies, one destroyed or all state lost",
+        "three copies, one destroyed",
         THREE_COPIES,
         (*each("isolate {0}", 1, 2), *each("lag {0}", 2, 3), "recopy 2", "repair"),
-        ("kill 1 for=0.5; data-lost 1", _FORGET, f"{_FORGET}; position-fails 1 for=2.5"),
+        each("kill {0} for=0.5; data-lost {0}", 1, 2),
         5,
     ),
     Plan(
@@ -82,6 +82,27 @@ PLANS = (
         THREE_COPIES,
         (*each("isolate {0}", 1, 2), *each("lag {0}", 2, 3), "repair"),
         ("by-hand-everywhere 1 copy=3:0", "by-hand-everywhere 1 sync=2", "by-hand 2 1 sync=2", "ask 1 NODE_REMOVE 3"),
+        5,
+    ),
+    Plan(
+        "a shared disk, and changes of the nodelist",
+        "cluster nodes=3 shared_disk=1,2,3 failback=off",
+        (
+            "ask 1 NODE_REMOVE 3",
+            "ask 1 NODE_ADD 3 5",
+            "ask 1 PROMOTE 3",
+            "ask 1 RESTORE 0 2",
+            "freeze-all 3 for=999",
+            "repair",
+        ),
+        ("by-hand-everywhere 1 remove=3", "by-hand-everywhere 1 witness=3", "first-file 0 1"),
+        5,
+    ),
+    Plan(
+        "three copies, and all state lost",
+        THREE_COPIES,
+        (*each("repair; isolate {0}", 1, 2), *each("lag {0}", 2, 3), "repair"),
+        (_FORGET, *each(f"repair; {_FORGET}; isolate {{0}}", 1, 2)),
         5,
     ),
 )
@@ -95,7 +116,7 @@ class Path(NamedTuple):
 
 def search(plan: Plan, mutation_flags: MutationFlags = NO_MUTATION, reached: Reached = unreported) -> Found:
     """Try every sequence of the plan, breadth first. `places` counts the moves that were played."""
-    first = scenario.build(scenario.parse(f"{plan.cluster} {TIMES}"), mutation_flags)
+    first = scenario.build(scenario.parse(f"cluster {TIMES}\n{plan.cluster}"), mutation_flags)
     first.keep_events = False
     first.run(2 * MOVE_US)
     frontier, seen, played = [Path(pickle.dumps(first), ())], {(situation(first), False)}, 0
@@ -127,41 +148,43 @@ def play(cluster: Cluster, move: str) -> None:
 
 
 def repair(cluster: Cluster) -> None:
-    assert cluster.database is not None
     cluster.repair()
-    for copy in cluster.database.copies.values():
+    for copy in cluster.database.copies.values() if cluster.database is not None else ():
         copy.lags_until = 0
 
 
 def situation(cluster: Cluster) -> Hashable:
     """Return what tells two states of the cluster apart."""
-    database = cluster.database
-    assert database is not None
-    nodes = [(one, one.state, database.copy(one)) for one in cluster.sim_nodes.values()]
+    nodes = cluster.sim_nodes.values()
+    states = [one.state for one in nodes if one.state is not None]
+    known = ((one.files.loaded, one.disk.wanted.decided, one.files.staged, one.disk.wanted.accepted) for one in states)
     entries = [
-        entry
-        for _, state, _ in nodes
-        if state is not None
-        for entry in (
-            state.files.loaded,
-            state.disk.wanted.decided,
-            state.heartbeat.advertised and state.heartbeat.advertised.staged,
-        )
-        if entry is not None
+        max(filter(None, some), key=lambda entry: entry.ballot)
+        for row in known
+        for some in (row[:1], row[1:2], row[1:])
     ]
-    owed = database.acknowledged - database.given_up
     return (
         frozenset(cluster.network.cuts),
-        tuple(
-            (one.holds(), one.service_runs, one.when_proposing is not None, state and state.replica.abandoned)
-            for one, state, _ in nodes
-        ),
-        tuple((copy.lags_until >= FOR_GOOD, copy.log is None, owed <= set(copy.log or ())) for _, _, copy in nodes),
-        ranks(copy.position() or (-1, 0) for _, _, copy in nodes),
+        tuple((one.holds(), one.service_runs, one.all_frozen, one.when_proposing is not None) for one in nodes),
+        tuple((one.replica.abandoned, tuple(held.node for held in one.disk.wanted.former.lease_ids)) for one in states),
         ranks(entry.ballot for entry in entries),
         ranks(entry.identity for entry in entries),
         tuple((entry.votes, cluster.files[entry.identity].settings.members, entry[5:]) for entry in entries),
+        copies_of(cluster) if cluster.database is not None else nodelists(cluster),
     )
+
+
+def nodelists(cluster: Cluster) -> Hashable:
+    """Return which nodes are in the first files, which a restore can bring back."""
+    return tuple(tuple(one.node for one in file.settings.members) for file in list(cluster.files.values())[:2])
+
+
+def copies_of(cluster: Cluster) -> Hashable:
+    database = cluster.database
+    assert database is not None
+    copies, owed = [database.copy(one) for one in cluster.sim_nodes.values()], database.acknowledged - database.given_up
+    facts = tuple((copy.lags_until >= FOR_GOOD, copy.log is None, owed <= set(copy.log or ())) for copy in copies)
+    return facts, ranks(copy.position() or (-1, 0) for copy in copies)
 
 
 def ranks(values: Iterable[tuple[object, ...]]) -> tuple[int, ...]:

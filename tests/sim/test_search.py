@@ -68,7 +68,7 @@ def test_whole_plans_break_nothing(plan: rounds.Plan, part: int) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("plan", data_moves.PLANS, ids=lambda plan: plan.name)
-def test_no_sequence_of_moves_loses_a_commit(plan) -> None:
+def test_no_sequence_of_moves_loses_data(plan) -> None:
     found = data_moves.search(plan)
     must_hold(not found.broken, found)
     assert found.complete
@@ -82,13 +82,14 @@ def test_no_sequence_of_moves_loses_a_commit(plan) -> None:
         (0, "marks_outlast_files"),
         (0, "stale_copy_does_not_count"),
         (2, "last_master_vouches"),
-        (3, "term_is_opened_once"),
+        (6, "term_is_opened_once"),
         (4, "change_marks_copies"),
+        (5, "waits_whatever_the_file"),
     ],
 )
-def test_moves_lose_a_commit_without_a_rule(plan, rule) -> None:
+def test_moves_lose_data_without_a_rule(plan, rule) -> None:
     found = data_moves.search(data_moves.PLANS[plan], without(rule))
-    assert found.broken.startswith("P9"), found
+    assert found.broken.startswith(("P9", "P1c")), found
 
 
 @pytest.mark.slow
