@@ -102,7 +102,7 @@ PLANS = (
         "three copies, and all state lost",
         THREE_COPIES,
         (*each("repair; isolate {0}", 1, 2), *each("lag {0}", 2, 3), "repair"),
-        (_FORGET, *each(f"repair; {_FORGET}; isolate {{0}}", 1, 2)),
+        (_FORGET, f"by-hand-everywhere 1 prio=1:1; {_FORGET}; position-fails 1 for=3; lag 2 for=1; lag 3 for=1"),
         5,
     ),
 )

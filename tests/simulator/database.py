@@ -122,11 +122,12 @@ class Database:
     def give_up(self, holder: Node, nodes: frozenset[NodeId]) -> None:
         """Note that a lease has passed the comparison without these nodes, as operators have asked under that lease.
 
-        That excuses the loss of what those nodes have ever had, and the holder lacks now.
+        That excuses the loss of what those nodes have ever had, and the holder lacks now. A holder without a copy
+        starts empty, so its own former data is given up, too.
         """
         if not nodes <= set(self.cluster.losses.values()):
             self.cluster.checker.violated("P9", f"{holder.node} gives up data, and nobody has asked for that")
-        for node in nodes:
+        for node in nodes | {holder.node} if self.copy(holder).log is None else nodes:
             copy = self.copies.setdefault(node, Copy())
             self.given_up |= copy.had.union(copy.log or ()) - set(self.copy(holder).log or ())
 
