@@ -26,7 +26,9 @@ def chosen(sim_node: SimNode, *, patient: bool) -> Identity | None:
     current = next((one for one, weight in weights.items() if 2 * weight > sum(votes.values())), None)
     if current is None and patient:
         return None
-    distributed = (one for one in answers.values() if not cluster.files[one].by_hand)
+    records = (cluster.sim_nodes[node].disk.record for node in answers if node != sim_node.node)
+    decided = {record.decided.identity for record in records if record is not None and record.decided.ballot.term}
+    distributed = (one for one in answers.values() if not cluster.files[one].by_hand or one in decided)
     wanted = max((*distributed, current or own), key=lambda one: one.version)
     listed = cluster.files[wanted].settings.member(sim_node.node) is not None
     return wanted if listed and wanted.version > own.version else own
