@@ -18,6 +18,7 @@ from coroctl.decision.operator_requests import COLD
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms.master.requests import CLOSED, misfit
 from coroctl.decision.vms.node.live_migration import may_be_live
+from coroctl.decision.vms.node.strays import MISSING
 from coroctl.decision.vms.types import BY_ITSELF, STOP_GRACE_S, ManagedVm, Seen, Wanted
 from coroctl.preflight.checks import Finder, quorate_here, safe, view, way_to_empty
 from coroctl.preflight.observed import master_of, surveyed_holder
@@ -149,6 +150,16 @@ def _target(subject: Subject) -> Iterator[Check]:
     for one in notices(*known):
         if (one["machine"], one["node"], one["unplaced"]) == (vm.name, subject.node, False):
             yield Check("portable", Verdict.WARN, f"{vm.name} on {name}: {one['text']}")
+
+
+def _elsewhere(subject: Subject) -> Iterator[Check]:
+    """Check that the VM has not left its owner without a request: the move would start a second one (M8)."""
+    vm, known = subject.vm, subject.known
+    if vm is None or known is None:
+        return
+    if any((one["machine"], one["node"], one["text"]) == (vm.name, vm.node, MISSING) for one in notices(*known)):
+        text = f"{vm.name} was migrated away from {subject.label(vm.node)}, and may be running on another host"
+        yield Check("elsewhere", Verdict.FAIL, text)
 
 
 def _owner(subject: Subject) -> Iterator[Check]:
@@ -336,7 +347,7 @@ SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _inventory, view)
 VERBS: Mapping[ChangeKind, tuple[tuple[Finder, ...], EffectFinder]] = {
     ChangeKind.VM_ADOPT: ((*SAFETY, _adoptable), _adopt),
     ChangeKind.VM_FORGET: ((*SAFETY, _managed), _forget),
-    ChangeKind.VM_MOVE: ((*SAFETY, _managed, _target, _owner), _move),
+    ChangeKind.VM_MOVE: ((*SAFETY, _managed, _target, _owner, _elsewhere), _move),
     ChangeKind.CONFIRM_DEAD: ((*SAFETY, _dead, _recovery), _confirm),
 }
 """For each kind of change: its checks, and the function that describes its effects."""

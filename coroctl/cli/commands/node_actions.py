@@ -27,8 +27,11 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _node(snapshot: Snapshot, args: argparse.Namespace) -> NodeId:
-    """Return the node that is named. Of an ID that is not listed, the daemon knows whether it is waited for."""
-    word: str = args.node
-    is_id = word.isascii() and word.isdecimal() and len(word) <= 10 and 0 < int(word) < 1 << 32
-    is_listed = any(word in (node.name, str(node.nodeid)) for node in snapshot.nodes)
-    return NodeId(int(word)) if args.asks_for in ENDS_A_WAIT and is_id and not is_listed else find_node(snapshot, word)
+    """Return the node that is named. One that is no longer listed is named by its ID, while a failover waits for it."""
+    own = snapshot.mastership.alarms if snapshot.mastership is not None else ()
+    troubles = (*own, *(trouble for node in snapshot.nodes for trouble in node.alarms))
+    awaited = {word for one in troubles if one.code in ("TAKEOVER", "POSITIONS") for word in one.about.split()}
+    is_listed = any(node.name == args.node for node in snapshot.nodes)
+    if args.asks_for in ENDS_A_WAIT and args.node in awaited and args.node.isdecimal() and not is_listed:
+        return NodeId(int(args.node))
+    return find_node(snapshot, args.node)

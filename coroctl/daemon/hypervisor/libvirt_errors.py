@@ -38,7 +38,7 @@ _CAUSES = (
 )
 """Causes of a failed start that may pass. They stand at the end of qemu's long message, and an alarm has one line."""
 _NO_SERVER = re.compile(r"unable to connect to server at '(.*?)': (.*)")
-"""A migration's first step has failed, so nothing was sent."""
+"""A migration could not reach the target's libvirtd or its QEMU, so no memory was sent."""
 
 
 def translate(error: Any, what: str) -> CoroctlError:
@@ -48,7 +48,7 @@ def translate(error: Any, what: str) -> CoroctlError:
     """
     said = one_line(error.get_error_message() or str(error))
     if found := _NO_SERVER.search(said):
-        return HypervisorError(f"{what}: cannot connect to libvirtd at {found[1]}: {found[2]}")
+        return HypervisorError(f"{what}: cannot connect to {found[1]}: {found[2]}")
     if error.get_error_domain() in _LOST:
         return HypervisorUnknown(f"{what}: the connection failed before an answer came ({said})")
     if error.get_error_code() in _REFUSED:

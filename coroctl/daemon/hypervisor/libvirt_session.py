@@ -295,7 +295,7 @@ def migration_flags(virt: Any, uri: str) -> int:
 
     PAUSED: the copy waits for its grant. No UNDEFINE_SOURCE: "off (migrated)" proves that the VM has left. No POSTCOPY:
     a VM in two halves is lost with either node. UNSAFE is the operator's choice (`Route.unsafe`). AUTO_CONVERGE slows
-    down only a guest that would otherwise never arrive.
+    down a guest that changes its memory quickly, and might otherwise never arrive.
     """
     flags: int = (
         virt.VIR_MIGRATE_LIVE

@@ -89,7 +89,8 @@ def _implied(domain: Element) -> Iterator[Requirement]:
         machine = f"{kind.get('arch', '')} {kind.get('machine', '')}"
         yield Requirement(f"UEFI firmware for {machine}", Lookup.UEFI, machine)
     if domain.find("devices/tpm/backend[@type='emulator']") is not None:
-        yield Requirement("program swtpm", Lookup.PROGRAM, "swtpm")
+        for name in ("swtpm", "swtpm_setup", "swtpm_ioctl"):  # Debian has the last two in swtpm-tools.
+            yield Requirement(f"program {name}", Lookup.PROGRAM, name)
     if domain.find("memoryBacking/hugepages") is not None:
         mib = int(domain.findtext("memory", "0")) // 1024  # libvirt always writes KiB
         yield Requirement("huge pages", Lookup.HUGE_PAGES, "")

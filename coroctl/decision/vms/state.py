@@ -127,6 +127,8 @@ class OutgoingMigration(NamedTuple):
     since: int
     stayed: str = ""
     """Why the migration failed; empty if it has not."""
+    to: NodeId = NOBODY
+    failed_at: int = 0
 
 
 class Stray(NamedTuple):

@@ -103,7 +103,7 @@ async def test_the_wait_for_a_node_that_was_removed_by_hand_is_ended_by_its_id(
         silent_at = cluster.timeline.now + cluster.template.promise_us
         await until(lambda: cluster.timeline.now > silent_at)
         assert master(cluster) is None
-        assert await typed(cluster, THREE, monkeypatch, command, "7", "--yes") != 0
-        assert "there is no node 7" in capsys.readouterr().err
-        assert await typed(cluster, THREE, monkeypatch, command, "1", "--yes") == 0
+        assert await typed(cluster, TWO, monkeypatch, command, "7", "--yes") != 0
+        assert "no node is called" in capsys.readouterr().err
+        assert await typed(cluster, TWO, monkeypatch, command, "1", "--yes") == 0
         await until(lambda: master(cluster) == TWO)

@@ -155,13 +155,13 @@ def test_what_a_node_lacks_that_libvirt_would_look_for(tmp_path: Path, monkeypat
       <devices><tpm><backend type='emulator'/></tpm></devices></domain>""")
     assert {one.what for one in missing_on_host(set(wanted), 4095)} == {
         f"NVRAM device {tmp_path}/vars",
-        "program swtpm",
+        *(f"program {name}" for name in ("swtpm", "swtpm_setup", "swtpm_ioctl")),
         "huge pages",
         "4096 MiB of free memory besides huge pages",
     }
     assert [one.what for one in wanted if one.lookup in requirements.IN_LIBVIRT] == ["UEFI firmware for x86_64 q35"]
     pool.write_text("2048\n")
-    for name in ("vars", "swtpm"):
+    for name in ("vars", "swtpm", "swtpm_setup", "swtpm_ioctl"):
         (tmp_path / name).touch(0o755)
     assert not missing_on_host(set(wanted), 4096)
 
@@ -233,4 +233,4 @@ def test_a_refused_migration_is_a_plain_failure() -> None:
 
     told = translate(Refused(), "migrate web")
     assert isinstance(told, HypervisorError)
-    assert str(told) == "migrate web: cannot connect to libvirtd at 10.0.0.3:16509: Connection refused"
+    assert str(told) == "migrate web: cannot connect to 10.0.0.3:16509: Connection refused"

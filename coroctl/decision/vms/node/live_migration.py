@@ -41,7 +41,7 @@ def departs(ctx: VmStepContext, vm: ManagedVm) -> bool:
         return False
     known = ctx.local.departures.get(vm.name)
     if known is None or known.live != vm.live:
-        known = OutgoingMigration(vm.live, ctx.now)
+        known = OutgoingMigration(vm.live, ctx.now, to=vm.to)
         ctx.local = ctx.local._replace(departures={**ctx.local.departures, vm.name: known})
     return not known.stayed
 
@@ -75,7 +75,7 @@ def stay(ctx: VmStepContext, name: str, why: str) -> None:
     """M6 (c): record that the migration has failed and why; it is not tried again for this request."""
     known = ctx.local.departures.get(name)
     if known is not None and not known.stayed:
-        failed = known._replace(stayed=shortened(why) or "for an unknown reason")
+        failed = known._replace(stayed=shortened(why) or "for an unknown reason", failed_at=ctx.now)
         ctx.local = ctx.local._replace(departures={**ctx.local.departures, name: failed})
         ctx.log(LogEvent.STAYED, name, detail=failed.stayed)
 

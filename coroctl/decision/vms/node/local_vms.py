@@ -270,11 +270,15 @@ def give_up(ctx: VmStepContext, vm: ManagedVm, seen: Seen, why: str = "") -> Non
 
 
 def forget_given_up(ctx: VmStepContext) -> None:
-    """Drop what was noted about grants and migration requests that are no longer in force."""
+    """Drop what was noted about grants and migration requests that are no longer in force. M8 needs failed ones."""
     given_up = ctx.local.given_up
     vms = ctx.inventory.vms
     departing = {name: migration for name, migration in ctx.local.departures.items() if name in vms}
-    departing = {name: one for name, one in departing.items() if vms[name].live == one.live}
+    departing = {
+        name: one
+        for name, one in departing.items()
+        if vms[name].live == one.live or (one.stayed and vms[name].node == ctx.instance.node)
+    }
     if len(departing) < len(ctx.local.departures):
         ctx.local = ctx.local._replace(departures=departing)
     kept = {name: one for name, one in given_up.items() if name in vms and vms[name].grant == one.grant}

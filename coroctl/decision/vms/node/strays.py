@@ -20,7 +20,11 @@ if TYPE_CHECKING:
 KEPT_US = 10 * SECOND
 """A stray for which no request comes within this time is destroyed."""
 MISSING_US = KEPT_US + 5 * SECOND
-MISSING = "it was migrated with virsh, and no node has taken it over; if it runs nowhere: coroctl vm move NAME NODE"
+AFTER_FAILURE_US = 10 * SECOND
+"""A VM that leaves this soon after a requested migration has failed is taken to have left by that migration."""
+MISSING = (
+    "it was migrated away, and no node has taken it over; only if it runs nowhere, start it with virsh on its node"
+)
 
 
 def watch(ctx: VmStepContext) -> None:
@@ -49,11 +53,12 @@ def may_run_elsewhere(ctx: VmStepContext, vm: ManagedVm) -> bool:
     """M8 (a): return True if this node's own VM must not be started, because it was migrated away."""
     if vm.name not in ctx.local.left_since or not ctx.instance.mutation_flags.left_is_not_started:
         return False
-    if not vm.stayed or vm.name not in ctx.local.missing:
+    failed = ctx.local.departures.get(vm.name)
+    if failed is None or not failed.stayed or vm.name not in ctx.local.missing:
         return True
-    heard = replication.heard(ctx)
-    others = (node for node in ctx.facts.members if node != ctx.instance.node and not ctx.facts.is_witness(node))
-    return any(node not in heard or heard[node].vm_status.obeys < vm.grant for node in others)
+    target = replication.heard(ctx).get(failed.to)
+    is_later = ctx.local.left_since[vm.name] > failed.failed_at + AFTER_FAILURE_US
+    return is_later or target is None or target.vm_status.obeys < vm.grant
 
 
 # The target

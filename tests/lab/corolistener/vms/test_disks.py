@@ -207,7 +207,7 @@ def test_a_refused_migration_says_so_and_is_no_failure_of_the_vm(vm_cluster: VmC
     assert not vm_cluster.order("vm", "move", "vm2", to)
     lab.run(to, "nft", "delete table inet closed")
     stayed = str(vm_cluster.picture()["vm2"]["stayed"])
-    assert re.fullmatch(r"migrate vm2: cannot connect to libvirtd at \S+:16509: Connection refused", stayed)
+    assert re.fullmatch(r"migrate vm2: cannot connect to \S+:16509: Connection refused", stayed)
     assert not vm_cluster.cluster.lines(source, "machine-command-failed", since=marks)
     assert vm.node() == source
 
