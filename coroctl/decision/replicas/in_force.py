@@ -50,10 +50,12 @@ def with_file(ctx: StepContext, wanted: Replication | None, *, is_new: bool) -> 
     before, flags = ctx.decided.replication, ctx.instance.mutation_flags
     if before is None and ctx.files.loaded.identity == ctx.decided.identity:
         before = ctx.files.loaded.replication
-    if wanted is None or (is_new and not flags.marks_outlast_files):
-        return wanted
+    if wanted is None:
+        return None
     if before is None or not before.master:
         return not_alone(wanted) if is_new else wanted
+    if is_new and not flags.marks_outlast_files:
+        before = before._replace(others=wanted.others)
     after = before._replace(copies=wanted.copies, sync=wanted.sync)
     changed = (
         after != before
