@@ -135,6 +135,8 @@ def state_old(cluster: Cluster, fault: Fault) -> None:
     if sim_node.disk.former:
         forgets(cluster, sim_node)
         sim_node.disk.record = sim_node.disk.former[0]
+        if sim_node.run is None:  # Without /run, only a peer that remembers the node can tell that the state is old.
+            cluster.checker.leases.clear()
 
 
 def forgets(cluster: Cluster, sim_node: Node) -> None:

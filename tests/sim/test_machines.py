@@ -25,7 +25,7 @@ def test_random_schedules_with_machines(seeds: range) -> None:
     assert acknowledged > 5 * len(seeds)
 
 
-@pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 3)])
+@pytest.mark.parametrize("seeds", [quick(0), quick(174), *soaked(1, 3)])
 def test_schedules_in_which_operators_edit_vms(seeds: range) -> None:
     for seed in seeds:
         result, cluster = schedule.run(draw_edits(seed))

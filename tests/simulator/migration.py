@@ -188,5 +188,7 @@ class Migration:
 
     def end(self, why: str) -> None:
         """Report the result to the process that asked, if it still lives."""
+        if self.source_gone:
+            return
         event = Failed(self.action.number, why) if why else Done(self.action.number)
         self.source.migrated(self, event)

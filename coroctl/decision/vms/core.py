@@ -59,7 +59,12 @@ def boot(start: Start) -> VmState:
     """Return the state in which an incarnation of the daemon begins. Actions come only from `step`."""
     return VmState(
         Instance(start.node, start.mutation_flags),
-        Replica(start.inventory, start.inventory.position, lost=start.lost),
+        Replica(
+            start.inventory,
+            start.inventory.position,
+            lost=start.lost or start.inventory.position == NOTHING,
+            damaged=start.lost,
+        ),
         local=LocalVms(remembered=start.remembered, stored=start.remembered),
         problem=start.problem,
     )

@@ -146,7 +146,7 @@ def advertised_position(ctx: VmStepContext) -> Position:
     """Return the position of this node's replica as the heartbeats announce it."""
     if not keeps(ctx):
         return NOTHING
-    return LOST if ctx.replica.lost else ctx.replica.stored
+    return LOST if ctx.replica.lost and ctx.replica.damaged else ctx.replica.stored
 
 
 def pull_failed(ctx: VmStepContext, number: int) -> None:
@@ -282,7 +282,7 @@ def why_not(ctx: VmStepContext) -> str:
     unheard = facts.replicas - heard(ctx).keys() - {ctx.instance.node}
     if not unheard:
         return ""
-    lost = {node for node, fact in heard(ctx).items() if fact.vm_status.position == LOST}
+    lost = {node for node, fact in heard(ctx).items() if fact.vm_status.position in (LOST, NOTHING)}
     lost |= {ctx.instance.node} if ctx.replica.lost else set()
     rest = sum(facts.weights.values()) - facts.majority
     known_weight, all_weight = weight(ctx, facts.replicas - unheard - lost), weight(ctx, facts.replicas)

@@ -42,6 +42,8 @@ class Replica(NamedTuple):
     lost: bool = False
     """The replica was damaged, or went with the disk. A copy that is made before an epoch is opened does not heal that:
     it may lack operations that were acknowledged here."""
+    damaged: bool = False
+    """This run of the daemon has seen the loss. Otherwise the replica was merely empty, and is reported as that."""
     tail: tuple[Operation, ...] = ()
     """The newest operations, for nodes that are a little behind."""
     storing: int = 0

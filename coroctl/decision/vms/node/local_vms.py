@@ -178,6 +178,8 @@ def destroy_foreign(ctx: VmStepContext) -> None:
     A VM that is arriving still runs elsewhere, and is left alone. A stray is paused instead (M8 b).
     """
     for vm in foreign(ctx):
+        if is_off(ctx, vm) and vm.seen_on == ctx.instance.node and vm.grant > ctx.replica.acknowledged:
+            continue  # M7 (b): the operation that has stored its definition may still be lost.
         if strays.is_kept(ctx, vm.name):
             if ctx.instance.mutation_flags.stray_is_paused:
                 give_command(ctx, VmCommand.PAUSE, vm)
