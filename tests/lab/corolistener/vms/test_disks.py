@@ -351,6 +351,8 @@ def test_an_upgrade_brings_the_inventory_up_to_date(vm_cluster: VmCluster, tmp_p
     assert "has not stored its changed definition" in str(vm_cluster.picture()["vm1"]["stayed"])
     assert "vm1.unnoticed" not in lab.run(master, "coroctl", "inventory", "export")
     change_release(master, PROGRAM)
+    if cluster.settle() not in (owner, master):  # The role has gone to the node that is not upgraded.
+        assert vm_cluster.order("promote", owner)
     vm.wait_stored("vm1.unnoticed")
     change_release(vm.other_node(master), PROGRAM)
     vm.move_cold(master)
