@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import RunStep, Send, WriteRun
-from coroctl.decision.events import Asked, DeadManRefused
+from coroctl.decision.events import Asked, DeadManRefused, Relayed
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.model import NodeId, Role
 from coroctl.sim.clock import MILLION, SECOND
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from coroctl.decision.lease_types import Identity
+    from coroctl.decision.state import State
     from coroctl.sim.clock import Clock
     from coroctl.sim.world.effects import AnyAction
     from coroctl.sim.world.node import AnyEvent
@@ -186,7 +187,18 @@ class Node(SimNode):
             begin_step(self, event)
             self.carry_out()
         else:
+            before = self.state
             super().take(event)
+            self.note_accepted_loss(event, before)
+
+    def note_accepted_loss(self, event: AnyEvent, before: State | None) -> None:
+        """Tell the database of an accepted loss after which the holder was confirmed within the same step."""
+        if not isinstance(event, Asked | Relayed) or event.request.edit.verb is not ChangeKind.ACCEPT_DATA_LOSS:
+            return
+        node, database = event.request.edit.node, self.cluster.database
+        is_confirmed = self.state is not None and self.state.role_change.has_resources
+        if database is not None and before is not None and before.replica.waits_for == (node,) and is_confirmed:
+            database.give_up(self, before.replica.abandoned | {node})
 
     def carry_out(self) -> None:
         """Carry out the pending actions in order. The process may stop between any two."""
