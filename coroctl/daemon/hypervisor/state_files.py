@@ -34,7 +34,7 @@ Stamp = tuple[tuple[int, int, int] | None, ...]
 
 class StatePath(NamedTuple):
     what: str
-    """NVRAM or TPM."""
+    """Messages call the file by this word, such as "NVRAM" or "TPM"."""
     path: Path
     is_directory: bool = False
 

@@ -100,7 +100,7 @@ class Question(NamedTuple):
     keys: NewKeys | None = None
     """Only for KEYS; None asks only for the fingerprints."""
     bid: Bid | None = None
-    """Only for CLAIM."""
+    """A CLAIM question carries the bid of a run of `maintenance --all`."""
 
 
 Flow = AsyncGenerator[bytes, None]

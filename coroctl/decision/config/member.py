@@ -4,6 +4,7 @@ Accepting an entry is a promise like a vote (C3). A member accepts an entry only
 its vote's, never while a vote is on its way to the disk, and grants no vote while an entry is on its way there. So the
 winner of a later majority of votes hears of every entry that a former holder may have had decided, and decides it first
 (config/rollout.py). That, and loading only what is decided, is why no two files of one version are ever loaded.
+An entry that is stored in the state file (`needs_no_file`) holds up no vote: every later vote is stored with it.
 
 A file that is loaded by hand determines at once how its node behaves, and nothing about votes (C8).
 """

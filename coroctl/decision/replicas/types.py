@@ -27,7 +27,7 @@ class Replication(NamedTuple):
     copies: tuple[NodeId, ...]
     """The N nodes, in rising order."""
     sync: int
-    """k."""
+    """A commit is acknowledged once this many standbys have it (k)."""
     master: NodeId = NodeId(0)
     """The last master (R12); 0 if there has been none, as far as is known."""
     others: Stale = Stale.OFF

@@ -139,7 +139,7 @@ class Stray(NamedTuple):
     owner: NodeId
     since: int
     expired: bool = False
-    """It falls under M3 again."""
+    """True once no grant can come any more, so that the VM is destroyed (M3)."""
 
 
 class Released(NamedTuple):
