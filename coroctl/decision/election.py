@@ -229,7 +229,7 @@ def decide_role_change(ctx: StepContext, survey: Survey) -> None:
         if comparison.confirm(ctx):
             promotion.promote(ctx)
         elif comparison.is_file_overdue(ctx):
-            promotion.step_down(ctx, "its corosync.conf is older than the cluster's, and may list other replicas")
+            promotion.step_down(ctx, "its corosync.conf is not the cluster's, and may list other replicas")
     elif not stays_despite_check(ctx, survey):
         consider_handover(ctx, survey, urgent=(has_resources and not fit) or comparison.must_yield(ctx))
         if has_resources and not fit and not ctx.role_change.demoting:

@@ -248,6 +248,9 @@ def strike(folder: str, units: Sequence[str]) -> set[int]:
     spared = struck(folder)
     killed = kill_all(unit for unit in units if unit not in spared)
     try:
+        with open(f"{folder}/{SETTLED}", "r+b") as file:  # noqa: PTH123  # a list that is gone is not created
+            file.seek(0, os.SEEK_END)
+            file.writelines(b"\n%d" % pid for pid in killed)
         os.replace(f"{folder}/{SETTLED}", f"{folder}/{STRUCK}")  # noqa: PTH105
     except OSError:
         return killed
@@ -256,11 +259,20 @@ def strike(folder: str, units: Sequence[str]) -> set[int]:
 
 def struck(folder: str) -> set[str]:
     """Return the units that were killed while no start was under way, and have not started since."""
+    return {word for word in _struck_list(folder) if not word.isdecimal()}
+
+
+def doomed(folder: str) -> set[int]:
+    """Return the processes that this kill has struck. One that is blocked on a disk is still there."""
+    return {int(word) for word in _struck_list(folder) if word.isdecimal()}
+
+
+def _struck_list(folder: str) -> list[str]:
     try:
         with open(f"{folder}/{STRUCK}", encoding="utf-8") as file:  # noqa: PTH123
-            return set(file.read().split())
+            return file.read().split()
     except (OSError, ValueError):
-        return set()
+        return []
 
 
 def kill_work(folder: str, units: Sequence[str], until: float, answer_s: float = 0) -> bool:
@@ -287,12 +299,12 @@ def kill_work(folder: str, units: Sequence[str], until: float, answer_s: float =
         if not text or len(states) != len(units):
             kill_all(unsure())
             return False
-        spared = struck(folder)
+        spared, old = struck(folder), doomed(folder)
         work = [
             pid
             for unit, pids, state in zip(units, suspects, states, strict=True)
-            if unit not in spared or state.get("ActiveState") != "deactivating"
             for pid in pids
+            if pid in old or unit not in spared or state.get("ActiveState") != "deactivating"
             if not _cleans(pid, state)
         ]
         _kill(work)

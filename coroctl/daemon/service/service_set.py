@@ -72,8 +72,6 @@ class ServiceSet:
         self._unheeded: list[Unit] = []
         self._stopper = Stopper(owner.stuck)
         self._settled = SettledUnits()
-        self._doomed: set[int] = set()
-        """The processes that the last kill has struck."""
         self._needs_reload = False
         self._may_run = False
         """True from a permitted start until the kill or the confirmed stop."""
@@ -258,17 +256,16 @@ class ServiceSet:
         permits = self._permits
         if self._may_run:  # Otherwise they have been killed before, and their clean-up may be running.
             self._may_run = False
-            self._doomed = guard.strike(guard.FOLDER, self.units)
+            guard.strike(guard.FOLDER, self.units)
             self._owner.struck()
         until = time.monotonic() + limits.kill_s
         is_certain = guard.struck(guard.FOLDER).issuperset(guard.with_work(self.units))
         if is_certain:  # No start was under way, so this need not wait for systemd.
-            while self._doomed & processes(self.units):
+            while guard.doomed(guard.FOLDER) & processes(self.units):
                 if time.monotonic() >= until:
                     raise self._not_ended(limits.kill_s)
                 await asyncio.sleep(KILL_AGAIN_S)
             killed()
-        self._doomed = set()
         if not await on_thread("kill", partial(guard.kill_work, guard.FOLDER, self.units, until, ANSWER_S)):
             raise self._not_ended(limits.kill_s)
         if not is_certain:

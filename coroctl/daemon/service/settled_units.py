@@ -6,7 +6,7 @@ daemon finds out in advance where there can be none. The list is a file with thr
 
 1. It is created empty (`guard.ASKING`), and then systemd is asked.
 2. It gets the units that were not starting, and is renamed (`guard.SETTLED`).
-3. `guard.strike` kills the units, and renames it (`guard.STRUCK`).
+3. `guard.strike` kills the units, adds the IDs of their processes, and renames it (`guard.STRUCK`).
 
 `guard.py may-start` removes all three, in that order, before it lets a start pass. A start that passed before step 1 is
 in systemd's answer. A later one has removed the file, or is killed in step 3 before it can pass. And no start passes

@@ -317,6 +317,8 @@ def test_a_settled_unit_is_struck_once_and_any_other_each_time(units, tmp_path):
     for is_first in (True, False):
         settled, starting = units.run(SERVICE), units.run(other)
         killed = guard.strike(str(tmp_path), [SERVICE, other])
+        assert guard.struck(str(tmp_path)) == {SERVICE}
+        assert (guard.doomed(str(tmp_path)) == killed) == is_first
         assert killed == ({settled.pid, starting.pid} if is_first else {starting.pid})
         assert starting.ended()
         assert settled.ended() if is_first else settled.ended_by(now_us()) is None

@@ -212,6 +212,26 @@ async def test_a_slow_node_lets_the_clean_up_of_a_running_service_end(units, slo
     assert noted() == ["cleaned"]
 
 
+@pytest.mark.parametrize("others", [(), ("t-unsettled.service",)])
+async def test_a_restarted_daemon_waits_for_a_process_that_has_outlived_the_guards_kill(units, monkeypatch, others):
+    service = await one(units, f"{STUBBORN}TimeoutStopSec=1000\n")
+    await service.start(0, 60)
+    units.owner.permit(may_start=False)
+    ended = []
+    with monkeypatch.context() as blocked_on_a_disk:
+        blocked_on_a_disk.setattr(guard, "kill_group", guard.processes)
+        blocked_on_a_disk.setattr(guard, "_kill", lambda _pids: None)
+        assert guard.strike(guard.FOLDER, [UNIT])
+        systemctl("stop", "--no-block", UNIT)
+        await until(lambda: systemctl("show", "-P", "SubState", UNIT) == "stop-sigterm")
+        restarted = ServiceSet(UNIT, units.owner, units=(UNIT, *others))
+        with pytest.raises(ServiceError, match="processes left"):
+            await restarted.kill(Limits(0.2, 0.2), lambda: ended.append("too early"))
+    guard.kill_all([UNIT])
+    await restarted.kill(PATIENT, lambda: ended.append("ended"))
+    assert ended == ["ended"]
+
+
 async def test_a_start_that_the_daemon_has_not_seen_does_not_outlive_the_kill_while_systemd_is_silent(
     units, monkeypatch
 ):
