@@ -68,8 +68,7 @@ def store(ctx: VmStepContext) -> None:
     if not ctx.is_due(replica.retry_at):
         return
     number = ctx.number()
-    # `stored` is NOTHING also if the disk's content is unknown: operations appended to it might be there twice.
-    missing = after(replica.tail, replica.stored) if replica.stored != NOTHING else ()
+    missing = after(replica.tail, replica.stored) if replica.stored != NOTHING and not replica.store_failed else ()
     ctx.do(StoreOperations(number, missing) if missing else StoreWhole(number, replica.inventory))
     ctx.replica = replica._replace(storing=number, storing_to=replica.inventory.position)
 
@@ -77,14 +76,14 @@ def store(ctx: VmStepContext) -> None:
 def stored(ctx: VmStepContext, number: int) -> None:
     """Record that the store with that number is fsynced."""
     if number == ctx.replica.storing:
-        ctx.replica = ctx.replica._replace(stored=ctx.replica.storing_to, storing=0)
+        ctx.replica = ctx.replica._replace(stored=ctx.replica.storing_to, storing=0, store_failed=False)
         ctx.over(Alarm.STORE)
 
 
 def store_failed(ctx: VmStepContext, number: int, why: str) -> None:
     """Have the whole inventory stored anew a little later, since the content of the disk is unknown."""
     if number == ctx.replica.storing:
-        ctx.replica = ctx.replica._replace(stored=NOTHING, storing=0, retry_at=ctx.now + RETRY_US)
+        ctx.replica = ctx.replica._replace(store_failed=True, storing=0, retry_at=ctx.now + RETRY_US)
         ctx.alarm(Alarm.STORE, detail=why)
 
 

@@ -44,6 +44,8 @@ class Replica(NamedTuple):
     it may lack operations that were acknowledged here."""
     damaged: bool = False
     """This run of the daemon has seen the loss. Otherwise the replica was merely empty, and is reported as that."""
+    store_failed: bool = False
+    """The disk may have more than `stored`, so operations appended to it might be there twice."""
     tail: tuple[Operation, ...] = ()
     """The newest operations, for nodes that are a little behind."""
     storing: int = 0
