@@ -242,7 +242,8 @@ def stays_despite_check(ctx: StepContext, survey: Survey) -> bool:
         return False
     if survey.ranks[survey.best][0] is not Eligibility.MASTER or not ctx.environment.systemd_answers:
         return True
-    return comparison.would_wait(ctx, survey.best)
+    able = (node for node, rank in survey.ranks.items() if rank[0] is Eligibility.MASTER)
+    return all(comparison.would_wait(ctx, node) for node in able)
 
 
 def consider_handover(ctx: StepContext, survey: Survey, *, urgent: bool) -> None:

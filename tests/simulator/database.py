@@ -142,6 +142,7 @@ class Database:
         flushed: dict[NodeId, set[NodeId]] = {node: set() for node in primaries}
         for primary in primaries.values():
             self.write(self.copy(primary))
+            self.report_caught_up(primary, self.copy(primary).opened if self.has_status(primary) else 0)
         for standby in running:
             master = self.published(standby)
             if standby.service_runs or not self.has_copy(standby):
@@ -149,9 +150,8 @@ class Database:
             follows = master is not None and self.replicate(standby, master, primaries.get(master.node))
             if master is not None and follows:
                 flushed[master.node].add(standby.node)
-            term = master.term if master is not None and follows else 0
-            if standby.state is not None and standby.state.replica.caught_up != term and not standby.frozen:
-                standby.deliver(CaughtUp(term))
+            is_known = master is not None and follows and self.has_status(self.cluster.sim_nodes[master.node])
+            self.report_caught_up(standby, master.term if master is not None and is_known else 0)
         for node, primary in primaries.items():
             commits = self.copy(primary).commits
             if len(flushed[node].intersection(commits.copies)) < commits.sync:
@@ -159,6 +159,13 @@ class Database:
             self.acknowledge(primary)
             if commits.rejoining and primary.state is not None and not primary.frozen:
                 primary.deliver(Synchronous(commits.rejoining))
+
+    def has_status(self, sim_node: Node) -> bool:
+        return self.cluster.timeline.now >= self.copy(sim_node).fails_until
+
+    def report_caught_up(self, sim_node: Node, term: int) -> None:
+        if sim_node.state is not None and sim_node.state.replica.caught_up != term and not sim_node.frozen:
+            sim_node.deliver(CaughtUp(term))
 
     def has_copy(self, sim_node: Node) -> bool:
         self.published(sim_node)

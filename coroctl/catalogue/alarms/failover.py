@@ -47,7 +47,7 @@ ROWS = (
         "corolistener restarts it or fails over; check the failed unit's journal on {node:node}",
         explains="corolistener.service"),
     Row("manager.failed/node-check", OUTAGE, "node_check fails on the master {node:node}[: {detail}]",
-        "fix what the check tests on any node; the virtual IP moves to the first one that passes",
+        "fix what the check tests on any node; the virtual IP moves to the first one that passes and can serve",
         explains="failover.node-check"),
     Row("manager.unreachable", OUTAGE, _UNREACHABLE, UNREACHABLE),
     Row("master.several", CRITICAL, "split brain: {nodes:nodes} are master at the same time",

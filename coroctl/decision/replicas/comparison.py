@@ -172,7 +172,9 @@ def would_wait(ctx: StepContext, node: NodeId) -> bool:
     now = in_force.replication(ctx)
     if now is None or not ctx.instance.mutation_flags.stays_for_stale_copy:
         return False
-    return now.sync > 0 and (lags(ctx, node) or bool(last_masters(ctx, now)))
+    # Without this master's own position no standby can catch up with it, and its database is not worth staying for.
+    is_behind = lags(ctx, node) and ctx.replica.caught_up == own_term(ctx)
+    return now.sync > 0 and (is_behind or bool(last_masters(ctx, now)))
 
 
 def abandon(ctx: StepContext, node: NodeId) -> str:
