@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coroctl.changes import Verdict
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.decision.vms.events import Inspected
@@ -34,14 +36,16 @@ def test_only_the_targets_warning_about_that_vm_is_shown() -> None:
         assert [one.reason for one in found.checks if one.verdict is Verdict.WARN] == warnings
 
 
-def test_a_vm_that_may_run_elsewhere_is_moved_only_by_force() -> None:
-    story = "5 guest 3 a\n6 ask 1 MACHINE_ADOPT 3 a\n8 stop 2\n10 arrives 2 a\n"
+@pytest.mark.parametrize(("vm", "seconds"), [("a", 27), ("a", 12), ("d", 27)], ids=["warned", "early", "no room"])
+def test_a_vm_that_may_run_elsewhere_is_moved_only_by_force(vm, seconds) -> None:
+    adoptions = "".join(f"6.{at} ask 1 MACHINE_ADOPT 3 {name}\n" for at, name in enumerate("abcd"))
+    story = f"5 guest 3 a b c d\n{adoptions}8 stop 2\n10 arrives 2 a b c d\n"
     cluster = build(parse(f"cluster nodes=3 replicas=3 migration=on\n{story}"))
-    cluster.run(27 * SECOND)
+    cluster.run(seconds * SECOND)
     asked = cluster.sim_nodes[NodeId(1)]
     now, settings = asked.clock.read(cluster.timeline.now), asked.state.files.settings
     known = Known(asked.vm_core.state, facts_of(asked.state, now))
-    plan = Plan(Edit(ChangeKind.VM_MOVE, NodeId(1), text="a"), NodeId(1), settings, settings.identity)
+    plan = Plan(Edit(ChangeKind.VM_MOVE, NodeId(1), text=vm), NodeId(1), settings, settings.identity)
     found = run_checks(asked.state, now, DaemonFacts("c"), plan, None, LookedUp(Draft(), Fit("", ""), Lookup()), known)
     assert "elsewhere" in [one.name for one in found.failing(())]
     assert "elsewhere" not in [one.name for one in found.failing(("elsewhere",))]

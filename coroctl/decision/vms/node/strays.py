@@ -23,7 +23,8 @@ MISSING_US = KEPT_US + 5 * SECOND
 AFTER_FAILURE_US = 10 * SECOND
 """A VM that leaves this soon after a requested migration has failed is taken to have left by that migration."""
 MISSING = (
-    "it was migrated away, and no node has taken it over; only if it runs nowhere, start it with virsh on its node"
+    "it was migrated away, and no node has taken it over; only if it runs nowhere, start it with virsh on its node,"
+    " or with coroctl vm move --force elsewhere"
 )
 
 
