@@ -123,6 +123,10 @@ def _commits_wait(snapshot: Snapshot, mastership: Mastership, master: Node, repo
         )
 
 
+def _is_marked(node: Node | None) -> bool:
+    return node is not None and node.replica is not None and node.replica.stale is not Stale.OFF
+
+
 def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> Finding:
     """Return why no node serves although there is quorum."""
     holder = snapshot.node(mastership.lease.holder) if mastership.lease else None
@@ -139,7 +143,7 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
     positions = reports.get((holder.nodeid, "corolistener.positions"))
     awaited += [node for node in positions.fields.get("nodes", ()) if not snapshot.node(node)] if positions else []
     if awaited and positions:
-        if holder.replica is not None and holder.replica.stale is not Stale.OFF:
+        if len(awaited) == 1 and _is_marked(holder) and not _is_marked(snapshot.node(awaited[0])):
             return found("master.data-awaited/stale", holder.nodeid, nodes=awaited)
         return found("master.data-awaited", holder.nodeid, nodes=awaited)
     if holder.eligible is not False:

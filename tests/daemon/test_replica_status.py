@@ -102,3 +102,19 @@ def test_the_outage_names_a_last_master_that_was_removed_by_hand() -> None:
     shown = snapshot("8 off 1\n8.1 by-hand-everywhere 1 remove=1\n8.1 position-fails 3\n", at=3)
     (outage,) = (one for one in alarms(shown, 0) if one.finding.key.startswith("master.data-awaited"))
     assert "coroctl accept-data-loss 1" in outage.todo
+
+
+@pytest.mark.parametrize(
+    ("more", "text"),
+    [
+        ("9 off 1", "the copy on n2 is stale, and only n1 has the newest commits"),
+        (
+            "9 by-hand-everywhere 1 sync=1\n11 position-fails 3\n11 off 1",
+            "n2 may lack commits, and waits for the data of n1 and n3",
+        ),
+    ],
+)
+def test_a_marked_holder_calls_a_copy_the_only_one_only_if_it_waits_for_no_other(more: str, text: str) -> None:
+    shown = snapshot(f"7 lag 2\n7 lag 3\n7.1 by-hand-everywhere 1 sync=2\n{more}\n")
+    assert shown.node(2).replica.stale.value == "rejoining"
+    assert alarms(shown, 0)[0].text.endswith(text)
