@@ -250,7 +250,7 @@ def strike(folder: str, units: Sequence[str]) -> set[int]:
     try:
         with open(f"{folder}/{SETTLED}", "r+b") as file:  # noqa: PTH123  # a list that is gone is not created
             file.seek(0, os.SEEK_END)
-            file.writelines(b"\n%d" % pid for pid in killed)
+            file.writelines(b"\n%d" % pid for pid in killed | doomed(folder))
         os.replace(f"{folder}/{SETTLED}", f"{folder}/{STRUCK}")  # noqa: PTH105
     except OSError:
         return killed

@@ -324,6 +324,14 @@ def test_a_settled_unit_is_struck_once_and_any_other_each_time(units, tmp_path):
         assert settled.ended() if is_first else settled.ended_by(now_us()) is None
 
 
+def test_a_second_strike_keeps_the_processes_of_the_first(units, tmp_path):
+    first = units.run(SERVICE)
+    for _ in range(2):
+        (tmp_path / guard.SETTLED).write_text(SERVICE)
+        guard.strike(str(tmp_path), [SERVICE])
+        assert guard.doomed(str(tmp_path)) == {first.pid}
+
+
 @pytest.mark.parametrize("passes", [True, False])
 def test_no_unit_is_settled_once_a_start_has_passed(tmp_path, passes):
     lists = [tmp_path / name for name in (guard.ASKING, guard.SETTLED, guard.STRUCK)]
