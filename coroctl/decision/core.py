@@ -60,7 +60,7 @@ from coroctl.decision.lease_types import FIRST, Entry, LeaseState, PersistentSta
 from coroctl.decision.log import alarm
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
 from coroctl.decision.operator_requests import ChangeKind
-from coroctl.decision.replicas import own_copy
+from coroctl.decision.replicas import comparison, own_copy
 from coroctl.decision.settings import Settings, Voters
 from coroctl.decision.state import (
     DaemonInstance,
@@ -153,7 +153,7 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
         case PositionFailed():
             own_copy.failed(ctx)
         case CaughtUp(term):
-            ctx.replica = ctx.replica._replace(caught_up=term)
+            comparison.note_caught_up(ctx, term)
         case Synchronous(ballot):
             ctx.replica = ctx.replica._replace(synchronous=ballot)
         case Stored(number):

@@ -167,13 +167,21 @@ def lags(ctx: StepContext, node: NodeId) -> bool:
     return ctx.heard[node].replica.caught_up != own_term(ctx)
 
 
+def note_caught_up(ctx: StepContext, term: int) -> None:
+    """Take note of this node's own `status`. If a master's fails, no standby can tell its lag any more (R13)."""
+    replica = ctx.replica
+    if term != replica.caught_up:
+        has_failed = ctx.role_change.has_resources and not term
+        before = (node for node, one in ctx.heard.items() if has_failed and one.replica.caught_up == replica.caught_up)
+        ctx.replica = replica._replace(caught_up=term, had_caught_up=frozenset(before))
+
+
 def would_wait(ctx: StepContext, node: NodeId) -> bool:
     """Return True if `node`, as the next holder, might have to wait for the data of this master (R13)."""
     now = in_force.replication(ctx)
     if now is None or not ctx.instance.mutation_flags.stays_for_stale_copy:
         return False
-    # Without this master's own position no standby can catch up with it, and its database is not worth staying for.
-    is_behind = lags(ctx, node) and ctx.replica.caught_up == own_term(ctx)
+    is_behind = lags(ctx, node) and node not in ctx.replica.had_caught_up
     return now.sync > 0 and (is_behind or bool(last_masters(ctx, now)))
 
 
