@@ -33,6 +33,7 @@ def to_leave(situation: Situation, nodeid: NodeId, suspension: PreflightResult, 
         *(one for one in suspension.checks if one.name != "machines"),
         *_reachable(situation, nodeid, trips, suspension, is_out=is_out),
         *_room(trips, has_targets=bool(steps.room(situation, nodeid))),
+        *_stopped(trips),
         restart(trips),
         _verdict(OK_TO_STOP, objection, f"the cluster keeps running without {name}"),
     )
@@ -66,6 +67,7 @@ def to_return(situation: Situation, nodeid: NodeId, resumption: PreflightResult,
         _verdict(JOINED, steps.why_not_back(node), f"{name} is online", safety=True),
         *([Check(COMMAND, Verdict.FAIL, pending)] if stage is Stage.COMMAND else []),
         *_room_at_home(situation, nodeid, trips),
+        *_stopped(trips),
         restart(trips, "; --leave-vms leaves them where they are"),
     )
     told = [one for one in resumption.effects if one.what in ("address", "manager")]
@@ -121,6 +123,13 @@ def _room(trips: Sequence[Trip], *, has_targets: bool) -> Iterator[Check]:
         wrong = "no other node accepts VMs now: each is offline, suspended, in maintenance or without a hypervisor"
     if trips:
         yield _verdict("memory", wrong, "the other nodes have room for all VMs", safety=True)
+
+
+def _stopped(trips: Sequence[Trip]) -> Iterator[Check]:
+    """Refuse now what the check ``elsewhere`` of each move would refuse."""
+    if names := _names(one.vm.name for one in trips if one.vm.state == "stopped" and one.vm.moving_to is None):
+        text = f"stopped, and perhaps running on another host after virsh migrate: {names}; see coroctl vms"
+        yield Check("elsewhere", Verdict.FAIL, text, safety=True)
 
 
 def _room_at_home(situation: Situation, nodeid: NodeId, trips: Sequence[Trip]) -> Iterator[Check]:

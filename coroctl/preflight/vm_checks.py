@@ -25,8 +25,7 @@ from coroctl.preflight.observed import master_of, surveyed_holder
 from coroctl.status.vms import notices, waits
 
 if TYPE_CHECKING:
-    from coroctl.model import NodeId
-    from coroctl.preflight.inputs import Known, Subject
+    from coroctl.preflight.inputs import Subject
 
 SHOWN = 8
 """VMs that are listed by name; of further ones only the number is given."""
@@ -156,8 +155,8 @@ def _target(subject: Subject) -> Iterator[Check]:
 def _elsewhere(subject: Subject) -> Iterator[Check]:
     """Check that the VM has not left its owner without a request: the move would start a second one (M8).
 
-    The owner's notice comes late, and only if a heartbeat has room for it. But an owner that acts restarts a VM that
-    should run without reporting it off, unless it has left.
+    The owner's notice comes late, and only if a heartbeat has room for it. But an owner restarts a VM that should
+    run without reporting it off, unless it has left or cannot be started now.
     """
     vm, known = subject.vm, subject.known
     if vm is None or known is None:
@@ -165,18 +164,10 @@ def _elsewhere(subject: Subject) -> Iterator[Check]:
     if any((one["machine"], one["node"], one["text"]) == (vm.name, vm.node, MISSING) for one in notices(*known)):
         text = f"{vm.name} was migrated away from {subject.label(vm.node)}, and may be running on another host"
         yield Check("elsewhere", Verdict.FAIL, text)
-    elif (vm.wanted, vm.seen, vm.seen_on, vm.to) == (Wanted.RUNNING, Seen.OFF, vm.node, NOBODY) and _acts(
-        known, vm.node
-    ):
-        text = f"{vm.name} is off on {subject.label(vm.node)}, and was not restarted: it may have been migrated away"
+    elif (vm.wanted, vm.seen, vm.seen_on, vm.to) == (Wanted.RUNNING, Seen.OFF, vm.node, NOBODY):
+        where = subject.label(vm.node)
+        text = f"{vm.name} should run, but is off on {where}; if it was migrated away, it may run on another host"
         yield Check("elsewhere", Verdict.FAIL, text)
-
-
-def _acts(known: Known, node: NodeId) -> bool:
-    if node == known.vm_state.instance.node:
-        return not known.facts.suspended
-    fact = known.facts.nodes.get(node)
-    return fact is not None and fact.heard and not fact.suspended
 
 
 def _owner(subject: Subject) -> Iterator[Check]:

@@ -175,6 +175,14 @@ def test_the_node_of_the_command_is_last_and_large_vms_need_room(cluster):
     assert found.failing(COLD)[0].reason.startswith("no other node accepts VMs now")
 
 
+def test_a_vm_that_may_have_been_migrated_away_refuses_the_maintenance(cluster):
+    situation = Procedure(cluster).look()
+    vms = tuple(vm._replace(seen="off") if vm.name == "db" else vm for vm in situation.vms.vms)
+    left = situation._replace(vms=situation.vms._replace(vms=vms))
+    [refusal] = Procedure(cluster).planned(left, OperationRequest(BEGIN, 1)).failing({*COLD, "elsewhere"})
+    assert (refusal.name, "db" in refusal.reason) == ("elsewhere", True)
+
+
 @pytest.mark.parametrize("failback", [False, True])
 def test_a_run_announces_the_second_switchover_of_failback(cluster, tmp_path, failback):
     procedure = rolling(cluster, tmp_path)

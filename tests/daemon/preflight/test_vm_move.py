@@ -36,10 +36,14 @@ def test_only_the_targets_warning_about_that_vm_is_shown() -> None:
         assert [one.reason for one in found.checks if one.verdict is Verdict.WARN] == warnings
 
 
-@pytest.mark.parametrize(("vm", "seconds"), [("a", 27), ("a", 12), ("d", 27)], ids=["warned", "early", "no room"])
-def test_a_vm_that_may_run_elsewhere_is_moved_only_by_force(vm, seconds) -> None:
+@pytest.mark.parametrize(
+    ("vm", "seconds", "then"),
+    [("a", 27, ""), ("a", 12, ""), ("d", 27, ""), ("a", 16, "13 stop 3\n")],
+    ids=["warned", "early", "no room", "owner unreachable"],
+)
+def test_a_vm_that_may_run_elsewhere_is_moved_only_by_force(vm, seconds, then) -> None:
     adoptions = "".join(f"6.{at} ask 1 MACHINE_ADOPT 3 {name}\n" for at, name in enumerate("abcd"))
-    story = f"5 guest 3 a b c d\n{adoptions}8 stop 2\n10 arrives 2 a b c d\n"
+    story = f"5 guest 3 a b c d\n{adoptions}8 stop 2\n10 arrives 2 a b c d\n{then}"
     cluster = build(parse(f"cluster nodes=3 replicas=3 migration=on\n{story}"))
     cluster.run(seconds * SECOND)
     asked = cluster.sim_nodes[NodeId(1)]

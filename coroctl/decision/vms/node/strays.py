@@ -24,7 +24,7 @@ AFTER_FAILURE_US = 10 * SECOND
 """A VM that leaves this soon after a requested migration has failed is taken to have left by that migration."""
 MISSING = (
     "it was migrated away, and no node has taken it over; only if it runs nowhere, start it with virsh on its node,"
-    " or with coroctl vm move --force elsewhere"
+    " or with coroctl vm move VM NODE --force elsewhere"
 )
 
 
