@@ -1,7 +1,7 @@
 """Random schedules that mix all features: each is drawn independently of the others, and so are their faults.
 
-A schedule in which operators have changed the nodelist ends as they would end it: they install the first file again.
-Then a master is expected, unless copies of the data were destroyed.
+A schedule in which operators have changed the nodes or the copies ends as they would end it: they install the first
+file again. Then a master is expected, unless copies of the data were destroyed.
 """
 
 from __future__ import annotations
@@ -41,6 +41,9 @@ def draw_mixed(seed: int) -> Schedule:
     if drawn.vms:
         faults += [fault for node in hosts(drawn) for fault in vm_schedule.define_vms(random, node)]
         faults += [vm_schedule.command(random, drawn.nodes) for _ in range(random.randint(0, 10))]
+        faults += [vm_schedule.own_fault(random, drawn.nodes) for _ in range(random.randint(0, 2))]
+    if drawn.migrates:
+        faults += [vm_schedule.migration_fault(random, drawn.nodes) for _ in range(random.randint(0, 2))]
     faults = [one._replace(us=min(one.us, ALL_OVER - one.at)) for one in faults if one.at < ALL_OVER]
     faults = [one for one in faults if one.kind not in (Kind.OFF, Kind.ISOLATE) or one.us]
     return drawn._replace(
@@ -82,7 +85,9 @@ def anywhere(random: Random, drawn: Schedule) -> int:
 
 
 def changes_the_nodes(fault: Fault) -> bool:
-    return fault.kind in EDITS or (fault.kind is Kind.ASK and fault.extra[0] in OTHER_NODES)
+    if fault.kind in (Kind.BY_HAND, Kind.BY_HAND_EVERYWHERE):
+        return not fault.extra[1].startswith(("prio=", "times="))
+    return fault.kind is Kind.ASK and fault.extra[0] in OTHER_NODES
 
 
 def seconds(random: Random, least: float, most: float) -> int:
