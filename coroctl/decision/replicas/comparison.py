@@ -172,7 +172,8 @@ def note_caught_up(ctx: StepContext, term: int) -> None:
     replica = ctx.replica
     if term != replica.caught_up:
         has_failed = ctx.role_change.has_resources and not term
-        before = (node for node, one in ctx.heard.items() if has_failed and one.replica.caught_up == replica.caught_up)
+        terms = {node: peer.advertised.replica.caught_up for node, peer in ctx.peers.items() if peer.advertised}
+        before = (node for node in terms if has_failed and terms[node] == replica.caught_up)
         ctx.replica = replica._replace(caught_up=term, had_caught_up=frozenset(before))
 
 
