@@ -60,7 +60,7 @@ packages-building:
 	@scripts/debian-packages building
 
 packages-soak:
-	@scripts/debian-packages lab test machines monitoring ssh building upgrade debian13
+	@scripts/debian-packages lab test machines monitoring ssh building upgrade debian13 venv
 
 demo: venv ## a real three-node cluster on this machine, in the live console
 	@scripts/debian-packages lab || echo "Going on without them." >&2

@@ -1,1 +1,1 @@
-"""The quick tests on the newer versions of Python that coroctl supports."""
+"""The quick tests on the oldest and the newer versions of Python that coroctl supports."""

@@ -25,17 +25,18 @@ def interpreter(version: str, folder: Path) -> str:
     return str(folder / f"bin/python{version}")
 
 
-def environment(version: str, folder: Path) -> Path:
+def environment(base: str, folder: Path) -> Path:
     """Return the Python of a new environment in `folder`, with what `make venv` installs."""
-    subprocess.run([interpreter(version, folder / "python"), "-m", "venv", folder / "venv"], check=True)
+    subprocess.run([base, "-m", "venv", folder / "venv"], check=True)
     python = folder / "venv/bin/python"
     subprocess.run([python, "-m", "pip", "install", "--quiet", "--editable", ".[dev]"], cwd=TOP, check=True)
-    assert subprocess.check_output([python, "--version"], text=True).startswith(f"Python {version}.")
     return python
 
 
-def run_quick_tests(version: str, folder: Path) -> None:
-    """Fail unless they pass. Their output is the caller's."""
-    pytest_ = [environment(version, folder), "-m", "pytest", "-q", "-n", "2", "-p", "no:cacheprovider", "-m", QUICK]
+def run_quick_tests(base: str, folder: Path, version: str = "3") -> None:
+    """Fail unless they pass on the Python `base`, which has that version. Their output is the caller's."""
+    name = subprocess.check_output([base, "--version"], text=True).strip()
+    assert name.startswith(f"Python {version}.")
+    pytest_ = [environment(base, folder), "-m", "pytest", "-q", "-n", "2", "-p", "no:cacheprovider", "-m", QUICK]
     code = subprocess.run(["setpriv", "--pdeathsig", "TERM", *pytest_], cwd=TOP, check=False).returncode
-    assert code == 0, f"pytest on Python {version} ended with exit code {code}"
+    assert code == 0, f"pytest on {name} ended with exit code {code}"

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from tests.pythons.quick import run_quick_tests
+from tests.pythons.quick import interpreter, run_quick_tests
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
 
 
 def test_the_quick_tests_pass(public) -> None:
-    run_quick_tests("3.13", public)
+    run_quick_tests(interpreter("3.13", public / "python"), public, "3.13")

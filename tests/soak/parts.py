@@ -54,7 +54,7 @@ PARTS = (
         "rolling upgrades, and clusters of several releases",
         ("lab/installing/test_rolling_upgrade", *_daemon("operations/test_upgrade", "operations/test_mixed")),
     ),
-    Part("pythons", "the quick tests on Python 3.13 and 3.14", ("pythons/",), 1),
+    Part("pythons", "the quick tests on the system's Python, on 3.13 and on 3.14", ("pythons/",), 1),
     Part("console", "the console, ssh and Pacemaker", ("lab/test_trial", "lab/test_over_ssh", "lab/")),
     # These keep both cores busy: beside other labs, masters would lose their leases without being killed.
     Part("inventory", "ten thousand changes of VMs while masters lose power", _daemon("vms/test_many_vm_changes"), 1),

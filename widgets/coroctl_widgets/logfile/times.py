@@ -38,7 +38,7 @@ _NAMES = ["Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", 
 _SYSLOG = rf"(?P<name>{'|'.join(_NAMES)}) +(?P<day>\d\d?)(?: (?P<year>\d{{4}}))?,? +{_CLOCK}"
 _COLOUR = r"\x1b\[[0-9;:]{0,40}m"
 _IN_LINE: Final = tuple(
-    re.compile(rf"^(?:\S{{1,64}} *\| )?(?:[\s>]|{_COLOUR})*+\W{{0,2}}(?:<\d{{1,3}}>(?:1 )?)?{form}")
+    re.compile(rf"^(?:\S{{1,64}} *\| )?(?>(?:[\s>]|{_COLOUR})*)\W{{0,2}}(?:<\d{{1,3}}>(?:1 )?)?{form}")
     for form in (f"{_DATE}[T ]{_CLOCK} ?{_ZONE}", _SYSLOG, _FULL, _UNIX)
 )
 _IN_JSON: Final = re.compile(rb'(?:\x1e|data: )?\{.*?"__REALTIME_TIMESTAMP" ?: ?"(\d{16})"')
