@@ -112,7 +112,7 @@ class Cluster(cluster.Cluster):
             clone.power_off()
         self.corosync.mode = Mode.HONEST
         self.corosync.frozen.clear()
-        self.power.agents.clear()
+        self.power.repair()
         for sim_node in self.sim_nodes.values():
             sim_node.crash_point = sim_node.when_proposing = None
             sim_node.turn_us = 0

@@ -58,6 +58,8 @@ def candidates(cluster: Cluster) -> list[NodeId]:
     """
     healthy = [one for one in cluster.sim_nodes.values() if one.lasting in ("", "hub")]
     edited = any(cluster.files[one.loaded].by_hand for one in healthy)
+    if edited and has_only_copy(cluster, {one.node for one in healthy}.difference(cluster.corosync.alive())):
+        return []
     newest = max(cluster.checker.versions.items())[1]
     found = []
     for sim_node in healthy:
@@ -70,6 +72,16 @@ def candidates(cluster: Cluster) -> list[NodeId]:
         if wanted and quorate and are_minority(cluster, others) and agree(cluster, sim_node, healthy):
             found.append(sim_node.node)
     return found
+
+
+def has_only_copy(cluster: Cluster, nodes: set[NodeId]) -> bool:
+    """Return whether these nodes have an acknowledged commit that no other node has."""
+    database = cluster.database
+    if database is None:
+        return False
+    here = {one for node, copy in database.copies.items() if node in nodes for one in copy.log or ()}
+    elsewhere = {one for node, copy in database.copies.items() if node not in nodes for one in copy.log or ()}
+    return bool(database.acknowledged & here - elsewhere)
 
 
 def agree(cluster: Cluster, sim_node: Node, healthy: list[Node]) -> bool:

@@ -48,6 +48,7 @@ class Power:
         """The kind of each agent, by the node that it switches off; good ones are not listed."""
         self.fed: dict[NodeId, int] = {}
         """The running watchdogs, and when each was fed last (true time)."""
+        self.repaired_at = 0
 
     # Agents
 
@@ -69,15 +70,21 @@ class Power:
             case _:
                 pass
         if target is not None and kind in ("good", "blind", "late"):
-            timeline.after(2 * HANGS_US if kind == "late" else OFF_US, self.switch_off, target)
+            timeline.after(2 * HANGS_US if kind == "late" else OFF_US, self.switch_off, target, timeline.now)
         timeline.after(ends_us, caller.vm_core.deliver_to, caller.incarnation, end)
 
     def good_again(self, node: NodeId) -> None:
         """Make the node's agent work again."""
         self.agents.pop(node, None)
 
-    def switch_off(self, sim_node: Node) -> None:
-        """Power the node off, as its agent does."""
+    def repair(self) -> None:
+        self.agents.clear()
+        self.repaired_at = self.cluster.timeline.now
+
+    def switch_off(self, sim_node: Node, asked_at: int) -> None:
+        """Power the node off, as its agent does. A call that was under way at the repair is repaired, too."""
+        if sim_node.powered and asked_at < self.repaired_at and sim_node.lasting != "off":
+            self.cluster.timeline.after(SAID_US, sim_node.power_on)
         if sim_node.powered:
             sim_node.note("switched off by its fence agent")
             sim_node.power_off()
