@@ -128,7 +128,8 @@ def _preflight(host: Host, operation: OperationRequest) -> PreflightResult:
         found = read(dict, told["preflight"])
         seen = Seen.of_text(found["state"]) if "state" in found else _UNSTATED
         unsent = {"delay_s": 0.0, "interrupts": False, "risks_quorum": False}
-        return read(PreflightResult, found | unsent, seen=seen, host=host.answer.host)
+        typed = host.route.as_host if host.route else host.answer.host
+        return read(PreflightResult, found | unsent, seen=seen, host=typed)
     except (AttributeError, KeyError, TypeError, ValueError):
         raise ProtocolError(f"{host.answer.host} sent a preflight that this coroctl cannot read") from None
 

@@ -128,3 +128,10 @@ def test_the_reason_is_found_in_the_messages(said, code):
     cause = ending(said.splitlines(), 255, has_started=False)
     assert cause.code == code
     assert "{" not in hosts.sentence(cause) + hosts.advice(cause)
+
+
+@needs_ssh
+def test_advice_names_a_discovered_host_with_the_user_and_port_that_it_has_inherited(first):
+    routes = [first, *routes_like(first, ["node2", "fd00::2", "own"]), *routes_like(Route("admin@x", first.ssh), ["y"])]
+    expected = ["admin@first", "ssh://admin@node2:2222", "ssh://admin@[fd00::2]:2222", "own", "admin@y"]
+    assert [checked(route.as_host) for route in routes] == expected

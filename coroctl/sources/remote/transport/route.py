@@ -73,6 +73,15 @@ class Route(NamedTuple):
         return shlex.join([*self.inherited, self.name])
 
     @property
+    def as_host(self) -> str:
+        """What a user types after ``--host`` to reach the same account and port."""
+        options = {key: value for key, _, value in (one.partition("=") for one in self.inherited)}
+        user = f"{options['user']}@" if "user" in options else ""
+        if "port" not in options:
+            return f"{user}{self.name}"
+        return f"ssh://{user}{f'[{self.name}]' if ':' in self.name else self.name}:{options['port']}"
+
+    @property
     def name(self) -> str:
         return os.uname().nodename if self.destination == THIS_HOST else self.destination
 
