@@ -8,7 +8,7 @@ from coroctl.decision.settings import Settings
 from coroctl.forecast import ok_to_stop
 from coroctl.forecast.ok_to_stop import Verdict
 from coroctl.forecast.simulation.engine import forecast
-from coroctl.forecast.values import Outcome, Question
+from coroctl.forecast.values import Change, Outcome, Question
 from coroctl.model import ReplicaHealth, Stale
 from coroctl.sim.clock import SECOND
 from coroctl.sources import simulated
@@ -43,6 +43,8 @@ def states():
         witness, master, standby = (node.replica for node in found["healthy"].nodes)
         lagging = standby._replace(stale=mark, offset=800, lag_bytes=100)
         found[name] = with_nodes(found["healthy"], replica=(witness, master, lagging))
+    silent = standby._replace(state=ReplicaHealth.NOT_FOLLOWING, stale=Stale.ON, offset=None, lag_bytes=None)
+    found["not following"] = with_nodes(found["healthy"], replica=(witness, master, silent))
     return found
 
 
@@ -71,3 +73,9 @@ def test_a_stale_copy_does_not_take_over(states, state, successor):
 def test_ok_to_stop(states, state, node, verdict, reason):
     found = ok_to_stop.answer(states[state], forecast(states[state], None, ok_to_stop.question([node])))
     assert (found.verdict, reason in codes(found.reasons)) == (verdict, True), found.reasons
+
+
+@pytest.mark.parametrize(("state", "successor"), [("healthy", STANDBY), ("catching up", None), ("not following", None)])
+def test_a_suspended_master_does_not_hand_over_to_a_stale_copy(states, state, successor):
+    found = forecast(states[state], None, Question(change=Change(ChangeKind.SUSPEND, MASTER)))
+    assert found.service.after == successor

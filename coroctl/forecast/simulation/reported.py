@@ -95,7 +95,8 @@ def unheard(snapshot: Snapshot, lease_us: int) -> list[tuple[NodeId, NodeId]]:
 
 
 def positions(snapshot: Snapshot) -> dict[NodeId, DataPosition | None]:
-    """Return where each copy of the data stands; None for a node without one. One that is not known is up to date.
+    """Return where each copy of the data stands; None for a node without one. One that is not known is up to date,
+    unless it is marked as stale.
 
     The nodes report at different moments, so the lag counts where it is known, and not the offset.
     """
@@ -114,4 +115,6 @@ def positions(snapshot: Snapshot) -> dict[NodeId, DataPosition | None]:
             found[node.nodeid] = newest
         elif node.replica.lag_bytes is not None:
             found[node.nodeid] = newest._replace(offset=newest.offset - node.replica.lag_bytes)
+        elif node.nodeid not in told and node.replica.stale is not Stale.OFF:
+            found[node.nodeid] = DataPosition(0, 0)
     return found
