@@ -70,6 +70,7 @@ _ANSWERS: Final = {
     "recovery-in-progress": "the recovery of {nodes:nodes} is not complete",
     "transition": "{names:names} {names:verb is/are} starting, stopping or moving",
     "vms-moving": "the move of {names:names} is in progress, and is not part of the forecast",
+    "vms-unaccounted": "{names:names} {names:verb is/are} stopped, and may have been migrated to {nodes:nodes}",
     "failed-there": "{names:names} {names:verb has/have} failed there, and may fail to stop",
     "no-master-now": "no node is master now",
     "no-successor": "no node would be master[: {why}]",
@@ -99,6 +100,7 @@ _FIRST_STEPS: Final = {
         "finish the other maintenance; see `coroctl maintenance`",
         "other-maintenance",
     ),
+    "do-list-vms": ("check `virsh list` on {nodes:nodes}", "vms-unaccounted"),
     "do-check-replicas": ("wait until the replicas have caught up, or repair them", "too-few-copies"),
     "do-maintenance": (
         f"run {_RESUME}`coroctl maintenance {{word}}`, which moves the VMs and the master role away{_COLD}",

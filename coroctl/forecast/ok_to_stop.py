@@ -61,7 +61,7 @@ def answer(snapshot: Snapshot, forecast: Forecast) -> Answer:
     if not obstacles and forecast.outcome in (Outcome.DEGRADED, Outcome.DOWN):
         obstacles.append(Note("something-stops"))
     unknowns = [*counted.unknowns, *forecast.unknowns, *_blind_spots(snapshot, asked)]
-    unknowns += [note for note in assumptions if note.code in ("ceph", "no-heartbeats")]
+    unknowns += [note for note in assumptions if note.code in ("ceph", "no-heartbeats", "vms-unaccounted")]
     if not unknowns and (forecast.outcome is Outcome.UNKNOWN or counted.votes is None):
         unknowns.append(Note("votes-unknown"))
     reasons = _unique((*obstacles, *unknowns))

@@ -292,3 +292,14 @@ def test_json_has_codes_and_sentences(state):
     document = json.loads(json.dumps(what_if.document(forecast(*state, MASTER_FAILS), state[0])))
     assert (document["outcome"], document["service"]["after"], document["names"]["2"]) == ("recovers", 2, "node2")
     assert document["effects"] == [{"code": "fences", "fields": {"nodes": [1]}, "text": "node1 is fenced"}]
+
+
+@pytest.mark.parametrize(("seen", "verdict"), [("running", Verdict.YES), ("off", Verdict.UNKNOWN)])
+def test_a_suspended_node_may_have_a_vm_that_has_left_its_owner(seen, verdict):
+    cluster = running(5, vms=VMS[:1])
+    cluster.ask(1, ChangeKind.SUSPEND, 5)
+    cluster.run(3 * SECOND)
+    snapshot, vms = report(cluster)
+    vms = vms._replace(vms=tuple(vm._replace(seen=seen) for vm in vms.vms))
+    found = answer(snapshot, forecast(snapshot, vms, Question(stopped=(5,))))
+    assert (found.verdict, "vms-unaccounted" in codes(found.reasons)) == (verdict, seen == "off")

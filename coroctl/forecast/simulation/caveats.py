@@ -8,7 +8,7 @@ from coroctl.decision.lease_types import PASSING, Reason
 from coroctl.decision.vms.actions import LogEvent as VmEvent
 from coroctl.forecast.simulation import reported
 from coroctl.forecast.values import Note
-from coroctl.model import ReplicaHealth
+from coroctl.model import ReplicaHealth, Role
 from coroctl.sim.clock import SECOND
 
 if TYPE_CHECKING:
@@ -76,6 +76,11 @@ def assumptions(world: World, found: Forecast, vms: VmList | None) -> Iterator[N
         yield Note("no-other-reason", {"node": successor.nodeid})
     if moving := [vm.name for vm in (vms.vms if vms else ()) if vm.state == "migrating" or vm.moving_to is not None]:
         yield Note("vms-moving", {"names": moving})
+    # A suspended node does not report a VM that virsh has migrated to it (M8).
+    silent = [one.nodeid for one in snapshot.nodes if one.nodeid in question.gone and one.role is Role.SUSPENDED]
+    stopped = [vm.name for vm in (vms.vms if vms else ()) if vm.state == "stopped" and vm.node not in silent]
+    if silent and stopped:
+        yield Note("vms-unaccounted", {"names": stopped, "nodes": silent})
     for code, applies in _ABOUT_NODES:
         if nodes := [one.nodeid for one in snapshot.nodes if one.nodeid in world.votes.members and applies(one)]:
             yield Note(code, {"nodes": nodes})
