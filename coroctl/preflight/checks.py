@@ -190,6 +190,15 @@ def maintenance_goes_on(subject: Subject) -> Iterator[Check]:
         yield Check("maintenance", Verdict.WARN, text)
 
 
+def _keeps_maintenance(subject: Subject) -> Iterator[Check]:
+    """Check that a restored file neither ends a maintenance nor brings a former one back."""
+    now = {one.node: one.maintenance for one in subject.ctx.files.settings.members}
+    if changed := [one.node for one in subject.plan.after.members if one.maintenance != now.get(one.node)]:
+        names = ", ".join(map(subject.label, changed))
+        text = f"this changes the maintenance of {names} without any of its steps; see coroctl maintenance"
+        yield Check("maintenance", Verdict.FAIL, text)
+
+
 def _joined(subject: Subject) -> Iterator[Check]:
     ctx, node = subject.ctx, subject.node
     if node in ctx.environment.members and not ctx.environment.gone_at:
@@ -383,7 +392,7 @@ ROLE: tuple[Finder, ...] = (
 CHECKS: Mapping[ChangeKind, tuple[Finder, ...]] = {
     ChangeKind.NODE_ADD: (*SAFETY, _newcomer, _quorum),
     ChangeKind.NODE_REMOVE: (*SAFETY, _leaver, _vms, replica_checks.copies, _systemd, _successor, _quorum),
-    ChangeKind.RESTORE: (*SAFETY, replica_checks.copies, _failback, _systemd, _successor, _quorum),
+    ChangeKind.RESTORE: (*SAFETY, _keeps_maintenance, replica_checks.copies, _failback, _systemd, _successor, _quorum),
     ChangeKind.MARK: (*SAFETY, _know_maintenance),
     ChangeKind.ADOPT: (_source, _file, _idle, view),
 }

@@ -139,9 +139,16 @@ def commits_alone(subject: Subject) -> bool:
     return master_of(subject.ctx) == subject.node and found == {Stale.ON}
 
 
+def _objection(subject: Subject) -> str:
+    """Return why the holder would refuse a single copy. One that still compares the copies is not master."""
+    holder = surveyed_holder(subject.ctx)
+    master = holder.node if holder is not None and holder.serving else None
+    return marks.objection(subject.ctx.files.settings, subject.node, master)
+
+
 def single_copy(subject: Subject) -> Iterator[Check]:
     """Check that the node is the master of two copies, and that its commits have a reason to wait."""
-    if why := marks.objection(subject.ctx.files.settings, subject.node, master_of(subject.ctx)):
+    if why := _objection(subject):
         yield Check("master", Verdict.FAIL, why, safety=True)
         return
     yield Check("master", Verdict.PASS, f"{subject.name} is master, and has every acknowledged commit", safety=True)
@@ -154,7 +161,7 @@ def single_copy(subject: Subject) -> Iterator[Check]:
 
 
 def single_copy_effects(subject: Subject) -> Iterator[Effect]:
-    if marks.objection(subject.ctx.files.settings, subject.node, master_of(subject.ctx)):
+    if _objection(subject):
         return
     name, standby = subject.name, subject.label(_standbys(subject)[0])
     yield Effect("configuration", f"the copy on {standby} is marked as stale until it has caught up")

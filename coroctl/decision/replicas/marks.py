@@ -30,8 +30,10 @@ def objection(settings: Settings, node: NodeId, master: NodeId | None) -> str:
     """Return why `node` cannot go on with a single copy; empty if it can."""
     if settings.replica_sync != 1 or len(settings.replicas) != 2:
         return "this needs replica_position, replica_sync: 1, and exactly two nodes with replication: on"
-    is_master = node == master and node in settings.replicas
-    return "" if is_master else "only the master's copy is known to have every commit: name the master"
+    if node == master and node in settings.replicas:
+        return ""
+    advice = "name the master" if master else "there is no master, and coroctl status shows why"
+    return f"only the master's copy is known to have every commit: {advice}"
 
 
 def refusal(ctx: StepContext, edit: Edit) -> str:

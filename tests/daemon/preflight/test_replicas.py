@@ -10,7 +10,7 @@ import pytest
 from coroctl.changes import Verdict
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.decision.replicas.types import DataPosition
-from coroctl.model import NodeId, ReplicaHealth
+from coroctl.model import Maintenance, NodeId, ReplicaHealth, Stage
 from coroctl.preflight.inputs import Draft, Fit, LookedUp, Lookup, Plan
 from coroctl.preflight.observed import surveyed
 from coroctl.preflight.preflight import refusal, run_checks
@@ -34,7 +34,8 @@ NEWEST_CANNOT_SERVE = "5 lag 2\n5 uplink 3 for=99\n6 off 1\nend 9"
 
 @cache
 def cluster_after(commands: str) -> Cluster:
-    script = parse(f"cluster nodes=3 lease=1000 replicas=3 sync=1\n{commands}")
+    head = "" if commands.startswith("cluster") else "cluster nodes=3 lease=1000 replicas=3 sync=1\n"
+    script = parse(f"{head}{commands}")
     cluster = build(script)
     cluster.run(script.end)
     return cluster
@@ -49,7 +50,10 @@ def preflight(
 ) -> PreflightResult:
     """`second` is what node 2 reports."""
     cluster = cluster_after(commands)
-    sim_node, edit = cluster.sim_nodes[NodeId(at)], Edit(verb, NodeId(node), 99)
+    sim_node, edit = (
+        cluster.sim_nodes[NodeId(at)],
+        Edit(verb, NodeId(node), 0 if verb is ChangeKind.SINGLE_COPY else 99),
+    )
     assert sim_node.state is not None
     settings = sim_node.state.files.settings
     plan = Plan(edit, edit.node, edited(settings, edit) or settings, settings.identity)
@@ -124,3 +128,21 @@ def test_promote_promises_no_downtime_that_the_database_decides() -> None:
     found = preflight(HEALTHY, ChangeKind.PROMOTE, 2, following(0))
     (text,) = (one.text for one in found.effects if one.what == "address")
     assert text.endswith("the downtime lasts until the service has started there")
+
+
+def test_a_stale_holder_that_waits_for_data_is_not_called_master() -> None:
+    commands = "cluster nodes=3 witness=1 lease=1000 replicas=2 sync=1\n6 lag 3\n7 ask 2 SINGLE_COPY 2\n9 off 2\nend 14"
+    verdict, reason = check(preflight(commands, ChangeKind.SINGLE_COPY, 3, at=3), "master")
+    assert (verdict, "there is no master" in reason) == (Verdict.FAIL, True)
+
+
+@pytest.mark.parametrize("record", [None, Maintenance(Stage.OUT)])
+def test_a_restore_that_changes_a_maintenance_must_be_forced(record: Maintenance | None) -> None:
+    cluster = cluster_after(HEALTHY)
+    sim_node = cluster.sim_nodes[NodeId(2)]
+    settings, now = sim_node.state.files.settings, sim_node.clock.read(cluster.timeline.now)
+    members = tuple(one._replace(maintenance=record) if one.node == 3 else one for one in settings.members)
+    plan = Plan(Edit(ChangeKind.RESTORE, NodeId(0)), NodeId(0), settings._replace(members=members), settings.identity)
+    found = run_checks(sim_node.state, now, DaemonFacts("c"), plan, None, LookedUp(Draft(), Fit(""), Lookup()), None)
+    assert ("maintenance" in [one.name for one in found.failing(())]) == bool(record)
+    assert "maintenance" not in [one.name for one in found.failing(("maintenance",))]
