@@ -34,6 +34,11 @@ def sql(lab: Lab, name: str, statement: str) -> str:
     return lab.run(name, "runuser", "-u", "postgres", "--", "psql", "-XqAt", "-c", statement).strip()
 
 
+def wait_for_databases(lab: Lab) -> None:
+    for name in lab.names:
+        lab.until(lambda name=name: not lab.ask(name, "coroctl", "postgresql", "status").returncode, 120, name)
+
+
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     with page.lab_with(RECIPE, set_up=False) as made:
@@ -41,8 +46,7 @@ def lab() -> Iterator[Lab]:
             made.run(name, "sh", "-ec", INSTALL, timeout_s=120)
             sql(made, name, f"CREATE TABLE origin AS SELECT '{name}' AS node")
         page.follow(made, RECIPE)
-        for name in made.names:
-            made.until(lambda name=name: not made.ask(name, "coroctl", "postgresql", "status").returncode, 120, name)
+        wait_for_databases(made)
         yield made
 
 
@@ -78,5 +82,11 @@ def test_the_set_up_and_the_last_commit_survive_a_power_cut_of_all_nodes(lab: La
         assert lab.run(name, "systemctl", "is-enabled", "corolistener") == "enabled\n"
         lab.run(name, "systemctl", "start", "corolistener", timeout_s=120)
     page.wait_check(lab, "node1", 0)
-    rows = [sql(lab, name, "TABLE origin ORDER BY node").split() for name in lab.names]
-    must_hold(rows == [["last", "node1"]] * 3, f"an acknowledged row is lost: {rows}")
+    wait_for_databases(lab)
+
+    def read() -> set[str]:
+        return {sql(lab, name, "TABLE origin ORDER BY node") for name in lab.names}
+
+    lab.until(lambda: len(read()) == 1, 60, "the same rows on all nodes")
+    rows = read()
+    must_hold(rows == {"last\nnode1"}, f"an acknowledged row is lost: {rows}")
