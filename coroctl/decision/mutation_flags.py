@@ -38,6 +38,8 @@ class MutationFlags(NamedTuple):
     """C5: no entry is proposed before a majority reports the last one."""
     former_first: bool = True
     """C4: a new holder first decides what its voters have accepted."""
+    former_unless_undecided: bool = True
+    """C4: it gives such an entry up only if its voters show that it was not decided."""
     start_holdoff: bool = True
     """L9: a voter that starts grants nothing for P."""
     staging: bool = True

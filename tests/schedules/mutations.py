@@ -27,6 +27,7 @@ DIRECTED = {
     "one_vote_at_a_time": "rule-one-vote-at-a-time",
     "known_before_next": "rule-known-before-next",
     "former_first": "rule-former-first",
+    "former_unless_undecided": "rule-former-unless-undecided",
     "start_holdoff": "rule-start-holdoff",
     "staging": "rule-staging",
     "position_stops_receiving": "rule-position-stops-receiving",

@@ -33,6 +33,8 @@ if TYPE_CHECKING:
     from coroctl.model import NodeId
 
 STAGE_US = 5 * SECOND
+INHERITED_US = SECOND
+"""How long a holder tries to complete an entry that cannot have been decided. A failover may be waiting (R8)."""
 LOAD_US = 15 * SECOND
 """How long a majority may take to load a proposed file. It takes longer if somebody edits the file meanwhile."""
 RAISE_AGAIN_US = 5 * SECOND
@@ -75,14 +77,28 @@ def settle(ctx: StepContext) -> None:
     every = [peers.own_accepted(ctx), *(advertised.staged for node, advertised in ctx.heard.items() if node in voted)]
     newest = max(filter(None, every), key=lambda one: (one.ballot, one.replication is not None), default=ctx.decided)
     if newest.ballot > ctx.decided.ballot and ctx.instance.mutation_flags.former_first:
-        propose(ctx, newest)
+        propose(ctx, newest, inherited=True)
 
 
-def propose(ctx: StepContext, entry: Entry) -> None:
+def is_nothing_decided(ctx: StepContext) -> bool:
+    """Return True if no entry newer than the one known here can have been decided (C4).
+
+    A voter that has accepted none accepts none of an earlier term any more. Without those voters there is no majority.
+    """
+    if not ctx.instance.mutation_flags.former_unless_undecided:
+        return True
+    accepted_by = {node: advertised.staged for node, advertised in ctx.heard.items()}
+    accepted_by[ctx.instance.node] = peers.own_accepted(ctx)
+    without = {node for node, entry in accepted_by.items() if entry is None or entry.ballot <= ctx.decided.ballot}
+    return not ctx.files.voters.has_majority(ctx.files.voters.weights.keys() - (without & supporters(ctx)))
+
+
+def propose(ctx: StepContext, entry: Entry, *, inherited: bool = False) -> None:
     """Propose an entry to all nodes. No operator waits for an answer."""
     votes = entry.votes or ctx.decided.votes  # empty: accepted from a holder of release 0.1
     proposal = proposal_of(ctx, entry._replace(votes=votes))
-    ctx.operations = ctx.operations._replace(change=Change(OF_ITS_OWN_ACCORD, ctx.instance.node, 0, ctx.now, proposal))
+    change = Change(OF_ITS_OWN_ACCORD, ctx.instance.node, 0, ctx.now, proposal, inherited=inherited)
+    ctx.operations = ctx.operations._replace(change=change)
     if not member.needs_no_file(ctx, entry):
         log(ctx, LogEvent.PROPOSED, entry.identity)
 
@@ -331,11 +347,14 @@ def members_without(ctx: StepContext, have: set[NodeId], after: Settings) -> set
 
 def wait(ctx: StepContext, change: Change, entry: Entry) -> None:
     """Wait until enough nodes accept the entry. After 5 s, withdraw an edited file, and settle any other entry anew."""
-    if not ctx.is_due(change.since + STAGE_US):
-        return
     if change.after is None and entry.votes == ctx.decided.votes and member.needs_no_file(ctx, entry):
         return  # Any majority can accept it. Under a new ballot, slow disks would have to begin again.
-    if change.after is None:
+    if change.inherited and ctx.is_due(change.since + INHERITED_US) and is_nothing_decided(ctx):
+        # Nodes with a file of their own, or with a full disk, may never accept it.
+        ctx.operations = ctx.operations._replace(change=None)
+    elif not ctx.is_due(change.since + STAGE_US):
+        return
+    elif change.after is None:
         # Nodes that had accepted the entry may be gone. If it was decided, any majority knows it: ask the present one
         # anew.
         ctx.operations = ctx.operations._replace(change=None, settled=False)
