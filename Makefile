@@ -109,7 +109,7 @@ test-others: compiled
 test-lint:
 	nice -n 19 $(MAKE) --no-print-directory lint
 
-bench: packages-bench venv ## measure; the figures of docs/numbers.md come from here. BENCH=contenders: only that part
+bench: packages-bench venv ## measure; the figures of docs/reference/numbers.md come from here. BENCH=contenders: only that part
 	$(SUDO) $(BIN)/python -m tests.bench $(BENCH)
 
 soak: packages-soak venv libvirt ## the slow tests, in parts of about 15 minutes. PART=vms: only that one; PART=--help lists them

@@ -1,4 +1,4 @@
-"""`Seen`, which `coroctl.client.Client.change` takes, where release 0.1 had it (docs/stability.md)."""
+"""`Seen`, which `coroctl.client.Client.change` takes, where release 0.1 had it (docs/reference/compatibility.md)."""
 
 from coroctl.control.preflight import Seen
 

@@ -37,7 +37,7 @@ class ChangeKind(Enum):
     verb: str
     """The verb on control.sock, which root and one group may use. status.sock takes no change."""
     arguments: Collection[str]
-    """The arguments of the verb, besides those of every change (docs/control-sockets.md)."""
+    """The arguments of the verb, besides those of every change (docs/reference/sockets.md)."""
     key: str
     """The key in the console; empty if the console does not offer the change, because choosing a row is not enough."""
     risk: Risk

@@ -1,4 +1,4 @@
-"""The client of corolistener's sockets with the names of release 0.1, kept for other programs (docs/stability.md)."""
+"""The client of corolistener's sockets with the names of release 0.1, kept for other programs (docs/reference/compatibility.md)."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class Client(client.Client):
     """A client for the sockets in one directory. Each call opens a new connection."""
 
     def machines(self, timeout_s: float = ANSWER_S) -> Json:
-        """Return the managed VMs and the state of the inventory (docs/control-sockets.md)."""
+        """Return the managed VMs and the state of the inventory (docs/reference/sockets.md)."""
         return self.vms(timeout_s)
 
     def tell_refused(self, verb: str, origin: str = "") -> None:

@@ -522,7 +522,7 @@ class ManagedNode(NamedTuple):
     name: str
     """The name by which the cluster manager's commands know the node."""
     state: str
-    """One word, such as ``online``, ``standby`` or ``unclean``; docs/status-json.md has them all."""
+    """One word, such as ``online``, ``standby`` or ``unclean``; docs/reference/json.md has them all."""
 
 
 class OtherNode(NamedTuple):
@@ -533,7 +533,7 @@ class OtherNode(NamedTuple):
 
 
 class ManagedResource(NamedTuple):
-    """A resource of Pacemaker with all its instances, or an HA guest of Proxmox VE. Words: docs/status-json.md."""
+    """A resource of Pacemaker with all its instances, or an HA guest of Proxmox VE. Words: docs/reference/json.md."""
 
     name: str
     kind: str

@@ -1,4 +1,4 @@
-"""``python -m tests.keys`` writes the table in docs/keys.md anew, from the bindings. A test compares them."""
+"""``python -m tests.keys`` writes the table in docs/reference/keys.md anew, from the bindings. A test compares them."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 from coroctl.tui.keys import catalogue, shown
 
-DOCUMENT = Path(__file__).parents[1] / "docs/keys.md"
+DOCUMENT = Path(__file__).parents[1] / "docs/reference/keys.md"
 BEGIN, END = "<!-- keys: python -m tests.keys -->\n", "<!-- end of keys -->\n"
 WHERE = {
     "TerminalApp": "everywhere",

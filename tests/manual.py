@@ -1,4 +1,4 @@
-"""``python -m tests.manual`` generates corolistener.conf(5) from docs/configuration.md. A test compares them.
+"""``python -m tests.manual`` generates corolistener.conf(5) from docs/reference/configuration.md. A test compares them.
 
 It converts only the Markdown that the page uses: two levels of headings, paragraphs, bullets, fenced code, links.
 """
@@ -9,9 +9,9 @@ import re
 from pathlib import Path
 
 TOP = Path(__file__).parents[1]
-SOURCE = TOP / "docs/configuration.md"
+SOURCE = TOP / "docs/reference/configuration.md"
 PAGE = TOP / "packaging/man/corolistener.conf.5"
-HEAD = r""".\" Generated from docs/configuration.md by "python -m tests.manual". Do not edit.
+HEAD = r""".\" Generated from docs/reference/configuration.md by "python -m tests.manual". Do not edit.
 .TH COROLISTENER.CONF 5 "" coroctl "File formats"
 .SH NAME
 corolistener.conf \- configuration of corolistener and coroctl

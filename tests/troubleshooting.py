@@ -1,4 +1,4 @@
-"""Write the tables of docs/troubleshooting.md from the catalogue: python -m tests.troubleshooting"""
+"""Write the tables of docs/reference/alarms.md from the catalogue: python -m tests.troubleshooting"""
 
 import re
 from itertools import groupby

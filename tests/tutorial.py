@@ -1,4 +1,4 @@
-"""Reads the steps of docs/tutorial.md: where each block of commands runs, and the output that the page shows."""
+"""Reads the steps of docs/guide/tutorial.md: where each block of commands runs, and the output that the page shows."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import re
 from pathlib import Path
 from typing import NamedTuple
 
-PAGE = Path(__file__).parents[1] / "docs/tutorial.md"
+PAGE = Path(__file__).parents[1] / "docs/guide/tutorial.md"
 NODES = ("node1", "node2", "node3")
 WORKSTATION = "your workstation"
 _STEP = re.compile(

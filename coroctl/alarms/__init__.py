@@ -59,7 +59,7 @@ def explained(found: Sequence[Alarm]) -> Iterator[tuple[Alarm, Alarm | None]]:
 
 
 def to_json(found: Sequence[Alarm]) -> list[dict[str, object]]:
-    """Return the alarms in the format of docs/status-json.md."""
+    """Return the alarms in the format of docs/reference/json.md."""
     return [
         {
             "code": one.code,

@@ -134,7 +134,7 @@ def next_step(alarm: Alarm) -> NextStep:
 
 
 def to_json(verdict: ClusterVerdict) -> dict[str, object]:
-    """Return the verdict in the format of docs/status-json.md."""
+    """Return the verdict in the format of docs/reference/json.md."""
     return {
         "state": verdict.state.value,
         "reason": verdict.reason,

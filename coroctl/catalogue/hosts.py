@@ -69,7 +69,7 @@ ROWS: Final = {
             "denied",
             WARNING,
             "corosync refuses the account, and `sudo -n` failed[: {detail}]",
-            "log in as root, or allow sudo without a password (docs/remote.md)",
+            "log in as root, or allow sudo without a password (docs/guide/ssh.md)",
         ),
         Row("other-cluster", WARNING, "belongs to another cluster[ ({cluster})]", _LIST),
         Row("other-node", WARNING, "ssh reaches another node[ ({name})]", _LIST),

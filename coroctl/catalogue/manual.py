@@ -1,4 +1,4 @@
-"""Describe the rows of the catalogue for people: ``coroctl explain CODE``, and docs/troubleshooting.md."""
+"""Describe the rows of the catalogue for people: ``coroctl explain CODE``, and docs/reference/alarms.md."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--json", action="store_true", help="as documented in docs/status-json.md")
+    parser.add_argument("--json", action="store_true", help="as documented in docs/reference/json.md")
     parser.epilog = EXIT_CODES
 
 

@@ -1,4 +1,4 @@
-"""``coroctl --snapshots SECONDS``: print this node's snapshots for a console on another host (docs/remote.md).
+"""``coroctl --snapshots SECONDS``: print this node's snapshots for a console on another host (docs/guide/ssh.md).
 
 Each line has the time of the latest reading in seconds since 1970 and, if something has changed, the snapshot as JSON.
 There is at least one line a second.

@@ -52,7 +52,7 @@ class Preferences(NamedTuple):
     theme: str = "auto"
     """One of `THEMES`."""
     keys: Mapping[str, str] = {}
-    """Maps the name of a key binding, as in the table in docs/keys.md, to the key that the user wants."""
+    """Maps the name of a key binding, as in the table in docs/reference/keys.md, to the key that the user wants."""
     problems: tuple[str, ...] = ()
     """What is wrong in the file, each with file, line and reason."""
     key_lines: Mapping[str, int] = {}

@@ -77,7 +77,7 @@ class Client:
         self.clock = clock
 
     def snapshot(self, timeout_s: float = ANSWER_S) -> Json:
-        """Return all the daemon knows (docs/control-sockets.md). Raises NoDaemon, Denied, Silent, ProtocolError."""
+        """Return all the daemon knows (docs/reference/sockets.md). Raises NoDaemon, Denied, Silent, ProtocolError."""
         return self._once(STATUS, {"verb": "snapshot"}, timeout_s)
 
     def roles(self, timeout_s: float = ANSWER_S) -> dict[int, str]:
@@ -109,11 +109,11 @@ class Client:
         return self._send(STATUS, {**_events(since, limit), "follow": True}, timeout_s)
 
     def log(self, node: int, wanted: Json, timeout_s: float = ANSWER_S) -> Stream:
-        """Stream a node's log as ``{"lines": [[time or None, text], ...]}`` pages (docs/control-sockets.md)."""
+        """Stream a node's log as ``{"lines": [[time or None, text], ...]}`` pages (docs/reference/sockets.md)."""
         return self._send(STATUS, {"verb": "log", "node": node, **wanted}, timeout_s)
 
     def host(self, node: int, timeout_s: float = HOST_S) -> Json:
-        """Return the data of a node's host (docs/control-sockets.md). Raises Silent if the node does not report it."""
+        """Return the data of a node's host (docs/reference/sockets.md). Raises Silent if the node does not report it."""
         answer: Json = self._once(STATUS, {"verb": "host", "nodes": [node]}, timeout_s)["hosts"][0]
         if "why" in answer:
             raise Silent(str(answer["why"]))
@@ -121,19 +121,19 @@ class Client:
         return host
 
     def conf(self, node: int | None = None, timeout_s: float = HOST_S) -> Json:
-        """Return the file that a node, by default this one, has loaded (docs/control-sockets.md)."""
+        """Return the file that a node, by default this one, has loaded (docs/reference/sockets.md)."""
         return self._once(STATUS, {"verb": "conf", "node": node}, timeout_s)
 
     def vms(self, timeout_s: float = ANSWER_S) -> Json:
-        """Return the managed VMs and the state of the inventory (docs/control-sockets.md)."""
+        """Return the managed VMs and the state of the inventory (docs/reference/sockets.md)."""
         return self._once(STATUS, {"verb": "machines"}, timeout_s)
 
     def preflight(self, verb: str, node: int, more: Json | None = None, timeout_s: float = PREFLIGHT_S) -> Json:
-        """Return what a change would do (docs/control-sockets.md); `more` has the arguments of the verb."""
+        """Return what a change would do (docs/reference/sockets.md); `more` has the arguments of the verb."""
         return self._once(STATUS, {"verb": "preflight", "change": verb, "node": node, **(more or {})}, timeout_s)
 
     def claim(self, bid: Json, timeout_s: float = HOST_S) -> Json:
-        """Take, renew, release or look at the claim of ``maintenance --all`` (docs/control-sockets.md)."""
+        """Take, renew, release or look at the claim of ``maintenance --all`` (docs/reference/sockets.md)."""
         return self._once(CONTROL if bid.get("run") else STATUS, {"verb": "claim", **bid}, timeout_s)
 
     def change(

@@ -82,7 +82,7 @@ class PreflightResult(NamedTuple):
         )
 
     def as_json(self) -> dict[str, Any]:
-        """Return the result as docs/control-sockets.md describes it, without `verb` and `node`."""
+        """Return the result as docs/reference/sockets.md describes it, without `verb` and `node`."""
         answer: dict[str, Any] = plain(self)
         del answer["host"]
         address = {

@@ -1,6 +1,6 @@
 """Describe the progress of a change about VMs, as this node's corolistener reports it: released, assigned, running.
 
-This module knows the daemon's report of the inventory (docs/control-sockets.md). If it fails, the change is not
+This module knows the daemon's report of the inventory (docs/reference/sockets.md). If it fails, the change is not
 affected.
 """
 

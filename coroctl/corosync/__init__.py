@@ -1,4 +1,4 @@
-"""The bindings to corosync under the names of release 0.1, kept for other programs (docs/stability.md).
+"""The bindings to corosync under the names of release 0.1, kept for other programs (docs/reference/compatibility.md).
 
 New programs use `pycorosync`. The modules here are second instances of its modules, which differ in one thing: they
 raise the exceptions of `.errors`, which are subclasses of `CoroctlError`.

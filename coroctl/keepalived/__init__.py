@@ -1,1 +1,1 @@
-"""Translate keepalived.conf into corolistener's settings (docs/from-keepalived.md). Nothing here opens a file."""
+"""Translate keepalived.conf into corolistener's settings (docs/guide/keepalived.md). Nothing here opens a file."""

@@ -1,7 +1,7 @@
 """pytest fixtures that bring real clusters up and take them down (``pytest_plugins = ["coroctl.lab.fixtures"]``).
 
 A lab belongs to the test run: should the run be killed, ``coroctl lab gc`` finds its labs.
-This is the plugin for other programs (docs/stability.md); coroctl's own tests have theirs in tests/lab/.
+This is the plugin for other programs (docs/reference/compatibility.md); coroctl's own tests have theirs in tests/lab/.
 """
 
 from __future__ import annotations

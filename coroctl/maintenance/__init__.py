@@ -1,1 +1,1 @@
-"""Take a node out of service and back, as a sequence of ordinary changes (docs/maintenance.md)."""
+"""Take a node out of service and back, as a sequence of ordinary changes (docs/guide/maintenance.md)."""

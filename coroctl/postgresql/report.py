@@ -1,4 +1,4 @@
-"""Answers corolistener's two questions, `position` and `status` (docs/replication.md)."""
+"""Answers corolistener's two questions, `position` and `status` (docs/internals/replication.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The checks of a preflight that concern the copies of the service's data (docs/replication.md). Pure."""
+"""The checks of a preflight that concern the copies of the service's data (docs/internals/replication.md). Pure."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Convert a snapshot to JSON and back. ``status --json`` prints this format, which docs/status-json.md documents.
+"""Convert a snapshot to JSON and back. ``status --json`` prints this format, which docs/reference/json.md documents.
 
 Each field of the model is a key, by `typed_json`; only keys that repeat a field in another form are named here. The
 schema's version rises when a key changes its meaning or is removed; new keys may be added at any time.

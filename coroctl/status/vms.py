@@ -1,4 +1,4 @@
-"""What people are shown of VMs and the inventory, as plain JSON values (docs/control-sockets.md). Pure."""
+"""What people are shown of VMs and the inventory, as plain JSON values (docs/reference/sockets.md). Pure."""
 
 from __future__ import annotations
 

@@ -49,7 +49,7 @@ class Cost(NamedTuple):
 
 
 class Measured(NamedTuple):
-    """A row of the table in docs/numbers.md."""
+    """A row of the table in docs/reference/numbers.md."""
 
     what: str
     value: str

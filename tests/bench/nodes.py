@@ -86,7 +86,7 @@ class Many:
 
 
 def table() -> list[Row]:
-    """Rows for the table in docs/numbers.md; the aims are twice those of sixteen live nodes."""
+    """Rows for the table in docs/reference/numbers.md; the aims are twice those of sixteen live nodes."""
     frames = []
     for _ in range(FRAMES):
         console = OnAPty(COMMAND)

@@ -19,7 +19,7 @@ MEMORY_MIB = 1024
 
 
 def table() -> list[tuple[str, str, str, str]]:
-    """Rows of the table in docs/numbers.md."""
+    """Rows of the table in docs/reference/numbers.md."""
     total_s, longest_s, steps = place()
     return [
         (

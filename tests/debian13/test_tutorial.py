@@ -1,4 +1,4 @@
-"""docs/tutorial.md on Debian 13."""
+"""docs/guide/tutorial.md on Debian 13."""
 
 from __future__ import annotations
 

@@ -56,7 +56,7 @@ class Lab:
             return seen.role if seen else {}
 
     def snapshot(self, name: str) -> Json:
-        """Return the snapshot of a node's daemon (docs/control-sockets.md); an empty one if it gives no answer."""
+        """Return the snapshot of a node's daemon (docs/reference/sockets.md); an empty one if it gives no answer."""
         try:
             return Client(f"/proc/{self.init_pid(name)}/root{RUN}").snapshot()
         except CoroctlError:

@@ -1,4 +1,4 @@
-"""The table of keys in docs/keys.md is what the bindings are."""
+"""The table of keys in docs/reference/keys.md is what the bindings are."""
 
 from __future__ import annotations
 

@@ -28,7 +28,7 @@ def text_of(manual: str) -> str:
 
 
 def described(key: str) -> str:
-    """Return what docs/configuration.md says under the headings that name the key."""
+    """Return what docs/reference/configuration.md says under the headings that name the key."""
     sections = re.findall(r"(?ms)^### ([^\n]*)\n(.*?)(?=^##|\Z)", reference.SOURCE.read_text())
     return " ".join(" ".join(text.split()) for heading, text in sections if f"`{key}`" in heading)
 
@@ -39,7 +39,7 @@ OUR_KEYS = {**{key: SECTIONS["nodelist.node"][key] for key in OUR_NODE_KEYS}, **
 @pytest.mark.parametrize("key", sorted(OUR_KEYS))
 def test_every_key_of_ours_is_described_with_its_default_and_choices(key: str) -> None:
     text, known = described(key), OUR_KEYS[key]
-    assert text, f"docs/configuration.md needs a section ### `{key}`"
+    assert text, f"docs/reference/configuration.md needs a section ### `{key}`"
     if known.default:
         assert re.search(rf"default `?{re.escape(known.default)}\b", text)
     assert [choice for choice in known.choices if f"`{choice}`" not in text] == []

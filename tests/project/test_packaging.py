@@ -84,12 +84,10 @@ def test_the_simulator_runs_from_the_wheel_alone(wheel: zipfile.ZipFile, tmp_pat
 
 def test_the_long_description_has_no_link_that_an_index_cannot_follow(wheel: zipfile.ZipFile) -> None:
     assert "](docs/" not in metadata_of(wheel)
-    readme = (
-        "![Console](screenshots/console.svg) see [actions](docs/actions.md), [below](#below), [site](https://e.org)"
-    )
+    readme = "![Console](screenshots/console.svg) see [actions](docs/guide/changes.md), [below](#below), [site](https://e.org)"
     assert description(readme, "https://e.org/c") == (
         "![Console](https://e.org/c/raw/HEAD/screenshots/console.svg) see "
-        "[actions](https://e.org/c/blob/HEAD/docs/actions.md), [below](#below), [site](https://e.org)"
+        "[actions](https://e.org/c/blob/HEAD/docs/guide/changes.md), [below](#below), [site](https://e.org)"
     )
 
 

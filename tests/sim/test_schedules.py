@@ -23,7 +23,7 @@ KEPT = {
     2000000000025: "a clone beside a voter that had just restarted: it named old things only, and was heard for that",
 }
 """Seeds that failed once. What a seed draws changes with the generator: scenarios hold the findings for good
-(docs/lease.md names them)."""
+(docs/internals/lease.md names them)."""
 
 
 @pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 1500)])

@@ -1,4 +1,4 @@
-"""The long commands of the simulator (docs/simulator.md), as tests of the soak."""
+"""The long commands of the simulator (docs/internals/simulator.md), as tests of the soak."""
 
 from __future__ import annotations
 

@@ -19,7 +19,7 @@ from coroctl.model import Availability, Node, NodeId, NodeStatus, Quorum, Snapsh
 from coroctl.sources.snapshot_json import BYTES_MAX, from_json, from_output, to_json
 from coroctl.typed_json import JsonError
 
-DOCUMENT = Path(__file__).parents[2] / "docs/status-json.md"
+DOCUMENT = Path(__file__).parents[2] / "docs/reference/json.md"
 
 LEAVES: dict[object, st.SearchStrategy[object]] = {
     NodeId: st.integers(1, 2**32 - 1),

@@ -1,4 +1,4 @@
-"""The rows of all alarms, by key. ``coroctl explain`` and docs/troubleshooting.md are made from them."""
+"""The rows of all alarms, by key. ``coroctl explain`` and docs/reference/alarms.md are made from them."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """``coroctl watch``: report changes and alarms as they come: as lines, to programs, and to a webhook.
 
-It needs no corolistener. Programs are called as corolistener calls its hooks (docs/hooks.md), and the webhook gets what
+It needs no corolistener. Programs are called as corolistener calls its hooks (docs/reference/hooks.md), and the webhook gets what
 Prometheus' Alertmanager would post.
 """
 
@@ -58,7 +58,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         "--exec",
         type=Path,
         metavar="PROGRAM",
-        help="also run that program, or all in that folder, as corolistener runs its hooks (docs/hooks.md)",
+        help="also run that program, or all in that folder, as corolistener runs its hooks (docs/reference/hooks.md)",
     )
     parser.add_argument(
         "--webhook", type=_url, metavar="URL", help="also post each alarm, and its end, in Alertmanager's format"

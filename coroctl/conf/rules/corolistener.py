@@ -15,7 +15,7 @@ TICKET_MS = 100
 GRANULARITY_MS = 20
 DRIFT = 0.005
 STEADY_LEASE_MS = 800
-"""The shortest lease that has caused no needless failover under load (docs/numbers.md)."""
+"""The shortest lease that has caused no needless failover under load (docs/reference/numbers.md)."""
 
 
 def slack_needed_ms(lease_ms: int) -> int:

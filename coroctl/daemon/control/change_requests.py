@@ -76,7 +76,7 @@ class ChangeRequests:
         self._denied: dict[int, int] = {}
 
     async def preflight(self, edit: Edit, seen: Seen | None) -> dict[str, Any]:
-        """Return checks and effects (docs/control-sockets.md). Refused if the node is unlisted, or a new one listed."""
+        """Return checks and effects (docs/reference/sockets.md). Refused if the node is unlisted, or a new one listed."""
         found = await self._look(edit, seen, FORECAST_S)
         return {"verb": edit.verb.value, "node": self._node(edit), **found.as_json()}
 

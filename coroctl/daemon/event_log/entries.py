@@ -47,7 +47,7 @@ def line(row: StoredEvent) -> str:
 
 
 def as_json(row: StoredEvent) -> dict[str, Any]:
-    """Return the event as docs/control-sockets.md describes it."""
+    """Return the event as docs/reference/sockets.md describes it."""
     return {**row._asdict(), "level": row.level.name.lower(), "line": line(row)}
 
 

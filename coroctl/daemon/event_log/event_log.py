@@ -334,7 +334,7 @@ def _fresh_start() -> int:
 
 
 async def newest_events(event_log: EventLog, wanted: LogWanted) -> AsyncGenerator[bytes, None]:
-    """Yield the wanted events, the oldest first, as pieces of a log (docs/control-sockets.md)."""
+    """Yield the wanted events, the oldest first, as pieces of a log (docs/reference/sockets.md)."""
     since_us = float("-inf") if wanted.since is None else wanted.since * 1e6
     found = await event_log.newest(since_us, wanted.lines + 1)
     kept = found[max(len(found) - wanted.lines, 0) :]

@@ -291,7 +291,7 @@ class Session:
 
 
 def migration_flags(virt: Any, uri: str) -> int:
-    """Return the flags on which M6 (docs/vm-rules.md) rests.
+    """Return the flags on which M6 (docs/internals/vm-rules.md) rests.
 
     PAUSED: the copy waits for its grant. No UNDEFINE_SOURCE: "off (migrated)" proves that the VM has left. No POSTCOPY:
     a VM in two halves is lost with either node. UNSAFE is the operator's choice (`Route.unsafe`). AUTO_CONVERGE slows

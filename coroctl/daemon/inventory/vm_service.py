@@ -97,7 +97,7 @@ class VmService:
         return self._fencing
 
     def node_leaves(self) -> None:
-        """Notify the VM core that the whole node is shutting down, not this daemon alone (D3 of docs/vm-rules.md)."""
+        """Notify the VM core that the whole node is shutting down, not this daemon alone (D3 of docs/internals/vm-rules.md)."""
         self._note("node-leaving")
         self.core_loop.post_event(Leaving())
 
@@ -115,7 +115,7 @@ class VmService:
         return route(self._loaded().cluster, node, await self._pull.link(node))
 
     async def close(self) -> None:
-        """Stop. VMs stay as they are (M5 of docs/vm-rules.md)."""
+        """Stop. VMs stay as they are (M5 of docs/internals/vm-rules.md)."""
         await self._fencing.close()
         await self._hypervisor.close()
         await self.core_loop.close()

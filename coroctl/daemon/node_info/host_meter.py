@@ -50,7 +50,7 @@ class HostMeter:
         self._why = ""
 
     async def now(self) -> dict[str, Any]:
-        """Return a Host (docs/control-sockets.md), at most STALE_S old. Raises ReaderError if that fails."""
+        """Return a Host (docs/reference/sockets.md), at most STALE_S old. Raises ReaderError if that fails."""
         loop = asyncio.get_running_loop()
         self._asked_at = loop.time()
         if self._task is None or self._task.done():

@@ -73,7 +73,7 @@ class NodeInfo:
         await self._host_meter.close()
 
     async def log(self, node: NodeId | None, wanted: LogWanted) -> AsyncGenerator[bytes, None]:
-        """Yield JSON objects (docs/control-sockets.md), the last one with "last". CoroctlError if they break off."""
+        """Yield JSON objects (docs/reference/sockets.md), the last one with "last". CoroctlError if they break off."""
         node = node or self._node
         here = node == self._node
         source = self._read(wanted) if here else self._pull.log(node, wanted, PEER_S)

@@ -1,7 +1,7 @@
 """Hooks: runs the operators' own programs when something happens here, in the order of their names.
 
 They run as transient units, outside the daemon's sandbox. Neither the core nor a failover waits for them. The log shows
-how each one ended. Environment variables describe the event; docs/hooks.md lists them.
+how each one ended. Environment variables describe the event; docs/reference/hooks.md lists them.
 """
 
 from __future__ import annotations

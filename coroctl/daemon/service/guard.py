@@ -383,7 +383,7 @@ def kill_group(unit: str) -> set[int]:
 def kills_atomically() -> bool:
     """Return True if no process can escape `kill_group` by forking. That takes cgroup v2 and Linux 5.14.
 
-    Kernels from before February 2025 have a narrow race all the same (docs/safety.md).
+    Kernels from before February 2025 have a narrow race all the same (docs/guide/safety.md).
     """
     return any(os.path.exists(f"{top}/init.scope/cgroup.kill") for top in _hierarchies())  # noqa: PTH110
 

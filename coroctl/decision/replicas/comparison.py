@@ -1,7 +1,7 @@
 """Decide as a holder whether its copy of the data has every acknowledged commit (R3), and whom it waits for.
 
 A commit is on k + 1 of N copies, so any N - k copies include one that has it. If none of these is ahead of the holder,
-the holder has it, too. docs/replication.md has the whole argument.
+the holder has it, too. docs/internals/replication.md has the whole argument.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """Decide as holder what the entry says about the last master (R12) and the other copies (R10, R11).
 
-A majority has stored an entry before it takes effect. docs/replication.md has the argument.
+A majority has stored an entry before it takes effect. docs/internals/replication.md has the argument.
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 
 class MutationFlags(NamedTuple):
-    """The rules of docs/vm-rules.md. A False breaks one rule, for the mutation test only."""
+    """The rules of docs/internals/vm-rules.md. A False breaks one rule, for the mutation test only."""
 
     open_on_newest: bool = True
     """I2: a new master copies the newest replica that it hears of before it opens its epoch."""

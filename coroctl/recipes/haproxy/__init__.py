@@ -1,4 +1,4 @@
-"""HAProxy runs on every node, and the virtual IP goes to a node on which it answers (docs/recipes/haproxy.md)."""
+"""HAProxy runs on every node, and the virtual IP goes to a node on which it answers (docs/guide/haproxy.md)."""
 
 from __future__ import annotations
 

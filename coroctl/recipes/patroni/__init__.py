@@ -1,4 +1,4 @@
-"""Patroni and etcd keep PostgreSQL, and the virtual IP follows Patroni's primary (docs/recipes/patroni.md).
+"""Patroni and etcd keep PostgreSQL, and the virtual IP follows Patroni's primary (docs/guide/patroni.md).
 
 The recipe has units, ports and folders of its own, so an etcd or a Patroni that the host already has is not touched.
 """

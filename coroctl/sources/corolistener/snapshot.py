@@ -1,7 +1,7 @@
 """Add roles and reasons from this node's corolistener to corosync's answer, or use its data if corosync denies access.
 
 Whatever state the daemon is in, callers wait at most `ANSWER_S`. This module knows the daemon's snapshot format
-(docs/control-sockets.md).
+(docs/reference/sockets.md).
 """
 
 from __future__ import annotations

@@ -89,7 +89,7 @@ def checked(answer: Json) -> VmList:
 
 
 def from_json(answer: Json) -> VmList:
-    """Convert the JSON that docs/control-sockets.md describes."""
+    """Convert the JSON that docs/reference/sockets.md describes."""
     inventory = answer["inventory"]
     known = inventory is not None and inventory["position"] is not None and inventory["caught_up"]
     return VmList(

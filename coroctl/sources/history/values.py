@@ -19,7 +19,7 @@ STARTS_S = 10.0
 
 
 class Record(NamedTuple):
-    """An event that a node's corolistener has recorded (docs/control-sockets.md, "An event")."""
+    """An event that a node's corolistener has recorded (docs/reference/sockets.md, "An event")."""
 
     node: NodeId
     """The node whose record this is."""

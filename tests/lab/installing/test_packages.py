@@ -168,7 +168,7 @@ def texts(paths: Iterable[Path], other_places: dict[str, str]) -> set[str]:
 
 
 def test_releases_follow_each_other_while_the_cluster_serves(packages: dict[str, Path], tmp_path: Path) -> None:
-    """Node after node, the master last, as docs/upgrading.md says: to the package, to a newer one, and back."""
+    """Node after node, the master last, as docs/guide/install.md says: to the package, to a newer one, and back."""
     older, newer = packages["deb"], another_release(packages["deb"], tmp_path)
     name = f"u{os.getpid()}"
     lab = Lab(lifecycle.up(Wanted(name=name, token_ms=1000, listener=True), owner=this_process()))

@@ -1,4 +1,4 @@
-"""Debian's HAProxy, set up as docs/recipes/haproxy.md says. The tests build on each other."""
+"""Debian's HAProxy, set up as docs/guide/haproxy.md says. The tests build on each other."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Debian's Patroni and etcd, set up as docs/recipes/patroni.md says. The tests build on each other."""
+"""Debian's Patroni and etcd, set up as docs/guide/patroni.md says. The tests build on each other."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""docs/recipes/postgresql-replicated.md as printed, on nodes whose databases are in use."""
+"""docs/guide/postgresql.md as printed, on nodes whose databases are in use."""
 
 from __future__ import annotations
 

@@ -144,7 +144,7 @@ def running_version(cluster, name):
 
 
 def test_a_rolling_upgrade_from_the_last_release_costs_one_switchover(listening_lab, tmp_path):
-    """As docs/upgrading.md has it: the standbys, and then the master."""
+    """As docs/guide/install.md has it: the standbys, and then the master."""
     with Checker(listening_lab) as checker:
         cluster = Cluster(listening_lab, checker)
         begin_with(cluster, unpack(LAST_RELEASE, tmp_path))
