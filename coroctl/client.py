@@ -6,8 +6,8 @@ import re
 import socket
 from contextlib import suppress
 
-from coroctl.control import client
-from coroctl.control.client import (
+from coroctl.sources.corolistener import client
+from coroctl.sources.corolistener.client import (
     ANSWER_S,
     CONTROL,
     RUN,

@@ -16,12 +16,12 @@ from typing import TYPE_CHECKING
 import resvg_py
 from rich.console import Console
 
+from coroctl.demo.cluster import SimulatedCluster
 from coroctl.lab import node
 from coroctl.lab.host import network
 from coroctl.lab.host.processes import this_process
 from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted, down, up
-from coroctl.sources.simulated_cluster import SimulatedCluster
 from coroctl.tui import app
 from coroctl.tui.profile import Profile
 from tests import foreign_clusters, wall_of_labs

@@ -14,7 +14,7 @@ import sys
 import time
 from typing import TYPE_CHECKING
 
-from coroctl.sources.local import LocalCluster
+from coroctl.control.access.local import LocalCluster
 from coroctl.tui.app import Console
 from coroctl.tui.profile import Profile
 from coroctl_widgets import Band

@@ -15,7 +15,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from coroctl.control.client import Clock
+from coroctl.sources.corolistener.client import Clock
 
 
 class Patient(Clock):

@@ -12,7 +12,7 @@ import json
 import sys
 import time
 
-from coroctl.sources.local import LocalCluster
+from coroctl.control.access.local import LocalCluster
 from coroctl.tui.app import Console
 
 DEADLINE_S, LOOK_S = 15.0, 0.05

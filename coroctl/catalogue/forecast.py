@@ -8,8 +8,8 @@ from coroctl.catalogue import ok_to_stop, reasons, simulation
 from coroctl.catalogue.row import fill
 
 if TYPE_CHECKING:
+    from coroctl.analysis.forecast.values import Note
     from coroctl.catalogue.row import Names
-    from coroctl.forecast.values import Note
 
 SENTENCES: Final = (
     ok_to_stop.SENTENCES

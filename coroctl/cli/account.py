@@ -6,16 +6,16 @@ import textwrap
 import time
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from coroctl.analysis.history.incidents import text
+from coroctl.analysis.history.incidents.markdown import quoted
 from coroctl.catalogue.row import lasting, listed
 from coroctl.cli.text import moment, plain
-from coroctl.incidents import text
-from coroctl.incidents.markdown import quoted
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
-    from coroctl.incidents.values import Analysis, Boot, Clue, Incident, Step
-    from coroctl.sources.history.values import Story
+    from coroctl.analysis.history.incidents.values import Analysis, Boot, Clue, Incident, Step
+    from coroctl.analysis.history.values import Story
 
 SCHEMA: Final = 1
 EARLIER: Final = 20

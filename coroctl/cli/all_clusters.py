@@ -7,7 +7,7 @@ import time
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.alarms import State, alarms, judge
+from coroctl.analysis.alarms import State, alarms, judge
 from coroctl.cli import target, user_config
 from coroctl.cli.node_list import EXIT_ERROR, EXIT_QUORATE, exit_code
 from coroctl.cli.text import plain, table
@@ -19,8 +19,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from coroctl.cli.user_config import Cluster, Preferences
+    from coroctl.control.access.remote import RemoteCluster
     from coroctl.model import Snapshot
-    from coroctl.sources.remote.cluster import RemoteCluster
 
 FIGURES_S = 60
 """Seconds between two readings of latencies and counters, while a cluster is not open."""
@@ -48,7 +48,7 @@ def settings(args: argparse.Namespace) -> Preferences:
 
 def remote(cluster: Cluster) -> RemoteCluster | None:
     """Return the cluster, not yet connected; None if it has no hosts."""
-    from coroctl.sources.remote.cluster import RemoteCluster
+    from coroctl.control.access.remote import RemoteCluster
 
     return RemoteCluster(cluster.hosts, figures_s=FIGURES_S) if cluster.hosts else None
 

@@ -15,14 +15,14 @@ from coroctl.changes import LARGEST_PRIO, ChangeKind, Check, Verdict
 from coroctl.cli import target
 from coroctl.cli.text import plain, table
 from coroctl.control.change import EXIT_REFUSED, ChangeClient, Report, Step
-from coroctl.control.client import CONTROL, GROUPS, Client, Denied, Json, Rejected
 from coroctl.control.operations import OperationRequest, command_line, role_name, to_type, topic
+from coroctl.sources.corolistener.client import CONTROL, GROUPS, Client, Denied, Json, Rejected
 from coroctl.sources.corolistener.snapshot import snapshot_of
 
 if TYPE_CHECKING:
+    from coroctl.control.access.interface import Changes
     from coroctl.control.preflight import PreflightResult
     from coroctl.model import Snapshot
-    from coroctl.sources.access import Changes
 
 EXIT_OK = 0
 EXIT_FAILED = 1
@@ -90,7 +90,7 @@ def _way(args: argparse.Namespace) -> tuple[Changes, Snapshot]:
         client = Client()
         return ChangeClient(client, args.asked_by), snapshot_of(client.snapshot())
     insist_writable(args)
-    from coroctl.sources.remote.changes import RemoteChanges
+    from coroctl.control.access.remote_changes import RemoteChanges
 
     host = chosen.remote.first_host()
     return RemoteChanges(lambda: host, args.asked_by), host.answer.snapshot or chosen.snapshot()

@@ -40,7 +40,7 @@ def print_reasons(snapshot: Snapshot, *more: str) -> None:
     """Print on stderr why the cluster cannot be read; over ssh, the reason and the remedy for each host."""
     reasons = [snapshot.reason]
     if snapshot.source is Source.SSH:
-        from coroctl.alarms import alarms
+        from coroctl.analysis.alarms import alarms
 
         reasons = [f"{one.text}; {one.todo}" for one in alarms(snapshot, 0)]
     for reason in filter(None, (*reasons, *more)):

@@ -17,10 +17,10 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from coroctl.cli.user_config import Cluster
+    from coroctl.control.access.interface import ClusterAccess
+    from coroctl.control.access.remote import RemoteCluster
     from coroctl.model import Snapshot
-    from coroctl.sources.access import ClusterAccess
     from coroctl.sources.feed import Feed
-    from coroctl.sources.remote.cluster import RemoteCluster
 
 _VALUES = {"--host": 1, "--cluster": 1, "--ssh": 0}
 """Each option, and the number of its values."""
@@ -40,7 +40,7 @@ class Target:
     @cached_property
     def remote(self) -> RemoteCluster:
         """The cluster of `hosts`. The first use starts ssh, and does not wait for it."""
-        from coroctl.sources.remote.cluster import RemoteCluster
+        from coroctl.control.access.remote import RemoteCluster
 
         cluster = RemoteCluster(self.hosts)
         cluster.connect()
@@ -64,7 +64,7 @@ class Target:
     def cluster(self) -> ClusterAccess:
         if self.hosts:
             return self.remote
-        from coroctl.sources.local import LocalCluster
+        from coroctl.control.access.local import LocalCluster
 
         return LocalCluster()
 

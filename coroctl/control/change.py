@@ -11,12 +11,12 @@ from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 from coroctl.changes import ABOUT_VMS
-from coroctl.control.client import CONTROL, GROUPS, Client, Denied, Outcome, ProtocolError
 from coroctl.control.config_progress import ConfigProgress, NodeReport
 from coroctl.control.operations import OperationRequest, check_force
 from coroctl.control.preflight import FORECAST, FORECAST_S, PreflightResult, from_json
 from coroctl.control.vm_progress import VmProgress
 from coroctl.errors import CoroctlError
+from coroctl.sources.corolistener.client import CONTROL, GROUPS, Client, Denied, Outcome, ProtocolError
 
 EXIT_REFUSED = 4
 """The exit code of a command that has changed nothing."""

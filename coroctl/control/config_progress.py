@@ -10,10 +10,10 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.changes import KEEP_THE_FILE, ChangeKind
-from coroctl.control.client import Client, Json, Stream
 from coroctl.control.role_outcome import RoleOutcome, called
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, NodeStatus
+from coroctl.sources.corolistener.client import Client, Json, Stream
 
 if TYPE_CHECKING:
     from coroctl.control.operations import OperationRequest

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 from coroctl.changes import ChangeKind
 
 if TYPE_CHECKING:
-    from coroctl.control.client import Json
     from coroctl.control.operations import OperationRequest
     from coroctl.control.preflight import PreflightResult
     from coroctl.model import NodeId
+    from coroctl.sources.corolistener.client import Json
 
 PATIENT_S = 10.0
 """If the address moves later than this, the preflight announces the move, but `missing` does not wait for it."""

@@ -12,9 +12,9 @@ from coroctl.changes import ChangeKind
 from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
-    from coroctl.control.client import Client, Json
     from coroctl.control.config_progress import NodeReport
     from coroctl.control.operations import OperationRequest
+    from coroctl.sources.corolistener.client import Client, Json
 
 SETTLE_S = 90.0
 """A VM that ignores a shutdown request is switched off after 60 s; the wait must be longer to see the move's end."""

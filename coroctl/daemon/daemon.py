@@ -41,6 +41,9 @@ from coroctl.daemon.service.node_check import NodeCheck, Wanted
 from coroctl.daemon.service.supervisors import GuardLink, Systemd, SystemdProbe
 from coroctl.daemon.state import state_file
 from coroctl.daemon.state.runtime_file import read_run
+from coroctl.daemon.status import fenced_nodes
+from coroctl.daemon.status.recent_history import RecentHistory
+from coroctl.daemon.status.report import status, visible
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision import events
 from coroctl.decision.core import Start
@@ -48,19 +51,16 @@ from coroctl.decision.lease.former_holders import may_mount
 from coroctl.decision.lease.peers import contacts
 from coroctl.decision.lease_types import LeaseState
 from coroctl.decision.replicas import in_force
-from coroctl.status import fenced_nodes
-from coroctl.status.recent_history import RecentHistory
-from coroctl.status.report import status, visible
 
 if TYPE_CHECKING:
     from coroctl.daemon.event_log.event_log import EventLog
     from coroctl.daemon.paths import Paths
     from coroctl.daemon.startup_checks import Ready
+    from coroctl.daemon.status.replica_report import ReplicaReport
     from coroctl.decision.actions import Alarm
     from coroctl.decision.settings import Settings
     from coroctl.decision.state import State
     from coroctl.model import NodeId, Role, VirtualIp
-    from coroctl.status.replica_report import ReplicaReport
 
 BEATS_A_WATCHDOG = 4
 BEAT_AGAIN_S = 0.01

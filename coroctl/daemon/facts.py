@@ -1,4 +1,4 @@
-"""Collect what the parts of the daemon know beside the core's state, as plain values for `status/` and `preflight/`."""
+"""Collect what the parts of the daemon know beside the core's state, as plain values for `daemon/status/` and `daemon/preflight/`."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from coroctl.conf.virtual_ips import usable
 from coroctl.daemon.node_config import master_config_of
 from coroctl.daemon.peers.wire_format import NAME_MAX
 from coroctl.daemon.service.unit_checks import Fault
+from coroctl.daemon.status import fenced_nodes
+from coroctl.daemon.status.facts import NO_SYSTEMD, DaemonFacts, Votes
 from coroctl.decision.lease_types import NOBODY, Reason
 from coroctl.model import Mastership, Node, NodeId, NodeStatus, Trouble, VirtualIp
-from coroctl.status import fenced_nodes
-from coroctl.status.facts import NO_SYSTEMD, DaemonFacts, Votes
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.service.node_check import NodeCheck
     from coroctl.daemon.service.supervisors import GuardLink
     from coroctl.daemon.startup_checks import Ready
-    from coroctl.status.recent_history import RecentHistory
+    from coroctl.daemon.status.recent_history import RecentHistory
 
 STRANGER_US = 5_000_000
 """How long the last heartbeat from a host that is not in the nodelist is reported."""

@@ -15,6 +15,7 @@ from coroctl.conf.cmap_values import stored
 from coroctl.conf.document import Document
 from coroctl.conf.files import load
 from coroctl.conf.lint import blockers, lint
+from coroctl.conf.maintenance_record import record_of
 from coroctl.conf.rules.corolistener import slack_ms
 from coroctl.conf.schema import SLACK_MS
 from coroctl.conf.virtual_ips import usable
@@ -22,7 +23,6 @@ from coroctl.daemon.peers.own_addresses import all_own, can_bind, is_own, with_z
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import MS, SECOND, Fencing, Member, Settings
 from coroctl.errors import ConfigError, CoroctlError
-from coroctl.maintenance.record import record_of
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

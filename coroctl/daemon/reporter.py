@@ -11,19 +11,19 @@ from typing import TYPE_CHECKING
 
 from coroctl.daemon.clock import now_us, uptime_s
 from coroctl.daemon.programs.hooks import Hook, Hooks
+from coroctl.daemon.status.event_details import Details, Logged, Value, describe
 from coroctl.decision.actions import Log, LogEvent, RaiseAlarm, Step
 from coroctl.decision.vms import actions as vms
-from coroctl.status.event_details import Details, Logged, Value, describe
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from coroctl.daemon.event_log.event_log import EventLog
+    from coroctl.daemon.status.recent_history import RecentHistory
     from coroctl.decision.operator_requests import Answer
     from coroctl.decision.settings import Settings
     from coroctl.decision.state import State
     from coroctl.model import Role, VirtualIp
-    from coroctl.status.recent_history import RecentHistory
 
 
 class Reporter:

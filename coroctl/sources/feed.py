@@ -6,8 +6,8 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:
+    from coroctl.analysis.history.snapshot_diff import Observation
     from coroctl.model import Snapshot
-    from coroctl.sources.snapshot_diff import Observation
 
 
 class Update(NamedTuple):

@@ -24,7 +24,7 @@ from coroctl.sources.query import CONF, NO_RING, explain
 from pycorosync.errors import CorosyncBusy, CorosyncDenied, LibraryMissing, LibraryTooOld, PycorosyncError
 
 if TYPE_CHECKING:
-    from coroctl.control.client import Client
+    from coroctl.sources.corolistener.client import Client
     from coroctl.sources.corosync.api import Session
 
 LINKS_S = 1.0

@@ -6,15 +6,15 @@ import re
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.forecast.values import Note, Outcome
 from coroctl.errors import CoroctlError
-from coroctl.forecast.values import Note, Outcome
 from coroctl.model import NodeStatus
 from coroctl.sources.run_command import output
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from coroctl.forecast.values import Forecast, Question
+    from coroctl.analysis.forecast.values import Forecast, Question
     from coroctl.model import NodeId, Snapshot
 
     Look = Callable[[NodeId, str], str]

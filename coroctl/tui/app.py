@@ -12,12 +12,12 @@ from textual import on
 from textual.app import SuspendNotSupported
 from textual.screen import ModalScreen
 
+from coroctl.analysis.history.snapshot_diff import Observation
+from coroctl.analysis.standing import standing
 from coroctl.catalogue.row import Severity
 from coroctl.changes import IN_CONSOLE, ON_VMS, PROCEDURES
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, NodeStatus, label, named
-from coroctl.sources.snapshot_diff import Observation
-from coroctl.standing import standing
 from coroctl.tui.follower import Follower
 from coroctl.tui.messages import ActionEnded, Opened, ShellWanted, Stepped, Wanted
 from coroctl.tui.screens.change_dialog import ActionScreen
@@ -31,10 +31,10 @@ from coroctl_widgets import Note, Tone
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
-    from coroctl.alarms import NextStep
+    from coroctl.analysis.alarms import NextStep
     from coroctl.changes import ChangeKind
+    from coroctl.control.access.interface import ClusterAccess
     from coroctl.model import Node
-    from coroctl.sources.access import ClusterAccess
     from coroctl.tui.profile import Profile
     from coroctl.tui.view import View
 
@@ -250,7 +250,7 @@ class ClusterApp(TerminalApp):
             requests = [replace(wanted, node=node.nodeid) for node in targets]
             self._ask(f"{action.label} {wanted.label} to", choices, wanted, lambda at: self._act(requests[at], action))
         else:
-            from coroctl.maintenance.procedure import Procedure
+            from coroctl.control.maintenance.procedure import Procedure
 
             changes = Procedure(self.cluster) if action in PROCEDURES else self.cluster
             self.push_screen(ActionScreen(changes, wanted, action, {node.nodeid: label(node) for node in nodes}))

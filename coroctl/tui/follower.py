@@ -14,9 +14,9 @@ from coroctl.tui.view import Bell
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from coroctl.sources.access import ClusterAccess
+    from coroctl.analysis.history.values import Story
+    from coroctl.control.access.interface import ClusterAccess
     from coroctl.sources.feed import Update
-    from coroctl.sources.history.values import Story
     from coroctl.tui.terminal_app import TerminalApp
     from coroctl.tui.view import Current, View
 

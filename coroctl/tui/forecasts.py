@@ -17,9 +17,9 @@ if TYPE_CHECKING:
 
     from textual.screen import Screen
 
-    from coroctl.forecast.values import Forecast, Question
+    from coroctl.analysis.forecast.values import Forecast, Question
+    from coroctl.control.access.interface import ClusterAccess
     from coroctl.model import Node, Snapshot
-    from coroctl.sources.access import ClusterAccess
 
 SETTLE_S = 0.5
 """Seconds between a change and its forecasts. One change is usually followed by others."""

@@ -14,7 +14,7 @@ from coroctl.catalogue.row import Severity
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from coroctl.incidents.values import Incident, Step
+    from coroctl.analysis.history.incidents.values import Incident, Step
 
 SHIFT_S = 120.0
 """An incident about the same nodes whose beginning has moved by less is the same one."""

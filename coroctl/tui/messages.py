@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from textual.message import Message
 
 if TYPE_CHECKING:
-    from coroctl.alarms import NextStep
+    from coroctl.analysis.alarms import NextStep
     from coroctl.changes import ChangeKind
     from coroctl.model import Node, NodeId
     from coroctl_widgets import Note

@@ -4,21 +4,21 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.alarms import Severity, alarms, judge
-from coroctl.alarms.samples import LinkSamples
+from coroctl.analysis.alarms import Severity, alarms, judge
+from coroctl.analysis.alarms.samples import LinkSamples
+from coroctl.analysis.history.snapshot_diff import changes
+from coroctl.analysis.history.values import Happening, History
 from coroctl.catalogue import reasons
 from coroctl.model import label
-from coroctl.sources.history.values import Happening, History
-from coroctl.sources.snapshot_diff import changes
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from coroctl.alarms import Alarm, ClusterVerdict, Kind
+    from coroctl.analysis.alarms import Alarm, ClusterVerdict, Kind
+    from coroctl.analysis.history.snapshot_diff import Observation
+    from coroctl.analysis.history.values import Story
     from coroctl.model import NodeId, Snapshot
     from coroctl.sources.feed import Update
-    from coroctl.sources.history.values import Story
-    from coroctl.sources.snapshot_diff import Observation
 
 REST_S = 10.0
 """The bell rings at most once in this time."""

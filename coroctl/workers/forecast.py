@@ -8,10 +8,10 @@ from __future__ import annotations
 import json
 import sys
 
-from coroctl.forecast.simulation.engine import forecast
-from coroctl.forecast.text import sentence
-from coroctl.forecast.values import Change, Question
-from coroctl.preflight.inputs import Prediction
+from coroctl.analysis.forecast.simulation.engine import forecast
+from coroctl.analysis.forecast.text import sentence
+from coroctl.analysis.forecast.values import Change, Question
+from coroctl.daemon.preflight.inputs import Prediction
 from coroctl.sources.corolistener.snapshot import snapshot_of
 from coroctl.typed_json import Json, plain, read
 from coroctl.workers.resource_limits import allow_processor_time, become_humble, say

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.alarms import Alarm, Kind, all_alarms
+from coroctl.analysis.alarms import Alarm, Kind, all_alarms
 from coroctl.model import (
     Availability,
     Configuration,

@@ -1,6 +1,6 @@
 """A cluster without corolistener as each of its hosts answers over ssh, for each test to break."""
 
-from coroctl.alarms import alarms
+from coroctl.analysis.alarms import alarms
 from coroctl.model import Availability, Configuration, Link, Node, NodeStatus, Quorum, Snapshot, Source, Token
 from coroctl.sources.remote.answer import Answer
 from coroctl.sources.remote.views import combined

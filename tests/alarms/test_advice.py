@@ -14,20 +14,20 @@ from pathlib import Path
 
 import pytest
 
-from coroctl.alarms import all_alarms
-from coroctl.alarms.alarm import found, worded
+from coroctl.analysis.alarms import all_alarms
+from coroctl.analysis.alarms.alarm import found, worded
+from coroctl.analysis.forecast import ok_to_stop
 from coroctl.catalogue.alarms import ROWS
 from coroctl.changes import ChangeKind
 from coroctl.cli import main
 from coroctl.cli.commands import maintenance
+from coroctl.control.maintenance.procedure import Procedure
+from coroctl.control.maintenance.rolling import EndOfAll
 from coroctl.control.operations import OperationRequest, find_node
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import Settings
-from coroctl.forecast import ok_to_stop
-from coroctl.maintenance.procedure import Procedure
-from coroctl.maintenance.rolling import EndOfAll
+from coroctl.demo import simulated
 from coroctl.model import Manager, Stage, Trouble
-from coroctl.sources import simulated
 from tests.alarms.build import WELL
 from tests.maintenance.stepped import Stepped
 from tests.maintenance.test_procedure import BEGIN, COLD, END, interrupt_at, perform, rolling

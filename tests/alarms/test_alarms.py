@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from coroctl.alarms import Kind, Severity, alarms, all_alarms, to_json, under_way
-from coroctl.alarms.links import MANY_RETRANSMITS
-from coroctl.alarms.samples import LinkSamples
+from coroctl.analysis.alarms import Kind, Severity, alarms, all_alarms, to_json, under_way
+from coroctl.analysis.alarms.links import MANY_RETRANSMITS
+from coroctl.analysis.alarms.samples import LinkSamples
 from coroctl.catalogue import reasons
 from coroctl.decision.vms.actions import Alarm as EstateAlarm
 from coroctl.decision.vms.types import BY_ITSELF, WaitsFor

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from coroctl.alarms import State, alarms, judge
+from coroctl.analysis.alarms import State, alarms, judge
 from coroctl.model import Role, Trouble
 from tests.alarms.build import NOW, ONE, SERVED, THREE, TWO, WELL, changed
 

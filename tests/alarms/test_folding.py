@@ -1,6 +1,6 @@
 """One fault is one alarm for people, and a fault that is over leaves none behind."""
 
-from coroctl.alarms import alarms, all_alarms
+from coroctl.analysis.alarms import alarms, all_alarms
 from coroctl.model import NodeStatus, Quorum, Snapshot, Token
 from tests.alarms.build import NOW, ONE, SERVED, THREE, TWO, WELL, changed, link
 

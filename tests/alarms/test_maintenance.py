@@ -2,7 +2,7 @@
 
 import pytest
 
-from coroctl.alarms import Severity, alarms, all_alarms
+from coroctl.analysis.alarms import Severity, alarms, all_alarms
 from coroctl.model import Maintenance, NodeStatus, Stage
 from tests.alarms.build import NOW, TWO, WELL, changed, link
 

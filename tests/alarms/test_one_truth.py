@@ -6,12 +6,12 @@ from collections import defaultdict
 
 import pytest
 
-from coroctl.alarms import State
+from coroctl.analysis.alarms import State
 from coroctl.cli.commands import check, status
+from coroctl.daemon.status.recent_history import RecentHistory
+from coroctl.demo import simulated
 from coroctl.sim.clock import SECOND
-from coroctl.sources import simulated
 from coroctl.sources.feed import Update
-from coroctl.status.recent_history import RecentHistory
 from coroctl.tui.presenters.band import headline
 from coroctl.tui.view import Current
 from tests.alarms.build import NOW

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from coroctl.alarms import alarms
+from coroctl.analysis.alarms import alarms
 from coroctl.sources.snapshot_json import from_json
 from tests.alarms.build import NOW
 

@@ -8,9 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from coroctl.alarms import Kind, State, alarms, judge
-from coroctl.alarms.alarm import Alarm, Severity
-from coroctl.alarms.verdict import NextStep, spare_nodes
+from coroctl.analysis.alarms import Kind, State, alarms, judge
+from coroctl.analysis.alarms.alarm import Alarm, Severity
+from coroctl.analysis.alarms.verdict import NextStep, spare_nodes
 from coroctl.changes import IN_CONSOLE
 from coroctl.model import (
     Availability,
@@ -29,7 +29,7 @@ from coroctl.sources.live import silenced
 from tests.alarms.build import ALL, NOW, ONE, SERVED, THREE, TWO, WELL, changed, link
 
 if TYPE_CHECKING:
-    from coroctl.alarms import ClusterVerdict
+    from coroctl.analysis.alarms import ClusterVerdict
 
 GONE: dict[str, Any] = {
     "status": NodeStatus.LEFT,

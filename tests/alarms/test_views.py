@@ -6,17 +6,17 @@ from itertools import combinations, pairwise
 
 import pytest
 
-from coroctl.alarms import Severity, State, alarms, all_alarms, judge, under_way
-from coroctl.alarms.alarm import found, worded
-from coroctl.alarms.samples import StandingAlarms
+from coroctl.analysis.alarms import Severity, State, alarms, all_alarms, judge, under_way
+from coroctl.analysis.alarms.alarm import found, worded
+from coroctl.analysis.alarms.samples import StandingAlarms
+from coroctl.analysis.history.snapshot_diff import changes
+from coroctl.analysis.standing import Standing, standing
 from coroctl.catalogue.alarms import ROWS
 from coroctl.cli.commands import check, links, status
 from coroctl.model import Availability, Cause, ManagedNode, Manager, MissingData, Pause, Token
 from coroctl.sources.remote.answer import Answer
 from coroctl.sources.remote.views import combined
-from coroctl.sources.snapshot_diff import changes
 from coroctl.sources.snapshot_json import from_json
-from coroctl.standing import Standing, standing
 from tests.alarms.build import NOW, SERVED, WELL
 from tests.alarms.outside import CONF, KEY, answer, everybody, said
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from coroctl.alarms import alarms
+from coroctl.analysis.alarms import alarms
 from coroctl.model import NodeId, Trouble, VmNotice, VmSummary
 from tests.alarms.test_alarms import WELL
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import time
 
-from coroctl.forecast.simulation.engine import forecast
-from coroctl.forecast.values import Question
+from coroctl.analysis.forecast.simulation.engine import forecast
+from coroctl.analysis.forecast.values import Question
 from coroctl.model import (
     Availability,
     FailoverSettings,

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from coroctl.alarms import Kind
-from coroctl.alarms.alarm import found, worded
+from coroctl.analysis.alarms import Kind
+from coroctl.analysis.alarms.alarm import found, worded
 from coroctl.catalogue.alarms import ROWS, reported, reported_row
 from coroctl.catalogue.row import TYPES, fields_of
 from coroctl.cli.main import main

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 import coroctl
+from coroctl.analysis.history.values import Past, Record
 from coroctl.catalogue import events
 from coroctl.catalogue.events.former import change_of, upgraded
 from coroctl.catalogue.events.observed import OBSERVED
@@ -21,14 +22,13 @@ from coroctl.daemon.config_files.worker import _actor
 from coroctl.daemon.event_log.entries import SAMPLE
 from coroctl.daemon.hypervisor.definition_store import DEFINITION_KEPT, STATE_KEPT
 from coroctl.daemon.peers import change_author
+from coroctl.daemon.status.event_details import describe
 from coroctl.decision.actions import LogEvent
 from coroctl.decision.operator_requests import Edit
 from coroctl.decision.vms import actions as vms
 from coroctl.decision.vms.types import WaitsFor
 from coroctl.model import NodeId, Role
 from coroctl.sources.history.read import summarised
-from coroctl.sources.history.values import Past, Record
-from coroctl.status.event_details import describe
 from tests.catalogue.test_reasons import VALUES
 
 if TYPE_CHECKING:

@@ -8,12 +8,12 @@ import pytest
 from coroctl.catalogue import reasons
 from coroctl.catalogue.row import fields_of
 from coroctl.daemon.peers import wire_format
+from coroctl.daemon.status import node_roles, report
 from coroctl.decision.actions import Step
 from coroctl.decision.lease_types import LeaseLoss, Reason
 from coroctl.decision.vms import inventory
 from coroctl.decision.vms.types import BOOTING, Wait, WaitsFor
 from coroctl.model import NodeId
-from coroctl.status import node_roles, report
 
 TWO = NodeId(2)
 VALUES = {"text": "something", "int": 7, "node": TWO, "nodes": [TWO], "count": 2, "seconds": 12.0, "clock": 0.0}

@@ -9,7 +9,7 @@ import time
 
 import pytest
 
-from coroctl.alarms import all_alarms
+from coroctl.analysis.alarms import all_alarms
 from coroctl.cli.commands import check
 from coroctl.cli.commands.status import as_json
 from coroctl.cli.main import main

@@ -9,8 +9,8 @@ import pytest
 
 from coroctl.cli.commands import log
 from coroctl.cli.main import main
-from coroctl.control.client import Client
 from coroctl.daemon.node_info.helper_process import ReaderError
+from coroctl.sources.corolistener.client import Client
 from tests.alarms.build import WELL
 from tests.daemon.control.control_sockets import DEADLINE_S, serving
 

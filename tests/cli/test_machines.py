@@ -9,8 +9,8 @@ import pytest
 
 from coroctl.cli.commands import inventory
 from coroctl.cli.main import main
-from coroctl.control.client import Client
 from coroctl.daemon.inventory.storage_thread import REPLICA, Database
+from coroctl.daemon.status.vms import inventory_json, summary_json
 from coroctl.decision.core import Start, boot
 from coroctl.decision.lease_types import PersistentState
 from coroctl.decision.vms import core
@@ -20,7 +20,7 @@ from coroctl.decision.vms.facts import Facts, Leader, facts_of
 from coroctl.decision.vms.inventory import Inventory, Move
 from coroctl.decision.vms.types import REPORTS_MAX, Domain, ManagedVm, Position, Seen, VmStatus, Wait, WaitsFor
 from coroctl.model import NodeId
-from coroctl.status.vms import inventory_json, summary_json
+from coroctl.sources.corolistener.client import Client
 from tests.decision.build import ME, SETTINGS, THREE, TWO
 from tests.decision.build_estate import Holder, managed_vm
 
@@ -43,9 +43,9 @@ def daemon_with_vms(monkeypatch: pytest.MonkeyPatch) -> None:
     lease, _ = boot(Start(ME, 1, settings, 1000, 5, PersistentState(), None))
     facts = facts_of(lease, 2000)._replace(members=frozenset({ME, TWO}))
     found = inventory_json(core.boot(core.Start(ME, KNOWN)), facts)
-    monkeypatch.setattr("coroctl.control.client.Client.vms", lambda _: found)
+    monkeypatch.setattr("coroctl.sources.corolistener.client.Client.vms", lambda _: found)
     nodes = [{"nodeid": 2, "name": "beta"}, {"nodeid": 3, "name": None}]
-    monkeypatch.setattr("coroctl.control.client.Client.snapshot", lambda _: {"nodes": nodes})
+    monkeypatch.setattr("coroctl.sources.corolistener.client.Client.snapshot", lambda _: {"nodes": nodes})
 
 
 def test_a_table(capsys: pytest.CaptureFixture[str]) -> None:
@@ -104,7 +104,7 @@ def test_what_recovery_waits_for_comes_first(
     facts = facts_of(lease, 2000)._replace(leader=Leader(4, ME))
     waits = (Wait(TWO, WaitsFor.WATCHDOG, 1_000_020), Wait(THREE, WaitsFor.RETRY, 0, "no route"))
     vm_state = core.boot(core.Start(ME, KNOWN))._replace(vm_status=VmStatus(waits=waits))
-    monkeypatch.setattr("coroctl.control.client.Client.vms", lambda _: inventory_json(vm_state, facts))
+    monkeypatch.setattr("coroctl.sources.corolistener.client.Client.vms", lambda _: inventory_json(vm_state, facts))
     monkeypatch.setattr("coroctl.cli.commands.vms.time.time", lambda: 1_000_005.0)
     assert main(["vms"]) == 0
     first, second = capsys.readouterr().out.splitlines()[:2]
@@ -143,6 +143,6 @@ def test_export_is_the_whole_replica(
 
 
 def test_no_machines(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    monkeypatch.setattr("coroctl.control.client.Client.vms", lambda _: {"machines": [], "recovery": []})
+    monkeypatch.setattr("coroctl.sources.corolistener.client.Client.vms", lambda _: {"machines": [], "recovery": []})
     assert main(["vms"]) == 0
     assert "no VMs are managed" in capsys.readouterr().out

@@ -18,7 +18,7 @@ from urllib.parse import urlencode
 
 import pytest
 
-from coroctl.alarms import alarms, judge
+from coroctl.analysis.alarms import alarms, judge
 from coroctl.cli.commands import metrics
 from coroctl.cli.commands.metrics import exposition
 from coroctl.cli.main import main

@@ -11,17 +11,17 @@ from types import SimpleNamespace
 
 import pytest
 
+from coroctl.analysis.history.values import Past
 from coroctl.cli import target
 from coroctl.cli.main import main
 from coroctl.cli.report import parts
 from coroctl.cli.report.redaction import Redactor
+from coroctl.control.access.interface import Log
 from coroctl.errors import CoroctlError
 from coroctl.model import Availability, ManagedResource, Manager, Node, NodeStatus, Snapshot, Source
-from coroctl.sources.access import Log
 from coroctl.sources.config.shown_files import checked
 from coroctl.sources.evidence.merge import evidence_of_lines
 from coroctl.sources.history.read import summarised
-from coroctl.sources.history.values import Past
 from coroctl_widgets.logfile.memory_file import MemoryFile
 from tests.sources.evidence.night import LOGS, START, Line, text
 

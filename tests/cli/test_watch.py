@@ -14,19 +14,18 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from coroctl.alarms import all_alarms
-from coroctl.alarms.alarm import Alarm, Kind, Severity
-from coroctl.alarms.samples import Standing, StandingAlarms
+from coroctl.analysis.alarms import all_alarms
+from coroctl.analysis.alarms.alarm import Alarm, Kind, Severity
+from coroctl.analysis.alarms.samples import Standing, StandingAlarms
 from coroctl.cli.commands import watch
 from coroctl.cli.main import main
 from coroctl.daemon.programs import outside_program
+from coroctl.daemon.status.recent_history import RecentHistory
+from coroctl.demo import simulated, story
 from coroctl.model import NodeStatus, Snapshot, Trouble
 from coroctl.sim.clock import SECOND
-from coroctl.sources import simulated
-from coroctl.sources.demo import story
 from coroctl.sources.feed import Update
 from coroctl.sources.live import silenced
-from coroctl.status.recent_history import RecentHistory
 from tests.alarms.build import NOW, SERVED, TWO, WELL, changed, link
 from tests.somebody import as_root
 

@@ -14,11 +14,11 @@ from pathlib import Path
 import pytest
 from markdown_it import MarkdownIt
 
+from coroctl.analysis.history.incidents import text as words
+from coroctl.analysis.history.incidents.markdown import markdown
+from coroctl.analysis.history.incidents.values import Certainty, Clue, Diagnosis, Incident, Step
 from coroctl.catalogue.row import Severity
 from coroctl.cli.main import main
-from coroctl.incidents import text as words
-from coroctl.incidents.markdown import markdown
-from coroctl.incidents.values import Certainty, Clue, Diagnosis, Incident, Step
 from tests.sources.evidence.night import LOGS, START, Line, text
 
 FILES = ("pve1.log", "pve2.log", "pve3.log")

@@ -237,11 +237,11 @@ def incidents_and_forecasts():
         for flags in (["--json"], ["--json", "--summary"]):
             for line in run("coroctl", "explain", *flags, logs[0]).splitlines():
                 yield f"explain {' '.join(flags)}", {**json.loads(line), "values": {}}
-    story = find("coroctl.sources.simulated:show")(find("coroctl.sources.simulated:populated")())
+    story = find("coroctl.demo.simulated:show")(find("coroctl.demo.simulated:populated")())
     snapshot = next(story).snapshot._replace(vm_summary=None)  # a master serves, and nothing has failed yet
     with tempfile.NamedTemporaryFile("w") as log, seeing(snapshot):
-        cluster = find("coroctl.sources.simulated_cluster:SimulatedCluster")(log)
-        with mock.patch("coroctl.sources.local.LocalCluster", return_value=cluster):
+        cluster = find("coroctl.demo.cluster:SimulatedCluster")(log)
+        with mock.patch("coroctl.control.access.local.LocalCluster", return_value=cluster):
             for nodes in ("1", "1,2"):
                 yield "ok-to-stop --json", json.loads(run("coroctl", "ok-to-stop", "--json", nodes))
                 told = json.loads(run("coroctl", "what-if", "--json", "--lose", nodes))
@@ -249,7 +249,7 @@ def incidents_and_forecasts():
 
 
 def json_and_metrics(_former):
-    show, populated = find("coroctl.sources.simulated:show"), find("coroctl.sources.simulated:populated")
+    show, populated = find("coroctl.demo.simulated:show"), find("coroctl.demo.simulated:populated")
     found, names = {}, set()
     story = itertools.islice(show(populated()), 0, 1600, 20)  # 80 s: a power failure, a recovery, a cut
     full = example(find("coroctl.model:Snapshot"))
@@ -272,7 +272,7 @@ def json_and_metrics(_former):
         shapes(f"{words} ", document, found)
     yield from ((f"json {path}".strip(), {"types": sorted(types - {"NoneType"})}) for path, types in found.items())
     yield from ((name, True) for name in names)
-    kinds = find("coroctl.alarms:Kind")
+    kinds = find("coroctl.analysis.alarms:Kind")
     yield "check --ignore", {"accepts": sorted(kind.value for kind in kinds)}
 
 

@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import pytest
 
-from coroctl.control import client as dialogue
-from coroctl.control import client as module
-from coroctl.control.client import Client, Denied, NoDaemon, Outcome, ProtocolError, Rejected, Silent
 from coroctl.control.preflight import Seen
 from coroctl.daemon.control import protocol, server
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.model import NodeId
+from coroctl.sources.corolistener import client as dialogue
+from coroctl.sources.corolistener import client as module
+from coroctl.sources.corolistener.client import Client, Denied, NoDaemon, Outcome, ProtocolError, Rejected, Silent
 from tests.daemon.control.control_sockets import DEADLINE_S, Daemon, serving
 from tests.somebody import NOBODY, code_of, start_as
 from tests.virtual_time import Patient
@@ -53,7 +53,7 @@ async def test_roles_without_json(tmp_path: Path) -> None:
     async with serving(tmp_path) as daemon:
         daemon.shown = {"nodes": [{"nodeid": 1, "role": "master"}, {"nodeid": 4294967295, "role": None}]}
         assert await asked(daemon, lambda client: client.roles()) == {1: "master", 4294967295: "-"}
-        probe = "import sys, coroctl.control.client as c; print(c.Client(sys.argv[1]).roles(), 'json' in sys.modules)"
+        probe = "import sys, coroctl.sources.corolistener.client as c; print(c.Client(sys.argv[1]).roles(), 'json' in sys.modules)"
         process = await asyncio.create_subprocess_exec(
             sys.executable, "-c", probe, str(daemon.folder), stdout=subprocess.PIPE
         )
@@ -200,7 +200,7 @@ async def test_what_is_forced_is_told(tmp_path: Path) -> None:
 AS_NOBODY = """
 import contextlib, json, os, socket, sys
 from coroctl.control.preflight import Seen
-from coroctl.control.client import Client, Denied
+from coroctl.sources.corolistener.client import Client, Denied
 os.setgroups([])
 os.setgid(65534)
 os.setuid(65534)
@@ -384,6 +384,6 @@ def _denied(folder: str) -> int:
 
 
 def test_it_costs_little_to_import() -> None:
-    probe = "import sys, coroctl.control.client; print(*sys.modules)"
+    probe = "import sys, coroctl.sources.corolistener.client; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", probe], capture_output=True, text=True, check=True).stdout.split()
     assert not {"json", "socket", "asyncio", "dataclasses", "pathlib", "coroctl.model"} & set(loaded)

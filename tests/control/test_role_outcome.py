@@ -11,12 +11,12 @@ from coroctl.cli.commands import status as status_command
 from coroctl.control.operations import OperationRequest
 from coroctl.control.preflight import FORECAST, PreflightResult, Seen
 from coroctl.control.role_outcome import RoleOutcome
+from coroctl.daemon.status.facts import DaemonFacts
+from coroctl.daemon.status.report import status
+from coroctl.demo.simulated import numbered
 from coroctl.model import NodeId
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sources.corolistener.snapshot import snapshot_of
-from coroctl.sources.simulated import numbered
-from coroctl.status.facts import DaemonFacts
-from coroctl.status.report import status
 from tests.schedules.scenario import build, parse
 
 PROMOTE, SUSPEND, PRIORITY = ChangeKind.PROMOTE, ChangeKind.SUSPEND, ChangeKind.PRIORITY

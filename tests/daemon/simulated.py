@@ -11,22 +11,22 @@ import json
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Any
 
-from coroctl.control.client import Client
 from coroctl.daemon.control.change_requests import ChangeRequests, DaemonParts
 from coroctl.daemon.control.server import Sockets
 from coroctl.daemon.event_log.event_log import EventLog
+from coroctl.daemon.preflight.inputs import Draft, Fit, Known, Lookup, Prediction
+from coroctl.daemon.status.facts import DaemonFacts, Votes
+from coroctl.daemon.status.recent_history import RecentHistory
+from coroctl.daemon.status.report import status
+from coroctl.daemon.status.vms import inventory_json, summary_json
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.vms.events import DomainRead
 from coroctl.decision.vms.facts import facts_of
+from coroctl.demo.simulated import MASTERSHIP, numbered
 from coroctl.model import Trouble
-from coroctl.preflight.inputs import Draft, Fit, Known, Lookup, Prediction
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import edited
-from coroctl.sources.simulated import MASTERSHIP, numbered
-from coroctl.status.facts import DaemonFacts, Votes
-from coroctl.status.recent_history import RecentHistory
-from coroctl.status.report import status
-from coroctl.status.vms import inventory_json, summary_json
+from coroctl.sources.corolistener.client import Client
 from coroctl.workers.forecast import predict
 from tests.daemon.control.control_sockets import FakeNodeInfo
 from tests.simulator import Cluster
@@ -37,13 +37,13 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Hashable
     from pathlib import Path
 
+    from coroctl.analysis.forecast.values import Change
     from coroctl.decision.actions import Log
     from coroctl.decision.events import Event
     from coroctl.decision.lease_types import Identity
     from coroctl.decision.operator_requests import Answer, Edit
     from coroctl.decision.settings import Settings
     from coroctl.decision.state import State
-    from coroctl.forecast.values import Change
     from coroctl.model import NodeId
     from coroctl.sim.world.node import SimNode
 

@@ -17,13 +17,13 @@ from coroctl.daemon.event_log.event_log import EventLog
 from coroctl.daemon.programs import hooks, outside_program, run_program
 from coroctl.daemon.programs.hooks import Hook, Hooks, programs
 from coroctl.daemon.reporter import Reporter
+from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.decision.vms.actions import Alarm, Log, LogEvent, RaiseAlarm
 from coroctl.model import Role
-from coroctl.status.recent_history import RecentHistory
 from tests.somebody import as_root
 
 if TYPE_CHECKING:
-    from coroctl.status.event_details import Value
+    from coroctl.daemon.status.event_details import Value
 
 pytestmark = as_root
 

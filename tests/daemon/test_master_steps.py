@@ -26,8 +26,8 @@ from coroctl.model import VirtualIp
 from tests.daemon.vip.namespaces import ADDRESS, DEVICE, bench, in_namespace
 
 if TYPE_CHECKING:
+    from coroctl.daemon.status.event_details import Value
     from coroctl.decision.events import Event
-    from coroctl.status.event_details import Value
 
 DEADLINE_S = 100
 MANY = 64

@@ -13,12 +13,12 @@ from coroctl.daemon.programs import outside_program
 from coroctl.daemon.programs.outside_program import Said
 from coroctl.daemon.replica import environment, watch
 from coroctl.daemon.replica.program import Result, result_of
+from coroctl.daemon.status.replica_report import ReplicaReport, lag_of
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.events import CaughtUp, Event, PositionFailed, PositionRead, Synchronous
 from coroctl.decision.lease_types import Ballot
 from coroctl.decision.replicas.types import Commits, ConfirmedMaster, DataPosition
 from coroctl.model import NodeId, ReplicaHealth
-from coroctl.status.replica_report import ReplicaReport, lag_of
 from tests.conf.samples import GOOD, with_keys
 from tests.daemon.test_hooks import put
 from tests.somebody import as_root

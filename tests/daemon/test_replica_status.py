@@ -7,16 +7,16 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.alarms import alarms
+from coroctl.analysis.alarms import alarms
 from coroctl.catalogue.row import size
 from coroctl.cli.commands import status as status_command
+from coroctl.daemon.status.facts import DaemonFacts, Votes
+from coroctl.daemon.status.replica_report import ReplicaReport
+from coroctl.daemon.status.report import status
 from coroctl.decision.actions import Alarm
 from coroctl.decision.replicas.types import DataPosition
 from coroctl.model import Node, NodeId, NodeStatus, ReplicaHealth
 from coroctl.sources.corolistener.snapshot import snapshot_of
-from coroctl.status.facts import DaemonFacts, Votes
-from coroctl.status.replica_report import ReplicaReport
-from coroctl.status.report import status
 from coroctl.tui.presenters.overview import replica_lag
 from tests.daemon.preflight.test_replicas import HEALTHY, MASTER_AND_DISK_LOST, THIRD_OFF, cluster_after, following
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 from contextlib import asynccontextmanager
 from types import SimpleNamespace
 
+from coroctl.control.maintenance.claim import Bid
 from coroctl.daemon.node_info.run_claims import RunClaims
 from coroctl.daemon.peers.cluster_keys import make_key
 from coroctl.daemon.peers.tcp_client import PullClient
 from coroctl.daemon.peers.tcp_protocol import About, LoadedFile, PullError
 from coroctl.daemon.peers.tcp_server import PullServer
 from coroctl.decision.lease_types import Identity
-from coroctl.maintenance.claim import Bid
 from tests.daemon.control.control_sockets import connected, serving
 
 KEY, OWN = make_key(b"k" * 32), Identity(1, "0" * 64)

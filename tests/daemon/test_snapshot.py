@@ -9,17 +9,17 @@ import pytest
 
 from coroctl.catalogue import reasons
 from coroctl.daemon.facts import DeadMan, safety_warnings, warning
+from coroctl.daemon.status.facts import DaemonFacts, Votes
+from coroctl.daemon.status.recent_history import RecentHistory
+from coroctl.daemon.status.report import status, visible
 from coroctl.decision.actions import Log, LogEvent, RaiseAlarm, RenewDeadMan, Step
 from coroctl.decision.events import CorosyncGone, DeadManCommitted, Heard, Membership, Tick
 from coroctl.decision.fast_path import was_taken
 from coroctl.decision.lease_types import AdvertisedState, Heartbeat, Identity, LeaseId, LeaseState, MessageId, Reason
 from coroctl.decision.settings import SECOND, Member
+from coroctl.demo.simulated import numbered
 from coroctl.model import Mastership, NodeId, NodeStatus
 from coroctl.sim import clock as sim_clock
-from coroctl.sources.simulated import numbered
-from coroctl.status.facts import DaemonFacts, Votes
-from coroctl.status.recent_history import RecentHistory
-from coroctl.status.report import status, visible
 from tests.decision.build import ALL, INCARNATION, ME, SETTINGS, THREE, TWO, Node, advertised
 from tests.simulator import Cluster
 

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
+from coroctl.analysis.forecast.simulation.engine import forecast
+from coroctl.daemon.status.vms import inventory_json
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.settings import Fencing, Settings
 from coroctl.decision.vms.facts import facts_of
 from coroctl.decision.vms.types import Seen
-from coroctl.forecast.simulation.engine import forecast
+from coroctl.demo import simulated
 from coroctl.sim.clock import SECOND
 from coroctl.sim.world.hypervisor import sim_vm
-from coroctl.sources import simulated
 from coroctl.sources.corolistener.vms import from_json
-from coroctl.status.vms import inventory_json
 from tests.simulator.cluster import Cluster
 
 FENCED = Settings(Identity(1, ""), (), fencing=Fencing.AGENT)

@@ -6,12 +6,12 @@ from random import Random
 
 import pytest
 
+from coroctl.analysis.forecast.values import Question
 from coroctl.decision.events import NodeChecked, Uplink
 from coroctl.decision.lease_types import Reason
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.settings import Fencing
 from coroctl.decision.vms.types import Seen
-from coroctl.forecast.values import Question
 from coroctl.sim.clock import SECOND
 from tests.forecast.clusters import FENCED, ask, running
 

@@ -6,8 +6,8 @@ from importlib.resources import files
 
 import pytest
 
+from coroctl.analysis.forecast.values import Outcome, Question
 from coroctl.errors import CoroctlError
-from coroctl.forecast.values import Outcome, Question
 from coroctl.model import ManagedNode, ManagedResource, Manager
 from coroctl.sources.managers.forecast import ask_here, forecasts
 from tests.forecast.test_ok_to_stop import YES, asked, cluster

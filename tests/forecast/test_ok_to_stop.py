@@ -4,11 +4,11 @@ import json
 
 import pytest
 
+from coroctl.analysis.forecast import ok_to_stop
+from coroctl.analysis.forecast.values import Forecast, Note, Outcome, Question, Service
+from coroctl.analysis.forecast.votes import votes_after
 from coroctl.cli import main, target
 from coroctl.errors import CoroctlError
-from coroctl.forecast import ok_to_stop
-from coroctl.forecast.values import Forecast, Note, Outcome, Question, Service
-from coroctl.forecast.votes import votes_after
 from coroctl.model import (
     Availability,
     Link,

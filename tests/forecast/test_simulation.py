@@ -6,6 +6,12 @@ import json
 
 import pytest
 
+from coroctl.analysis.forecast import text
+from coroctl.analysis.forecast.ok_to_stop import Verdict, answer
+from coroctl.analysis.forecast.simulation.engine import forecast
+from coroctl.analysis.forecast.simulation.times import Times, measured
+from coroctl.analysis.forecast.values import Change, Note, Outcome, Question
+from coroctl.analysis.history.values import Record
 from coroctl.catalogue import ok_to_stop, simulation
 from coroctl.changes import ChangeKind
 from coroctl.cli.commands import ok_to_stop as ok_to_stop_command
@@ -14,14 +20,8 @@ from coroctl.decision.events import NodeChecked
 from coroctl.decision.lease_types import Reason
 from coroctl.decision.settings import Fencing, Member
 from coroctl.errors import CoroctlError
-from coroctl.forecast import text
-from coroctl.forecast.ok_to_stop import Verdict, answer
-from coroctl.forecast.simulation.engine import forecast
-from coroctl.forecast.simulation.times import Times, measured
-from coroctl.forecast.values import Change, Note, Outcome, Question
 from coroctl.model import NodeStatus, Replica, ReplicaHealth
 from coroctl.sim.clock import SECOND
-from coroctl.sources.history.values import Record
 from tests.forecast.clusters import FENCED, ask, report, running
 
 VMS = (("db", 1, 8192), ("mail", 1, 4096), ("build", 2, 16384), ("web", 3, 2048))

@@ -2,16 +2,16 @@
 
 import pytest
 
+from coroctl.analysis.forecast import ok_to_stop
+from coroctl.analysis.forecast.ok_to_stop import Verdict
+from coroctl.analysis.forecast.simulation.engine import forecast
+from coroctl.analysis.forecast.values import Change, Outcome, Question
 from coroctl.changes import ChangeKind
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import Settings
-from coroctl.forecast import ok_to_stop
-from coroctl.forecast.ok_to_stop import Verdict
-from coroctl.forecast.simulation.engine import forecast
-from coroctl.forecast.values import Change, Outcome, Question
+from coroctl.demo import simulated
 from coroctl.model import ReplicaHealth, Stale
 from coroctl.sim.clock import SECOND
-from coroctl.sources import simulated
 from tests.forecast.test_simulation import codes, with_nodes
 from tests.simulator.cluster import Cluster
 

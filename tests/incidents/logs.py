@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-from coroctl.incidents.rules import analysed
+from coroctl.analysis.history.incidents.rules import analysed
 from coroctl.model import NodeId
 from coroctl.sources.evidence.merge import evidence_of_lines
 

@@ -5,14 +5,14 @@ from __future__ import annotations
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from coroctl.analysis.history.incidents import text
+from coroctl.analysis.history.incidents.causes.diagnoses import RULES
+from coroctl.analysis.history.incidents.causes.troubles import TROUBLES
+from coroctl.analysis.history.incidents.reading.vocabulary import EVENTS, LINES
+from coroctl.analysis.history.incidents.rules import incidents
 from coroctl.catalogue import events
 from coroctl.catalogue.incidents.causes import CAUSES
 from coroctl.catalogue.incidents.steps import STEPS
-from coroctl.incidents import text
-from coroctl.incidents.causes.diagnoses import RULES
-from coroctl.incidents.causes.troubles import TROUBLES
-from coroctl.incidents.reading.vocabulary import EVENTS, LINES
-from coroctl.incidents.rules import incidents
 from coroctl.sources.logs.explain import entries
 from tests.incidents.test_labs import LABS, evidence
 

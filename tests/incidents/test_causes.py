@@ -6,8 +6,8 @@ from itertools import combinations
 
 import pytest
 
+from coroctl.analysis.history.incidents import text
 from coroctl.catalogue.row import Severity
-from coroctl.incidents import text
 from tests.incidents.logs import ZERO, Cluster, told
 
 PANIC = "kernel: Kernel panic - not syncing: Fatal exception"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from coroctl.incidents.states import state_at
+from coroctl.analysis.history.incidents.states import state_at
 from tests.incidents.logs import ZERO, Cluster, told
 
 

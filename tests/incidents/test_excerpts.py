@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from coroctl.incidents import text
+from coroctl.analysis.history.incidents import text
 from tests.incidents.logs import Cluster, told
 from tests.incidents.test_causes import DECIDED, EXPIRED, FENCED, NIC_DOWN, PANIC, isolation, power_cut
 

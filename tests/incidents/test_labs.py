@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from coroctl.incidents import text
-from coroctl.incidents.rules import analysed, incidents
+from coroctl.analysis.history.incidents import text
+from coroctl.analysis.history.incidents.rules import analysed, incidents
 from coroctl.sources.evidence.merge import evidence_of_lines
 
 DATA = Path(__file__).parents[1] / "data/incidents"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coroctl.incidents import text
+from coroctl.analysis.history.incidents import text
 from tests.incidents.logs import Cluster
 
 

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from coroctl.incidents import text
-from coroctl.incidents.rules import analysed
-from coroctl.incidents.values import Clue
+from coroctl.analysis.history.incidents import text
+from coroctl.analysis.history.incidents.rules import analysed
+from coroctl.analysis.history.incidents.values import Clue
 from tests.incidents.logs import ZERO, Cluster
 
 

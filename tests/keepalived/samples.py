@@ -2,8 +2,8 @@
 
 from fnmatch import fnmatch
 
-from coroctl.keepalived.host import translate
-from coroctl.keepalived.parser import parse
+from coroctl.conf.keepalived.host import translate
+from coroctl.conf.keepalived.parser import parse
 
 
 class Memory(dict):

@@ -5,19 +5,19 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, TypeVar
 
-from coroctl.control.client import RUN, Client
 from coroctl.errors import CoroctlError
 from coroctl.lab import conditions, lifecycle, node, power_loss
 from coroctl.lab.fencing import fencing
 from coroctl.lab.host import network
+from coroctl.sources.corolistener.client import RUN, Client
 
 if TYPE_CHECKING:
     import subprocess
     from collections.abc import Callable
 
-    from coroctl.control.client import Json
     from coroctl.lab.conditions import Listing
     from coroctl.lab.plan import Plan
+    from coroctl.sources.corolistener.client import Json
 
 T = TypeVar("T")
 

@@ -106,7 +106,7 @@ def test_without_the_right_to_ask(three_nodes: Lab) -> None:
     # Imports first: this Python may live where only root can read.
     probe = (
         "import os, coroctl.cli.node_list, coroctl.sources.corosync.api, coroctl.sources.query\n"
-        "import json, socket, coroctl.control.client, coroctl.conf.cluster, coroctl.conf.files\n"
+        "import json, socket, coroctl.sources.corolistener.client, coroctl.conf.cluster, coroctl.conf.files\n"
         "import coroctl.sources.config.snapshot, coroctl.sources.corolistener.snapshot\n"
         "import coroctl.sources.corolistener.roles, grp, pathlib, pwd\n"
         "from coroctl.cli.main import main\n"

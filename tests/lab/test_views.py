@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from coroctl.alarms import alarms
+from coroctl.analysis.alarms import alarms
 from coroctl.lab import ssh
 from coroctl.lab.host import network
 from coroctl.lab.lifecycle import Wanted

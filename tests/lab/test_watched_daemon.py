@@ -179,7 +179,7 @@ def test_events_are_those_of_the_log(lab: Lab) -> None:
 
 HOSTS = """
 import json, select, time
-from coroctl.control.client import Client
+from coroctl.sources.corolistener.client import Client
 client = Client()
 hosts = {node: client.host(node) for node in (1, 2, 3)}
 print(json.dumps(hosts))

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from types import SimpleNamespace
 
-from coroctl.maintenance.claim import Slot, bid_of, standing
-from coroctl.maintenance.claimant import Claimant
+from coroctl.control.access.forecasts import forecasts
+from coroctl.control.maintenance.claim import Slot, bid_of, standing
+from coroctl.control.maintenance.claimant import Claimant
+from coroctl.daemon.status.recent_history import RecentHistory
+from coroctl.demo import simulated
 from coroctl.model import NodeId
 from coroctl.sim.clock import SECOND
-from coroctl.sources import simulated
 from coroctl.sources.feed import Update
-from coroctl.sources.forecasts import forecasts
-from coroctl.status.recent_history import RecentHistory
 from coroctl.typed_json import plain
 
 

@@ -7,13 +7,13 @@ import threading
 import pytest
 
 from coroctl.changes import Verdict
-from coroctl.control.client import Rejected
+from coroctl.control.maintenance.claim import CLAIM_S, RENEW_S, Bid, Rival, Slot, bid_of, standing
+from coroctl.control.maintenance.claimant import NO_MAJORITY, Claimant
+from coroctl.control.maintenance.procedure import Procedure
+from coroctl.control.maintenance.rolling import EndOfAll
 from coroctl.control.operations import OperationRequest
-from coroctl.maintenance.claim import CLAIM_S, RENEW_S, Bid, Rival, Slot, bid_of, standing
-from coroctl.maintenance.claimant import NO_MAJORITY, Claimant
-from coroctl.maintenance.procedure import Procedure
-from coroctl.maintenance.rolling import EndOfAll
 from coroctl.model import Stage
+from coroctl.sources.corolistener.client import Rejected
 from coroctl.typed_json import JsonError
 from tests.maintenance.stepped import Stepped
 from tests.maintenance.test_procedure import BEGIN, COLD, END, interrupt_at, perform, ran, rolling

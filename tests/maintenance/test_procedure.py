@@ -5,10 +5,10 @@ from __future__ import annotations
 import pytest
 
 from coroctl.changes import ChangeKind
+from coroctl.control.maintenance import steps
+from coroctl.control.maintenance.procedure import Procedure
+from coroctl.control.maintenance.rolling import EndOfAll, Job, Rolling, order
 from coroctl.control.operations import OperationRequest
-from coroctl.maintenance import steps
-from coroctl.maintenance.procedure import Procedure
-from coroctl.maintenance.rolling import EndOfAll, Job, Rolling, order
 from coroctl.model import Role, Stage
 from tests.maintenance.stepped import Stepped
 

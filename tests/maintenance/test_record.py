@@ -9,9 +9,9 @@ from coroctl.cli import main
 from coroctl.cli.target import Target
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.document import Document
+from coroctl.conf.maintenance_record import record_of, value_of
 from coroctl.daemon.config_files.edits import edited
 from coroctl.decision.operator_requests import Edit
-from coroctl.maintenance.record import record_of, value_of
 from coroctl.model import Availability, Manager, Node, NodeStatus, Snapshot, Source
 
 FILE = b"totem {\n  config_version: 1\n}\nnodelist {\n%s}\n" % b"".join(

@@ -5,11 +5,11 @@ from __future__ import annotations
 import pytest
 
 from coroctl.changes import ChangeKind
+from coroctl.control.maintenance.procedure import Procedure
 from coroctl.control.operations import OperationRequest
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import Member, Settings
-from coroctl.maintenance.procedure import Procedure
-from coroctl.sources.demo.records import RecordingCluster
+from coroctl.demo.records import RecordingCluster
 from coroctl.tui.presenters.node import headline
 from tests.maintenance.stepped import Stepped
 
@@ -20,7 +20,7 @@ WITNESS = 3
 def cluster(monkeypatch):
     members = (Member(1, 20), Member(2, 10), Member(WITNESS, 0, witness=True))
     settings = Settings(Identity(1, "f0"), members, failback=True)
-    monkeypatch.setattr("coroctl.sources.simulated.populated", lambda seed: RecordingCluster(seed, settings))
+    monkeypatch.setattr("coroctl.demo.simulated.populated", lambda seed: RecordingCluster(seed, settings))
     return Stepped()
 
 

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 
 from coroctl.interpreter import command
 from coroctl.lab.host.run import until
-from coroctl.postgresql import server, set_up
-from coroctl.postgresql.instance import Instance
+from coroctl.recipes.postgresql import server, set_up
+from coroctl.recipes.postgresql.instance import Instance
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

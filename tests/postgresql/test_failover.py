@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from coroctl.lab.host.run import until
-from coroctl.postgresql import timelines, upstream, wal
+from coroctl.recipes.postgresql import timelines, upstream, wal
 from tests.postgresql.nodes import WAIT_S, Node, as_user
 
 pytestmark = pytest.mark.thorough

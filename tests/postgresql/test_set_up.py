@@ -6,8 +6,8 @@ import shutil
 
 import pytest
 
-from coroctl.postgresql import set_up
-from coroctl.postgresql.instance import PostgresError
+from coroctl.recipes.postgresql import set_up
+from coroctl.recipes.postgresql.instance import PostgresError
 from tests.postgresql.nodes import initdb, set_up_all
 
 

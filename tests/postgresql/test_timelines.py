@@ -4,10 +4,19 @@ from __future__ import annotations
 
 import pytest
 
-from coroctl.postgresql import configuration
-from coroctl.postgresql.cluster import Cluster
-from coroctl.postgresql.instance import PostgresError
-from coroctl.postgresql.timelines import Lineage, Tip, Way, lineage, stamped, term_at, way_to_follow, without_stamps
+from coroctl.recipes.postgresql import configuration
+from coroctl.recipes.postgresql.cluster import Cluster
+from coroctl.recipes.postgresql.instance import PostgresError
+from coroctl.recipes.postgresql.timelines import (
+    Lineage,
+    Tip,
+    Way,
+    lineage,
+    stamped,
+    term_at,
+    way_to_follow,
+    without_stamps,
+)
 
 
 def promoted(parent: Lineage, term: int | None, at: int) -> Lineage:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from coroctl.analysis.history.snapshot_diff import changes
 from coroctl.catalogue.row import Severity
 from coroctl.model import (
     Availability,
@@ -22,7 +23,6 @@ from coroctl.model import (
     Wait,
 )
 from coroctl.sources.live import silenced
-from coroctl.sources.snapshot_diff import changes
 
 LINK = Link(0, "a", "b", True, True, 1446, 100, 1, 0)
 ONE = Node(NodeId(1), "n1", "10.0.0.1", NodeStatus.JOINED, Role.MASTER, 100, config_version=7)

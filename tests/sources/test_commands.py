@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.alarms import Kind, alarms
+from coroctl.analysis.alarms import Kind, alarms
 from coroctl.model import Availability, NodeStatus, Role, Source, Token
 from coroctl.sources.corolistener import roles as corolistener
 from coroctl.sources.corolistener.roles import read_roles

@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from coroctl.control.client import Client, Denied, NoDaemon, Silent
+from coroctl.daemon.status.report import status
 from coroctl.model import Availability, MissingData, Node, NodeId, NodeStatus, Role, Snapshot, Source, Trouble
 from coroctl.sources.corolistener import snapshot as source
+from coroctl.sources.corolistener.client import Client, Denied, NoDaemon, Silent
 from coroctl.sources.corolistener.roles import with_roles, without
 from coroctl.sources.corolistener.snapshot import Listening, combined, snapshot_of, with_daemon
 from coroctl.sources.snapshot_json import from_json, to_json
-from coroctl.status.report import status
 from tests.daemon.control.control_sockets import DEADLINE_S, serving
 from tests.daemon.test_snapshot import FACTS, HOLDER, Watched
 from tests.decision.build import TWO

@@ -7,9 +7,9 @@ import time
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
 
-from coroctl.control.client import Client
 from coroctl.daemon.node_info.helper_process import ReaderError
 from coroctl.model import NodeId
+from coroctl.sources.corolistener.client import Client
 from coroctl.sources.logs import merge
 from coroctl.sources.logs.merge import MergedLog
 from coroctl_widgets.logfile.lines import forward

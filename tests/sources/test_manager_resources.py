@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.alarms import State, alarms, all_alarms, judge
+from coroctl.analysis.alarms import State, alarms, all_alarms, judge
 from coroctl.cli.commands import check, status
 from coroctl.model import Manager, NodeId, Snapshot
 from coroctl.sources.managers import pacemaker

@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from coroctl.alarms import Kind, alarms
+from coroctl.analysis.alarms import Kind, alarms
 from coroctl.cli.commands import status
 from coroctl.model import Manager, MissingData, NodeId, NodeStatus, Snapshot
 from coroctl.sources.managers import pacemaker, proxmox, reader

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.alarms import Kind, alarms
+from coroctl.analysis.alarms import Kind, alarms
 from coroctl.model import Availability, Configuration, NodeStatus, Qdevice, Snapshot, Source
 from coroctl.sources import query
 from coroctl.sources.config import host_addresses

@@ -10,9 +10,9 @@ import pytest
 
 from coroctl.changes import ChangeKind
 from coroctl.control.operations import OperationRequest
+from coroctl.demo.simulated import STEP_S, Simulated, show, still
+from coroctl.demo.story import ENCORE_S, STORY, VMS, populated
 from coroctl.model import NodeId, NodeStatus, Role, Source
-from coroctl.sources.demo.story import ENCORE_S, STORY, VMS, populated
-from coroctl.sources.simulated import STEP_S, Simulated, show, still
 
 if TYPE_CHECKING:
     from coroctl.control.change import Step

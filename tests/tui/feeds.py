@@ -8,13 +8,13 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from coroctl.control.client import Client
+from coroctl.analysis.history.values import Past, Record
+from coroctl.control.access.interface import Log
+from coroctl.control.access.local import LocalCluster
 from coroctl.model import NodeId
-from coroctl.sources.access import Log
+from coroctl.sources.corolistener.client import Client
 from coroctl.sources.feed import Update
 from coroctl.sources.history.read import DAY_S, read_story, summarised
-from coroctl.sources.history.values import Past, Record
-from coroctl.sources.local import LocalCluster
 from coroctl.sources.logs.known_logs import open_log
 from coroctl.sources.snapshot_json import from_json
 from coroctl.tui.app import Console
@@ -26,10 +26,10 @@ if TYPE_CHECKING:
 
     from textual.pilot import Pilot
 
+    from coroctl.analysis.history.values import Story
     from coroctl.model import Snapshot
     from coroctl.sources.corolistener.vms import VmList
     from coroctl.sources.feed import Feed
-    from coroctl.sources.history.values import Story
     from coroctl.tui.profile import Profile
 
 

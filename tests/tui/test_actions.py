@@ -10,11 +10,11 @@ from textual.events import Key
 
 from coroctl.changes import IN_CONSOLE, PROCEDURES, ChangeKind, Check, Effect, Verdict
 from coroctl.control.change import Report, Step
-from coroctl.control.client import Denied
 from coroctl.control.config_progress import NodeReport
 from coroctl.control.operations import OperationRequest
 from coroctl.control.preflight import PreflightResult, Seen
 from coroctl.model import Cause, NodeId, NodeStatus, Role
+from coroctl.sources.corolistener.client import Denied
 from coroctl.tui.app import Console
 from coroctl.tui.presenters.change_dialog import HOPELESS, end_note, preflight_dialog, report_dialog, running_dialog
 from coroctl.tui.screens.change_dialog import ActionScreen

@@ -65,7 +65,7 @@ async def settle(pilot: Pilot[None]) -> None:
 @pytest.mark.parametrize("size", SIZES)
 def test_picture_of_a_failover(snap_compare, console, feed, size, monkeypatch):
     # A busy host needs more than a second for the snapshots, and the picture would show a second latency.
-    monkeypatch.setattr("coroctl.alarms.samples.SAMPLE_S", 3600.0)
+    monkeypatch.setattr("coroctl.analysis.alarms.samples.SAMPLE_S", 3600.0)
 
     async def play(pilot: Pilot[None]) -> None:
         await settle(pilot)

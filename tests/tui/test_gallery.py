@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from coroctl.control.access.interface import LoadedFile
 from coroctl.model import Configuration, NodeId
-from coroctl.sources.access import LoadedFile
 from coroctl.tui.profile import Profile
 from tests.alarms.build import NOW, ONE, TWO, changed
 from tests.logfile.files import corosync_log
@@ -68,7 +68,7 @@ def place(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
         patch.chdir(tmp_path)
         patch.setattr("coroctl.sources.host.local.HostReader.read", lambda _reader: MACHINE)
         patch.setattr("coroctl.sources.host.types.host_of", lambda _node, _client: MACHINE)
-        patch.setattr("coroctl.alarms.samples.SAMPLE_S", 3600)
+        patch.setattr("coroctl.analysis.alarms.samples.SAMPLE_S", 3600)
         patch.setattr("coroctl.tui.screens.node.LOOK_S", 3600)
         patch.setattr("coroctl.tui.screens.vms.LOOK_S", 3600)
         patch.setattr("coroctl.sources.config.shown_files.loaded_by", lambda _node, _client: THERE)

@@ -1,6 +1,6 @@
 """What the screens of a node and of the configuration take from the other nodes' views."""
 
-from coroctl.alarms.samples import LinkSamples
+from coroctl.analysis.alarms.samples import LinkSamples
 from coroctl.model import Cause, Configuration, ManagedNode, ManagedResource, Manager
 from coroctl.sources.remote.answer import Answer
 from coroctl.sources.remote.views import combined

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from coroctl.alarms import Alarm, Kind, Severity, judge
-from coroctl.alarms import alarms as all_alarms
-from coroctl.alarms.cluster import current_version
-from coroctl.alarms.samples import LinkSamples
+from coroctl.analysis.alarms import Alarm, Kind, Severity, judge
+from coroctl.analysis.alarms import alarms as all_alarms
+from coroctl.analysis.alarms.cluster import current_version
+from coroctl.analysis.alarms.samples import LinkSamples
 from coroctl.model import (
     Availability,
     Cause,

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.alarms import Alarm, Kind, Severity
+from coroctl.analysis.alarms import Alarm, Kind, Severity
 from coroctl.model import NodeId, NodeStatus
 from coroctl.tui import keys
 from coroctl.tui.app import Console

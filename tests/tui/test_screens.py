@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 import pytest
 from textual.geometry import Region
 
-from coroctl.alarms.links import reachability
-from coroctl.control.client import Silent
+from coroctl.analysis.alarms.links import reachability
 from coroctl.model import Load, MissingData, NodeStatus, Snapshot
+from coroctl.sources.corolistener.client import Silent
 from coroctl.sources.host.types import DiskUsage, Host, Traffic, UnitState
 from coroctl.tui.screens.alarms import AlarmsScreen
 from coroctl.tui.screens.links import LinksScreen
@@ -89,7 +89,7 @@ def stage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Stage:
     monkeypatch.setattr("coroctl.sources.host.local.HostReader.read", lambda _reader: MACHINE)
     monkeypatch.setattr("coroctl.sources.host.types.host_of", lambda _node, _client: MACHINE)
     monkeypatch.setattr("coroctl.tui.screens.node.LOOK_S", 3600)
-    monkeypatch.setattr("coroctl.alarms.samples.SAMPLE_S", 3600)
+    monkeypatch.setattr("coroctl.analysis.alarms.samples.SAMPLE_S", 3600)
     feed = ByHand()
     return Stage(console_of(feed, "corosync.log", clock=lambda: NOW), feed)
 

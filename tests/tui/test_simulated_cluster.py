@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.sources.simulated import show
-from coroctl.sources.simulated_cluster import SimulatedCluster
+from coroctl.demo.cluster import SimulatedCluster
+from coroctl.demo.simulated import show
 from coroctl.tui.app import Console
 from tests.tui.feeds import shows
 
@@ -16,9 +16,9 @@ if TYPE_CHECKING:
 
 
 async def test_every_screen_of_the_simulated_demo(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("coroctl.sources.simulated.STEP_S", 1.0)  # fewer updates
+    monkeypatch.setattr("coroctl.demo.simulated.STEP_S", 1.0)  # fewer updates
     # The story goes by real time, and would change what the screens show.
-    monkeypatch.setattr("coroctl.sources.simulated.show", lambda cluster, _, night: show(cluster, lambda: False, night))
+    monkeypatch.setattr("coroctl.demo.simulated.show", lambda cluster, _, night: show(cluster, lambda: False, night))
     walk = (
         ((), "MASTER"),
         (("t",), "node1 is simulated and has no shell"),

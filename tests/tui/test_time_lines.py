@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from coroctl.incidents.values import Analysis, ClusterState
+from coroctl.analysis.history.incidents.values import Analysis, ClusterState
+from coroctl.analysis.history.values import Past, Period, PeriodState, Story
 from coroctl.model import NodeStatus
 from coroctl.sources.feed import Update
-from coroctl.sources.history.values import Past, Period, PeriodState, Story
 from coroctl.tui.presenters.band import headline
 from coroctl.tui.presenters.time_lines import present, timeline
 from coroctl.tui.view import Current

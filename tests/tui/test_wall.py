@@ -7,8 +7,8 @@ import re
 
 import pytest
 
+from coroctl.demo import wall as simulated_wall
 from coroctl.model import Availability, Cause, Role
-from coroctl.sources import simulated_wall
 from coroctl.sources.remote.answer import Answer
 from coroctl.sources.remote.views import combined
 from coroctl.tui.profile import replaced_signs

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from coroctl.alarms.samples import LinkSamples
+from coroctl.analysis.alarms.samples import LinkSamples
 from coroctl.model import Configuration, NodeId, NodeStatus, Qdevice, Reachability, Snapshot, Token
 from coroctl.tui.presenters import node
 from coroctl.tui.presenters.links import findings, heat, matrix, milliseconds, rows

@@ -1,1 +1,1 @@
-"""The causes and steps of incidents, which coroctl.incidents derives from logs and events."""
+"""The causes and steps of incidents, which coroctl.analysis.history.incidents derives from logs and events."""

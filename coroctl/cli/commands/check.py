@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from coroctl.alarms import Alarm, Kind, Severity, State, all_alarms, folded, judge
+from coroctl.analysis.alarms import Alarm, Kind, Severity, State, all_alarms, folded, judge
 from coroctl.cli import target
 from coroctl.cli.text import plain, plural
 from coroctl.errors import CoroctlError

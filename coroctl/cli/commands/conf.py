@@ -156,9 +156,9 @@ def _document(name: str, chosen: target.Target) -> Document:
         return Document.parse(_fetched(name, chosen), name)
     if not name.startswith(LOADED):
         return load_document(name)
-    from coroctl.control.client import Client
     from coroctl.control.operations import find_node
     from coroctl.sources.config.shown_files import loaded_by
+    from coroctl.sources.corolistener.client import Client
     from coroctl.sources.corolistener.snapshot import snapshot_of
 
     try:
@@ -222,8 +222,8 @@ def _run_history_over_ssh(args: argparse.Namespace, chosen: target.Target) -> in
 
 def _adoption(source: str | None, snapshot: Snapshot) -> OperationRequest:
     """Return the request. Raises Rejected if `source` names a node whose file is not the one that would be taken."""
-    from coroctl.control.client import Rejected
     from coroctl.control.operations import find_node
+    from coroctl.sources.corolistener.client import Rejected
 
     if source is not None:
         node = snapshot.node(find_node(snapshot, source))

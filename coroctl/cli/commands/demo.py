@@ -55,8 +55,8 @@ def _simulated() -> int:
     from coroctl.cli import user_config
     from coroctl.cli.commands.console import profile
     from coroctl.cli.node_list import lines
-    from coroctl.sources.simulated import still
-    from coroctl.sources.simulated_cluster import SimulatedCluster
+    from coroctl.demo.cluster import SimulatedCluster
+    from coroctl.demo.simulated import still
     from coroctl.tui.app import Console
 
     if not is_terminal():
@@ -81,7 +81,7 @@ def _simulated_wall() -> int:
 
     from coroctl.cli import user_config
     from coroctl.cli.commands.console import profile
-    from coroctl.sources.simulated_wall import clusters
+    from coroctl.demo.wall import clusters
     from coroctl.tui.wall.app import WallApp
     from coroctl.tui.wall.watched import Entry
 

@@ -10,8 +10,8 @@ from collections.abc import Iterator
 
 from coroctl.cli import target
 from coroctl.cli.text import moment, plain
-from coroctl.control.client import Client, Json, NoDaemon
 from coroctl.errors import CoroctlError
+from coroctl.sources.corolistener.client import Client, Json, NoDaemon
 from coroctl_widgets.logfile import times
 
 OVER_SSH = True

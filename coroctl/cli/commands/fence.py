@@ -97,7 +97,7 @@ def _checked_against_members(
     answers: list[Answer], devices: Mapping[NodeId, Device], conf: str, cluster_name: str
 ) -> list[Answer]:
     """Return the answers, with a fault for each node that reads off although it runs."""
-    from coroctl.alarms.cluster import HEARD_MS
+    from coroctl.analysis.alarms.cluster import HEARD_MS
     from coroctl.model import Availability, NodeStatus
     from coroctl.sources.query import everything
 

@@ -32,8 +32,8 @@ from coroctl.recipes.recipe import Recipe, RecipeError
 
 if TYPE_CHECKING:
     from coroctl.conf.cluster import Cluster
+    from coroctl.conf.keepalived.proposal import Proposal
     from coroctl.daemon.service.members import Members
-    from coroctl.keepalived.proposal import Proposal
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from coroctl.cli import target
 from coroctl.cli.text import plain, table
-from coroctl.control.client import Client, Json
+from coroctl.sources.corolistener.client import Client, Json
 
 OVER_SSH = True
 STATE = Path("/var/lib/corolistener")

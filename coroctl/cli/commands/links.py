@@ -60,7 +60,7 @@ def _of_all_nodes(snapshot: Snapshot) -> list[str]:
 
 def _matrices(snapshot: Snapshot) -> Iterator[str]:
     """Yield a table for each link number, in which rows receive from columns."""
-    from coroctl.alarms.pairs import ends, reception
+    from coroctl.analysis.alarms.pairs import ends, reception
 
     known, names = ends(snapshot), {node.nodeid: plain(label(node)) for node in snapshot.nodes}
     cells = {(one, other): reception(known, one, other) for one in names for other in names}
@@ -83,7 +83,7 @@ def _matrices(snapshot: Snapshot) -> Iterator[str]:
 def _unreadable(snapshot: Snapshot) -> Iterator[str]:
     for view in snapshot.views:
         if view.availability is not Availability.ANSWERED:
-            from coroctl.alarms.views import unread
+            from coroctl.analysis.alarms.views import unread
 
             yield plain(f"no report from {view.host}: {unread(view)}")
 

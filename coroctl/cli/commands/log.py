@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING
 
 from coroctl.cli import target
 from coroctl.cli.text import escape_unencodable, plain
-from coroctl.control.client import Client, Json
 from coroctl.control.operations import find_node
 from coroctl.model import Node, NodeId, Snapshot
+from coroctl.sources.corolistener.client import Client, Json
 from coroctl.sources.corolistener.snapshot import snapshot_of
 from coroctl.sources.logs.journal import JOURNAL, MOST_LINES
 from coroctl.sources.logs.known_logs import NAMES, LogUnreadable, choose_log, known_logs, open_log

@@ -13,18 +13,18 @@ from coroctl.changes import ChangeKind
 from coroctl.cli import change, target
 from coroctl.cli.text import plain
 from coroctl.control.change import ChangeClient
-from coroctl.control.client import Client
+from coroctl.control.maintenance import steps
+from coroctl.control.maintenance.claimant import Claimant
+from coroctl.control.maintenance.plan import RESTART
+from coroctl.control.maintenance.procedure import TIMEOUT_S, Procedure
+from coroctl.control.maintenance.rolling import EndOfAll, Job, Rolling
 from coroctl.control.operations import OperationRequest, find_node
 from coroctl.errors import CoroctlError
-from coroctl.maintenance import steps
-from coroctl.maintenance.claimant import Claimant
-from coroctl.maintenance.plan import RESTART
-from coroctl.maintenance.procedure import TIMEOUT_S, Procedure
-from coroctl.maintenance.rolling import EndOfAll, Job, Rolling
 from coroctl.model import NodeId, Role, Snapshot, label
+from coroctl.sources.corolistener.client import Client
 
 if TYPE_CHECKING:
-    from coroctl.sources.access import Changes, ClusterAccess
+    from coroctl.control.access.interface import Changes, ClusterAccess
 
 OVER_SSH = True
 _INSTEAD = {
@@ -99,7 +99,7 @@ def _way(args: argparse.Namespace, cluster: ClusterAccess) -> tuple[Procedure, S
     chosen = target.of(args)
     changes: Changes = ChangeClient(Client(), args.asked_by)
     if chosen.hosts:
-        from coroctl.sources.remote.changes import RemoteChanges
+        from coroctl.control.access.remote_changes import RemoteChanges
 
         change.insist_writable(args)
         changes = RemoteChanges(chosen.remote.main_host, args.asked_by)
@@ -115,7 +115,7 @@ def _way(args: argparse.Namespace, cluster: ClusterAccess) -> tuple[Procedure, S
 
 
 def _claimant(args: argparse.Namespace) -> Claimant:
-    from coroctl.sources.remote.changes import claim, operator
+    from coroctl.control.access.remote_changes import claim, operator
 
     chosen, who = target.of(args), f"process {os.getpid()} of {operator()}"
     return Claimant((lambda bid: claim(chosen.remote.main_host(), bid)) if chosen.hosts else Client().claim, who)

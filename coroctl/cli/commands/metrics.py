@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from coroctl.alarms import Alarm, ClusterVerdict, all_alarms, folded, judge
+from coroctl.analysis.alarms import Alarm, ClusterVerdict, all_alarms, folded, judge
 from coroctl.cli import target
 from coroctl.cli.text import plain
 from coroctl.errors import CoroctlError

@@ -14,9 +14,9 @@ from coroctl.cli import change, target
 from coroctl.cli.commands.keygen import key_file
 from coroctl.cli.text import plain
 from coroctl.conf.files import DEFAULT_FILE
-from coroctl.control.client import Client, Rejected
 from coroctl.control.operations import OperationRequest, find_node
 from coroctl.model import NodeId, Snapshot
+from coroctl.sources.corolistener.client import Client, Rejected
 
 OVER_SSH = True
 EXIT_USAGE = 2

@@ -6,12 +6,12 @@ import argparse
 import json
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.forecast.ok_to_stop import Answer, Verdict, answer, question, text
+from coroctl.analysis.forecast.values import Note
 from coroctl.catalogue.row import listed
 from coroctl.cli import target
 from coroctl.cli.text import plain
 from coroctl.errors import CoroctlError
-from coroctl.forecast.ok_to_stop import Answer, Verdict, answer, question, text
-from coroctl.forecast.values import Note
 from coroctl.model import named
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _host_problems(snapshot: Snapshot) -> str:
-    from coroctl.alarms.views import unread
+    from coroctl.analysis.alarms.views import unread
 
     return "; ".join(f"{view.host}: {unread(view)}" for view in snapshot.views)
 

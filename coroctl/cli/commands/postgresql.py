@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coroctl.cli import target
-from coroctl.postgresql import cluster, files, report
-from coroctl.postgresql.instance import SETTINGS, Instance, PostgresError
+from coroctl.recipes.postgresql import cluster, files, report
+from coroctl.recipes.postgresql.instance import SETTINGS, Instance, PostgresError
 
 if TYPE_CHECKING:
     import argparse
@@ -56,7 +56,7 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _serve(instance: Instance, role: str) -> int:
-    module = import_module(f"coroctl.postgresql.{role}")
+    module = import_module(f"coroctl.recipes.postgresql.{role}")
     instance.enter()
     with suppress(cluster.Terminated):
         module.run(instance)
@@ -64,7 +64,7 @@ def _serve(instance: Instance, role: str) -> int:
 
 
 def _set_up(args: argparse.Namespace) -> int:
-    from coroctl.postgresql import set_up
+    from coroctl.recipes.postgresql import set_up
 
     if os.geteuid() != 0:
         raise PostgresError("run this as root")
@@ -74,7 +74,7 @@ def _set_up(args: argparse.Namespace) -> int:
 
 
 def _rebuild(instance: Instance) -> int:
-    from coroctl.postgresql import rebuild
+    from coroctl.recipes.postgresql import rebuild
 
     instance.enter()
     if cluster.read(instance).is_master:

@@ -7,18 +7,18 @@ import json
 import time
 from typing import TYPE_CHECKING
 
-from coroctl.alarms import alarms, all_alarms, folded, judge, under_way
-from coroctl.alarms import to_json as alarms_to_json
-from coroctl.alarms.cluster import described
-from coroctl.alarms.verdict import spare_nodes
-from coroctl.alarms.verdict import to_json as verdict_to_json
+from coroctl.analysis.alarms import alarms, all_alarms, folded, judge, under_way
+from coroctl.analysis.alarms import to_json as alarms_to_json
+from coroctl.analysis.alarms.cluster import described
+from coroctl.analysis.alarms.verdict import spare_nodes
+from coroctl.analysis.alarms.verdict import to_json as verdict_to_json
+from coroctl.analysis.standing import shown_role, shown_state
 from coroctl.catalogue.alarms.managers import why as why_not
 from coroctl.catalogue.replicas import lag
 from coroctl.cli import snapshot_output
 from coroctl.cli.text import moment, optional, plain, plural, table
 from coroctl.model import Availability, Lease, Mastership, Node, NodeId, Role, Snapshot, View
 from coroctl.sources.snapshot_json import to_json
-from coroctl.standing import shown_role, shown_state
 
 if TYPE_CHECKING:
     from coroctl.typed_json import Json
@@ -167,7 +167,7 @@ def _hosts(snapshot: Snapshot) -> list[str]:
     """Return the table of the hosts that are read over ssh, after an empty line."""
     if not snapshot.views:
         return []
-    from coroctl.alarms.views import unread
+    from coroctl.analysis.alarms.views import unread
 
     rows = [
         (

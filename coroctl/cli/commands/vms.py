@@ -7,11 +7,11 @@ import json
 import time
 from collections.abc import Callable
 
-from coroctl.alarms.vms import next_attempt
+from coroctl.analysis.alarms.vms import next_attempt
 from coroctl.cli import target
 from coroctl.cli.text import plain, table
-from coroctl.control.client import Client, Json
 from coroctl.model import NodeId
+from coroctl.sources.corolistener.client import Client, Json
 from coroctl.sources.corolistener.vms import VmView
 from coroctl.typed_json import read
 

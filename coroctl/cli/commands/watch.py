@@ -23,20 +23,20 @@ from urllib.error import HTTPError
 from urllib.parse import unquote_to_bytes, urlsplit
 from urllib.request import HTTPRedirectHandler, Request, build_opener
 
-from coroctl.alarms import all_alarms
-from coroctl.alarms.samples import Standing, StandingAlarms
+from coroctl.analysis.alarms import all_alarms
+from coroctl.analysis.alarms.samples import Standing, StandingAlarms
+from coroctl.analysis.history.snapshot_diff import ALARMS, changes
 from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
 from coroctl.cli import target
 from coroctl.cli.text import escape_unencodable, plain
 from coroctl.daemon.programs.hooks import Hook, Hooks, objection, programs
 from coroctl.errors import CoroctlError
-from coroctl.sources.snapshot_diff import ALARMS, changes
 
 if TYPE_CHECKING:
+    from coroctl.daemon.status.event_details import Value
     from coroctl.model import Snapshot
     from coroctl.sources.feed import Feed, Update
-    from coroctl.status.event_details import Value
 
 OVER_SSH = True
 LOOK_S = 1.0

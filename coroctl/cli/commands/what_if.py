@@ -6,19 +6,19 @@ import argparse
 import json
 from typing import TYPE_CHECKING, Any
 
+from coroctl.analysis.forecast import text
+from coroctl.analysis.forecast.values import Note, Question
 from coroctl.catalogue.row import listed
 from coroctl.cli import target
 from coroctl.cli.text import plain
 from coroctl.control.operations import find_node
 from coroctl.errors import CoroctlError
-from coroctl.forecast import text
-from coroctl.forecast.values import Note, Question
 from coroctl.typed_json import plain as as_json
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from coroctl.forecast.values import Forecast
+    from coroctl.analysis.forecast.values import Forecast
     from coroctl.model import NodeId, Snapshot
 
 OVER_SSH = True

@@ -10,13 +10,13 @@ import shutil
 import sys
 import time
 
+from coroctl.analysis.history.incidents.markdown import escaped, markdown
+from coroctl.analysis.history.incidents.rules import analysed
 from coroctl.catalogue.row import listed
 from coroctl.cli import target
 from coroctl.cli.account import COLLECT, Account, account_of, as_json, as_text, sources
 from coroctl.cli.text import escape_unencodable, plain
 from coroctl.errors import CoroctlError
-from coroctl.incidents.markdown import escaped, markdown
-from coroctl.incidents.rules import analysed
 from coroctl.sources.evidence import files
 from coroctl.sources.evidence.collect import short_name
 from coroctl_widgets.logfile import times

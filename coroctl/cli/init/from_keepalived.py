@@ -16,10 +16,10 @@ from coroctl.cli.text import plain
 from coroctl.conf.cluster import Cluster, NodeConf, read_cluster
 from coroctl.conf.document import Document
 from coroctl.conf.files import SIZE_MAX, load
+from coroctl.conf.keepalived.instances import ChoiceNeeded
+from coroctl.conf.keepalived.notes import LOST_CHECKS, Kind, Note
+from coroctl.conf.keepalived.proposal import Proposal, Source, propose
 from coroctl.errors import ConfigError, CoroctlError
-from coroctl.keepalived.instances import ChoiceNeeded
-from coroctl.keepalived.notes import LOST_CHECKS, Kind, Note
-from coroctl.keepalived.proposal import Proposal, Source, propose
 
 _OWN_FILE = "/etc/keepalived/keepalived.conf"
 _STOP_FIRST = (

@@ -11,7 +11,7 @@ from coroctl.recipes.recipe import File
 
 if TYPE_CHECKING:
     from coroctl.conf.cluster import Cluster
-    from coroctl.keepalived.proposal import Proposal
+    from coroctl.conf.keepalived.proposal import Proposal
     from coroctl.model import NodeId
 
 _STOP = "systemctl disable --now keepalived"

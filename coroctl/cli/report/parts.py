@@ -30,9 +30,9 @@ from coroctl_widgets.logfile import lines
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping
 
+    from coroctl.analysis.history.values import Story
     from coroctl.cli.target import Target
-    from coroctl.sources.access import Log, Reading
-    from coroctl.sources.history.values import Story
+    from coroctl.control.access.interface import Log, Reading
     from coroctl.sources.remote.host import Host
 
     Part = Callable[[], str | dict[str, Any]]

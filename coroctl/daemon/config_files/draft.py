@@ -15,9 +15,9 @@ from coroctl.conf.document import Document
 from coroctl.conf.virtual_ips import usable
 from coroctl.daemon.config_files.edits import edited, restored
 from coroctl.daemon.node_config import insist_sound
+from coroctl.daemon.preflight.inputs import Draft
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.errors import CoroctlError
-from coroctl.preflight.inputs import Draft
 
 if TYPE_CHECKING:
     from collections.abc import Callable

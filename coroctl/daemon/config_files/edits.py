@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 from coroctl.changes import LARGEST_PRIO, ChangeKind
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.document import Document, Section
+from coroctl.conf.maintenance_record import OFF, record_of
 from coroctl.decision.replicas.marks import mark_of
 from coroctl.decision.settings import renumbered
 from coroctl.errors import CoroctlError
-from coroctl.maintenance.record import OFF, record_of
 from coroctl.model import Stage, Stale
 
 if TYPE_CHECKING:

@@ -15,28 +15,28 @@ from coroctl.control.preflight import FORECAST, FORECAST_S, PreflightResult, See
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.control.protocol import Refused
 from coroctl.daemon.peers.change_author import ChangeAuthor
+from coroctl.daemon.preflight.inputs import NOT_ASKED, Draft, Fit, LookedUp, Lookup, Plan, Prediction
+from coroctl.daemon.preflight.observed import surveyed
+from coroctl.daemon.preflight.preflight import refusal, run_checks
+from coroctl.daemon.preflight.role_move import MAY_MOVE_ROLE, basis, question, role_move
+from coroctl.daemon.status.replica_report import awaited_by_holder
 from coroctl.decision.events import Asked
 from coroctl.decision.lease.former_holders import waited_for
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
-from coroctl.preflight.inputs import NOT_ASKED, Draft, Fit, LookedUp, Lookup, Plan, Prediction
-from coroctl.preflight.observed import surveyed
-from coroctl.preflight.preflight import refusal, run_checks
-from coroctl.preflight.role_move import MAY_MOVE_ROLE, basis, question, role_move
-from coroctl.status.replica_report import awaited_by_holder
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Hashable
 
+    from coroctl.analysis.forecast.values import Change
     from coroctl.daemon.control.unix_sockets import Actor
     from coroctl.daemon.core_loop import CoreLoop
     from coroctl.daemon.event_log.event_log import EventLog
     from coroctl.daemon.inventory.vm_core_loop import VmCoreLoop
+    from coroctl.daemon.status.event_details import Value
+    from coroctl.daemon.status.facts import DaemonFacts
     from coroctl.decision.lease_types import Identity
     from coroctl.decision.state import State
-    from coroctl.forecast.values import Change
     from coroctl.model import NodeId
-    from coroctl.status.event_details import Value
-    from coroctl.status.facts import DaemonFacts
 
 FAILBACK = "failback"
 """The check whose override is also passed on to the lease holder."""

@@ -11,15 +11,15 @@ import json
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.node_info.helper_process import end_process
+from coroctl.daemon.preflight.inputs import Prediction
 from coroctl.interpreter import command
-from coroctl.preflight.inputs import Prediction
 from coroctl.typed_json import plain, read
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
 
+    from coroctl.analysis.forecast.values import Change
     from coroctl.daemon.event_log.entries import Note
-    from coroctl.forecast.values import Change
     from coroctl.typed_json import Json
 
 MODULE = "coroctl.workers.forecast"

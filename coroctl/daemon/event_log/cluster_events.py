@@ -15,8 +15,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from coroctl.daemon.event_log.entries import Note
+    from coroctl.daemon.status.event_details import Details, Value
     from coroctl.model import NodeId
-    from coroctl.status.event_details import Details, Value
 
 SAMPLE_S = 900.0
 

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from coroctl.catalogue.events.recorded import LogLevel
-    from coroctl.status.event_details import Details, Value
+    from coroctl.daemon.status.event_details import Details, Value
 
 MOST_TEXT = 512
 """Most characters of one value; longer values are cut, so that lines and rows stay bounded."""

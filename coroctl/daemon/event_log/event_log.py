@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from coroctl.daemon.event_log.log_query import LogWanted
-    from coroctl.status.event_details import Value
+    from coroctl.daemon.status.event_details import Value
 
 BATCH = 500
 MOST = 5000

@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING
 
 from coroctl.daemon.fencing.fence_conf import Outcome, Power, fence, load_fences, refusal, refusals
 from coroctl.daemon.fencing.watchdog import Watchdog, WatchdogError
+from coroctl.daemon.status.fenced_nodes import FencedAt
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.vms import events
 from coroctl.errors import ConfigError
-from coroctl.status.fenced_nodes import FencedAt
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

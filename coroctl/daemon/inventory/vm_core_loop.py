@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from coroctl.daemon.clock import WakeTimer, now_us
 from coroctl.daemon.inventory import json_rows
 from coroctl.daemon.peers.encryption import DATA_MAX
+from coroctl.daemon.preflight.inputs import Known, Lookup
+from coroctl.daemon.status.vms import inventory_json, summary_json
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision import events as lease
 from coroctl.decision.operator_requests import COLD, ChangeKind, Request
@@ -23,8 +25,6 @@ from coroctl.decision.vms.node.watchdog import may_feed
 from coroctl.decision.vms.replication import serve
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
-from coroctl.preflight.inputs import Known, Lookup
-from coroctl.status.vms import inventory_json, summary_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -19,10 +19,10 @@ from coroctl.daemon.node_info.helper_process import SILENCE_S, Places, ReaderErr
 from coroctl.daemon.node_info.host_meter import HostMeter, Loads, own_load
 from coroctl.daemon.node_info.run_claims import RunClaims
 from coroctl.daemon.peers.tcp_protocol import About, PullError, Question, Reply
+from coroctl.daemon.preflight.inputs import Fit
 from coroctl.daemon.service.systemctl import ServiceError
 from coroctl.daemon.service.unit_checks import Fault
 from coroctl.errors import CoroctlError
-from coroctl.preflight.inputs import Fit
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Collection

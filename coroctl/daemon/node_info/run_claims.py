@@ -6,9 +6,9 @@ import asyncio
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from coroctl.control.maintenance.claim import Bid, Rival, Slot, standing
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.peers.tcp_protocol import NobodyThere, PullError
-from coroctl.maintenance.claim import Bid, Rival, Slot, standing
 from coroctl.typed_json import JsonError, plain, read
 
 if TYPE_CHECKING:

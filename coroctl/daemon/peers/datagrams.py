@@ -37,10 +37,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
     from coroctl.daemon.peers.cluster_keys import Key
+    from coroctl.daemon.status.replica_report import ReplicaReport
     from coroctl.decision.lease_types import Heartbeat
     from coroctl.decision.operator_requests import Answer, Request
     from coroctl.model import NodeId
-    from coroctl.status.replica_report import ReplicaReport
 
 STRANGERS_US = 20_000
 """Minimum microseconds between two answers to nodes that are not listed here."""

@@ -35,13 +35,13 @@ from coroctl.errors import CoroctlError
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 
+    from coroctl.control.maintenance.claim import Bid
     from coroctl.daemon.event_log.log_query import LogWanted
     from coroctl.daemon.peers.cluster_keys import Key
+    from coroctl.daemon.preflight.inputs import Fit
     from coroctl.decision.lease_types import Identity
     from coroctl.decision.vms.types import Position
-    from coroctl.maintenance.claim import Bid
     from coroctl.model import NodeId
-    from coroctl.preflight.inputs import Fit
 
 T = TypeVar("T")
 

@@ -14,14 +14,14 @@ from struct import Struct
 from typing import Any, NamedTuple
 
 from coroctl.conf.files import SIZE_MAX
+from coroctl.control.maintenance.claim import Bid, bid_of
 from coroctl.daemon.event_log.log_query import ArgumentError, LogWanted, as_row, log_wanted
 from coroctl.daemon.peers.change_author import TEXT_MAX
 from coroctl.daemon.peers.wire_format import NAME_MAX
+from coroctl.daemon.preflight.inputs import Fit
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.vms.types import Position
 from coroctl.errors import CoroctlError
-from coroctl.maintenance.claim import Bid, bid_of
-from coroctl.preflight.inputs import Fit
 
 PULL_S = 5.0
 """Maximum seconds for a whole question and answer, and for a whole connection at the server."""

@@ -28,6 +28,7 @@ from coroctl.daemon.peers.codec import (
     optional,
 )
 from coroctl.daemon.peers.vm_status_format import VmStatusFormat
+from coroctl.daemon.status.replica_report import ReplicaReport
 from coroctl.decision.lease_types import (
     AdvertisedState,
     Ballot,
@@ -47,7 +48,6 @@ from coroctl.decision.release_0_1 import FormerProposal, FormerStaged, from_rele
 from coroctl.decision.replicas.types import NO_STATUS, DataPosition, Reading, ReplicaStatus, Replication
 from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Seen, VmStatus, Wait, WaitsFor
 from coroctl.model import NodeId, ReplicaHealth, Stale
-from coroctl.status.replica_report import ReplicaReport
 
 NODES_MAX = 1024
 LISTS_MAX = 64

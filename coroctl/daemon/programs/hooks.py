@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from coroctl.daemon.event_log.entries import Note
-    from coroctl.status.event_details import Value
+    from coroctl.daemon.status.event_details import Value
 
 FOLDER = Path("/etc/corolistener/hooks.d")
 TIMEOUT_S = 30

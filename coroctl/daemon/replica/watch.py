@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.replica import environment, program
+from coroctl.daemon.status.replica_report import ReplicaReport, lag_of
 from coroctl.decision.events import CaughtUp, PositionFailed, PositionRead, Synchronous
 from coroctl.model import ReplicaHealth
-from coroctl.status.replica_report import ReplicaReport, lag_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -1,4 +1,4 @@
-"""Debian's PostgreSQL with streaming replication. The program is `coroctl.postgresql`."""
+"""Debian's PostgreSQL with streaming replication. The program is `coroctl.recipes.postgresql`."""
 
 from __future__ import annotations
 

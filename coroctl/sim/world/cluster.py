@@ -16,6 +16,7 @@ from random import Random
 from typing import NamedTuple
 
 from coroctl.changes import LARGEST_PRIO
+from coroctl.conf.maintenance_record import record_of
 from coroctl.decision.actions import EditFile, FetchFile, LoadFile, Log, RaiseAlarm
 from coroctl.decision.events import Asked, ConfigurationLoaded, Event, FileEdited, FileFailed, FileFetched, Heard
 from coroctl.decision.lease.peers import contacts
@@ -26,7 +27,6 @@ from coroctl.decision.replicas.marks import mark_of
 from coroctl.decision.settings import Member, Settings, renumbered
 from coroctl.decision.vms.actions import Log as VmLog
 from coroctl.decision.vms.mutation_flags import NO_MUTATION as NO_VM_MUTATION
-from coroctl.maintenance.record import record_of
 from coroctl.model import NodeId, Stage
 from coroctl.sim.clock import MS, SECOND, Clock, Timeline
 from coroctl.sim.network import Network

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING
 from coroctl.conf.files import load
 from coroctl.conf.lint import lint
 from coroctl.conf.scanner import scan
-from coroctl.control.client import Client, ProtocolError
+from coroctl.control.access.interface import LoadedFile, Reading
 from coroctl.errors import ConfigError
 from coroctl.model import NodeId
-from coroctl.sources.access import LoadedFile, Reading
 from coroctl.sources.config.host_addresses import local_facts
+from coroctl.sources.corolistener.client import Client, ProtocolError
 
 if TYPE_CHECKING:
     from coroctl.conf.findings import LocalFacts

@@ -8,9 +8,9 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 
-from coroctl.control.client import Client, NoDaemon, ProtocolError
 from coroctl.errors import CoroctlError
 from coroctl.model import FROM_COROSYNC, Availability, MissingData, Node, NodeId, Role, Snapshot
+from coroctl.sources.corolistener.client import Client, NoDaemon, ProtocolError
 
 ANSWER_S = 0.3
 TROUBLE = "corolistener"

@@ -9,7 +9,6 @@ from __future__ import annotations
 import time
 from collections.abc import Iterable
 
-from coroctl.control.client import Client, Denied, Json, NoDaemon, ProtocolError, Rejected, Silent, Stream
 from coroctl.errors import CoroctlError
 from coroctl.model import (
     Availability,
@@ -24,6 +23,7 @@ from coroctl.model import (
     Trouble,
     VmSummary,
 )
+from coroctl.sources.corolistener.client import Client, Denied, Json, NoDaemon, ProtocolError, Rejected, Silent, Stream
 from coroctl.sources.corolistener.roles import ANSWER_S, merged, without
 from coroctl.sources.snapshot_json import troubles_in
 from coroctl.typed_json import read

@@ -6,8 +6,8 @@ from collections.abc import Callable
 from typing import Annotated, NamedTuple
 
 from coroctl.catalogue.reasons import STORED_NAMES
-from coroctl.control.client import Client, Json, ProtocolError
 from coroctl.model import NodeId
+from coroctl.sources.corolistener.client import Client, Json, ProtocolError
 from coroctl.typed_json import read
 
 

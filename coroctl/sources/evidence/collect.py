@@ -7,7 +7,7 @@ from collections import deque
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from coroctl.incidents.values import Clue
+from coroctl.analysis.history.incidents.values import Clue
 from coroctl.sources.logs.entries import Entry, EntryParser, event_of
 from coroctl.sources.logs.explain import MOST, as_logged, explain
 from coroctl_widgets.logfile import times

@@ -16,7 +16,7 @@ from coroctl.sources.logs.journal import UNITS, check_access, journal_folders
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from coroctl.incidents.values import Boot, Clue
+    from coroctl.analysis.history.incidents.values import Boot, Clue
 
 OUTPUT: Final = "--output=short-iso-precise"
 _JOURNALCTL: Final = ("journalctl", "--no-pager")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.incidents.values import Boot, Clue, Evidence
+from coroctl.analysis.history.incidents.values import Boot, Clue, Evidence
 from coroctl.model import label
 from coroctl.sources.evidence.collect import FOLD_S, Collector, Span
 from coroctl.sources.evidence.merge import boots_of, clues_of

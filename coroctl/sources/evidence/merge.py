@@ -7,7 +7,7 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
-from coroctl.incidents.values import Boot, Clue, Evidence
+from coroctl.analysis.history.incidents.values import Boot, Clue, Evidence
 from coroctl.sources.evidence.collect import FOLD_S, Collector, Excerpt, Found, Span
 
 if TYPE_CHECKING:

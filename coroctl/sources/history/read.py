@@ -10,19 +10,19 @@ from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING
 
+from coroctl.analysis.history.address import address_events, address_periods
+from coroctl.analysis.history.incidents.rules import analysed
+from coroctl.analysis.history.incidents.values import Evidence
+from coroctl.analysis.history.links import latencies, latency_events, link_events
+from coroctl.analysis.history.logged import evidence_of, logged_records, unchanged_membership
+from coroctl.analysis.history.members import member_events, member_periods, memberships
+from coroctl.analysis.history.others import single_events
+from coroctl.analysis.history.values import Past, Record, Story
 from coroctl.catalogue.events.former import upgraded
-from coroctl.control.client import Client, Stream
 from coroctl.errors import CoroctlError
-from coroctl.incidents.rules import analysed
-from coroctl.incidents.values import Evidence
 from coroctl.model import NodeId, Snapshot
+from coroctl.sources.corolistener.client import Client, Stream
 from coroctl.sources.evidence.live import EARLIER_S, Truncated, read_logs
-from coroctl.sources.history.address import address_events, address_periods
-from coroctl.sources.history.links import latencies, latency_events, link_events
-from coroctl.sources.history.logged import evidence_of, logged_records, unchanged_membership
-from coroctl.sources.history.members import member_events, member_periods, memberships
-from coroctl.sources.history.others import single_events
-from coroctl.sources.history.values import Past, Record, Story
 
 if TYPE_CHECKING:
     from coroctl.sources.evidence.live import Fetched

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from coroctl.control.client import Client, ProtocolError
 from coroctl.model import NodeId, Snapshot
+from coroctl.sources.corolistener.client import Client, ProtocolError
 from coroctl.typed_json import JsonError, read
 
 SERVICES = ("corosync.service", "corolistener.service", "corolistener-guard.service")

@@ -12,9 +12,9 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
-from coroctl.control.client import Json
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
+from coroctl.sources.corolistener.client import Json
 from coroctl_widgets.logfile.memory_file import MemoryFile
 
 TAIL = 1000

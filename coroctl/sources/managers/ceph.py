@@ -5,13 +5,13 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.forecast.values import Note
 from coroctl.errors import CoroctlError
-from coroctl.forecast.values import Note
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from coroctl.forecast.others import Reaction
+    from coroctl.analysis.forecast.others import Reaction
     from coroctl.sources.managers.forecast import Ask
 
 _KINDS: Final = ("mon", "osd", "mds")

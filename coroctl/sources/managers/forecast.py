@@ -8,10 +8,10 @@ from functools import cache, partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.forecast import others, pacemaker, proxmox
+from coroctl.analysis.forecast.others import Reaction
+from coroctl.analysis.forecast.values import Note
 from coroctl.errors import CoroctlError
-from coroctl.forecast import others, pacemaker, proxmox
-from coroctl.forecast.others import Reaction
-from coroctl.forecast.values import Note
 from coroctl.sources.managers import ceph
 from coroctl.sources.managers.pacemaker import CIBADMIN
 from coroctl.sources.managers.pacemaker import NAME as PACEMAKER
@@ -21,7 +21,7 @@ from coroctl.system_calls import memfd_create
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from coroctl.forecast.values import Forecast, Question, Votes
+    from coroctl.analysis.forecast.values import Forecast, Question, Votes
     from coroctl.model import Snapshot
 
     Ask = Callable[[str, Sequence[str]], str]

@@ -26,8 +26,8 @@ from coroctl_widgets.logfile.memory_file import MemoryFile
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
-    from coroctl.control.client import Json
     from coroctl.model import NodeId
+    from coroctl.sources.corolistener.client import Json
     from coroctl.sources.remote.host import Host
     from coroctl.sources.remote.reply import Reply
     from coroctl_widgets.logfile.lines import Line

@@ -1,7 +1,7 @@
 """Join the answers of a cluster's hosts into one snapshot. Pure.
 
 One host's view is the main one, and fills the snapshot's usual fields. `Snapshot.views` has those of all hosts, and
-`coroctl.alarms.views` compares them.
+`coroctl.analysis.alarms.views` compares them.
 """
 
 from __future__ import annotations

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.alarms import Severity
+from coroctl.analysis.alarms import Severity
 from coroctl_widgets import Note, Numbered, Span, Tone
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from coroctl.alarms import Alarm
+    from coroctl.analysis.alarms import Alarm
 
 
 def numbered(alarms: Iterable[Alarm]) -> tuple[Numbered, ...]:

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.alarms import Severity, State
-from coroctl.alarms.verdict import spare_nodes
+from coroctl.analysis.alarms import Severity, State
+from coroctl.analysis.alarms.verdict import spare_nodes
 from coroctl.model import Availability, Source, label
 from coroctl.tui.presenters.history import shortener
 from coroctl.tui.presenters.times import clock, date, lasting
 from coroctl_widgets import Headline, Tone, Votes
 
 if TYPE_CHECKING:
-    from coroctl.alarms import ClusterVerdict
+    from coroctl.analysis.alarms import ClusterVerdict
     from coroctl.model import Snapshot
     from coroctl.tui.view import View
 

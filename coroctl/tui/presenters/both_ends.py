@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.alarms import Kind, Severity
-from coroctl.alarms.pairs import Reception, ends, reception
-from coroctl.alarms.samples import MOST_VIEWS
-from coroctl.alarms.sides import current
-from coroctl.alarms.views import unread
+from coroctl.analysis.alarms import Kind, Severity
+from coroctl.analysis.alarms.pairs import Reception, ends, reception
+from coroctl.analysis.alarms.samples import MOST_VIEWS
+from coroctl.analysis.alarms.sides import current
+from coroctl.analysis.alarms.views import unread
 from coroctl.model import Availability, label, named
 from coroctl.tui.presenters import links
 from coroctl_widgets import Align, Cell, Column, Note, Row, Tone
@@ -16,8 +16,8 @@ from coroctl_widgets import Align, Cell, Column, Note, Row, Tone
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from coroctl.alarms import Alarm
-    from coroctl.alarms.samples import LinkSamples
+    from coroctl.analysis.alarms import Alarm
+    from coroctl.analysis.alarms.samples import LinkSamples
     from coroctl.model import Link, Node, NodeId, Snapshot
 
 COLUMNS: Final = (Column("from", "From", 8, Align.NAME, grow=1, most=24), *links.COLUMNS)

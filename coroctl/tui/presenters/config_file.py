@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.alarms.cluster import current_version
+from coroctl.analysis.alarms.cluster import current_version
 from coroctl.conf.findings import Severity
 from coroctl.conf.scanner import Kind
 from coroctl.model import NodeStatus, label
@@ -15,8 +15,8 @@ if TYPE_CHECKING:
 
     from coroctl.conf.findings import Finding
     from coroctl.conf.scanner import Line
+    from coroctl.control.access.interface import Reading
     from coroctl.model import Node, Snapshot
-    from coroctl.sources.access import Reading
 
 DIGITS = 12
 """Digits of a hash that are shown: as many as `coroctl conf history` shows."""

@@ -14,9 +14,9 @@ from coroctl_widgets import Cell, Column, Note, Row, Tone
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Sequence
 
-    from coroctl.incidents.values import Incident
+    from coroctl.analysis.history.incidents.values import Incident
+    from coroctl.analysis.history.values import Happening, History, Record, Story
     from coroctl.model import Snapshot
-    from coroctl.sources.history.values import Happening, History, Record, Story
 
     Shorten: TypeAlias = Callable[[str], str]
 
@@ -60,7 +60,7 @@ def shortener(story: Story | None, snapshot: Snapshot | None) -> Shorten:
 
 
 def entry(incident: Incident, short: Shorten) -> Entry:
-    from coroctl.incidents.text import summary  # not for the first frame
+    from coroctl.analysis.history.incidents.text import summary  # not for the first frame
 
     return Entry(incident.begin, incident.severity, short(summary(incident)), is_incident=True)
 

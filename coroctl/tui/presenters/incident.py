@@ -6,11 +6,11 @@ import time
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
-from coroctl.alarms import State
+from coroctl.analysis.alarms import State
+from coroctl.analysis.history.incidents import text
+from coroctl.analysis.history.incidents.states import state_at
+from coroctl.analysis.history.incidents.values import Certainty
 from coroctl.catalogue.row import Severity, lasting, listed
-from coroctl.incidents import text
-from coroctl.incidents.states import state_at
-from coroctl.incidents.values import Certainty
 from coroctl.tui.presenters import history
 from coroctl.tui.presenters.time_lines import earliest
 from coroctl.tui.presenters.times import date, moment
@@ -19,8 +19,8 @@ from coroctl_widgets import Align, Cell, Column, Note, Row, TimedStep, Tone
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from coroctl.incidents.values import Clue, ClusterState, Incident, Step
-    from coroctl.sources.history.values import History, Story
+    from coroctl.analysis.history.incidents.values import Clue, ClusterState, Incident, Step
+    from coroctl.analysis.history.values import History, Story
     from coroctl.tui.presenters.history import Shorten
     from coroctl.tui.view import View
 

@@ -6,8 +6,8 @@ from collections import Counter
 from math import log10
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.alarms import Alarm, Kind
-from coroctl.alarms.links import Parted, Partition, parted, reachability
+from coroctl.analysis.alarms import Alarm, Kind
+from coroctl.analysis.alarms.links import Parted, Partition, parted, reachability
 from coroctl.model import NodeStatus, label
 from coroctl_widgets import Align, Cell, Column, Note, Row, Tone, spark
 from coroctl_widgets.table.columns import GAP
@@ -15,8 +15,8 @@ from coroctl_widgets.table.columns import GAP
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping
 
-    from coroctl.alarms.links import HeardBy
-    from coroctl.alarms.samples import LinkSamples
+    from coroctl.analysis.alarms.links import HeardBy
+    from coroctl.analysis.alarms.samples import LinkSamples
     from coroctl.model import Link, Node, NodeId, Snapshot
 
 COOLEST_US, HOTTEST_US = 100, 100_000

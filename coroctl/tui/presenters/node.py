@@ -6,11 +6,11 @@ import time
 from itertools import dropwhile
 from typing import TYPE_CHECKING
 
-from coroctl.alarms.alarm import serves
-from coroctl.alarms.cluster import described
+from coroctl.analysis.alarms.alarm import serves
+from coroctl.analysis.alarms.cluster import described
+from coroctl.analysis.standing import Standing, shown_role, standing
 from coroctl.control.operations import role_name
 from coroctl.model import Availability, ReplicaHealth, Role, label
-from coroctl.standing import Standing, shown_role, standing
 from coroctl.tui.presenters.overview import node_state, over_ssh, replica_lag
 from coroctl.tui.presenters.times import clock, lasting
 from coroctl_widgets import Note, Tone, spark

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
-from coroctl.alarms import Severity
-from coroctl.alarms.cluster import current_version
+from coroctl.analysis.alarms import Severity
+from coroctl.analysis.alarms.cluster import current_version
+from coroctl.analysis.standing import Standing, shown_role, shown_state, standing
 from coroctl.catalogue.replicas import lag
 from coroctl.model import Availability, NodeStatus, ReplicaHealth, Role, label
-from coroctl.standing import Standing, shown_role, shown_state, standing
 from coroctl.tui.presenters import history, links
 from coroctl.tui.presenters.times import lasting, moment
 from coroctl_widgets import Align, Cell, Column, Dot, Note, Row, Tone
@@ -17,7 +17,7 @@ from coroctl_widgets import Align, Cell, Column, Dot, Note, Row, Tone
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from coroctl.alarms.samples import LinkSamples
+    from coroctl.analysis.alarms.samples import LinkSamples
     from coroctl.model import Manager, Node, NodeId, Snapshot
     from coroctl.model import View as HostView
     from coroctl.tui.view import View
@@ -214,7 +214,7 @@ def _readiness(standby: Node, snapshot: Snapshot) -> str:
 
 def over_ssh(own: HostView) -> str:
     """Return why a host's corosync cannot be read."""
-    from coroctl.alarms.views import unread
+    from coroctl.analysis.alarms.views import unread
 
     return unread(own)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.alarms import Kind
+from coroctl.analysis.alarms import Kind
 from coroctl.catalogue.alarms.managers import why
 from coroctl.tui.presenters import alarms
 from coroctl_widgets import Align, Cell, Column, Note, Row, Tone

@@ -5,17 +5,17 @@ from __future__ import annotations
 from itertools import groupby, pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.alarms import State
+from coroctl.analysis.alarms import State
+from coroctl.analysis.history.values import PeriodState
+from coroctl.analysis.standing import Standing, standing
 from coroctl.model import label
-from coroctl.sources.history.values import PeriodState
-from coroctl.standing import Standing, standing
 from coroctl_widgets.time_lines import DAY_S, HOUR_S, MINUTE_S, Lane, Mark, Period, Sample, Timeline
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
+    from coroctl.analysis.history.values import Story
     from coroctl.model import Node, NodeId, Snapshot
-    from coroctl.sources.history.values import Story
     from coroctl.tui.view import View
 
 SPANS: Final = {

@@ -7,7 +7,7 @@ from collections import Counter
 from functools import partial
 from typing import TYPE_CHECKING
 
-from coroctl.alarms import Kind, under_way
+from coroctl.analysis.alarms import Kind, under_way
 from coroctl.model import named
 from coroctl.tui.presenters import alarms
 from coroctl_widgets import Align, Cell, Column, Note, Row, Tone

@@ -9,11 +9,11 @@ import time
 from collections import Counter
 from typing import TYPE_CHECKING, Final, TypeAlias
 
-from coroctl.alarms.verdict import spare_nodes
-from coroctl.forecast import ok_to_stop, text
-from coroctl.forecast.values import Forecast, Outcome, Question
+from coroctl.analysis.alarms.verdict import spare_nodes
+from coroctl.analysis.forecast import ok_to_stop, text
+from coroctl.analysis.forecast.values import Forecast, Outcome, Question
+from coroctl.analysis.standing import shown_role
 from coroctl.model import NodeStatus, Role, label
-from coroctl.standing import shown_role
 from coroctl.tui.presenters import band, overview
 from coroctl_widgets import Align, Cell, Column, Note, Row, Tone, Votes, neutral
 

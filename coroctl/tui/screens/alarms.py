@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from textual import on
 
-from coroctl.alarms import next_step
+from coroctl.analysis.alarms import next_step
 from coroctl.tui.messages import Stepped
 from coroctl.tui.presenters import alarms
 from coroctl.tui.screens.page import Page

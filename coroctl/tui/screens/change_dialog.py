@@ -24,10 +24,10 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from coroctl.changes import ChangeKind
+    from coroctl.control.access.interface import Changes
     from coroctl.control.change import Report, Step
     from coroctl.control.preflight import PreflightResult
     from coroctl.model import NodeId
-    from coroctl.sources.access import Changes
     from coroctl.tui.messages import Wanted
     from coroctl_widgets import ConfirmContent
 

@@ -13,7 +13,7 @@ from coroctl_widgets import Heading, LiveTable, Notes
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
-    from coroctl.sources.history.values import Happening, History
+    from coroctl.analysis.history.values import Happening, History
     from coroctl.tui.view import View
 
 

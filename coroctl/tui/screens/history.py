@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 from textual import on
 from textual.binding import Binding
 
-from coroctl.incidents.markdown import markdown
+from coroctl.analysis.history.incidents.markdown import markdown
 from coroctl.tui import screenshot
 from coroctl.tui.history_cursor import Cursor, Place, initial, located, on_step, skipped, stepped
 from coroctl.tui.presenters import history, incident, time_lines
@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.binding import BindingType
 
-    from coroctl.incidents.values import Incident
-    from coroctl.sources.access import ClusterAccess
+    from coroctl.analysis.history.incidents.values import Incident
+    from coroctl.control.access.interface import ClusterAccess
     from coroctl.tui.presenters.history import Shorten
     from coroctl.tui.view import View
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from textual.containers import Horizontal, Vertical
 
-from coroctl.incidents import text
+from coroctl.analysis.history.incidents import text
 from coroctl.tui.presenters import history, incident, time_lines
 from coroctl.tui.screens.page import WIDE, key_of
 from coroctl_widgets import Align, Column, Heading, LiveTable, Note, Notes, Steps, TimeLines, Tone
@@ -16,8 +16,8 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.widget import Widget
 
-    from coroctl.incidents.values import Incident
-    from coroctl.sources.history.values import Story
+    from coroctl.analysis.history.incidents.values import Incident
+    from coroctl.analysis.history.values import Story
     from coroctl.tui.history_cursor import Place
     from coroctl.tui.presenters.history import Shorten
     from coroctl.tui.view import View

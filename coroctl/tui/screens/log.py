@@ -18,8 +18,8 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.binding import BindingType
 
+    from coroctl.control.access.interface import ClusterAccess, Log
     from coroctl.model import NodeId
-    from coroctl.sources.access import ClusterAccess, Log
     from coroctl.tui.view import View
 
 

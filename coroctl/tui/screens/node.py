@@ -17,8 +17,8 @@ from coroctl_widgets import Heading, LiveTable, Note, Notes, Tone
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
+    from coroctl.control.access.interface import ClusterAccess
     from coroctl.model import Node, NodeId
-    from coroctl.sources.access import ClusterAccess
     from coroctl.sources.host.types import Host
     from coroctl.tui.view import View
 

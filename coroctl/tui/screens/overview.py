@@ -26,10 +26,10 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.binding import BindingType
 
+    from coroctl.analysis.history.values import History
+    from coroctl.control.access.interface import ClusterAccess
     from coroctl.model import Node
-    from coroctl.sources.access import ClusterAccess
     from coroctl.sources.corolistener.vms import VmList
-    from coroctl.sources.history.values import History
     from coroctl.tui.forecasts import Forecaster
     from coroctl.tui.view import View
 

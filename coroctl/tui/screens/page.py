@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 from textual.binding import Binding
 from textual.containers import Vertical, VerticalScroll
 
+from coroctl.analysis.standing import shown_role
 from coroctl.changes import IN_CONSOLE, ChangeKind
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeStatus, Role, label
-from coroctl.standing import shown_role
 from coroctl.tui.keymap import UserKeysScreen
 from coroctl.tui.messages import ShellWanted, Wanted
 from coroctl.tui.presenters.band import headline

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from textual.binding import BindingType
 
     from coroctl.changes import ChangeKind
-    from coroctl.sources.access import ClusterAccess
+    from coroctl.control.access.interface import ClusterAccess
     from coroctl.sources.corolistener.vms import VmList, VmView
     from coroctl.tui.view import View
 

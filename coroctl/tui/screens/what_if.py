@@ -8,9 +8,9 @@ from textual import on
 from textual.binding import Binding
 from textual.containers import VerticalScroll
 
+from coroctl.analysis.forecast import ok_to_stop
+from coroctl.analysis.forecast.values import Forecast, Question
 from coroctl.changes import ChangeKind
-from coroctl.forecast import ok_to_stop
-from coroctl.forecast.values import Forecast, Question
 from coroctl.model import NodeId, NodeStatus, label
 from coroctl.tui.messages import Wanted
 from coroctl.tui.presenters import overview, what_if

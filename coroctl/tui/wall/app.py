@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from textual import on
 
-from coroctl.alarms import Severity
+from coroctl.analysis.alarms import Severity
 from coroctl.errors import CoroctlError
 from coroctl.tui.app import ClusterApp
 from coroctl.tui.follower import Follower
@@ -23,7 +23,7 @@ from coroctl_widgets import LiveTable, Note, Tone
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from coroctl.sources.history.values import Happening
+    from coroctl.analysis.history.values import Happening
     from coroctl.tui.profile import Profile
     from coroctl.tui.wall.watched import Entry
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.alarms import Severity, State
+from coroctl.analysis.alarms import Severity, State
 from coroctl.tui.presenters import history, overview
 from coroctl.tui.presenters.band import headline
 from coroctl.tui.presenters.times import lasting, moment
@@ -15,8 +15,8 @@ from coroctl_widgets.wall_cards import Card
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
+    from coroctl.analysis.history.values import Happening
     from coroctl.model import Snapshot
-    from coroctl.sources.history.values import Happening
     from coroctl.tui.view import View
 
 CONNECTING, HEALTHY = "Connecting", "Healthy"

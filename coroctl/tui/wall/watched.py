@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.alarms import Severity
-from coroctl.sources.history.values import Happening, History, PeriodState
+from coroctl.analysis.alarms import Severity
+from coroctl.analysis.history.values import Happening, History, PeriodState
 from coroctl.tui.wall import cards
 from coroctl_widgets.time_lines import Mark, Period
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from coroctl.sources.access import ClusterAccess
-    from coroctl.sources.history.values import Story
+    from coroctl.analysis.history.values import Story
+    from coroctl.control.access.interface import ClusterAccess
     from coroctl.tui.follower import Follower
     from coroctl_widgets.wall_cards import Card
 

@@ -11,10 +11,10 @@ import pytest
 
 from coroctl.changes import IN_CONSOLE, PROCEDURES, ChangeKind
 from coroctl.cli import change, main
-from coroctl.control.client import Client
 from coroctl.control.operations import ActionError, OperationRequest, command_line, find_node
 from coroctl.decision.actions import Step
 from coroctl.model import Availability, Node, NodeId, NodeStatus, Snapshot, Source
+from coroctl.sources.corolistener.client import Client
 from tests.cli.shell import Shell
 from tests.daemon.simulated import master, simulated, told_events
 

@@ -10,10 +10,11 @@ import pytest
 
 from coroctl.changes import IN_CONSOLE, PROCEDURES, ChangeKind, Verdict
 from coroctl.control.change import ChangeClient, Step
-from coroctl.control.client import Rejected
 from coroctl.control.operations import ActionError, OperationRequest
 from coroctl.control.role_outcome import PATIENT_S
 from coroctl.daemon.control.unix_sockets import Actor
+from coroctl.daemon.preflight.inputs import Fit
+from coroctl.daemon.status.facts import NO_SYSTEMD
 from coroctl.decision.config import requests
 from coroctl.decision.lease import peers
 from coroctl.decision.lease_types import Identity, Reason
@@ -21,9 +22,8 @@ from coroctl.decision.operator_requests import Edit, Request
 from coroctl.decision.settings import Member, Settings
 from coroctl.decision.state import StepContext
 from coroctl.model import NodeId, Trouble
-from coroctl.preflight.inputs import Fit
 from coroctl.sim.world.cluster import File
-from coroctl.status.facts import NO_SYSTEMD
+from coroctl.sources.corolistener.client import Rejected
 from tests.daemon.simulated import Nodes, Served, master, simulated, told_events
 
 if TYPE_CHECKING:

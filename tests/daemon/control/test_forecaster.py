@@ -7,13 +7,13 @@ import sys
 
 import pytest
 
+from coroctl.analysis.forecast.values import Change
 from coroctl.changes import ChangeKind
 from coroctl.control.operations import OperationRequest
 from coroctl.daemon.control import forecaster
 from coroctl.daemon.control.forecaster import MOST_PROCESSES, Forecaster
+from coroctl.daemon.preflight.inputs import Prediction
 from coroctl.decision.events import Stop, Uplink
-from coroctl.forecast.values import Change
-from coroctl.preflight.inputs import Prediction
 from coroctl.sim.clock import SECOND
 from coroctl.workers.forecast import predict
 from tests.daemon.control.test_change_requests import ONE, THREE, TWO, changed, done, effects, failing, looked

@@ -10,7 +10,7 @@ from coroctl.daemon.event_log.entries import SAMPLE
 from coroctl.model import NodeId
 
 if TYPE_CHECKING:
-    from coroctl.status.event_details import Value
+    from coroctl.daemon.status.event_details import Value
 
 ONE, TWO, THREE = NodeId(1), NodeId(2), NodeId(3)
 ALL = View(frozenset({ONE, TWO, THREE}), quorate=True, ring_id="1.8")

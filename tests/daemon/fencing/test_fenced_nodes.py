@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from coroctl.alarms import Kind, all_alarms, judge
+from coroctl.analysis.alarms import Kind, all_alarms, judge
 from coroctl.daemon.peers.wire_format import NAME_MAX
+from coroctl.daemon.status.fenced_nodes import FencedAt, as_alarms, from_alarms, still_off
 from coroctl.model import NodeId, NodeStatus
-from coroctl.status.fenced_nodes import FencedAt, as_alarms, from_alarms, still_off
 from tests.alarms.build import THREE, changed
 
 

@@ -27,7 +27,7 @@ from coroctl.model import NodeId
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 
-    from coroctl.status.event_details import Value
+    from coroctl.daemon.status.event_details import Value
 
 libvirt = pytest.importorskip("libvirt", reason="libvirt-python is not installed (scripts/debian-packages libvirt)")
 

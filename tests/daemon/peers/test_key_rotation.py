@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.node_config import Loaded
     from coroctl.daemon.peers.tcp_protocol import Question
-    from coroctl.status.event_details import Value
+    from coroctl.daemon.status.event_details import Value
 
 NODES = tuple(map(NodeId, (1, 2, 3)))
 CHANGES = 9

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.node_config import Loaded
     from coroctl.daemon.peers.tcp_protocol import Question
-    from coroctl.status.event_details import Value
+    from coroctl.daemon.status.event_details import Value
 
 DEADLINE_S = 100
 

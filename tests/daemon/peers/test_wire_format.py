@@ -21,6 +21,7 @@ from coroctl.daemon.peers.wire_format import (
     encode_answer,
     encode_heartbeat,
 )
+from coroctl.daemon.status.replica_report import ReplicaReport
 from coroctl.decision.lease_types import (
     NOBODY,
     AdvertisedState,
@@ -40,7 +41,6 @@ from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request
 from coroctl.decision.replicas.types import DataPosition, Reading, ReplicaStatus, Replication
 from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Report, Seen, VmStatus, Wait, WaitsFor
 from coroctl.model import NodeId, ReplicaHealth, Stale
-from coroctl.status.replica_report import ReplicaReport
 from tests.examples import examples
 
 if TYPE_CHECKING:

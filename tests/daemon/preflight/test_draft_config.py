@@ -14,8 +14,8 @@ from coroctl.model import NodeId
 from tests.conf.samples import GOOD, changed
 
 if TYPE_CHECKING:
+    from coroctl.daemon.preflight.inputs import Draft
     from coroctl.decision.lease_types import Identity
-    from coroctl.preflight.inputs import Draft
 
 N9, NOBODY = NodeId(9), NodeId(0)
 OWN = identity_of(GOOD)

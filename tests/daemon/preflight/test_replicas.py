@@ -8,17 +8,17 @@ from typing import TYPE_CHECKING
 import pytest
 
 from coroctl.changes import Verdict
+from coroctl.daemon.preflight.inputs import Draft, Fit, LookedUp, Lookup, Plan
+from coroctl.daemon.preflight.observed import surveyed
+from coroctl.daemon.preflight.preflight import refusal, run_checks
+from coroctl.daemon.preflight.role_move import MAY_MOVE_ROLE, question
+from coroctl.daemon.status.facts import DaemonFacts, Votes
+from coroctl.daemon.status.replica_report import ReplicaReport
+from coroctl.daemon.status.report import status
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.decision.replicas.types import DataPosition
 from coroctl.model import Maintenance, NodeId, ReplicaHealth, Stage
-from coroctl.preflight.inputs import Draft, Fit, LookedUp, Lookup, Plan
-from coroctl.preflight.observed import surveyed
-from coroctl.preflight.preflight import refusal, run_checks
-from coroctl.preflight.role_move import MAY_MOVE_ROLE, question
 from coroctl.sim.world.cluster import edited
-from coroctl.status.facts import DaemonFacts, Votes
-from coroctl.status.replica_report import ReplicaReport
-from coroctl.status.report import status
 from coroctl.workers.forecast import predict
 from tests.schedules.scenario import build, parse
 

@@ -15,9 +15,9 @@ from coroctl.daemon.peers.cluster_keys import make_key
 from coroctl.daemon.peers.tcp_client import PullClient
 from coroctl.daemon.peers.tcp_protocol import About, PullError
 from coroctl.daemon.peers.tcp_server import PullServer
+from coroctl.daemon.preflight.inputs import Fit
 from coroctl.decision.lease_types import Identity
 from coroctl.model import NodeId
-from coroctl.preflight.inputs import Fit
 from tests.conf.samples import GOOD
 
 if TYPE_CHECKING:

@@ -5,15 +5,15 @@ from __future__ import annotations
 import pytest
 
 from coroctl.changes import Verdict
+from coroctl.daemon.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
+from coroctl.daemon.preflight.preflight import run_checks
+from coroctl.daemon.status.facts import DaemonFacts
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.decision.vms.events import Inspected
 from coroctl.decision.vms.facts import facts_of
 from coroctl.decision.vms.types import Notice
 from coroctl.model import NodeId
-from coroctl.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
-from coroctl.preflight.preflight import run_checks
 from coroctl.sim.clock import SECOND
-from coroctl.status.facts import DaemonFacts
 from tests.schedules.scenario import build, parse
 
 

@@ -10,19 +10,19 @@ from typing import TYPE_CHECKING
 
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.document import Document
-from coroctl.control.client import Client, Rejected
 from coroctl.control.preflight import Seen
 from coroctl.daemon.config_files.history import FOUND
 from coroctl.errors import LabError
 from coroctl.lab import power_loss
 from coroctl.lab.host.run import until
+from coroctl.sources.corolistener.client import Client, Rejected
 from tests.checker.register import Change, Verdict
 from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from coroctl.control.client import Json
+    from coroctl.sources.corolistener.client import Json
     from tests.lab.corolistener.cluster import Cluster
 
 CHANGE_S = 40.0

@@ -33,8 +33,8 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
 
     from coroctl.daemon.hypervisor.interface import HypervisorEvent
+    from coroctl.daemon.status.event_details import Value
     from coroctl.decision.vms.types import Domain
-    from coroctl.status.event_details import Value
 
 NAME = "vm1"
 UUID = str(uuid.uuid5(uuid.NAMESPACE_DNS, NAME))

@@ -9,9 +9,9 @@ from threading import Event
 from typing import TYPE_CHECKING
 
 from coroctl.conf.document import Document
+from coroctl.control.access.local import LocalCluster
 from coroctl.model import Availability, NodeStatus
 from coroctl.sources.live import Watch
-from coroctl.sources.local import LocalCluster
 from coroctl.tui.app import Console
 from coroctl_widgets import Band, LiveTable
 from tests.on_node import corosync_control as control

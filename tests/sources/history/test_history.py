@@ -11,18 +11,18 @@ from typing import TYPE_CHECKING, Any, cast
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from coroctl.analysis.history.values import Happening, History, Past, PeriodState, Record
 from coroctl.catalogue.row import Severity, lasting, listed
 from coroctl.model import NodeId
 from coroctl.sources.history.read import read_past, summarised
-from coroctl.sources.history.values import Happening, History, Past, PeriodState, Record
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     import pytest
 
-    from coroctl.control.client import Client
-    from coroctl.sources.history.values import Story
+    from coroctl.analysis.history.values import Story
+    from coroctl.sources.corolistener.client import Client
 
 ONE, TWO, THREE = NodeId(1), NodeId(2), NodeId(3)
 NAMES = {ONE: "node1", TWO: "node2", THREE: "node3"}

@@ -8,9 +8,10 @@ import pytest
 
 from coroctl.changes import PROCEDURES, ChangeKind
 from coroctl.cli import main, target
+from coroctl.control.access import remote_changes as changes
+from coroctl.control.access.remote import RemoteCluster
 from coroctl.control.operations import OperationRequest
-from coroctl.sources.remote import changes, feed, logs
-from coroctl.sources.remote.cluster import RemoteCluster
+from coroctl.sources.remote import feed, logs
 from coroctl.sources.remote.machine import MachineReader
 from coroctl.sources.snapshot_json import to_json
 from coroctl.tui.presenters.band import headline
@@ -190,7 +191,7 @@ def test_the_console_shows_files_and_logs_and_names_a_node_that_is_missing(hosts
         assert cluster.configuration("etc/corosync/corosync.conf").data == Cluster().conf().encode()
         assert "missing" in cluster.configuration("missing").reason
         assert cluster.shell_command(snapshot, snapshot.node(2)) == [*hosts.ssh, "--", "a2"]
-        monkeypatch.setattr("coroctl.sources.remote.cluster.PATIENCE_S", 30)
+        monkeypatch.setattr("coroctl.control.access.remote.PATIENCE_S", 30)
         first = cluster.logs(snapshot)[0]
         with first.open(first.path) as log:
             texts = [line.text for line in Excerpt(log).now()]

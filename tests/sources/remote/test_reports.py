@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from coroctl.alarms import all_alarms
+from coroctl.analysis.alarms import all_alarms
 from coroctl.model import Availability, NodeStatus
 from coroctl.sources.remote.answer import Answer
 from coroctl.sources.remote.reports import BYTES_MAX, Reports

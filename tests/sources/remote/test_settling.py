@@ -2,8 +2,8 @@
 
 import pytest
 
-from coroctl.alarms import alarms
-from coroctl.alarms.samples import StandingAlarms
+from coroctl.analysis.alarms import alarms
+from coroctl.analysis.alarms.samples import StandingAlarms
 from coroctl.cli import all_clusters
 from coroctl.model import Cause, Configuration
 from coroctl.sources.remote import settling

@@ -5,9 +5,9 @@ from __future__ import annotations
 import json
 
 from coroctl.cli import main
+from coroctl.daemon.status.vms import inventory_json
 from coroctl.decision.vms.facts import facts_of
 from coroctl.sources.snapshot_json import to_json
-from coroctl.status.vms import inventory_json
 from tests.forecast.clusters import report, running
 from tests.sources.remote.samples import Cluster
 

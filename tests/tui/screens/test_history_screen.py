@@ -9,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
+from coroctl.analysis.history.incidents import text
+from coroctl.analysis.history.incidents.values import Step
+from coroctl.analysis.history.values import Happening, History, Period, PeriodState
 from coroctl.catalogue.events import ROWS
 from coroctl.catalogue.row import Severity
-from coroctl.control.client import NoDaemon
-from coroctl.incidents import text
-from coroctl.incidents.values import Step
 from coroctl.model import NodeId, NodeStatus
-from coroctl.sources.history.values import Happening, History, Period, PeriodState
+from coroctl.sources.corolistener.client import NoDaemon
 from coroctl.tui import follower
 from coroctl.tui.presenters import history, incident
 from coroctl.tui.screens.page import Details

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from coroctl.control.client import Client
 from coroctl.model import NodeId
+from coroctl.sources.corolistener.client import Client
 from coroctl.tui.presenters.log import REWORDED, Brief
 from coroctl.tui.screens.log import LogScreen
 from coroctl.tui.screens.page import Details

@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.alarms import alarms, judge
-from coroctl.alarms.samples import LinkSamples
+from coroctl.analysis.alarms import alarms, judge
+from coroctl.analysis.alarms.samples import LinkSamples
 from coroctl.changes import ChangeKind
-from coroctl.control.client import NoDaemon
 from coroctl.control.operations import OperationRequest
 from coroctl.model import NodeId, VmSummary, Wait
+from coroctl.sources.corolistener.client import NoDaemon
 from coroctl.tui.presenters import vms
 from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview

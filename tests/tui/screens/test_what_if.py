@@ -7,10 +7,10 @@ from contextlib import asynccontextmanager
 
 import pytest
 
+from coroctl.analysis.forecast.values import Forecast, Move, NextFailure, Outcome, Question, Service
+from coroctl.analysis.forecast.votes import votes_after
 from coroctl.changes import ChangeKind
 from coroctl.errors import CoroctlError
-from coroctl.forecast.values import Forecast, Move, NextFailure, Outcome, Question, Service
-from coroctl.forecast.votes import votes_after
 from coroctl.model import Load, Maintenance, Manager, NodeId, NodeStatus, Role, Stage, VmSummary
 from coroctl.tui import forecasts
 from coroctl.tui.presenters import what_if

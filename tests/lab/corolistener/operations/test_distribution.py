@@ -20,7 +20,7 @@ from tests.lab.corolistener.cluster import CONF
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from coroctl.control.client import Json
+    from coroctl.sources.corolistener.client import Json
     from tests.lab.corolistener.cluster import Cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]

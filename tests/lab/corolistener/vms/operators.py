@@ -16,8 +16,8 @@ from collections import Counter, defaultdict
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.control.client import Rejected
 from coroctl.errors import CoroctlError
+from coroctl.sources.corolistener.client import Rejected
 from tests.checker.recorder import now_us
 from tests.checker.register import Change, Verdict, violations
 from tests.lab.corolistener.changes import CHANGE_S, Asking

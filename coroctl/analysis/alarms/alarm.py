@@ -1,0 +1,138 @@
+"""Define a finding, which is a key of the catalogue with fields, and the alarm that is made of it for people."""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from coroctl.analysis.alarms.advice import advised
+from coroctl.catalogue.alarms import ROWS
+from coroctl.catalogue.alarms.row import Impact
+from coroctl.catalogue.row import Severity, fill
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from coroctl.catalogue.row import Names
+    from coroctl.model import Mastership, NodeId, Snapshot
+
+THIS_NODE: Final = "this node"
+
+
+class Kind(Enum):
+    """The subject of an alarm. ``check --ignore`` uses these words."""
+
+    COROSYNC = "corosync"
+    BLIND = "blind"
+    QUORUM = "quorum"
+    MARGIN = "margin"
+    NODE = "node"
+    CONFIGURATION = "configuration"
+    STARVED = "starved"
+    LINK = "link"
+    FLAPPING = "flapping"
+    LATENCY = "latency"
+    CUT = "cut"
+    TOKEN = "token"  # noqa: S105 - totem's token
+    DAEMON = "daemon"
+    CLOCK = "clock"
+    MASTER = "master"
+    SERVICE = "manager"
+    LEASE = "lease"
+    FAILOVER = "failover"
+    DEAD_MAN = "dead-man"
+    GUARD = "guard"
+    LISTENER = "corolistener"
+    RECOVERY = "recovery"
+    VMS = "machines"
+    PACEMAKER = "pacemaker"
+    PROXMOX = "proxmox"
+    HOST = "host"
+
+
+class Finding(NamedTuple):
+    key: str
+    node: NodeId | None
+    """The node with the problem; None if it concerns the cluster."""
+    fields: Mapping[str, Any]
+
+
+def found(key: str, node: NodeId | None = None, **fields: Any) -> Finding:
+    return Finding(key, node, {"node": node, **fields})
+
+
+class Alarm(NamedTuple):
+    severity: Severity
+    kind: Kind
+    text: str
+    todo: str
+    node: NodeId | None = None
+    which: str = ""
+    """Distinguishes alarms of the same kind; empty if the kind has only one."""
+    action: str = ""
+    """The name of the operators' action on `node` that helps, such as ``resume``; empty if none does."""
+    impact: Impact = Impact.DEGRADED
+    finding: Finding = Finding("", None, {})
+    brief: str = ""
+    """`text` without the statement that no node serves."""
+
+    @property
+    def code(self) -> str:
+        """The alarm's code, such as ``failover`` or ``corolistener.state-lost``. It never changes, unlike the texts."""
+        return f"{self.kind.value}.{self.which}" if self.which else self.kind.value
+
+    @property
+    def link(self) -> int | None:
+        """The number of the link to `node` that has the problem; None if it is not about a link."""
+        return self.finding.fields.get("link")
+
+    def consequences(self) -> set[tuple[str, NodeId | None]]:
+        """Return the key and the node of each alarm that may follow from this one."""
+        row, fields = ROWS.get(self.finding.key), self.finding.fields
+        about = (None, self.node, fields.get("here"), fields.get("other"), *fields.get("nodes", ()))
+        listed = {(key, node) for key in (row.explains.split() if row else ()) for node in about}
+        return listed | ({(because.key, because.node)} if (because := fields.get("because")) else set())
+
+    def explains(self, other: Alarm) -> bool:
+        """Whether an alarm among `consequences` does follow from this one: it must not be about another link."""
+        if (because := self.finding.fields.get("because")) is not None and because.key == other.finding.key:
+            return bool(because == other.finding)
+        return self.link is None or other.link in (None, self.link)
+
+
+def worded(finding: Finding, snapshot: Snapshot, names: Names) -> Alarm:
+    """Make the sentences for a finding. What a daemon has reported names its node, to read the same on every node.
+
+    Over ssh a finding has a `viewer`, the node whose view it comes from. That name replaces "this node", also in the
+    reasons that other releases send as text.
+    """
+    row, fields = ROWS[finding.key], dict(finding.fields)
+    if (because := fields.get("because")) is not None:
+        cause = worded(because, snapshot, names)
+        fields |= {"cause": cause.text, "advice": cause.todo}
+    text = fill(row.sentence, {**fields, "outage": nobody_serves(snapshot)}, names)
+    brief = fill(row.sentence, fields, names)
+    todo, action = advised(row, fields, snapshot, names)
+    if fields.get("reported") and finding.node is not None:
+        who = fill("{node:node}", fields, names)
+        text = brief = f"{who}: {text}"
+        todo = todo if finding.node == snapshot.local and not snapshot.views else f"on {who}: {todo}"
+    elif fields.get("viewer") is not None:
+        who, is_own = fill("{viewer:node}", fields, names), fields.get("own")
+        prefix = f"{who}: " if is_own and THIS_NODE not in text else ""
+        text, brief = (prefix + one.replace(THIS_NODE, who) for one in (text, brief))
+        todo = (f"on {who}: " if is_own or row.needs_a_node else "") + todo.replace(THIS_NODE, who)
+    kind, _, which = row.code.partition(".")
+    which = fields.get("which", which)
+    return Alarm(row.impact.severity, Kind(kind), text, todo, finding.node, which, action, row.impact, finding, brief)
+
+
+def serves(who: str, mastership: Mastership | None) -> str:
+    """Return ``n1 serves 10.0.0.100``; without the address if none is known."""
+    address = mastership.address.partition("/")[0] + mastership.more_ips if mastership else ""
+    return f"{who} serves {address}" if address else f"{who} is master"
+
+
+def nobody_serves(snapshot: Snapshot) -> str:
+    """Return the sentence that no master is known. It claims only as much as this node can know."""
+    return serves("no node" if snapshot.would_know_master else "no reachable node", snapshot.mastership)

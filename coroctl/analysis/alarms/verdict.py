@@ -1,0 +1,143 @@
+"""Judge the cluster in one word, with the reason, since when it is so, and the next step. Pure.
+
+The console, ``check``, ``status`` and ``status --json`` show this verdict, and none of them has another one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from enum import Enum
+from typing import Final, NamedTuple
+
+from coroctl.analysis.alarms.alarm import Alarm, Kind, nobody_serves, serves
+from coroctl.catalogue.alarms.row import Impact
+from coroctl.model import NodeId, Snapshot, named
+
+
+class State(Enum):
+    """The verdict's word. SERVING and QUORATE also mean that one more node may fail."""
+
+    SERVING = "SERVING"
+    QUORATE = "QUORATE"
+    """There is quorum. No corolistener reports who serves."""
+    AT_RISK = "AT RISK"
+    """The cluster works, but something is broken, or the next failure stops it."""
+    DOWN = "DOWN"
+    """No reachable node serves, or no other node reaches the one that does; or no resource of a manager runs."""
+    NO_QUORUM = "NO QUORUM"
+    """As DOWN, in a cluster without corolistener."""
+    UNKNOWN = "UNKNOWN"
+    """Neither corosync nor corolistener reports anything on this node, or the cluster manager cannot be read."""
+
+
+class NextStep(NamedTuple):
+    text: str
+    opens: str
+    """What helps with it in the console: the name of an action (``resume``) or of a screen; empty if nothing does.
+
+    The screens are ``node``, ``links``, ``configuration``, ``machines`` and ``resources``.
+    """
+    node: NodeId | None
+    """The node of that action or screen."""
+
+
+class ClusterVerdict(NamedTuple):
+    """The answers to an operator's questions: does it serve, what has happened, and what is to be done now?"""
+
+    state: State
+    fact: str
+    """Who serves; empty if nothing is to be said beside the trouble."""
+    trouble: str
+    """The worst alarm; empty if there is none."""
+    since: float | None
+    """Since when that node serves, or nobody does, in seconds since 1970; None if it is not known."""
+    next: NextStep | None
+    """None if there is no alarm."""
+
+    def __str__(self) -> str:
+        return ", ".join(filter(None, (self.state.value, self.reason)))
+
+    @property
+    def reason(self) -> str:
+        """`fact` and `trouble` in one sentence."""
+        return (", but " if self.state in _WORKS else ": ").join(filter(None, (self.fact, self.trouble)))
+
+
+_WORKS: Final = frozenset({State.SERVING, State.QUORATE, State.AT_RISK})
+_SCREENS: Final = {
+    Kind.QUORUM: "links",
+    Kind.MARGIN: "links",
+    Kind.CONFIGURATION: "configuration",
+    Kind.LINK: "links",
+    Kind.FLAPPING: "links",
+    Kind.LATENCY: "links",
+    Kind.CUT: "links",
+    Kind.TOKEN: "links",
+    Kind.LEASE: "links",
+    Kind.RECOVERY: "machines",
+    Kind.VMS: "machines",
+}
+"""Where an alarm can be looked into, if not on the screen of its node."""
+
+
+def judge(snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict:
+    """Return the verdict. `alarms`: those of the snapshot, the worst first."""
+    state, fact = _fact(snapshot)
+    since = snapshot.mastership.since if snapshot.mastership else None
+    if not alarms:
+        return ClusterVerdict(state, fact, "", since, None)
+    worst = alarms[0]
+    if state is State.SERVING and worst.impact is Impact.OUTAGE and worst.kind is Kind.SERVICE:
+        return ClusterVerdict(State.DOWN, "", worst.text, None, next_step(worst))  # There is a master, but no service.
+    if state is State.QUORATE and worst.code == "blind.manager":
+        return ClusterVerdict(State.UNKNOWN, "", worst.text, None, next_step(worst))
+    is_managers = worst.kind in (Kind.PACEMAKER, Kind.PROXMOX) and worst.impact <= Impact.CRITICAL
+    if state is State.QUORATE and is_managers and snapshot.manager and snapshot.manager.runs_nothing:
+        state, fact = State.DOWN, ""
+    if state in _WORKS and worst.impact < Impact.MINOR:
+        state = State.AT_RISK
+    trouble = (worst.brief or worst.text) + _elsewhere(worst, alarms)
+    return ClusterVerdict(state, fact, trouble, since, next_step(worst))
+
+
+def _elsewhere(worst: Alarm, alarms: Sequence[Alarm]) -> str:
+    """Return how many other nodes have the same problem, in words that follow the alarm's text."""
+    others = {one.node for one in alarms if one.code == worst.code} - {worst.node}
+    return f" (and {len(others)} more)" if others else ""
+
+
+def _fact(snapshot: Snapshot) -> tuple[State, str]:
+    """Return whether the cluster works, without regard to alarms, and the same in words."""
+    mastership = snapshot.mastership
+    if snapshot.master is not None:
+        return State.SERVING, serves(named(snapshot, snapshot.master), mastership)
+    if mastership is not None or any(node.role for node in snapshot.nodes):
+        return State.DOWN, nobody_serves(snapshot)
+    if snapshot.quorate is None:
+        return State.UNKNOWN, "" if snapshot.reason else "corosync does not report whether there is quorum"
+    if not snapshot.quorate:
+        return State.NO_QUORUM, ""
+    votes = snapshot.quorum
+    return State.QUORATE, f"{votes.present} of {votes.expected} votes present" if votes else "the cluster has quorum"
+
+
+def spare_nodes(snapshot: Snapshot, alarms: Sequence[Alarm]) -> int | None:
+    """Return how many nodes can fail safely. Without fencing, Pacemaker makes no failure safe: then None."""
+    return None if any(one.code == "pacemaker.no-fencing" for one in alarms) else snapshot.can_lose
+
+
+def next_step(alarm: Alarm) -> NextStep:
+    opens = alarm.action or _SCREENS.get(alarm.kind) or ("node" if alarm.node is not None else "")
+    if "why" in alarm.finding.fields and alarm.kind in (Kind.PACEMAKER, Kind.PROXMOX):
+        opens = "resources"
+    return NextStep(alarm.todo, opens, alarm.node)
+
+
+def to_json(verdict: ClusterVerdict) -> dict[str, object]:
+    """Return the verdict in the format of docs/reference/json.md."""
+    return {
+        "state": verdict.state.value,
+        "reason": verdict.reason,
+        "since": verdict.since,
+        "next": verdict.next._asdict() if verdict.next else None,
+    }

@@ -1,0 +1,226 @@
+"""Decide from a snapshot and a forecast whether nodes may be shut down now.
+
+Yes means that the cluster keeps quorum, and that everything it runs now keeps running or is taken over without an
+operator. A known obstacle makes it no; otherwise anything that is not known makes it unknown.
+"""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from coroctl.analysis.forecast.values import Note, Outcome, Question
+from coroctl.analysis.forecast.votes import count, no_quorum, votes_after
+from coroctl.catalogue.forecast import sentence
+from coroctl.catalogue.ok_to_stop import ADVICE
+from coroctl.catalogue.row import size, word_for
+from coroctl.model import Availability, NodeStatus, ReplicaHealth, Role, label, named
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from coroctl.analysis.forecast.values import Forecast, Service
+    from coroctl.model import Manager, Mastership, Node, NodeId, Snapshot
+
+LAG_BYTES: Final = 16 << 20
+"""A replica that is further behind than one WAL segment of PostgreSQL does not count as a copy."""
+_COSTS_QUORUM: Final = ("qnetd-stops", "ffsplit-minority", "no-device-vote", "tie-lost")
+
+
+class Verdict(Enum):
+    YES = "yes"
+    NO = "no"
+    UNKNOWN = "unknown"
+
+
+class Answer(NamedTuple):
+    verdict: Verdict
+    reasons: tuple[Note, ...]
+    """The obstacles, then what is not known; for a yes, the votes that are left."""
+    interruptions: tuple[Note, ...] = ()
+    """What is interrupted or changes, apart from the `reasons`."""
+    advice: tuple[Note, ...] = ()
+    """What to do first."""
+    assumptions: tuple[Note, ...] = ()
+
+
+def question(nodes: Iterable[NodeId]) -> Question:
+    """Return the question whose forecast `answer` needs."""
+    return Question(stopped=tuple(sorted(set(nodes))))
+
+
+def answer(snapshot: Snapshot, forecast: Forecast) -> Answer:
+    asked, counted = forecast.question, count(snapshot, forecast.question)
+    effects = _unique((*counted.effects, *forecast.effects))
+    assumptions = _unique(forecast.assumptions)
+    obstacles = [*_quorum_obstacles(snapshot, asked, effects), *_losses(forecast), *_unfinished(snapshot, asked)]
+    if snapshot.mastership is not None:
+        obstacles += _corolistener_obstacles(snapshot, snapshot.mastership, asked)
+    obstacles += [note for note in assumptions if note.code == "vms-moving"]
+    obstacles += [note for note in effects if note.code == "ceph-objects"]
+    if not obstacles and forecast.outcome in (Outcome.DEGRADED, Outcome.DOWN):
+        obstacles.append(Note("something-stops"))
+    unknowns = [*counted.unknowns, *forecast.unknowns, *_blind_spots(snapshot, asked)]
+    unknowns += [note for note in assumptions if note.code in ("ceph", "no-heartbeats", "vms-unaccounted")]
+    if not unknowns and (forecast.outcome is Outcome.UNKNOWN or counted.votes is None):
+        unknowns.append(Note("votes-unknown"))
+    reasons = _unique((*obstacles, *unknowns))
+    if not reasons and (votes := counted.votes):
+        tie = tuple(note for note in effects if note.code == "tie-broken")
+        reasons = tie or (Note("quorum-kept", no_quorum(votes).fields),)
+    if forecast.next_failure is not None and forecast.next_failure.fatal:
+        effects = (*effects, Note("no-reserve", {"nodes": forecast.next_failure.fatal}))
+    changes = _unique(note for note in (*_interruptions(snapshot, forecast), *effects) if note not in reasons)
+    causes = [note.fields["why"] if note.code == "stay-down" else note for note in (*reasons, *changes)]
+    about = {"nodes": asked.stopped, "name": named(snapshot, asked.stopped[0]) if len(asked.stopped) == 1 else "NODE"}
+    steps = _unique(Note(ADVICE[note.code], about) for note in causes if note.code in ADVICE)
+    return Answer(
+        Verdict.NO if obstacles else Verdict.UNKNOWN if unknowns else Verdict.YES,
+        reasons,
+        changes,
+        tuple(_with_maintenance(steps, snapshot, forecast, causes[: len(reasons)] if obstacles or unknowns else ())),
+        tuple(note for note in assumptions if note not in reasons),
+    )
+
+
+def _with_maintenance(
+    steps: Iterable[Note], snapshot: Snapshot, forecast: Forecast, reasons: Iterable[Note]
+) -> Iterator[Note]:
+    """Yield the steps, but a maintenance only if it removes all `reasons` against the stop: else it is refused."""
+    helps = all(ADVICE.get(note.code) == "do-maintenance" for note in reasons)
+    for step in steps:
+        if step.code != "do-maintenance":
+            yield step
+        elif helps:
+            word, vms = word_for(step.fields["name"]), [move.name for move in forecast.moves]
+            is_paused = vms and any(node.suspended for node in snapshot.nodes if node.nodeid in step.fields["nodes"])
+            yield Note(step.code, {**step.fields, "word": word, "vms": vms, "paused": word if is_paused else ""})
+
+
+def text(note: Note, snapshot: Snapshot) -> str:
+    """Return the sentence of a note of an `Answer`."""
+    names = {node.nodeid: label(node) for node in snapshot.nodes}
+    fields = {key: text(value, snapshot) if isinstance(value, Note) else value for key, value in note.fields.items()}
+    return sentence(Note(note.code, fields), names)
+
+
+def summary(found: Answer, snapshot: Snapshot) -> str:
+    """Return the first reason or, for a yes, the first interruption."""
+    changes = [note for note in found.interruptions if note.code != "no-reserve" and found.verdict is Verdict.YES]
+    return text((*changes, *found.reasons)[0], snapshot)
+
+
+def _unique(notes: Iterable[Note]) -> tuple[Note, ...]:
+    return tuple({repr(note): note for note in notes}.values())
+
+
+def _online(snapshot: Snapshot) -> list[Node]:
+    return [node for node in snapshot.nodes if node.status is NodeStatus.JOINED]
+
+
+def _quorum_obstacles(snapshot: Snapshot, asked: Question, effects: tuple[Note, ...]) -> Iterator[Note]:
+    votes = votes_after(snapshot, asked)
+    yield from (note for note in effects if note.code == "no-link")
+    if snapshot.quorate is False:
+        yield Note("inquorate")
+    elif votes is not None and not votes.quorate:
+        yield no_quorum(votes)
+        yield from (note for note in effects if note.code in _COSTS_QUORUM)
+        if offline := [node.nodeid for node in snapshot.nodes if node.status is not NodeStatus.JOINED]:
+            yield Note("votes-missing", {"nodes": offline})
+    elif resting := [node for node in _in_maintenance(snapshot) if node not in asked.gone]:
+        # Somebody may have been told that those can be switched off.
+        together = votes_after(snapshot, question((*asked.gone, *resting)))
+        if (together is None or not together.quorate) and any(node.nodeid in asked.gone for node in _online(snapshot)):
+            yield Note("other-maintenance", {"nodes": resting})
+
+
+def _in_maintenance(snapshot: Snapshot) -> list[NodeId]:
+    manager = snapshot.manager
+    return [
+        node.nodeid
+        for node in _online(snapshot)
+        if node.role is Role.SUSPENDED
+        or (node.maintenance is not None and node.maintenance.is_closed)
+        or (manager and manager.state_of(node.nodeid) == "maintenance")
+    ]
+
+
+def _losses(forecast: Forecast) -> Iterator[Note]:
+    """Yield what would stay down. Without quorum, that needs no list."""
+    if forecast.votes is not None and not forecast.votes.quorate:
+        return
+    service = forecast.service
+    if service is not None and service.after is None and service.why not in forecast.unknowns:
+        yield Note("no-successor", {"why": service.why})
+    groups: dict[str, tuple[Note, list[str]]] = {}
+    for move in forecast.moves:
+        if move.target is None and move.why is not None and move.why not in forecast.unknowns:
+            groups.setdefault(repr(move.why), (move.why, []))[1].append(move.name)
+    yield from (Note("stay-down", {"names": names, "why": why}) for why, names in groups.values())
+
+
+def _unfinished(snapshot: Snapshot, asked: Question) -> Iterator[Note]:
+    if snapshot.mastership is not None and snapshot.mastership.change:
+        yield Note("change-in-progress", {"change": snapshot.mastership.change})
+    if snapshot.vm_summary is not None and snapshot.vm_summary.recovery:
+        yield Note("recovery-in-progress", {"nodes": [wait.node for wait in snapshot.vm_summary.recovery]})
+    if snapshot.manager is not None:
+        yield from _manager_obstacles(snapshot.manager, asked)
+
+
+def _manager_obstacles(manager: Manager, asked: Question) -> Iterator[Note]:
+    if unsettled := [one.node for one in manager.nodes if one.state in ("unclean", "fence", "pending")]:
+        yield Note("recovery-in-progress", {"nodes": unsettled})
+    if busy := [one.name for one in manager.resources if one.state in ("starting", "stopping", "moving")]:
+        yield Note("transition", {"names": busy})
+    gone = {one.name for one in manager.nodes if one.node in asked.gone}
+    if failed := [one.name for one in manager.resources if one.state == "failed" and gone & {*one.nodes}]:
+        yield Note("failed-there", {"names": failed})
+
+
+def _corolistener_obstacles(snapshot: Snapshot, mastership: Mastership, asked: Question) -> Iterator[Note]:
+    left = [node for node in _online(snapshot) if node.nodeid not in asked.gone]
+    if mastership.master is None and snapshot.quorate:
+        yield Note("no-master-now")
+    if mastership.replica_sync is None or not any(node.replica for node in snapshot.nodes if node.nodeid in asked.gone):
+        return
+    copies = {node.nodeid: node.replica for node in left if node.replica is not None and node.role is not None}
+    behind = {node: one.lag_bytes for node, one in copies.items() if one.lag_bytes and one.lag_bytes > LAG_BYTES}
+    sound = [node for node, one in copies.items() if one.state in (ReplicaHealth.PRIMARY, ReplicaHealth.FOLLOWING)]
+    if len({*sound} - {*behind}) <= mastership.replica_sync:
+        yield Note("too-few-copies", {"left": len({*sound} - {*behind}), "needed": mastership.replica_sync + 1})
+        yield from (Note("replica-lags", {"node": node, "size": size(lag)}) for node, lag in behind.items())
+
+
+def _blind_spots(snapshot: Snapshot, asked: Question) -> Iterator[Note]:
+    if snapshot.availability is not Availability.ANSWERED:
+        return
+    if unknown := [node.nodeid for node in snapshot.nodes if node.status is NodeStatus.UNKNOWN]:
+        yield Note("status-unknown", {"nodes": unknown})
+    if snapshot.mastership is not None and snapshot.has_manager:
+        yield Note("two-managers")
+    members = {node.nodeid for node in _online(snapshot)}
+    for view in snapshot.views:
+        disagrees = view.node in members - asked.gone and view.availability is not None and view.members != members
+        if disagrees or (view.node in asked.gone - members and view.quorate):
+            yield Note("views-differ", {"node": view.node})
+
+
+def _downtime_s(service: Service) -> float | None:
+    """Return how long clients wait: the virtual IP answers before the service has started."""
+    if service.ready_s is None:
+        return service.downtime_s
+    return max(service.downtime_s or 0, service.ready_s - service.begins_s)
+
+
+def _interruptions(snapshot: Snapshot, forecast: Forecast) -> Iterator[Note]:
+    service = forecast.service
+    if service is not None and service.after not in (None, service.before):
+        yield Note("master-changes", {"node": service.after, "downtime": _downtime_s(service)})
+    groups: dict[tuple[str, NodeId | None], list[str]] = {}
+    for move in forecast.moves:
+        if move.target is not None:
+            code = "restarts" if move.source == move.target else "taken-over"
+            groups.setdefault(("vm-restarts" if snapshot.mastership else code, move.target), []).append(move.name)
+    yield from (Note(code, {"names": names, "node": node}) for (code, node), names in groups.items())

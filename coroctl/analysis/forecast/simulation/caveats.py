@@ -1,0 +1,116 @@
+"""Name what a simulated forecast takes for granted, and what it cannot know."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.analysis.forecast.simulation import reported
+from coroctl.analysis.forecast.values import Note
+from coroctl.decision.lease_types import PASSING, Reason
+from coroctl.decision.vms.actions import LogEvent as VmEvent
+from coroctl.model import ReplicaHealth, Role
+from coroctl.sim.clock import SECOND
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from coroctl.analysis.forecast.simulation.world import World
+    from coroctl.analysis.forecast.values import Forecast
+    from coroctl.model import Node, Snapshot
+    from coroctl.sources.corolistener.vms import VmList
+
+
+def obstacle(snapshot: Snapshot) -> Note | None:
+    """Return why the reported state is none that a simulation can start from."""
+    mastership = snapshot.mastership
+    if mastership is None:
+        gap = snapshot.daemon_gap
+        return Note("not-reported", {"why": gap.reason if gap else ""})
+    if not snapshot.would_know_master:
+        return Note("minority-view")
+    holder = snapshot.node(mastership.lease.holder) if mastership.lease else None
+    if mastership.master is None and (holder is None or reported.reason_of(holder) is None):
+        return Note("failover-in-progress")
+    return None
+
+
+def unknowns(world: World, found: Forecast, vms: VmList | None) -> Iterator[Note]:
+    snapshot, service = world.snapshot, found.service
+    assert snapshot.mastership is not None
+    assert service is not None
+    has_vms = snapshot.vm_summary is not None and snapshot.vm_summary.managed > 0
+    if has_vms and not (vms and vms.vms) and world.online - set(world.votes.members):
+        yield Note("vms-unknown")
+    for why in (service.why, *(move.why for move in found.moves)):
+        if why is not None and why.code in ("selection-unknown", "placement-unknown"):
+            yield why
+            break
+    unplaced = [one.nodeid for one in snapshot.nodes if one.nodeid in world.votes.members and _lacks_position(one)]
+    if unplaced and service.after != service.before:
+        yield Note("position-missing", {"nodes": unplaced})
+    own = snapshot.mastership.warnings if service.after == snapshot.local else ()
+    master = snapshot.node(service.after)
+    if world.vm_logs(VmEvent.FENCED) and master and any(one.code == "FENCE_AGENT" for one in (*own, *master.alarms)):
+        yield Note("fence-agent-unusable", {"node": master.nodeid})
+
+
+def _lacks_position(node: Node) -> bool:
+    return node.replica is not None and node.replica.offset is None and node.replica.state is not ReplicaHealth.NO_COPY
+
+
+def assumptions(world: World, found: Forecast, vms: VmList | None) -> Iterator[Note]:
+    snapshot, service, question = world.snapshot, found.service, found.question
+    assert snapshot.mastership is not None
+    assert service is not None
+    if snapshot.mastership.settings is None:
+        yield Note("default-settings")
+    yield from _about_times(world, found)
+    if service.after != service.before and question.link is not None:
+        yield Note("uplink-unaffected")
+    if found.moves and vms is not None and not vms.known:
+        yield Note("vm-list-current", {"node": snapshot.local})
+    if waiting := sum(vm.wanted == "running" and vm.node not in world.online for vm in (vms.vms if vms else ())):
+        yield Note("vms-left-out", {"count": waiting})
+    successor = snapshot.node(service.after)
+    if successor is not None and reported.reason_of(successor) in (Reason.SUSPENDED, Reason.PRIO_ZERO):
+        yield Note("no-other-reason", {"node": successor.nodeid})
+    if moving := [vm.name for vm in (vms.vms if vms else ()) if vm.state == "migrating" or vm.moving_to is not None]:
+        yield Note("vms-moving", {"names": moving})
+    # A suspended node does not report a VM that virsh has migrated to it (M8).
+    silent = [one.nodeid for one in snapshot.nodes if one.nodeid in question.gone and one.role is Role.SUSPENDED]
+    stopped = [vm.name for vm in (vms.vms if vms else ()) if vm.state == "stopped" and vm.node not in silent]
+    if silent and stopped:
+        yield Note("vms-unaccounted", {"names": stopped, "nodes": silent})
+    for code, applies in _ABOUT_NODES:
+        if nodes := [one.nodeid for one in snapshot.nodes if one.nodeid in world.votes.members and applies(one)]:
+            yield Note(code, {"nodes": nodes})
+
+
+def _about_times(world: World, found: Forecast) -> Iterator[Note]:
+    snapshot, service, question = world.snapshot, found.service, found.question
+    assert service is not None
+    if service.after not in (None, service.before) and world.template.service:
+        seconds = (world.times.us("start") + world.times.us("ports")) / SECOND
+        yield _time("service-start", seconds, world.times.start)
+    if world.vm_logs(VmEvent.FENCED):
+        yield _time("fence-time", world.times.us("fence") / SECOND, world.times.fence)
+    if any(move.target for move in found.moves):
+        yield _time("vm-start", world.times.us("vm_start") / SECOND, world.times.vm_start)
+    if found.moves and not question.change and reported.membership_ms(snapshot) is None:
+        yield Note("default-token", {"seconds": world.corosync.detect_us / SECOND})
+    has_times = service.after not in (None, service.before) or any(move.target for move in found.moves)
+    if question.stopped and has_times:
+        yield Note("instant-shutdown")
+
+
+def _time(code: str, seconds: float, measured: float | None) -> Note:
+    return Note(f"{code}-{'assumed' if measured is None else 'measured'}", {"seconds": round(seconds, 3)})
+
+
+_ABOUT_NODES: tuple[tuple[str, Callable[[Node], bool]], ...] = (
+    ("daemon-stays-away", lambda node: not reported.takes_part(node)),
+    ("reason-passes", lambda node: reported.reason_of(node) in PASSING),
+    ("failed-just-now", lambda node: reported.reason_of(node) is Reason.PROMOTION_FAILED),
+    ("file-arrives", lambda node: node.current is False),
+    ("lag-stays", lambda node: node.replica is not None and bool(node.replica.lag_bytes)),
+)

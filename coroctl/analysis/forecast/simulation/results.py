@@ -1,0 +1,183 @@
+"""Read the parts of a forecast off a simulation that has come to rest."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.analysis.forecast.values import Memory, Move, NextFailure, Note, Service
+from coroctl.analysis.forecast.votes import no_quorum, votes_after
+from coroctl.decision.actions import LogEvent
+from coroctl.decision.lease import former_holders
+from coroctl.decision.lease_types import Eligibility, Reason, eligibility_of
+from coroctl.decision.replicas import in_force
+from coroctl.decision.settings import Fencing
+from coroctl.decision.vms.actions import LogEvent as VmEvent
+from coroctl.model import ReplicaHealth, Role, Stale
+from coroctl.sim.clock import SECOND
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from coroctl.analysis.forecast.simulation.world import World
+    from coroctl.analysis.forecast.values import Question
+    from coroctl.decision.state import State
+    from coroctl.model import NodeId
+    from coroctl.sources.corolistener.vms import VmView
+
+
+def _states(world: World) -> dict[NodeId, State]:
+    return {node: one.state for node, one in world.nodes.items() if one.state is not None}
+
+
+def _voters(world: World) -> set[NodeId]:
+    return _states(world).keys() & set(world.votes.members)
+
+
+def service(world: World) -> Service:
+    states, before = _states(world), world.snapshot.master
+    after = next((node for node, state in states.items() if state.environment.role is Role.MASTER), None)
+    eligible = tuple(
+        node
+        for node, state in states.items()
+        if node == after or eligibility_of(state.environment.reason) >= Eligibility.LAST_RESORT
+    )
+    roles = [(at, node, log.event) for at, node, log in world.logs]
+    begins = [at for at, node, event in roles if node == before and event in (LogEvent.HAND_OVER, LogEvent.LEASE_LOST)]
+    begins_us = min(begins, default=0)
+    skipped_us = world.skipped_us if begins_us >= world.template.failback_delay_us and world.change else 0
+    begins_s = _seconds(begins_us + skipped_us)
+    if after is None:
+        return Service(before, None, None, None, begins_s, _why_not_served(world), eligible)
+    ready_us = max((at for at, node, event in roles if node == after and event is LogEvent.MASTER), default=0)
+    downtime_us = _downtime_us(world) if world.template.address else ready_us - begins_us
+    return Service(before, after, _seconds(downtime_us), _seconds(ready_us + skipped_us), begins_s, None, eligible)
+
+
+def _seconds(us: int) -> float:
+    return round(us / SECOND, 3)
+
+
+def _downtime_us(world: World) -> int:
+    total = since = 0
+    for at, _, answers in world.answering:
+        total += at - since if answers else 0
+        since = at
+    return total
+
+
+def _why_not_served(world: World) -> Note:
+    votes, holder, states = world.votes, world.holder(), _states(world)
+    if not votes.quorate:
+        return no_quorum(votes)
+    if holder is None or holder.state is None:
+        return Note("no-majority")
+    if awaited := [one.node for one in former_holders.awaited(holder.state)]:
+        return Note("waits-for-confirmation", {"nodes": awaited})
+    if awaited := list(holder.state.replica.waits_for):
+        return Note("waits-for-data", {"nodes": awaited})
+    reasons = {node: state.environment.reason for node, state in states.items()}
+    if Reason.NOT_SELECTED in reasons.values() or Reason.CHECK_PENDING in reasons.values():
+        return Note("selection-unknown")
+    return Note("none-eligible", {"barred": [[node, reason.value] for node, reason in reasons.items() if reason]})
+
+
+def moves(world: World, running: Sequence[VmView], stranded: Sequence[VmView]) -> tuple[Move, ...]:
+    """Return the VMs that lose their node, and those that their node pauses."""
+    started = {log.name: (at, node) for at, node, log in world.vm_logs(VmEvent.STARTED)}
+    pausing = {
+        node: Note("vm-paused" if state.environment.reason is Reason.SUSPENDED else "vm-paused-no-quorum")
+        for node, state in _states(world).items()
+        if state.environment.role is Role.SUSPENDED
+    }
+    lost = {vm.name for vm in stranded}
+    found = []
+    for vm in running:
+        move = Move(vm.name, vm.node, None, memory_mib=vm.memory_mib)
+        if vm.name in started:
+            at, node = started[vm.name]
+            found.append(move._replace(target=node, after_s=round(at, 3)))
+        elif vm.node in pausing and (vm.seen != "paused" or vm.name in lost):
+            found.append(move._replace(why=pausing[vm.node]))
+        elif vm.name in lost:
+            found.append(move._replace(why=_why_not_started(world, vm)))
+    return tuple(found)
+
+
+def _why_not_started(world: World, vm: VmView) -> Note:
+    holder = world.holder()
+    if holder is None or holder.state is None or not holder.state.role_change.has_resources:
+        return Note("vm-no-master")
+    if not world.vms:
+        return Note("placement-unknown")
+    state = holder.vm_core.state
+    assert state is not None
+    if vm.node is not None and (wait := state.fences.waits.get(vm.node)) is not None:
+        return Note("vm-kept") if wait.code == "stopped-cleanly" else Note("vm-waits", {"wait": wait.code})
+    if not state.master.opened:
+        return Note("vm-no-inventory")
+    return Note("vm-no-room")
+
+
+def memory(world: World, moved: Sequence[Move]) -> tuple[Memory, ...]:
+    return tuple(
+        Memory(node, free_mib, free_mib - sum(move.memory_mib for move in moved if move.target == node))
+        for node, free_mib in sorted(world.free_mib.items())
+        if node in world.votes.members
+    )
+
+
+def effects(world: World, question: Question, served: Service) -> Iterator[Note]:
+    if fenced := [log.node for _, _, log in world.vm_logs(VmEvent.FENCED)]:
+        yield Note("fences", {"nodes": sorted(fenced)})
+    cut_off = world.online - question.gone - set(world.votes.members if world.votes.quorate else ())
+    holding = {world.snapshot.master, *(vm.node for vm in world.vms)}
+    if world.template.fencing is Fencing.WATCHDOG and cut_off & holding:
+        yield Note("watchdog-resets", {"nodes": sorted(cut_off & holding)})
+    sync = world.template.replica_sync
+    if served.after is None or sync is None:
+        return
+    commits = in_force.commits(_states(world)[served.after])
+    if commits is not None and len(_standbys(world, served)) < commits.sync:
+        yield Note("commits-wait", {"sync": sync})
+    if not sync and served.after != served.before and served.before not in question.stopped and not question.change:
+        yield Note("commits-lost")
+
+
+def _standbys(world: World, served: Service) -> set[NodeId]:
+    """Return the remaining nodes whose copies can confirm commits."""
+    copies = {node.nodeid: node.replica.state for node in world.snapshot.nodes if node.replica is not None}
+    healthy = {node for node, state in copies.items() if state in (ReplicaHealth.FOLLOWING, ReplicaHealth.PRIMARY)}
+    return (healthy & _voters(world)) - {served.after}
+
+
+def next_failure(world: World, question: Question, served: Service) -> NextFailure | None:
+    """Count what would be left without each further node. A simulation for each would take too long."""
+    if served.after is None:
+        return None
+    found = {node: why for node in world.votes.members if (why := _why_fatal(world, question, served, node))}
+    return NextFailure(tuple(found), next(iter(found.values()), None))
+
+
+def _why_fatal(world: World, question: Question, served: Service, node: NodeId) -> Note | None:
+    assert served.after is not None
+    state = _states(world)[served.after]
+    settings = state.files.settings
+    votes = votes_after(world.snapshot, question._replace(lost=(*question.lost, node), change=None))
+    if votes is not None and not votes.quorate:
+        return no_quorum(votes)
+    if not state.files.voters.has_majority(_voters(world) - {node}):
+        return Note("no-majority")
+    if set(served.eligible) <= {node}:
+        return Note("last-eligible")
+    copies = {served.after, *_standbys(world, served)}
+    mark = replication.others if (replication := in_force.replication(state)) else Stale.OFF
+    if mark is not Stale.OFF and node == served.after:
+        return Note("not-enough-copies")
+    if settings.replica_sync and node in copies and mark is not Stale.ON:
+        if len(copies) - 1 < max(len(settings.replicas) - settings.replica_sync, 0) and node == served.after:
+            return Note("not-enough-copies")
+        if len(copies) - 2 < settings.replica_sync:
+            return Note("commits-wait", {"sync": settings.replica_sync})
+    if node == served.after and former_holders.waits(state) and settings.fencing is Fencing.NONE:
+        return Note("waits-for-confirmation", {"nodes": [node]})
+    return None

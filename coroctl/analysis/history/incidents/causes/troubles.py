@@ -1,0 +1,244 @@
+"""Find the faults and planned changes that do not take a node out of the cluster. Each kind is a row of `TROUBLES`."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from math import inf
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from coroctl.analysis.history.incidents.causes.diagnoses import KNOWN, LIKELY, UNKNOWN, diagnosis
+from coroctl.analysis.history.incidents.causes.scene import SLACK_S, STEP_S, TOGETHER_S, pause_s
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from coroctl.analysis.history.incidents.causes.absences import Absence
+    from coroctl.analysis.history.incidents.reading.facts import Fact, Facts
+    from coroctl.analysis.history.incidents.values import Certainty, Diagnosis
+
+REPEATS_S: Final = 10.0
+LASTS_S: Final = 120.0
+"""A repeating complaint that is this recent has not ended."""
+FEW_RETRANSMITS: Final = 5
+LONGEST_FALL_S: Final = 3600.0
+"""Bounds the time for which a check had been failing when that was logged."""
+
+
+@dataclass(slots=True, eq=False)
+class Episode:
+    """One fault or planned change on one node, from its first sign to its end."""
+
+    node: str
+    begin: float
+    end: float
+    """Infinite while it lasts."""
+    cause: Diagnosis
+    facts: list[Fact]
+    subject: str = ""
+    """The link, VM or resource that it is about."""
+    absence: Absence | None = None
+    symptom: bool = False
+    links: list[Episode] = field(default_factory=list)
+    """The failures of links that are part of this absence."""
+
+
+class Trouble(NamedTuple):
+    cause: str
+    opened_by: str
+    closed_by: str = ""
+    """Without such facts, it ends with the last line that follows another within `quiet_s`."""
+    subject: str = ""
+    """The field that tells several troubles of one node apart."""
+    anywhere: bool = False
+    """Whether a fact about any node ends it."""
+    symptom: bool = False
+    """Whether it needs no incident of its own if it comes with the absence of its node."""
+    quiet_s: float = REPEATS_S
+    certainty: Certainty = KNOWN
+    counts: Callable[[Facts, Fact], bool] = lambda _facts, _fact: True
+
+
+def _by_operator(_facts: Facts, fact: Fact) -> bool:
+    return fact.fields.get("by") not in ("corolistener", None)
+
+
+def _is_unexplained_start(facts: Facts, start: Fact) -> bool:
+    """Whether corolistener started again although it had not stopped, and the host had not booted."""
+    earlier = facts.last("daemon-started sample master eligible voted", start.node, start.at - 1)
+    told = facts.last("daemon-started daemon-stopping daemon-died", start.node, start.at)
+    # Earlier releases record neither the uptime nor a stop, and so show nothing.
+    same_boot = earlier is not None and start.at - start.number("uptime_s") <= earlier.at - 1
+    return same_boot and (told is None or told.kind == "daemon-started")
+
+
+def _is_large_step(facts: Facts, step: Fact) -> bool:
+    large = "jump" in step.fields or abs(step.number("step")) >= STEP_S
+    return large and not facts.first("booted kernel-started", step.node, step.at - 300, step.at)
+
+
+def _is_not_new(facts: Facts, fact: Fact) -> bool:
+    return not facts.first("new-node", fact.node, fact.at - 10, fact.at + 10)
+
+
+def _is_not_stopping(facts: Facts, fact: Fact) -> bool:
+    return not facts.first("shutting-down", fact.node, fact.at - 120, fact.at + 30)
+
+
+def _is_not_fetched(facts: Facts, fact: Fact) -> bool:
+    return not facts.first("config-loaded", fact.node, fact.at, fact.at + 5)
+
+
+def _kept_corosync_down(facts: Facts, fact: Fact) -> bool:
+    """Whether the error ended corosync, and not just a check of the file."""
+    died = facts.first("corosync-died", fact.node, fact.at, fact.at + 2)
+    return bool(died or facts.first("corosync-started", fact.node, fact.at - 2, fact.at))
+
+
+def _is_not_starting(facts: Facts, fact: Fact) -> bool:
+    """Whether the network has had time to come up."""
+    return not facts.first("booted kernel-started", fact.node, fact.at - 60, fact.at)
+
+
+def _is_hang(_facts: Facts, fact: Fact) -> bool:
+    return fact.clues[0].code == "interface-hangs"
+
+
+def _is_only_warning(facts: Facts, fact: Fact) -> bool:
+    return not facts.first("watchdog quorum-lost", fact.node, fact.at - 90, fact.at + 90)
+
+
+def _is_unseen_shutdown(facts: Facts, fact: Fact) -> bool:
+    """Whether the log lacks the end of corosync, as an excerpt may."""
+    ended = facts.first("corosync-stopping booted", fact.node, fact.at - 300, fact.at + 3600)
+    return not fact.recorded and not ended
+
+
+def _is_unseen_fencing(facts: Facts, fact: Fact) -> bool:
+    """Whether the logs lack the membership that the node has left, as those of the resource manager alone do."""
+    seen = facts.first("lost-member", None, fact.at - 600, fact.at + 600)
+    return not (fact.recorded or seen or facts.first("fence-failed booted", fact.node, fact.at, fact.at + 600))
+
+
+TROUBLES: Final = (
+    # corosync
+    Trouble("network/link", "link-down", "link-up", "link", symptom=True),
+    Trouble("network/token", "token-lost", symptom=True, certainty=LIKELY),
+    Trouble("network/packet-loss", "retransmits", symptom=True, quiet_s=90, certainty=LIKELY),
+    Trouble("paused", "paused", symptom=True),
+    Trouble("wrong-key", "wrong-key", quiet_s=120),
+    Trouble("config-reload", "reload-failed"),
+    Trouble("config-invalid", "config-invalid", counts=_kept_corosync_down),
+    Trouble("config-older", "config-older"),
+    Trouble("qnetd", "qnetd-lost", quiet_s=120, symptom=True, counts=_is_not_starting),
+    Trouble("qnetd-refused", "qnetd-refused", quiet_s=120),
+    Trouble("qdevice", "qdevice-lost", symptom=True),
+    # the host
+    Trouble("disk-full", "disk-full", quiet_s=600),
+    Trouble("disk-failed", "disk-failed", quiet_s=600),
+    Trouble("cannot-write", "cannot-write", quiet_s=600),
+    Trouble("clock-step", "clock-stepped", counts=_is_large_step),
+    Trouble("watchdog", "watchdog", symptom=True),
+    Trouble("watchdog/late", "watchdog-late", symptom=True, quiet_s=60, counts=_is_only_warning),
+    Trouble("sbd-disk", "sbd-disk-failed", symptom=True, quiet_s=120),
+    Trouble("interface-hang", "interface-down", symptom=True, quiet_s=120, counts=_is_hang),
+    Trouble("shutdown", "shutting-down", symptom=True, quiet_s=110, counts=_is_unseen_shutdown),
+    Trouble("unit-died", "unit-died", subject="unit", symptom=True),
+    # corolistener
+    Trouble("daemon-died", "daemon-died", "daemon-started", symptom=True),
+    Trouble("daemon-died", "daemon-started", symptom=True, certainty=LIKELY, counts=_is_unexplained_start),
+    Trouble("daemon-stopped", "daemon-stopping", "daemon-started", symptom=True, counts=_is_not_stopping),
+    Trouble("daemon-paused", "stalled", symptom=True),
+    Trouble("service", "service-failed", "service-back master", anywhere=True, symptom=True),
+    Trouble("promotion", "promotion-failed", "master", anywhere=True),
+    Trouble("node-check", "check-failed", "check-passed", symptom=True),
+    Trouble("uplink", "uplink-down", "eligible master", symptom=True),
+    Trouble("ping", "ping-failed", "eligible master", symptom=True),
+    Trouble("address-unreachable", "address-unreachable", symptom=True),
+    Trouble("address-conflict", "address-conflict"),
+    Trouble("config-differs", "config-differs", "config-loaded", counts=_is_not_fetched),
+    Trouble("state-damaged", "state-damaged", counts=_is_not_new),
+    Trouble("alarm", "alarm", subject="what"),
+    # VMs and resources
+    Trouble("vm-failed", "vm-failed", "vm-started", "machine", anywhere=True),
+    Trouble("resource", "resource-failed", "resource-started", "resource", anywhere=True, symptom=True),
+    Trouble("fence-failed", "fence-failed", quiet_s=120, symptom=True),
+    Trouble("fenced/unseen", "fence-asked", symptom=True, quiet_s=110, certainty=UNKNOWN, counts=_is_unseen_fencing),
+    Trouble("fenced/alive", "fenced-alive", symptom=True),
+    # operators
+    Trouble("promoted", "promoted"),
+    Trouble("priority", "priority", counts=_by_operator),
+    Trouble("suspended", "suspended", "resumed"),
+    Trouble("standby", "standby", "resumed"),
+)
+
+
+def troubles_of(facts: Facts) -> Iterator[Episode]:
+    """Yield an episode for each time that a trouble began."""
+    for trouble in TROUBLES:
+        yield from _episodes(facts, trouble)
+
+
+def _episodes(facts: Facts, trouble: Trouble) -> list[Episode]:
+    if not facts.first(trouble.opened_by, None, -inf):
+        return []
+    found: list[Episode] = []
+    current: dict[str, dict[str, Episode]] = {}
+    for fact in facts.find(f"{trouble.opened_by} {trouble.closed_by}"):
+        subject = _subject(trouble, fact)
+        episodes = current.setdefault(subject, {})
+        if fact.kind != trouble.opened_by:
+            for node in list(episodes) if trouble.anywhere else episodes.keys() & {fact.node}:
+                closed = episodes.pop(node)
+                closed.facts.append(fact)
+                closed.end = fact.at
+        elif trouble.counts(facts, fact):
+            known = episodes.get(fact.node)
+            if known is None or fact.at > known.end + trouble.quiet_s:
+                known = episodes[fact.node] = _opened(trouble, fact, subject)
+                found.append(known)
+            known.facts.append(fact)
+            known.end = inf if trouble.closed_by else fact.at
+    for one in found:
+        _complete(facts, trouble, one)
+    return [one for one in found if one.cause.code != "network/packet-loss" or _is_lossy(facts, one)]
+
+
+def _is_lossy(facts: Facts, one: Episode) -> bool:
+    """Whether the retransmissions are many, and not just those before knet gives up a link that has failed."""
+    if facts.first("link-down", None, one.end - SLACK_S, one.begin + TOGETHER_S):
+        return False
+    return _lines(one) > FEW_RETRANSMITS or any(fact.clues[0].code == "failed-to-receive" for fact in one.facts)
+
+
+def _complete(facts: Facts, trouble: Trouble, one: Episode) -> None:
+    """Set what follows from all facts of an episode."""
+    opening = [fact for fact in one.facts if fact.kind == trouble.opened_by]
+    one.cause = diagnosis(trouble.cause, trouble.certainty, opening)
+    if trouble.quiet_s >= LASTS_S and _lines(one) > 1 and facts.evidence.until - one.end < LASTS_S:
+        one.end = inf
+    if trouble.cause == "daemon-died":
+        one.cause = _hang(facts, one) or one.cause
+    one.begin -= min(max(opening[0].number("failing_ms") / 1000, 0), LONGEST_FALL_S)
+    if seconds := pause_s(opening[0]) if opening[0].kind in ("paused", "stalled") else 0:
+        one.begin, one.cause = one.begin - seconds, one.cause._replace(fields={"seconds": seconds})
+
+
+def _hang(facts: Facts, died: Episode) -> Diagnosis | None:
+    """Return the diagnosis for a corolistener that the guard or systemd's watchdog has killed."""
+    killed = facts.find("daemon-hung", died.node, died.begin - 2, died.begin + 2)
+    killed += [fact for fact in died.facts if fact.fields.get("result") == "watchdog"]
+    return diagnosis("daemon-hung", KNOWN, killed) if killed else None
+
+
+def _opened(trouble: Trouble, fact: Fact, subject: str) -> Episode:
+    cause = diagnosis(trouble.cause, trouble.certainty, [fact])
+    return Episode(fact.node, fact.at, inf, cause, [], subject, symptom=trouble.symptom)
+
+
+def _subject(trouble: Trouble, fact: Fact) -> str:
+    subject = str(fact.fields.get(trouble.subject, ""))
+    return f"{subject} {fact.observer}" if trouble.subject == "link" else subject
+
+
+def _lines(episode: Episode) -> int:
+    return sum(clue.repeats for fact in episode.facts for clue in fact.clues)

@@ -1,0 +1,94 @@
+"""Write an incident as Markdown, for a ticket or a post-mortem. Names and log lines never become markup."""
+
+from __future__ import annotations
+
+import re
+import time
+from typing import TYPE_CHECKING
+
+from coroctl.analysis.history.incidents import text
+from coroctl.catalogue.row import lasting, listed
+from coroctl.conf.escape import plain
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping
+
+    from coroctl.analysis.history.incidents.values import Clue, Incident
+
+_MARKUP = re.compile(r"[\\`*_\[\]<>|~&#$!@]|:(?=//|[a-z]\w*:)|(?<=www)\.|^[-+=]|(?:(?<=^\d)|(?<=^\d\d))[.)](?= )")
+"""What CommonMark and GitHub would read as markup, links, mentions or emoji."""
+
+
+def markdown(incident: Incident, cluster: str = "", missing: Mapping[str, str] | None = None) -> str:
+    """Return a document with the incident's times, effect, sequence and evidence. `missing`: as in `Evidence`."""
+    rows = [f"| {_clock(one.at)} | {escaped(one.node)} | {escaped(text.sentence(one))} |" for one in incident.steps]
+    others = [clue for step in incident.steps for clue in step.clues if clue not in incident.cause.evidence]
+    sections = {
+        "Sequence": "\n".join(["| Time | Node | Event |", "|---|---|---|", *rows]) if rows else "",
+        "Still open": _list(text.still_open(incident)),
+        "Next": _with_commands(text.advice(incident), incident.nodes),
+        "Evidence for the cause": _lines(incident.cause.evidence),
+        "Other log lines": _lines(others),
+        "Missing logs": _list(f"{node}: {why}" for node, why in (missing or {}).items()),
+    }
+    parts = [
+        f"# {escaped(text.title(incident))}",
+        escaped(text.cause(incident) + ("" if incident.open else f" {text.ending(incident)}")),
+        _list(f"{name}: {value}" for name, value in _facts(incident, cluster).items() if value),
+        *(f"## {title}\n\n{body}" for title, body in sections.items() if body),
+    ]
+    return "\n\n".join(parts) + "\n"
+
+
+def escaped(words: str) -> str:
+    """Return one line of text that Markdown shows as it is."""
+    return _MARKUP.sub(r"\\\g<0>", plain(words))
+
+
+def _with_commands(advice: str, nodes: Iterable[str]) -> str:
+    """Return advice with its commands as code spans, unless some of its backticks are not ours."""
+    parts = advice.split("`")
+    if len(parts) % 2 == 0 or not all(parts[1:-1]) or any("`" in node for node in nodes):
+        return escaped(advice)
+    return "`".join(plain(part) if place % 2 else escaped(part) for place, part in enumerate(parts))
+
+
+def _facts(incident: Incident, cluster: str) -> dict[str, str]:
+    begin, end = incident.begin, incident.end
+    return {
+        "Cluster": cluster,
+        "Begin": _moment(begin),
+        "End": "still open" if end is None else f"{_moment(end)}, after {lasting(end - begin)}",
+        "Nodes": listed(incident.nodes),
+        "Cause": incident.cause.certainty.value,
+        "Taken over by": incident.successor,
+        "Downtime": text.downtime(incident),
+        "Fenced": listed(incident.fenced),
+        "Restarted elsewhere": listed(incident.restarted),
+    }
+
+
+def _list(items: Iterable[str]) -> str:
+    return "\n".join(f"- {escaped(item)}" for item in items)
+
+
+def _lines(clues: Iterable[Clue]) -> str:
+    """Return a code block, with a fence that is longer than any in the lines."""
+    lines = "\n".join(dict.fromkeys(quoted(clue) for clue in sorted(clues, key=lambda one: one.at) if clue.line))
+    fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", lines))])
+    return lines and f"{fence}text\n{lines}\n{fence}"
+
+
+def quoted(clue: Clue) -> str:
+    """Return a clue's line as it was logged, with its node if the line does not name it, and how often it came."""
+    line = plain(clue.line.expandtabs(1))
+    named = line if re.match(rf".{{,60}} {re.escape(clue.node)}[ .]", line) else f"{plain(clue.node)} | {line}"
+    return named if clue.repeats == 1 else f"{named} ({clue.repeats} times)"
+
+
+def _moment(at: float) -> str:
+    return time.strftime("%Y-%m-%d %H:%M:%S %z", time.localtime(at))
+
+
+def _clock(at: float) -> str:
+    return f"{time.strftime('%H:%M:%S', time.localtime(at))}.{int(at % 1 * 10)}"

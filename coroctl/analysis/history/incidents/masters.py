@@ -1,0 +1,102 @@
+"""Work out which node was master when, and the gaps in between."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from heapq import merge
+from math import inf
+from typing import TYPE_CHECKING, Final
+
+from coroctl.analysis.history.incidents.reading.facts import AT, Fact
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from coroctl.analysis.history.incidents.causes.troubles import Episode
+    from coroctl.analysis.history.incidents.reading.facts import Facts
+
+SAMPLE_LAG_S: Final = 60.0
+"""A sample may still name the former master for this long."""
+
+
+@dataclass(slots=True)
+class Gap:
+    """A change of master, or a time without one."""
+
+    former: str
+    """Empty if no earlier master is known."""
+    begin: float
+    measured: bool = True
+    """False if the former master may have stopped long before `begin`."""
+    successor: Fact | None = None
+
+
+class Masters:
+    """Follows corolistener's events. The results are `gaps`, and in `changes` the master from each moment on."""
+
+    def __init__(self, facts: Facts, absent: Sequence[Episode]) -> None:
+        self.gaps: list[Gap] = []
+        self.changes: list[tuple[float, str]] = []
+        self._facts = facts
+        self._master = ""
+        self._gap: Gap | None = None
+        self._recording = {clue.node for clue in facts.evidence.clues if clue.recorded}
+        events = facts.find("address-up address-down leased lease-lost master sample voted")
+        away = [Fact(one.begin, "absent", one.node, one.node, {"end": one.end}) for one in absent] if events else []
+        for fact in merge(events, away, key=AT):
+            self._take(fact)
+
+    def _take(self, fact: Fact) -> None:
+        if fact.kind in ("address-up", "master"):
+            self._serves(fact)
+        elif fact.kind == "sample":
+            self._sampled(fact)
+        elif fact.kind == "voted":  # a lease is written as TERM/NODE
+            for node in self._facts.named(str(fact.fields.get("tenure")).partition("/")[2]) - self._recording:
+                self._serves(fact._replace(node=node))
+        elif fact.kind == "leased":  # nobody gets a lease while another node serves
+            if fact.node != self._master:
+                self._stops(fact.at, measured=False)
+        elif fact.node == self._master and (fact.kind != "absent" or self._ends_service(fact)):
+            self._stops(fact.at)
+
+    def _stops(self, at: float, *, measured: bool = True) -> None:
+        if self._master and self._gap is None:
+            self._gap = Gap(self._master, at, measured)
+            self.gaps.append(self._gap)
+            self.changes.append((at, ""))
+
+    def _ends_service(self, absent: Fact) -> bool:
+        """Whether the master lost its lease while it was away. It can keep it while its corosync restarts."""
+        end = float(absent.fields["end"])
+        if self._facts.first("lease-lost address-down", absent.node, absent.at, min(end, absent.at + 30)):
+            return False  # that event has the exact time
+        return end == inf or bool(self._facts.first("address-up master voted booted", None, absent.at, end + 5))
+
+    def _sampled(self, sample: Fact) -> None:
+        if self.changes and sample.at - self.changes[-1][0] <= SAMPLE_LAG_S:
+            return
+        if "master" not in sample.fields and sample.fields.get("quorate") == "yes":
+            self._stops(sample.at, measured=False)
+        for node in self._facts.named(sample.fields.get("master")):
+            if not self.changes:
+                self._master = node
+                self.changes.append((sample.at, node))
+            else:
+                self._serves(sample._replace(node=node))
+
+    def _serves(self, fact: Fact) -> None:
+        if fact.node == self._master and self._gap is None:
+            return
+        gap = self._gap or Gap(self._master, fact.at, measured=False)
+        if self._gap is None:
+            self.gaps.append(gap)
+        if "silent_ms" in fact.fields:
+            gap.begin, gap.measured = fact.at - fact.number("silent_ms") / 1000, True
+        gap.measured &= fact.kind not in ("sample", "voted")
+        if self._gap is not None:
+            self.changes.pop()
+        if self.changes:
+            self.changes.append((min(max(gap.begin, self.changes[-1][0]), fact.at), ""))
+        gap.successor, self._gap, self._master = fact, None, fact.node
+        self.changes.append((fact.at, fact.node))

@@ -1,0 +1,163 @@
+"""Correct the nodes' clocks by the events that several nodes have recorded.
+
+All members log a new membership within milliseconds, with the same ring ID. Such anchors show a clock's offset, be it
+drift or a time zone. Where the offset differs between two anchors, the clock was stepped in between.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections import Counter, defaultdict
+from itertools import pairwise
+from statistics import median_low
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from coroctl.analysis.history.incidents.values import Boot, Clue, Evidence
+
+AGREE_S: Final = 1.0
+"""Many logs have whole seconds, so a smaller difference shows nothing."""
+LATE_S: Final = 5.0
+"""For this long around a start or a stall, corolistener records what the others have recorded earlier."""
+_RINGS: Final = frozenset({"membership-left", "membership-joined", "membership-unchanged", "members"})
+_STEPS: Final = frozenset({"clock-stepped", "clock-changed"})
+_STARTS: Final = frozenset({"machine-started", "journal-unclean", "corosync-started"})
+
+
+class _Log(NamedTuple):
+    """The log lines of a node, or its recorded events. They may be in different time zones."""
+
+    node: str
+    clues: list[Clue]
+    anchors: dict[str, int]
+    """The position of each anchor in `clues`."""
+
+
+def corrected(evidence: Evidence) -> tuple[Evidence, dict[str, float]]:
+    """Return the evidence by the clock that most nodes agree with, and the last offset of each clock that differs."""
+    logs = _logs(evidence.clues)
+    offsets = _aligned(logs, evidence.until)
+    if not any(any(found) for found in offsets):
+        return evidence, {}
+    measured: dict[str, list[tuple[float, float]]] = defaultdict(list)
+    for log, found in zip(logs, offsets, strict=True):
+        measured[log.node] += zip((clue.at for clue in log.clues), found, strict=False)
+    last = {log.node: found[-1] for log, found in zip(logs, offsets, strict=True) if found and found[-1]}
+    for known in measured.values():
+        known.sort()
+    clues = [
+        clue._replace(at=clue.at - offset)
+        for log, found in zip(logs, offsets, strict=True)
+        for clue, offset in zip(log.clues, found or [_near(measured[log.node], c.at) for c in log.clues], strict=True)
+    ]
+    boots = tuple(_corrected_boot(boot, measured[boot.node]) for boot in evidence.boots)
+    return evidence._replace(clues=tuple(clues), boots=boots), last
+
+
+def _corrected_boot(boot: Boot, measured: Sequence[tuple[float, float]]) -> Boot:
+    first, last = (at - _near(measured, at) for at in (boot.first, boot.last))
+    return boot._replace(first=first, last=last)
+
+
+def _near(measured: Sequence[tuple[float, float]], at: float) -> float:
+    """Return the offset that was measured closest to a time."""
+    place = bisect_left(measured, (at,))
+    return min(measured[max(place - 1, 0) : place + 1], key=lambda one: abs(one[0] - at), default=(at, 0.0))[1]
+
+
+def _logs(clues: Sequence[Clue]) -> list[_Log]:
+    found: dict[tuple[str, bool], list[Clue]] = defaultdict(list)
+    for clue in clues:
+        found[clue.node, clue.recorded].append(clue)
+    return [_Log(node, own, _anchors(own)) for (node, _), own in found.items()]
+
+
+def _anchors(clues: Sequence[Clue]) -> dict[str, int]:
+    """Return the rings of a log. One that has none is anchored by the elections that it took part in."""
+    rings: dict[str, int] = {}
+    terms: dict[str, int] = {}
+    out_of_touch = False
+    for place, clue in enumerate(clues):
+        if clue.code in _RINGS:
+            rings.setdefault(f"ring {clue.fields.get('ring')}", place)
+        elif clue.code in ("lease-lost", "suspended"):
+            out_of_touch = True  # Its next vote may be for a master that the others elected long before.
+        elif clue.code in ("claimed", "granted"):
+            if not out_of_touch:
+                terms.setdefault(f"term {clue.fields.get('tenure')}", place)
+            out_of_touch = False
+    late = sorted(clue.at for clue in clues if clue.code in ("incarnation", "stalled"))
+
+    def timely(anchors: dict[str, int]) -> dict[str, int]:
+        return {
+            key: place
+            for key, place in anchors.items()
+            if bisect_left(late, clues[place].at - LATE_S) == bisect_left(late, clues[place].at + LATE_S)
+        }
+
+    return timely(rings) or timely(terms)
+
+
+def _aligned(logs: Sequence[_Log], until: float) -> list[list[float]]:
+    """Return the offset of each clue of each log; nothing for a log that shares no anchor with another."""
+    times: dict[str, list[float]] = defaultdict(list)
+    for log in logs:
+        for key, place in log.anchors.items():
+            times[key].append(log.clues[place].at)
+    usual = {key: median_low(found) for key, found in times.items() if len(found) > 2}
+    shared = Counter(key for log in logs for key in log.anchors)
+
+    def doubt(number: int) -> tuple[float, ...]:
+        _, clues, anchors = logs[number]
+        off = [abs(clues[place].at - usual[key]) > AGREE_S for key, place in anchors.items() if key in usual]
+        stepped = any(clue.code in _STEPS for clue in clues) or any(b.at < a.at - LATE_S for a, b in pairwise(clues))
+        return sum(off) / len(off) if off else 0.5, stepped, clues[-1].at > until + AGREE_S, -len(anchors)
+
+    waiting = sorted((n for n, log in enumerate(logs) if any(shared[key] > 1 for key in log.anchors)), key=doubt)
+    truth: dict[str, float] = {}
+    offsets: list[list[float]] = [[] for _ in logs]
+    while waiting:
+        number = next((n for n in waiting if not truth.keys().isdisjoint(logs[n].anchors)), waiting[0])
+        waiting.remove(number)
+        log = logs[number]
+        found = offsets[number] = _offsets(log, truth)
+        for key, place in log.anchors.items():
+            truth.setdefault(key, log.clues[place].at - found[place])
+    return offsets
+
+
+def _offsets(log: _Log, truth: Mapping[str, float]) -> list[float]:
+    clues = log.clues
+    differences = sorted((place, clues[place].at - truth[key]) for key, place in log.anchors.items() if key in truth)
+    known = [(place, offset if abs(offset) > AGREE_S else 0.0) for place, offset in differences] or [(0, 0.0)]
+    found: list[float] = []
+    offset = known[0][1]
+    for (begin, _), (end, following) in pairwise(known):
+        if abs(following - offset) > AGREE_S:
+            found += [offset] * (_step_between(clues, begin, end) - len(found))
+            offset = following
+    for clue in clues[len(found) :]:
+        if offset and len(found) > known[-1][0] and abs(offset + _step_of(clue)) <= AGREE_S:
+            offset = 0.0  # the clock was set right after the last anchor
+        found.append(offset)
+    return found
+
+
+def _step_of(clue: Clue) -> float:
+    try:
+        return float(clue.fields.get("step", 0)) if clue.code == "clock-stepped" else 0.0
+    except ValueError:
+        return 0.0
+
+
+def _step_between(clues: Sequence[Clue], begin: int, end: int) -> int:
+    """Return the position of the first clue after a step of the clock."""
+
+    def sign(place: int) -> tuple[bool, bool, bool, float]:
+        clue, gap = clues[place], clues[place].at - clues[place - 1].at
+        booted = clue.code in _STARTS and gap > AGREE_S
+        return gap < -AGREE_S, clue.code in _STEPS and "offset" not in clue.fields, booted, abs(gap)
+
+    return max(range(begin + 1, end + 1), key=sign)

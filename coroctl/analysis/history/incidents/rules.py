@@ -1,0 +1,175 @@
+"""Turn evidence into incidents.
+
+The clues are put on one clock (`clocks`) and into one vocabulary (`facts`). The memberships (`views`) show when a node
+was absent (`absences`), and a table of rules says why (`diagnoses`). Other faults are rows of `troubles`. What belongs
+together becomes a case (`cases`), which gets its effects (`effects`) and is told as steps.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from math import inf
+from typing import TYPE_CHECKING, Final
+
+from coroctl.analysis.history.incidents.cases import BEGIN, Timeline, absent_episodes, cases_of
+from coroctl.analysis.history.incidents.causes.absences import Absences
+from coroctl.analysis.history.incidents.causes.diagnoses import MOST_CLUES
+from coroctl.analysis.history.incidents.effects import Effects
+from coroctl.analysis.history.incidents.masters import Masters
+from coroctl.analysis.history.incidents.reading.clocks import corrected
+from coroctl.analysis.history.incidents.reading.facts import AT, Facts
+from coroctl.analysis.history.incidents.reading.names import learnt_names
+from coroctl.analysis.history.incidents.reading.views import views_of
+from coroctl.analysis.history.incidents.states import states_of
+from coroctl.analysis.history.incidents.values import Analysis, Certainty, Diagnosis, Incident, Step
+from coroctl.catalogue.incidents.causes import CAUSES
+from coroctl.catalogue.incidents.steps import STEPS
+from coroctl.catalogue.row import Severity
+from coroctl.model import Stage
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from coroctl.analysis.history.incidents.cases import Case
+    from coroctl.analysis.history.incidents.reading.facts import Fact
+    from coroctl.analysis.history.incidents.values import Evidence
+
+LONG_DOWNTIME_S: Final = 30.0
+_OUT_OF_SERVICE: Final = (Stage.OUT.value, Stage.COMMAND.value)
+_SAME_S: Final = 0.001
+_SERVES: Final = ("took-over", "master-again")
+_RESTARTS: Final = ("vm-restarted", "resource-restarted")
+_SUBJECTS: Final = ("machine", "resource", "link", "unit")
+_CLUSTER_WIDE: Final = frozenset({"split", "token-lost", "retransmits"})
+
+
+def analysed(evidence: Evidence) -> Analysis:
+    """Return the incidents and the states of the cluster. Incidents that ended before `since` are left out."""
+    names = learnt_names(evidence)
+    on_time, offsets = corrected(evidence._replace(names=names))
+    facts = Facts(on_time)
+    views = views_of(facts)
+    absences = Absences(facts, views)
+    absent = absent_episodes(facts, absences)
+    away, masters = Timeline(absent), Masters(facts, absent)
+    states = states_of(facts, views, absent, away, masters.changes)
+    cases = cases_of(facts, absent, absences.starts)
+    effects = Effects(facts, cases, away)
+    for gap in masters.gaps:
+        effects.add_gap(gap)
+    effects.add_quorum(states)
+    effects.add_restarts()
+    for case in cases:
+        _allow_for_maintenance(facts, case)
+    # The period of log files begins with their first line, which a correction may move.
+    since = evidence.since - max([0.0, *offsets.values()])
+    told = (_incident(case) for case in sorted([*cases, *effects.unexplained], key=BEGIN) if case.end >= since)
+    told = (one._replace(of_witness=bool(one.nodes) and evidence.witnesses.issuperset(one.nodes)) for one in told)
+    return Analysis(tuple(told), tuple(states), offsets, names)
+
+
+def incidents(evidence: Evidence) -> tuple[Incident, ...]:
+    """Return the incidents, the oldest first."""
+    return analysed(evidence).incidents
+
+
+def _allow_for_maintenance(facts: Facts, case: Case) -> None:
+    """Call it planned if nodes in maintenance have vanished, unless that had effects on the rest of the cluster."""
+    if case.effects or not case.cause.code.startswith("down/"):
+        return
+    marks = [facts.last("marked", node, case.begin) for node in case.nodes]
+    if all(mark and mark.fields.get("stage") in _OUT_OF_SERVICE for mark in marks):
+        clues = (*(clue for mark in marks if mark for clue in mark.clues), *case.cause.evidence)
+        case.cause = Diagnosis("down/maintenance", case.cause.fields, Certainty.LIKELY, clues[:MOST_CLUES])
+
+
+def _incident(case: Case) -> Incident:
+    effects = [_with_bound(one, case) for one in case.effects]
+    steps = _steps([*(fact for episode in case.episodes for fact in episode.facts), *effects])
+    served = [one for one in effects if one.kind in _SERVES]
+    restarts = [step for step in steps if step.code in _RESTARTS]
+    gaps = served or [one for one in effects if one.kind == "quorum-back"]
+    known = [one.number("seconds") for one in gaps if one.fields.get("seconds") is not None]
+    successors = [one.node for one in served if one.kind == "took-over"]
+    successors += [step.node for step in restarts if not step.clues[0].recorded]
+    still = tuple(_open(case, steps)) if case.end == inf else ()
+    return Incident(
+        begin=min([case.begin, *(step.at for step in steps[:1])]),
+        end=None if case.end == inf else max([case.end, *(step.at for step in steps[-1:])]),
+        severity=_severity(case, steps, sum(known)),
+        nodes=case.nodes,
+        cause=case.cause,
+        steps=steps,
+        successor=successors[0] if successors else "",
+        downtime_s=sum(known) if known else None,
+        fenced=tuple(step.node for step in steps if step.code == "fenced"),
+        restarted=tuple(dict.fromkeys(name for step in restarts for name in step.fields["names"])),
+        open=still,
+        downtime_at_most=any("at_most" in one.fields for one in gaps),
+        downtime_at_least=any("at_least" in one.fields for one in gaps),
+    )
+
+
+def _with_bound(effect: Fact, case: Case) -> Fact:
+    """Mark a duration that counts from where a log ends without a shutdown, if no other node saw the failure."""
+    if effect.kind not in (*_SERVES, "quorum-back") or effect.fields.get("seconds") is None:
+        return effect
+    begin = effect.at - effect.number("seconds")
+    for one in case.episodes:
+        absence = one.absence
+        unseen = absence is not None and not absence.noticed and one.cause.code.startswith("down/")
+        if absence is not None and unseen and one.begin - _SAME_S <= begin <= absence.since + _SAME_S:
+            return effect._replace(fields={**effect.fields, "at_most": True})
+    return effect
+
+
+def _severity(case: Case, steps: Sequence[Step], downtime_s: float) -> Severity:
+    severity = CAUSES[case.cause.code].severity
+    grave = downtime_s > LONG_DOWNTIME_S or any(STEPS[step.code].severity is Severity.CRITICAL for step in steps)
+    return Severity.CRITICAL if grave and severity is not Severity.INFO else severity
+
+
+def _steps(facts: Sequence[Fact]) -> tuple[Step, ...]:
+    """Return each step once, with its repetitions counted: a failure at its first time, a recovery at its last."""
+    same: dict[tuple[str, ...], list[Fact]] = {}
+    for fact in sorted((fact for fact in facts if fact.kind in STEPS), key=AT):
+        node = "" if fact.kind in _CLUSTER_WIDE else fact.node
+        keys = ("what",) if fact.kind == "alarm" else _SUBJECTS
+        same.setdefault((fact.kind, node, *(str(fact.fields.get(key, "")) for key in keys)), []).append(fact)
+    steps = []
+    for (kind, node, *_), found in same.items():
+        shown = found[-1] if STEPS[kind].severity is Severity.OK and _times(found) > 1 else found[0]
+        fields = {key: value for fact in (*found[MOST_CLUES::-1], shown) for key, value in fact.fields.items()}
+        fields |= {"observer": shown.observer} | ({"times": times} if (times := _times(found)) > 1 else {})
+        if kind in _RESTARTS:
+            fields = {"names": list(dict.fromkeys(fact.fields["name"] for fact in found))}
+        clues = {id(clue): clue for fact in (shown, *found[:MOST_CLUES]) for clue in fact.clues}
+        steps.append(Step(shown.at, node, kind, fields, tuple(clues.values())[:MOST_CLUES], kind in _SERVES))
+    if not any(step.ends_downtime for step in steps):
+        steps = [step._replace(ends_downtime=step.code == "quorum-back") for step in steps]
+    return tuple(sorted(steps, key=AT))
+
+
+def _times(facts: Sequence[Fact]) -> int:
+    """Return how often something happened. Several nodes may log it, and one node in several lines."""
+    counts: Counter[str] = Counter()
+    last: dict[str, float] = {}
+    for fact in facts:
+        counts[fact.observer] += fact.at - last.get(fact.observer, -inf) > 2
+        last[fact.observer] = fact.at
+    return max(counts.values())
+
+
+def _open(case: Case, steps: Sequence[Step]) -> Iterator[Step]:
+    for one in case.episodes:
+        if one.end == inf and one.absence is not None:
+            yield Step(one.begin, one.node, "still-apart" if one.absence.undecided else "still-offline", {})
+    lasting = {(one.facts[0].kind, one.node) for one in case.episodes if one.end == inf and one.absence is None}
+    yield from (step for step in steps if (step.code, step.node) in lasting or step.code == "no-master")
+    for opens, closes in (
+        ("no-quorum", ("quorum-back",)),
+        ("fence-failed", ("fenced", "confirmed-dead", "back")),
+        ("stranded", ("fenced", "confirmed-dead", "back")),
+    ):
+        changes = [step for step in steps if step.code in (opens, *closes)]
+        yield from (step for step in changes[-1:] if step.code == opens)

@@ -1,0 +1,191 @@
+"""Put incidents into words. The sentences are rows of catalogue/incidents/; control characters are escaped."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from coroctl.analysis.history.incidents.values import Certainty
+from coroctl.catalogue.events import reason_of
+from coroctl.catalogue.incidents.causes import CAUSES
+from coroctl.catalogue.incidents.steps import STEPS
+from coroctl.catalogue.reasons import worded
+from coroctl.catalogue.row import Severity, fill, lasting, listed
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from coroctl.analysis.history.incidents.values import Incident, Step
+
+NOTICED_S: Final = 0.1
+"""No connection notices a shorter downtime."""
+_CERTAINTY: Final = {
+    Certainty.KNOWN: "The cause is known",
+    Certainty.LIKELY: "The cause is likely, not proven",
+    Certainty.UNKNOWN: "The cause is unknown",
+}
+
+
+def title(incident: Incident) -> str:
+    """Return what happened, in a few words."""
+    row = CAUSES[incident.cause.code]
+    likely = incident.cause.certainty is Certainty.LIKELY and row.likely
+    return _with_witness(incident, f"{likely or row.title}[ ({{times}} times)]")
+
+
+def summary(incident: Incident) -> str:
+    """Return the incident and its effects in one line, the most important first."""
+    short = CAUSES[incident.cause.code].short
+    return "; ".join((_with_witness(incident, short) if short else title(incident), *_effects(incident)))
+
+
+def _with_witness(incident: Incident, template: str) -> str:
+    text = _filled(template, incident.cause.fields)
+    return f"{text} (the witness)" if incident.of_witness else text
+
+
+def cause(incident: Incident) -> str:
+    """Return the cause, and how certain it is."""
+    row = CAUSES[incident.cause.code]
+    certain = incident.cause.certainty is Certainty.KNOWN
+    lead = _CERTAINTY[incident.cause.certainty]
+    if row.severity is Severity.INFO:
+        lead = "This was planned" if certain else "This was probably planned"
+    return _filled(f"{lead}: {row.because}.", incident.cause.fields)
+
+
+def sentence(step: Step) -> str:
+    """Return a step, worded to follow the name of its node."""
+    return _step(STEPS[step.code].sentence.removeprefix("{who}").lstrip(": "), step)
+
+
+def _told(step: Step) -> str:
+    return _step(STEPS[step.code].sentence.replace("{who}: ", "on {who}, "), step)
+
+
+def _step(template: str, step: Step) -> str:
+    fields = {
+        **step.fields,
+        "who": step.node,
+        "reason": reason_of(step.fields),
+        "detail": worded(str(step.fields.get("detail", ""))),
+    }
+    if step.code in ("paused", "stalled") and "seconds" not in fields:
+        fields["seconds"] = _seconds(step.fields.get("time"))
+    if step.code in ("took-over", "master-again") and (step.fields.get("seconds") or 0) < NOTICED_S:
+        fields["seconds"] = None
+    if step.code in ("took-over", "master-again", "quorum-back") and fields.get("seconds") is not None:
+        fields["duration"] = _duration(step)
+    return _filled(f"{template}[ ({{times}} times)]", fields)
+
+
+def _bounded(seconds: float, *, at_most: bool, at_least: bool) -> str:
+    bound = "about " if at_most and at_least else "at most " * at_most + "at least " * at_least
+    return f"{bound}{lasting(seconds)}"
+
+
+def downtime(*incidents: Incident) -> str:
+    """Return the sum of the known downtimes; empty if there is none."""
+    seconds = sum(one.downtime_s or 0.0 for one in incidents)
+    at_most, at_least = any(one.downtime_at_most for one in incidents), any(one.downtime_at_least for one in incidents)
+    return _bounded(seconds, at_most=at_most, at_least=at_least) if seconds else ""
+
+
+def _duration(*steps: Step) -> str:
+    seconds = sum(step.fields["seconds"] for step in steps)
+    at_most, at_least = (any(bound in step.fields for step in steps) for bound in ("at_most", "at_least"))
+    return _bounded(seconds, at_most=at_most, at_least=at_least)
+
+
+def severity_of(step: Step) -> Severity:
+    """Return whether a step is a failure, a recovery or neither."""
+    return STEPS[step.code].severity
+
+
+def ending(incident: Incident) -> str:
+    """Return how the incident ended, or that it has not."""
+    if incident.end is None:
+        return f"It is not over: {'; '.join(still_open(incident)) or 'the logs do not show its end'}."
+    recoveries = [step for step in incident.steps if STEPS[step.code].severity is Severity.OK]
+    back = [step.node for step in recoveries if step.code == "back"]
+    masters = [step.node for step in incident.steps if step.code in ("took-over", "master-again", "first-master")]
+    at = max((step.at for step in recoveries if step.code == "back"), default=incident.end)
+    fields = {"back": back, "at": at, "master": masters[-1] if masters else ""}
+    if back:
+        return _filled("{back:names} rejoined the cluster at {at:clock}.[ The master was then {master}.]", fields)
+    if recoveries and incident.severity is not Severity.INFO:
+        return _filled("It ended at {at:clock}: {last}.", {**fields, "last": _told(recoveries[-1])})
+    if incident.severity is Severity.INFO:
+        return _filled("It ended at {at:clock}.", fields)
+    return _filled("It was last logged at {at:clock}.", fields)
+
+
+def advice(incident: Incident) -> str:
+    """Return what to do next; empty if there is nothing to do. What is still open comes first."""
+    urgent = (_filled(STEPS[step.code].advice, {"node": step.node}) for step in incident.open)
+    fields = {**incident.cause.fields, "node": incident.nodes[0] if incident.nodes else "each node"}
+    row = CAUSES[incident.cause.code]
+    return "; ".join(dict.fromkeys(filter(None, (*urgent, _filled(row.advice, fields)))))
+
+
+def still_open(incident: Incident) -> list[str]:
+    """Return what has not been undone."""
+    return list(dict.fromkeys(map(_told, incident.open)))
+
+
+def _effects(incident: Incident) -> Iterator[str]:
+    steps = {step.code: step for step in reversed(incident.steps)}
+    still = {step.code for step in incident.open}
+    yield from _outage(incident, steps, still)
+    yield from _recovery(incident, steps)
+    if "still-offline" in still:
+        yield "still offline"
+
+
+def _outage(incident: Incident, steps: Mapping[str, Step], still: set[str]) -> Iterator[str]:
+    if "no-master" in still:
+        yield "no master"
+    elif (step := steps.get("took-over")) and incident.severity is Severity.INFO:
+        yield "switchover" + ("" if step.node in incident.nodes else _printable(f" to {step.node}"))
+    elif step:
+        slow = (step.fields.get("seconds") or 0) >= NOTICED_S
+        yield _printable(f"{step.node} took over") + (
+            f" {'after' if 'at_least' in step.fields else 'in'} {_duration(step)}" if slow else ""
+        )
+    elif "master-again" in steps and (incident.downtime_s or 0) >= NOTICED_S:
+        yield f"no master for {downtime(incident)}"
+    if step := steps.get("no-quorum"):
+        lasted = _duration(*(one for one in incident.steps if one.code == "quorum-back"))
+        where = _printable(f" on {step.node}") if step.node else ""
+        yield f"no quorum{where}" + ("" if "no-quorum" in still or "times" in step.fields else f" for {lasted}")
+
+
+def _recovery(incident: Incident, steps: Mapping[str, Step]) -> Iterator[str]:
+    if incident.fenced and not incident.cause.code.startswith("fenced"):
+        yield (
+            "fenced" if set(incident.fenced) == set(incident.nodes) else _printable(f"{listed(incident.fenced)} fenced")
+        )
+    elif "fence-failed" in steps and incident.cause.code != "fence-failed":
+        yield "fencing failed"
+    elif "watchdog" in steps and not incident.cause.code.startswith("watchdog"):
+        yield _printable(f"{listed(one.node for one in incident.steps if one.code == 'watchdog')} reset by watchdog")
+    if incident.restarted:
+        noun = "VM" if "vm-restarted" in steps else "resource"
+        hosts = sorted(
+            {one.node for one in incident.steps if one.code.endswith("-restarted") and not one.clues[0].recorded}
+        )
+        yield _filled(f"{{n:count {noun}}} restarted[ on {{on:names}}]", {"n": len(incident.restarted), "on": hosts})
+
+
+def _seconds(milliseconds: object) -> float | None:
+    try:
+        return float(str(milliseconds)) / 1000
+    except ValueError:
+        return None
+
+
+def _filled(template: str, fields: Mapping[str, Any]) -> str:
+    return _printable(fill(template, fields, {}))
+
+
+def _printable(text: str) -> str:
+    return text if text.isprintable() else "".join(one if one.isprintable() else ascii(one)[1:-1] for one in text)

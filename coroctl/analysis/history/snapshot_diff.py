@@ -1,0 +1,204 @@
+"""Compare two snapshots, and describe what has happened between them. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+from coroctl.catalogue import events
+from coroctl.catalogue.alarms import reported, reported_row
+from coroctl.catalogue.row import Severity, fill
+from coroctl.model import Availability, Configuration, Node, NodeId, NodeStatus, Snapshot, Source, Trouble, View, label
+
+GAPS = frozenset({"roles", "corolistener"})
+"""What is missing in a snapshot if corolistener does not answer."""
+ALARMS = frozenset({"raised", "raised/warning", "resolved"})
+"""The events of which an alarm in `coroctl.analysis.alarms` says the same."""
+
+Found = Iterator[tuple[str, Mapping[str, object]]]
+"""Codes of catalogue/events/observed.py with their fields."""
+
+
+class Observation(NamedTuple):
+    """An event that this process has seen itself."""
+
+    severity: Severity
+    text: str
+    recorded: bool = False
+    """Whether corolisteners record this, too (see `history.values.Happening`)."""
+    code: str = ""
+
+
+def changes(before: Snapshot | None, after: Snapshot) -> list[Observation]:
+    """Return the events between two snapshots, the most important kind first; for a first snapshot, its problems."""
+    names = {node.nodeid: label(node) for node in (*(before.nodes if before else ()), *after.nodes)}
+    seen = _over_ssh(before, after) if after.views else _between(before, after) if before else _first(after)
+    found = ((events.ROWS[code], fields) for code, fields in seen)
+    return [
+        Observation(row.severity, fill(row.sentence, fields, names), bool(fields.get("recorded")), row.code)
+        for row, fields in found
+    ]
+
+
+def _first(snapshot: Snapshot) -> Found:
+    if snapshot.availability is not Availability.ANSWERED:
+        yield "source-lost", {"why": snapshot.reason}
+        return
+    # Where the nodes have a history, this line would only push a failover off a small screen.
+    name = snapshot.cluster_name or "the cluster"
+    yield "watching", {"cluster": name, "source": snapshot.source.value, "recorded": True}
+    if not snapshot.quorate:
+        yield "no-quorum", {}
+    offline = (node.nodeid for node in snapshot.nodes if node.status in (NodeStatus.LEFT, NodeStatus.ABSENT))
+    yield from (("is-offline", {"node": node, "recorded": True}) for node in offline)
+    if snapshot.mastership is not None:
+        yield from (("raised", {"alarm": _alarm(snapshot, trouble)}) for trouble in snapshot.mastership.alarms)
+    if snapshot.vm_summary is not None:
+        yield from (("recovery/waits", wait._asdict()) for wait in snapshot.vm_summary.recovery)
+
+
+def _between(before: Snapshot, after: Snapshot) -> Found:
+    if before.availability is not after.availability:
+        if after.availability is Availability.ANSWERED:
+            yield "source-back", {"program": "corosync", "state": before.availability.value}
+        else:
+            yield "source-lost", {"why": after.reason}
+    yield from _mastership(before, after)
+    if Availability.ANSWERED in (before.availability, after.availability):
+        for code, fields in (*_quorum(before, after), *_nodes(before, after)):
+            yield code, {**fields, "recorded": True}
+        for node in after.nodes:
+            yield from _links(before.node(node.nodeid), node)
+        yield from _file(before.configuration, after.configuration)
+    yield from _vms(before, after)
+
+
+def _over_ssh(before: Snapshot | None, after: Snapshot) -> Found:
+    """Compare each host's view with its own earlier one, so that a change of the main view is no event."""
+    from coroctl.analysis.alarms.views import unread
+
+    earlier = {view.host: view for view in before.views} if before else {}
+    links: dict[object, tuple[str, Mapping[str, object]]] = {}
+    for new in after.views:
+        old = earlier.get(new.host, View(new.host, new.node))
+        if new.availability is not Availability.ANSWERED:
+            if (new.availability, bool(new.problem)) != (old.availability, bool(old.problem)):
+                yield "source-lost/host", {"host": new.host, "why": unread(new)}
+        elif old.availability is Availability.ANSWERED:
+            yield from _file(old.configuration, new.configuration, new.node)
+            links |= _links_of(old, new, earlier.values())
+        elif old.availability or old.problem:
+            yield "source-back/host", {"host": new.host}
+    yield from links.values()
+    if after.availability is not Availability.ANSWERED:
+        return
+    if before is None or before.availability is not Availability.ANSWERED:
+        yield from _first(after._replace(source=Source.SSH))
+    elif (own := before.view_of(after.local)) and (own.availability or own.problem):  # else it has only just connected
+        yield from _mastership(before.seen_by(own), after) if own.availability else ()
+        yield from ((code, {**fields, "recorded": True}) for code, fields in _quorum(before, after))
+        yield from ((code, {**fields, "recorded": True}) for code, fields in _nodes(before, after))
+        yield from _vms(before, after)
+
+
+def _links_of(old: View, new: View, earlier: Iterable[View]) -> dict[object, tuple[str, Mapping[str, object]]]:
+    """Return the changes of a host's links, by link and pair of nodes, unless the other end has reported them first."""
+    known, found = {node.nodeid: node for node in old.nodes}, {}
+    for code, fields in (one for node in new.nodes for one in _links(known.get(node.nodeid), node)):
+        far = (
+            node for view in earlier if view.node == fields["node"] for node in view.nodes if node.nodeid == new.node
+        )
+        states = (link.connected for node in far for link in node.links if link.number == fields["link"])
+        if next(states, None) is not (code == "link/up"):
+            pair = sorted({new.node, fields["node"]}, key=str)
+            found[fields["link"], *pair] = code, {"link": fields["link"], "nodes": pair}
+    return dict(found.items())
+
+
+def _file(old: Configuration | None, new: Configuration | None, node: NodeId | None = None) -> Found:
+    if old and new and new.version is not None and (old.version, old.sha256) != (new.version, new.sha256):
+        yield "file-changed", {"file": new.file, "version": new.version, "digest": new.sha256[:12], "node": node}
+
+
+def _quorum(before: Snapshot, after: Snapshot) -> Found:
+    old, new = before.quorum, after.quorum
+    if before.quorate != after.quorate and after.quorate is not None:
+        yield (
+            "quorum" if after.quorate else "quorum/lost" if before.quorate else "no-quorum",
+            new._asdict() if new else {},
+        )
+    if old and new and old.ring_id != new.ring_id and new.ring_id:
+        yield "ring", {"ring": new.ring_id}
+    if old and new and old.expected != new.expected:
+        yield "expected-votes", {"before": old.expected, "expected": new.expected}
+
+
+def _nodes(before: Snapshot, after: Snapshot) -> Found:
+    known = {node.nodeid: node for node in before.nodes}
+    roles_known = any(node.role for node in before.nodes)
+    for node in after.nodes:
+        old = known.pop(node.nodeid, None)
+        if old is None:
+            yield "node-added", {"node": node.nodeid}
+        else:
+            yield from _node(old, node, roles_known=roles_known)
+    yield from (("node-removed", {"node": node}) for node in known)
+
+
+def _node(old: Node, new: Node, *, roles_known: bool) -> Found:
+    """Yield the changes of one node. If no role was known before, a role that is known now is no change."""
+    node, statuses = new.nodeid, {old.status, new.status}
+    if len(statuses) > 1 and NodeStatus.JOINED in statuses and NodeStatus.UNKNOWN not in statuses:
+        yield "online" if new.status is NodeStatus.JOINED else "offline", {"nodes": [node]}
+    if old.role is not new.role and new.role is not None and roles_known:
+        yield f"role/{new.role.value}", {"node": node}
+    if old.prio != new.prio:
+        before, priority = ("none" if one.prio is None else one.prio for one in (old, new))
+        yield "priority", {"node": node, "before": before, "priority": priority}
+    if old.config_version is not None and new.config_version not in (None, old.config_version):
+        yield "loaded", {"node": node, "version": new.config_version}
+
+
+def _links(old: Node | None, new: Node) -> Found:
+    """Yield link changes of a node that stayed online: the links of a node that goes offline say nothing new."""
+    if old is None or not old.status is new.status is NodeStatus.JOINED:
+        return
+    before = {link.number: link.connected for link in old.links}
+    for link in new.links:
+        if before.get(link.number, link.connected) != link.connected:
+            yield "link/up" if link.connected else "link/down", {"link": link.number, "node": new.nodeid}
+
+
+def _mastership(before: Snapshot, after: Snapshot) -> Found:
+    """Yield changes of what only corolistener reports. If it stops reporting, that is a single event."""
+    old, new = before.mastership, after.mastership
+    if new is None:
+        yield from (("source-lost", {"why": gap.reason}) for gap in after.gaps if old and gap.what in GAPS)
+        return
+    if old is None and any(gap.what in GAPS for gap in before.gaps):  # else it was not asked yet, or has just started
+        yield "source-back", {"program": "corolistener"}
+    alarms, warnings = (old.alarms, old.warnings) if old else ((), ())
+    yield from (("raised", {"alarm": _alarm(after, one), "recorded": True}) for one in new.alarms if one not in alarms)
+    yield from (("resolved", {"alarm": _alarm(after, one)}) for one in alarms if one not in new.alarms)
+    for one in new.warnings:
+        if one not in warnings:
+            yield "raised/warning", {"alarm": one.text, "recorded": one.code == "UNREACHABLE"}
+
+
+def _alarm(snapshot: Snapshot, alarm: Trouble) -> str:
+    names = {node.nodeid: node.name for node in snapshot.nodes}
+    return reported(alarm.code, alarm.about, names) if reported_row(alarm.code) else alarm.text
+
+
+def _vms(before: Snapshot, after: Snapshot) -> Found:
+    """Yield nodes that were found dead, and changes in what the recovery of offline nodes' VMs waits for."""
+    old, new = before.vm_summary, after.vm_summary
+    if new is None:
+        return
+    failures, waits = (old.failures, old.recovery) if old else (new.failures, ())
+    fresh = [one for one in new.failures if one not in failures]
+    yield from (("recovery", {"node": one.node, "why": one.why, "vms": one.machines}) for one in fresh)
+    known = {wait._replace(until=None) for wait in waits}
+    yield from (("recovery/waits", one._asdict()) for one in new.recovery if one._replace(until=None) not in known)
+    left = {one.node for one in new.recovery} | {one.node for one in fresh}
+    yield from (("recovery/cancelled", {"node": one.node}) for one in waits if one.node not in left)

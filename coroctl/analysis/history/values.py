@@ -1,0 +1,162 @@
+"""Define the types of the history: recorded events, their sentences, and the periods of time lines."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from enum import Enum
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from coroctl.analysis.history.incidents.values import Analysis, Evidence
+from coroctl.catalogue import events
+from coroctl.catalogue.row import Severity, fill
+
+if TYPE_CHECKING:
+    from coroctl.analysis.history.incidents.values import Incident
+    from coroctl.model import NodeId
+
+
+STARTS_S = 10.0
+
+
+class Record(NamedTuple):
+    """An event that a node's corolistener has recorded (docs/reference/sockets.md, "An event")."""
+
+    node: NodeId
+    """The node whose record this is."""
+    id: int
+    at: float
+    """Seconds since 1970, by that node's clock."""
+    event: str
+    level: str
+    details: Mapping[str, Any]
+    actor: str = ""
+    origin: str = ""
+    line: str = ""
+    """The event as it stands in that node's log."""
+
+    def text(self, key: str) -> str:
+        """Return a detail as text; empty if there is none."""
+        return str(self.details.get(key, ""))
+
+    def number(self, key: str) -> int | None:
+        """Return a detail that is a whole number, else None."""
+        value = self.details.get(key)
+        return value if isinstance(value, int) else None
+
+
+class Past(NamedTuple):
+    """What the nodes have recorded between two moments."""
+
+    records: tuple[Record, ...]
+    """Sorted by time. Several nodes may have recorded the same event."""
+    names: Mapping[NodeId, str]
+    since: float
+    until: float
+    silent: tuple[str, ...] = ()
+    """Sentences that name the nodes whose records are missing, and say why."""
+    unanswered: frozenset[NodeId] = frozenset()
+    """Those nodes."""
+    addresses: Mapping[str, str] = {}
+    """The name of the node that has an address."""
+    witnesses: frozenset[str] = frozenset()
+
+    def name(self, node: NodeId) -> str:
+        return self.names.get(node, f"node {node}")
+
+    def starts(self, record: Record) -> bool:
+        """Return whether the node's corolistener was just starting: no node is quorate at once."""
+        starts = (one.at for one in self.records if one.event == "incarnation" and one.node == record.node)
+        return any(abs(at - record.at) < STARTS_S for at in starts)
+
+    def derived(self, at: float, code: str, records: Iterable[Record] = (), **fields: object) -> Happening:
+        """Return an event of catalogue/events/observed.py, which follows from `records`."""
+        row = events.ROWS[code]
+        return Happening(at, row.severity, fill(row.sentence, fields, self.names), tuple(records), code=code)
+
+
+class Happening(NamedTuple):
+    """A line of the history."""
+
+    at: float
+    """Seconds since 1970."""
+    severity: Severity
+    text: str
+    records: tuple[Record, ...] = ()
+    """What the sentence was made from; empty if this console has seen it itself."""
+    recorded: bool = False
+    """Whether corolisteners record this, too: their records replace what this console has seen, once they are read."""
+    code: str = ""
+    """Its row in the catalogue of events."""
+
+
+class PeriodState(Enum):
+    """What a time line shows of a period."""
+
+    SERVES = "serves"
+    SILENT = "silent"
+    JOINED = "joined"
+    SUSPENDED = "suspended"
+    LOST = "lost"
+    TROUBLE = "trouble"
+
+
+class Period(NamedTuple):
+    """A part of a time line."""
+
+    begin: float
+    end: float
+    state: PeriodState
+    node: NodeId | None = None
+    """The node that serves; for the lines of nodes, the node that the line is about."""
+
+
+class Latency(NamedTuple):
+    """The highest latency that a node measured in a period, in microseconds."""
+
+    begin: float
+    end: float
+    latency_us: int
+
+
+class Story(NamedTuple):
+    """The records and logs of a period, summarised as incidents, sentences and time lines."""
+
+    past: Past
+    happenings: tuple[Happening, ...] = ()
+    address: tuple[Period, ...] = ()
+    """Which node served when, and when none did. Times of which nothing is known are left out."""
+    nodes: tuple[Period, ...] = ()
+    latencies: tuple[Latency, ...] = ()
+    analysis: Analysis = Analysis()
+    logs: Evidence | None = None
+    """What the journals have, without the records; None if they were not read."""
+    evidence: Evidence = Evidence((), {}, 0.0, 0.0)
+    """The journals and the records together."""
+
+    @property
+    def incidents(self) -> tuple[Incident, ...]:
+        """The oldest comes first."""
+        return self.analysis.incidents
+
+    @property
+    def missing(self) -> Mapping[str, str]:
+        """The nodes whose journals could not be read, each with the reason."""
+        return self.logs.missing if self.logs else {}
+
+
+class History(NamedTuple):
+    """What the nodes have recorded, and what this console has seen since it was started."""
+
+    story: Story | None = None
+    why: str = ""
+    """Why there is no story."""
+    seen: tuple[Happening, ...] = ()
+
+    @property
+    def happenings(self) -> list[Happening]:
+        """Return everything by time, and nothing twice."""
+        if self.story is None:
+            return list(self.seen)
+        until = self.story.past.until
+        own = (one for one in self.seen if not one.recorded or one.at > until)
+        return sorted([*self.story.happenings, *own], key=lambda one: one.at)

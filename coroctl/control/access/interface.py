@@ -1,0 +1,103 @@
+"""Define the one object through which the console reads and changes a cluster. Imports no implementation.
+
+`local.LocalCluster` is the cluster of this node, `remote.cluster.RemoteCluster` one that is read over ssh, and
+`simulated_cluster.SimulatedCluster` that of the demo.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple, Protocol
+
+from coroctl.sources.feed import Feed
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from coroctl.analysis.forecast.values import Forecast, Question
+    from coroctl.analysis.history.values import Story
+    from coroctl.conf.findings import Finding
+    from coroctl.conf.scanner import Line
+    from coroctl.control.change import Report, Step
+    from coroctl.control.operations import OperationRequest
+    from coroctl.control.preflight import PreflightResult
+    from coroctl.model import Node, NodeId, Snapshot
+    from coroctl.sources.corolistener.vms import VmList
+    from coroctl.sources.host.types import Host
+    from coroctl_widgets.logfile.file import LogFile
+
+
+class Log(NamedTuple):
+    """A log that a cluster offers."""
+
+    name: str
+    """corolistener, corosync or journal."""
+    whose: str
+    """A node, or all of them, as a menu shows it."""
+    path: str
+    """The file's path, or a title if the log has none."""
+    open: Callable[[str], LogFile]
+    """Opens the log, given `path`. Blocks; raises OSError."""
+
+
+class Reading(NamedTuple):
+    """A configuration file, with the findings of lint."""
+
+    data: bytes = b""
+    lines: tuple[Line, ...] = ()
+    findings: tuple[Finding, ...] = ()
+    sha256: str = ""
+    reason: str = ""
+    """Why the file could not be read; empty if it could."""
+
+
+class LoadedFile(NamedTuple):
+    """A configuration file as a node has loaded it."""
+
+    data: bytes
+    version: int
+    on_disk: bool = False
+    """Whether this is the file on the node's disk instead, which may differ from the loaded one."""
+
+
+class Changes(Protocol):
+    """Makes changes. Both methods block."""
+
+    def preflight(self, operation: OperationRequest) -> PreflightResult:
+        """Return the checks and the effects of a change, without making it."""
+
+    def carry_out(
+        self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object], /
+    ) -> Report:
+        """Make the change. `on_step` is called with each step, on the calling thread. Failures are in the report."""
+
+
+class ClusterAccess(Feed, Changes, Protocol):
+    """A feed of snapshots, and everything else that the console needs from a cluster.
+
+    `host_reader`, `logs` and `shell_command` return at once. The other methods block, so the console calls them on
+    threads. A method that has no answer raises CoroctlError with the reason.
+    """
+
+    def history(self, known: Story | None, period_s: float = ...) -> Story:
+        """Return the past, by default of one day. `known` is the previous result, which need not be fetched again."""
+
+    def vm_list(self) -> VmList:
+        """Return the managed VMs."""
+
+    def forecast(self, snapshot: Snapshot, questions: Sequence[Question]) -> list[Forecast]:
+        """Return a forecast for each question. What cannot be known is in the result."""
+
+    def host_reader(self, snapshot: Snapshot, node: NodeId) -> Callable[[], Host] | None:
+        """Return a blocking function that measures the node's host; None if that is not possible."""
+
+    def logs(self, snapshot: Snapshot | None) -> Sequence[Log]:
+        """Return the logs, at least one. The first is the default, and its `open` also opens other files by path."""
+
+    def configuration(self, file: str) -> Reading:
+        """Read and check the file that `Snapshot.configuration` names. A failure is in the result."""
+
+    def loaded_file(self, node: NodeId) -> LoadedFile:
+        """Return the configuration file that the node has loaded."""
+
+    def shell_command(self, snapshot: Snapshot, node: Node) -> list[str]:
+        """Return the command that opens a shell on the node."""

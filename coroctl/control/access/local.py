@@ -1,0 +1,124 @@
+"""The cluster of this node, for the console: corosync, corolistener's sockets, and this host's files.
+
+Modules that the first frame does not need are imported on first use.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from coroctl.control.access.interface import LoadedFile, Log, Reading
+from coroctl.control.change import ChangeClient
+from coroctl.errors import CoroctlError
+from coroctl.model import label
+from coroctl.sources.corolistener.client import Client, Denied
+from coroctl.sources.corolistener.vms import VmList, vm_list
+from coroctl.sources.live import Watch
+from coroctl.sources.query import CONF, node_list
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from coroctl.analysis.forecast.values import Forecast, Question
+    from coroctl.analysis.history.values import Story
+    from coroctl.model import Node, NodeId, Snapshot
+    from coroctl.sources.host.types import Host
+    from coroctl_widgets.logfile.file import LogFile
+
+PATIENCE_S: Final = 1.5
+"""How long a merged log waits at the start for a node that does not answer."""
+
+
+class LocalCluster(Watch):
+    """Implements `access.ClusterAccess`."""
+
+    def __init__(self, conf: str = CONF, client: Client | None = None) -> None:
+        self._client = client or Client()
+        super().__init__(conf, self._client)
+        changes = ChangeClient(self._client)
+        self.preflight, self.carry_out = changes.preflight, changes.carry_out
+
+    def vm_list(self) -> VmList:
+        return vm_list(self._client)
+
+    def configuration(self, file: str) -> Reading:
+        from coroctl.sources.config.shown_files import read
+
+        return read(file)
+
+    def loaded_file(self, node: NodeId) -> LoadedFile:
+        from coroctl.sources.config.shown_files import loaded_by
+
+        return loaded_by(node, self._client)
+
+    def history(self, known: Story | None, period_s: float = 86_400.0) -> Story:
+        """Ask corolistener for the past of all nodes or, if it does not answer, read this node's journal."""
+        from coroctl.sources.history.own_journal import read_own_story
+        from coroctl.sources.history.read import read_story
+
+        try:
+            return read_story(period_s, known, self._client)
+        except CoroctlError as refusal:
+            present = latest.snapshot if (latest := self.latest()) else node_list(self._conf)
+            try:
+                return read_own_story(period_s, known, present, self._conf)
+            except CoroctlError:
+                if isinstance(refusal, Denied):  # The group coroctl gives more than the group systemd-journal.
+                    raise refusal from None
+                raise
+
+    def forecast(self, snapshot: Snapshot, questions: Sequence[Question]) -> list[Forecast]:
+        from coroctl.control.access.forecasts import forecasts
+        from coroctl.sources.history.read import read_past
+        from coroctl.sources.qnetd import look_here
+
+        return forecasts(
+            self,
+            snapshot,
+            questions,
+            lambda period_s: read_past(period_s, None, self._client).records,
+            look=partial(look_here, snapshot.local),
+        )
+
+    def host_reader(self, snapshot: Snapshot, node: NodeId) -> Callable[[], Host] | None:
+        """Measure this host directly, and ask corolistener for the others."""
+        if node == snapshot.local:
+            from coroctl.sources.host.local import HostReader
+            from coroctl.sources.host.types import units
+
+            own = snapshot.node(node)
+            return HostReader(own.addresses if own else (), units(snapshot)).read
+        from coroctl.sources.host.types import host_of
+
+        return None if snapshot.mastership is None else partial(host_of, node, self._client)
+
+    def logs(self, snapshot: Snapshot | None) -> list[Log]:
+        """Return this node's logs and, if corolistener runs, those of each other node and of all nodes merged."""
+        from coroctl.sources.logs.known_logs import choose_log, known_logs, open_log
+
+        first = choose_log(self._conf)
+        known = sorted(known_logs(self._conf), key=lambda log: log.path != first)
+        found = [Log(name, "this node", path, open_log) for name, path in known]
+        if snapshot is not None and snapshot.mastership is not None:
+            names = {node.nodeid: label(node) for node in snapshot.nodes if node.heard_ms is not None}
+            groups = [(name, {node: name}) for node, name in names.items() if node != snapshot.local]
+            found += [
+                Log(name, whose, f"{name} of {whose}, the newest lines", partial(self._fetched, name, nodes))
+                for whose, nodes in (*groups, ("all nodes", names))
+                for name, _ in known
+            ]
+        return found
+
+    def _fetched(self, name: str, nodes: dict[NodeId, str], _title: str) -> LogFile:
+        from coroctl.sources.logs.merge import MOST, MergedLog
+
+        wanted = {"name": f"{name}.log", "lines": MOST, "follow": True}
+        return MergedLog(self._client, nodes, wanted, patience_s=PATIENCE_S)
+
+    def shell_command(self, snapshot: Snapshot, node: Node) -> list[str]:
+        if node.nodeid == snapshot.local:
+            raise CoroctlError(f"you are already on {label(node)}")
+        if not node.address:
+            raise CoroctlError(f"the address of {label(node)} is unknown")
+        return ["ssh", "--", node.address]

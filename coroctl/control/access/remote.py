@@ -1,0 +1,174 @@
+"""A cluster that is read over ssh, for the console and the commands.
+
+"This node" is the one whose view the snapshot shows. Modules that the first frame does not need are imported on use.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from functools import cached_property, partial
+from typing import TYPE_CHECKING, Final
+
+from coroctl.catalogue import hosts
+from coroctl.control.access.interface import LoadedFile, Log, Reading
+from coroctl.errors import CoroctlError
+from coroctl.model import Cause, label
+from coroctl.sources.remote.feed import WAIT_S, RemoteFeed
+from coroctl.sources.remote.transport.route import ssh_command
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from coroctl.analysis.forecast.values import Forecast, Question
+    from coroctl.analysis.history.values import Story
+    from coroctl.control.access.remote_changes import RemoteChanges
+    from coroctl.control.change import Report, Step
+    from coroctl.control.operations import OperationRequest
+    from coroctl.control.preflight import PreflightResult
+    from coroctl.model import Node, NodeId, Snapshot
+    from coroctl.sources.corolistener.vms import VmList
+    from coroctl.sources.host import types
+    from coroctl.sources.remote.host import Host
+    from coroctl_widgets.logfile.file import LogFile
+
+_LOOK_S: Final = 0.1
+LOGS: Final = ("journal", "corosync", "corolistener")
+PATIENCE_S: Final = 3.0
+"""How long a merged log waits at the start for a node that does not answer."""
+
+
+class RemoteCluster(RemoteFeed):
+    """Implements `access.ClusterAccess`."""
+
+    def __init__(self, destinations: Sequence[str], *, figures_s: int = 1) -> None:
+        """Start nothing yet. Raises CoroctlError for an invalid destination."""
+        super().__init__(destinations, ssh=ssh_command(), figures_s=figures_s)
+
+    def first_host(self) -> Host:
+        """Return the first of the named hosts that can be read, without waiting for the other nodes.
+
+        For commands only: it blocks, and takes the feed's updates. Raises CoroctlError with the reasons.
+        """
+        changed, end = threading.Event(), time.monotonic() + WAIT_S
+        self.start(lambda _update: changed.set())
+        problems = []
+        for host in self._listed:
+            while host.answer.snapshot is None and host.answer.problem is None and time.monotonic() < end:
+                changed.wait(_LOOK_S)
+                changed.clear()
+            if (answer := host.answer).snapshot is not None:
+                return host
+            problems.append(f"{answer.host}: {hosts.sentence(answer.problem or Cause('no-answer'))}")
+        raise CoroctlError("; ".join(problems))
+
+    def main_host(self) -> Host:
+        """Return the host whose view the snapshot shows. Raises CoroctlError with the reason if there is none."""
+        latest = self.latest()
+        return self.host(latest.snapshot.local if latest else None)
+
+    def history(self, known: Story | None, period_s: float = 86_400.0) -> Story:
+        from coroctl.sources.history.over_ssh import read_remote_story
+
+        present = self.wait()
+        if not present.nodes:
+            self.host()  # It raises the host's own reason, if there is one.
+            raise CoroctlError(present.reason)
+        return read_remote_story(period_s, known, present, self.host)
+
+    def vm_list(self) -> VmList:
+        from coroctl.sources.corolistener.vms import checked
+        from coroctl.sources.remote.node_command import json_of
+
+        host = self.main_host()
+        answer = json_of(host, ["vms", "--json"])
+        return checked(answer if "inventory" in answer else answer | json_of(host, ["inventory", "status", "--json"]))
+
+    def forecast(self, snapshot: Snapshot, questions: Sequence[Question]) -> list[Forecast]:
+        from coroctl.control.access.forecasts import forecasts
+        from coroctl.sources.history.over_ssh import read_events
+        from coroctl.sources.remote.node_command import output_of
+
+        def ask(verb: str, arguments: Sequence[str]) -> str:
+            return output_of(self.host(snapshot.local).manager(verb, arguments)).decode(errors="replace")
+
+        def look(node: NodeId, server: str) -> str:
+            return output_of(self.host(node).manager("qnetd", [server])).decode(errors="replace")
+
+        return forecasts(self, snapshot, questions, partial(read_events, snapshot, self.host), ask, look)
+
+    def host_reader(self, snapshot: Snapshot, node: NodeId) -> Callable[[], types.Host]:
+        from coroctl.sources.host.types import units
+        from coroctl.sources.remote.machine import MachineReader
+
+        found, names = snapshot.node(node), [unit for unit in units(snapshot) if unit]
+        return MachineReader(lambda: self.host(node).machine(names), found.addresses if found else ()).read
+
+    def logs(self, snapshot: Snapshot | None) -> list[Log]:
+        """Return the logs of all nodes merged, the journal first, and those of each node."""
+        groups = [("all nodes", None), *((label(node), node.nodeid) for node in (snapshot.nodes if snapshot else ()))]
+        titled = [
+            (name, whose, f"{name} of {whose}, the newest lines", node) for whose, node in groups for name in LOGS
+        ]
+        return [
+            Log(name, whose, title, partial(self._open_log, name, node, title)) for name, whose, title, node in titled
+        ]
+
+    def _open_log(self, name: str, node: NodeId | None, title: str, path: str) -> LogFile:
+        """Open the log with that title or, given another path, that file of the main host."""
+        from coroctl.sources.logs.merge import MOST, MergedLog
+        from coroctl.sources.remote.logs import RemoteFile, RemoteLogs
+
+        try:
+            main = self.main_host()
+        except CoroctlError as error:
+            raise OSError(str(error)) from None
+        if path != title:
+            return RemoteFile(main, path)
+        latest = self.latest()
+        names = {
+            one.nodeid: label(one) for one in (latest.snapshot.nodes if latest else ()) if node in (None, one.nodeid)
+        }
+        wanted = {"name": f"{name}.log", "lines": MOST // max(len(names), 1), "follow": True}
+        return MergedLog(RemoteLogs(self.host), names, wanted, patience_s=PATIENCE_S)
+
+    def configuration(self, file: str) -> Reading:
+        """Read the main host's file. Lint leaves out the rules about a host, since this one is no node."""
+        from coroctl.sources.config.shown_files import checked
+        from coroctl.sources.remote.node_command import output_of
+
+        try:
+            return checked(output_of(self.main_host().file(file)), file)
+        except CoroctlError as error:
+            return Reading(reason=str(error))
+
+    def loaded_file(self, node: NodeId) -> LoadedFile:
+        """Return the file on the node's disk, which its corosync may not have loaded yet."""
+        from coroctl.conf.document import Document
+        from coroctl.sources.query import CONF
+        from coroctl.sources.remote.node_command import output_of
+
+        data = output_of(self.host(node).file(CONF))
+        version = Document.survey(data, CONF)[0].get("totem.config_version") or ""
+        return LoadedFile(data, int(version) if version.isdecimal() and len(version) <= 20 else 0, on_disk=True)
+
+    def shell_command(self, snapshot: Snapshot, node: Node) -> list[str]:  # noqa: ARG002
+        """Return the command even for a host that cannot be read: here, ssh may ask for a password."""
+        for host in self.hosts():
+            if host.answer.node == node.nodeid:
+                return host.login_command()
+        raise CoroctlError(f"no host is known for {label(node)}")
+
+    def preflight(self, operation: OperationRequest) -> PreflightResult:
+        return self._changes.preflight(operation)
+
+    def carry_out(
+        self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object], /
+    ) -> Report:
+        return self._changes.carry_out(operation, preflight, on_step)
+
+    @cached_property
+    def _changes(self) -> RemoteChanges:
+        from coroctl.control.access.remote_changes import RemoteChanges
+
+        return RemoteChanges(self.main_host)

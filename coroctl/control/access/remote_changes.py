@@ -1,0 +1,195 @@
+"""Carry out changes through the coroctl of a remote node, which runs its own preflight. The functions block.
+
+A request is sent once. From then on, only the node's own report can say that a change was made, was refused or has
+failed: without that report, the outcome is unknown.
+"""
+
+from __future__ import annotations
+
+import os
+import pwd
+import time
+from typing import TYPE_CHECKING, Final
+
+from coroctl.changes import ChangeKind
+from coroctl.control.change import EXIT_REFUSED, Report, Step, claimed_origin
+from coroctl.control.config_progress import NodeReport
+from coroctl.control.preflight import PreflightResult, Seen
+from coroctl.errors import CoroctlError
+from coroctl.sources.corolistener.client import ProtocolError, Rejected
+from coroctl.sources.remote.node_command import NodeCommand, NotInstalled, as_object
+from coroctl.typed_json import read
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.control.operations import OperationRequest
+    from coroctl.model import NodeId
+    from coroctl.sources.remote.host import Host
+    from coroctl.typed_json import Json
+
+_UNSTATED: Final = Seen(0, 0, "")
+"""The state in a preflight of a coroctl that has no ``--expect``, ``--steps`` and ``--asked-by``."""
+_EXIT_USAGE: Final = 2
+_CHECK: Final = "the change may have been made: check coroctl status and coroctl events before you retry"
+
+
+class RemoteChanges:
+    """Has the methods of `control.change.ChangeClient`."""
+
+    def __init__(self, choose: Callable[[], Host], asked_by: str = "") -> None:
+        """`choose` returns the host for a preflight. The change then goes through the same host."""
+        self._choose = choose
+        self._operator = asked_by or operator()
+        self._hosts: dict[OperationRequest, Host] = {}
+
+    def preflight(self, operation: OperationRequest) -> PreflightResult:
+        """Return what the change would do. Raises Rejected if the node refuses to say, else CoroctlError."""
+        host = self._hosts[_unforced(operation)] = self._choose()
+        return _preflight(host, operation)
+
+    def carry_out(
+        self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object]
+    ) -> Report:
+        """Make the change, unless the cluster is no longer as `preflight` has seen it."""
+        begin, host = time.monotonic(), self._hosts[_unforced(operation)]
+
+        def ended(verdict: str, why: str) -> Report:
+            return Report(verdict, why, "", (), time.monotonic() - begin, about_master=False)
+
+        if host.answer.snapshot is None:
+            return ended("refused", f"{host.answer.host} no longer answers")
+        try:
+            guards = _guards(host, operation, preflight, self._operator)
+            command = NodeCommand(host, words(operation, "--yes", *guards), follow=True, change=True)
+        except CoroctlError as error:
+            return ended("refused", str(error))
+        try:
+            with command:
+                told = _followed(command, on_step)
+        except NotInstalled as error:
+            return ended("refused", str(error))
+        except CoroctlError as error:
+            return ended("unknown", f"{error}; {_CHECK}")
+        if report := _report(told, preflight):
+            return _of_promotion(report, operation.node) if operation.action is ChangeKind.PROMOTE else report
+        if command.code == EXIT_REFUSED:
+            return ended("refused", _refusal(command))
+        return ended("unknown", f"{host.answer.host} sent no report ({command.reason}); {_CHECK}")
+
+
+def _unforced(operation: OperationRequest) -> OperationRequest:
+    """A maintenance learns only from the preflight which checks of a step it has to force."""
+    return operation._replace(force=frozenset())
+
+
+def claim(host: Host, bid: Json) -> Json:
+    """Like `Client.claim`, through the host's coroctl."""
+    options = [f"--run={bid['run']}", f"--who={bid['who']}", *["--release"] * bid["release"]]
+    with NodeCommand(host, ["node", "claim", *options], change=True) as command:
+        told = as_object(b"".join(command.output()))
+    if told is None:  # An earlier release does not have the command.
+        raise Rejected("verb" if command.code == _EXIT_USAGE else "failed", f"{host.answer.host}: {command.reason}")
+    return told
+
+
+def operator() -> str:
+    """Return ``USER@COMPUTER``."""
+    return f"{_user()}@{os.uname().nodename}"
+
+
+def _user() -> str:
+    try:
+        return claimed_origin()[0] or pwd.getpwuid(os.getuid()).pw_name
+    except KeyError:
+        return f"uid {os.getuid()}"
+
+
+def words(operation: OperationRequest, *options: str) -> list[str]:
+    """Return the arguments of coroctl that request the change. No value can be taken for an option."""
+    action, given = operation.action, operation.words or ()
+    more = [f"--force={check}" for check in sorted(operation.force)] + ["--cold"] * operation.cold
+    if action is ChangeKind.ADOPT:
+        more += [f"--from={source}" for source in given[1:]]
+    values = {"machine": operation.vm, "node": operation.node, "value": operation.value, "former": next(iter(given), 0)}
+    values["record"] = operation.record
+    arguments = [str(value) for name, value in values.items() if name in action.arguments]
+    return [*action.command.split(), "--json", *options, *more, *(["--", *arguments] if arguments else [])]
+
+
+def _preflight(host: Host, operation: OperationRequest) -> PreflightResult:
+    with NodeCommand(host, words(operation, "--dry-run"), change=True) as command:
+        told = as_object(b"".join(command.output()))
+    if told is None and command.code == EXIT_REFUSED:
+        raise Rejected("refused", _refusal(command))
+    if told is None:
+        raise CoroctlError(f"{host.answer.host}: {command.reason}")
+    try:
+        found = read(dict, told["preflight"])
+        seen = Seen.of_text(found["state"]) if "state" in found else _UNSTATED
+        unsent = {"delay_s": 0.0, "interrupts": False, "risks_quorum": False}
+        typed = host.route.as_host if host.route else host.answer.host
+        return read(PreflightResult, found | unsent, seen=seen, host=typed)
+    except (AttributeError, KeyError, TypeError, ValueError):
+        raise ProtocolError(f"{host.answer.host} sent a preflight that this coroctl cannot read") from None
+
+
+def _guards(host: Host, operation: OperationRequest, confirmed: PreflightResult, asked_by: str) -> list[str]:
+    """Return the options that tie the change to the confirmed preflight, and that name the operator.
+
+    An earlier release has none, so its preflight is repeated instead. Raises Rejected if the outcome would differ.
+    """
+    if confirmed.seen != _UNSTATED:
+        return [f"--expect={confirmed.seen.text}", f"--asked-by={asked_by}", "--steps"]
+    if _essence(_preflight(host, operation)) != _essence(confirmed):
+        raise Rejected("refused", "the cluster has changed since the preflight")
+    return []
+
+
+def _essence(preflight: PreflightResult) -> object:
+    """Return what the operator has agreed to, without the sentences, whose figures change all the time."""
+    verdicts = [(check.name, check.verdict) for check in preflight.checks]
+    return preflight.name, preflight.loses, preflight.gains, preflight.difference, bool(preflight.nothing), verdicts
+
+
+def _followed(command: NodeCommand, on_step: Callable[[Step], object]) -> Json | None:
+    """Pass on the steps, which have a line each, and return the object that follows them."""
+    rest = b""
+    for data in command.output():
+        rest += data
+        while b"\n" in rest and (step := _step(rest.partition(b"\n")[0])):
+            on_step(step)
+            rest = rest.partition(b"\n")[2]
+    return as_object(rest)
+
+
+def _step(line: bytes) -> Step | None:
+    try:
+        return read(Step, (as_object(line) or {})["step"])
+    except (KeyError, ValueError):
+        return None
+
+
+def _report(told: Json | None, preflight: PreflightResult) -> Report | None:
+    """Return the node's report; None if it has sent none."""
+    try:
+        outcome, nothing = (told or {})["outcome"], (told or {})["preflight"]["nothing"]
+        if outcome is None:
+            return Report("refused", f"nothing to do: {nothing}", "", (), 0.0, about_master=False) if nothing else None
+        moves = preflight.may_move or outcome["verdict"] == "failed"
+        nodes = read(tuple[NodeReport, ...], outcome["nodes"])
+        return read(Report, outcome, nodes=nodes, took_s=outcome["took_ms"] / 1000, about_master=moves and bool(nodes))
+    except (KeyError, TypeError, ValueError):
+        return None
+
+
+def _of_promotion(report: Report, node: NodeId) -> Report:
+    """Correct the report of an earlier release, which calls a promotion done if it has predicted no switchover."""
+    promoted = next((one for one in report.nodes if one.node == node), None)
+    if report.done and promoted is not None and promoted.role != "master":
+        report = report._replace(verdict="failed", why=f"{promoted.name} has not taken over")
+    return report._replace(about_master=bool(report.nodes))
+
+
+def _refusal(command: NodeCommand) -> str:
+    return command.reason.removeprefix("refused: ")

@@ -1,0 +1,162 @@
+"""Word the checks and effects of a maintenance as a preflight, so that it is shown like any other change. Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from coroctl.catalogue.row import listed, word_for
+from coroctl.changes import Check, Effect, Verdict
+from coroctl.control.maintenance import steps
+from coroctl.model import NodeStatus, Role, Stage
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from coroctl.control.maintenance.steps import Situation, Trip
+    from coroctl.control.preflight import PreflightResult
+    from coroctl.model import NodeId
+
+RESTART: Final = "restart"
+"""The check whose override allows VMs to be stopped and started."""
+OK_TO_STOP: Final = "ok-to-stop"
+COMMAND: Final = "command"
+JOINED: Final = "joined"
+SHOWN: Final = 8
+
+
+def to_leave(situation: Situation, nodeid: NodeId, suspension: PreflightResult, objection: str) -> PreflightResult:
+    """Extend the preflight of the node's suspension. `objection`: why it may not stop once its VMs have left."""
+    node, name = situation.node(nodeid), situation.name(nodeid)
+    trips = steps.departures(situation, nodeid)
+    is_out = nodeid in situation.closed() and not trips and bool(suspension.nothing)
+    checks = (
+        *(one for one in suspension.checks if one.name != "machines"),
+        *_reachable(situation, nodeid, trips, suspension, is_out=is_out),
+        *_room(trips, has_targets=bool(steps.room(situation, nodeid))),
+        *_stopped(trips),
+        restart(trips),
+        _verdict(OK_TO_STOP, objection, f"the cluster keeps running without {name}"),
+    )
+    effects = [*_trips(situation, trips), *_staying(situation, nodeid)]
+    effects += [one for one in suspension.effects if one.what in ("address", "manager", "quorum")]
+    meanwhile = "is suspended, but still votes," if node.witness else "is suspended, and gets no VMs,"
+    effects.append(Effect("role", f"{name} {meanwhile} until coroctl maintenance {word_for(name)} --end"))
+    nothing = ""
+    if is_out and not objection and node.role in (Role.SUSPENDED, None):
+        nothing = f"{name} is in maintenance, and may be switched off"
+    return suspension._replace(checks=checks, effects=tuple(effects), nothing=nothing)
+
+
+def to_return(situation: Situation, nodeid: NodeId, resumption: PreflightResult, *, with_vms: bool) -> PreflightResult:
+    """Extend the preflight of the node's resumption."""
+    node, name = situation.node(nodeid), situation.name(nodeid)
+    trips = steps.returns(situation, nodeid) if with_vms else []
+    stage = node.maintenance.stage if node.maintenance else None
+    if stage in (None, Stage.QUEUED):
+        hint = (
+            f"; coroctl resume {word_for(name)} ends its suspension"
+            if node.suspended and not resumption.failing(())
+            else ""
+        )
+        effects = (Effect("role", f"{name} is left out of the unfinished coroctl maintenance --all"),)
+        nothing = "" if stage else f"{name} is not in maintenance{hint}"
+        return resumption._replace(checks=(restart([]),), effects=effects, nothing=nothing, loses=None, gains=None)
+    pending = f"the command of --all was started, and may still take {name} down: run that again to continue"
+    checks = (
+        *(one for one in resumption.checks if one.name not in (JOINED, "maintenance")),
+        _verdict(JOINED, steps.why_not_back(node), f"{name} is online", safety=True),
+        *([Check(COMMAND, Verdict.FAIL, pending)] if stage is Stage.COMMAND else []),
+        *_room_at_home(situation, nodeid, trips),
+        *_stopped(trips),
+        restart(trips, "; --leave-vms leaves them where they are"),
+    )
+    told = [one for one in resumption.effects if one.what in ("address", "manager")]
+    again = "" if node.prio == 0 else ", and can be master again"
+    told += [Effect("role", f"{name} is resumed{again}"), *_trips(situation, trips)]
+    if not with_vms and (away := situation.away_from(nodeid)):
+        told.append(Effect("machines", f"not moved back: {_names(vm.name for vm in away)}"))
+    return resumption._replace(checks=checks, effects=tuple(told), nothing="")
+
+
+def to_cancel(situation: Situation, nodeid: NodeId, marking: PreflightResult) -> PreflightResult:
+    """Extend the preflight of a change to the record of a node that is not back, and so stays in maintenance."""
+    name = situation.name(nodeid)
+    why = f"{steps.why_not_back(situation.node(nodeid))}, and would stay in maintenance"
+    effect = Effect("role", stays(name))
+    return marking._replace(checks=(*marking.checks, Check(JOINED, Verdict.FAIL, why)), effects=(effect,), nothing="")
+
+
+def stays(name: str) -> str:
+    return f"{name} stays in maintenance; when it is back, run coroctl maintenance {word_for(name)} --end"
+
+
+def restart(trips: Sequence[Trip], hint: str = "") -> Check:
+    names = _names(one.vm.name for one in trips if not one.is_live and one.vm.state != "off")
+    wrong = f"cannot move live, and would be shut down and started again: {names}{hint}" if names else ""
+    return _verdict(RESTART, wrong, "no VM has to be restarted")
+
+
+def _verdict(name: str, wrong: str, well: str, *, safety: bool = False) -> Check:
+    return Check(name, Verdict.FAIL if wrong else Verdict.PASS, wrong or well, safety)
+
+
+def _reachable(
+    situation: Situation, nodeid: NodeId, trips: Sequence[Trip], suspension: PreflightResult, *, is_out: bool
+) -> Iterator[Check]:
+    node, name = situation.node(nodeid), situation.name(nodeid)
+    if not is_out and (node.status is not NodeStatus.JOINED or node.role is None):
+        hint = (
+            ""
+            if suspension.nothing or suspension.failing(())
+            else f"; coroctl suspend {word_for(name)} keeps it out of service"
+        )
+        yield Check("node", Verdict.FAIL, f"{steps.why_not_back(node)}{hint}", safety=True)
+    elif trips and node.suspended:
+        text = f"{name} is suspended, and its paused VMs cannot move: run coroctl resume {word_for(name)} first"
+        yield Check("node", Verdict.FAIL, text, safety=True)
+
+
+def _room(trips: Sequence[Trip], *, has_targets: bool) -> Iterator[Check]:
+    names = _names(f"{one.vm.name} ({one.vm.memory})" for one in trips if one.target is None)
+    wrong = f"no other node has enough free memory for {names}: shut down VMs to make room" if names else ""
+    if not has_targets:
+        wrong = "no other node accepts VMs now: each is offline, suspended, in maintenance or without a hypervisor"
+    if trips:
+        yield _verdict("memory", wrong, "the other nodes have room for all VMs", safety=True)
+
+
+def _stopped(trips: Sequence[Trip]) -> Iterator[Check]:
+    """Refuse now what the check ``elsewhere`` of each move would refuse."""
+    if names := _names(one.vm.name for one in trips if one.vm.state == "stopped" and one.vm.moving_to is None):
+        text = f"stopped, and perhaps running on another host after virsh migrate: {names}; see coroctl vms"
+        yield Check("elsewhere", Verdict.FAIL, text, safety=True)
+
+
+def _room_at_home(situation: Situation, nodeid: NodeId, trips: Sequence[Trip]) -> Iterator[Check]:
+    needed, free = sum(one.vm.memory_mib for one in trips), situation.node(nodeid).free_mib
+    if trips and free is not None and free < needed:
+        text = f"its VMs need {needed} MiB, and {free} MiB are free: --leave-vms leaves them where they are"
+        yield Check("memory", Verdict.FAIL, text)
+
+
+def _trips(situation: Situation, trips: Sequence[Trip]) -> Iterator[Effect]:
+    groups: dict[tuple[NodeId, str], list[str]] = {}
+    for one in trips:
+        how = "live" if one.is_live else "off" if one.vm.state == "off" else "with a restart"
+        if one.target is not None:
+            groups.setdefault((one.target, how), []).append(one.vm.name)
+    for (target, how), names in sorted(groups.items()):
+        yield Effect("machines", f"{_names(names)} move{'s' * (len(names) == 1)} to {situation.name(target)}, {how}")
+
+
+def _staying(situation: Situation, nodeid: NodeId) -> Iterator[Effect]:
+    if off := [vm.name for vm in situation.vms.vms if vm.node == nodeid and vm.state == "off"]:
+        yield Effect("machines", f"off, and not moved: {_names(off)}")
+    if situation.node(nodeid).free_mib is not None:
+        yield Effect("machines", f"unmanaged VMs are not moved: check virsh list on {situation.name(nodeid)}")
+
+
+def _names(names: Iterable[str]) -> str:
+    every = list(names)
+    more = [f"{len(every) - SHOWN} more"] if len(every) > SHOWN else []
+    return listed([*every[:SHOWN], *more]) if every else ""

@@ -1,0 +1,227 @@
+"""Carry out the maintenance of one node: read the cluster, take the next step, and repeat. Blocks, and prints nothing.
+
+`Procedure` has the two methods of a change, so the command line and the console's dialog treat it as one. Every step
+is an ordinary change with its own preflight.
+
+A record is changed only in the corosync.conf from which the step was derived: the request names that file, and the
+lease holder refuses it if the file has changed. So of two operators who act at once, the second sees the first.
+"""
+
+from __future__ import annotations
+
+import time
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from coroctl.analysis.forecast import ok_to_stop
+from coroctl.analysis.forecast.values import Outcome
+from coroctl.catalogue.row import listed
+from coroctl.changes import ChangeKind
+from coroctl.control.change import Report, Step
+from coroctl.control.maintenance import plan, steps
+from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
+from coroctl.control.operations import OperationRequest, check_force
+from coroctl.errors import CoroctlError
+from coroctl.model import Stage, label
+from coroctl.sources.corolistener.vms import VmList
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.control.access.interface import Changes, ClusterAccess
+    from coroctl.control.preflight import PreflightResult
+    from coroctl.model import NodeId
+
+LOOK_S: Final = 0.5
+TIMEOUT_S: Final = 900.0
+"""How long a node may take to come back, and its replica to catch up."""
+REFUSED_S: Final = 60.0
+"""How long a step is retried. That outlasts a failover, and another operator's change."""
+
+
+class Procedure:
+    """Begins or ends a node's maintenance on a cluster whose feed has been started."""
+
+    clock: Callable[[], float] = staticmethod(time.monotonic)
+    pause: Callable[[float], object] = staticmethod(time.sleep)
+
+    def __init__(
+        self,
+        cluster: ClusterAccess,
+        changes: Changes | None = None,
+        timeout_s: float = TIMEOUT_S,
+        *,
+        with_vms: bool = True,
+    ) -> None:
+        """`changes` makes the changes instead of `cluster`. Without `with_vms`, the end moves no VM back."""
+        self.cluster, self.changes, self.timeout_s, self._with_vms = cluster, changes or cluster, timeout_s, with_vms
+        self.tell: Callable[[str], object] = lambda _text: None
+        self._force: frozenset[str] = frozenset()
+        self._has_asked = False
+        self._shown: Situation | None = None
+        """The state from which the plan was made."""
+
+    def look(self) -> Situation:
+        """Return the cluster's present state. Raises CoroctlError with the reason if corolistener does not tell it."""
+        update = self.cluster.latest()
+        if update is None:
+            raise CoroctlError("the cluster has not answered")
+        snapshot = update.snapshot
+        if snapshot.mastership is None:
+            gap = snapshot.daemon_gap
+            raise CoroctlError(snapshot.reason or (gap.reason if gap else "corolistener does not answer"))
+        vms = self.cluster.vm_list() if snapshot.vm_summary else VmList((), known=False)
+        return Situation(snapshot, vms, retries=plan.RESTART not in self._force)
+
+    def preflight(self, operation: OperationRequest) -> PreflightResult:
+        self._force = operation.force
+        self._shown = self.look()
+        found = self.planned(self._shown, operation)
+        check_force(found, operation.force)
+        return found
+
+    def planned(self, situation: Situation, operation: OperationRequest) -> PreflightResult:
+        node = operation.node
+        if operation.action is ChangeKind.MAINTENANCE_END:
+            resumption = self.changes.preflight(OperationRequest(ChangeKind.RESUME, node))
+            return plan.to_return(situation, node, resumption, with_vms=self._with_vms)
+        suspension = self.changes.preflight(OperationRequest(ChangeKind.SUSPEND, node))
+        found = plan.to_leave(situation, node, suspension, self.objection(situation, node))
+        if isinstance(first := steps.begin(situation, node, situation.closed()), Do):
+            known = {one.name for one in found.checks}
+            more = (one for one in self.changes.preflight(first.operation).failing(()) if one.name not in known)
+            found = found._replace(checks=(*found.checks, *more))
+        return found
+
+    def objection(self, situation: Situation, node: NodeId) -> str:
+        """Return why ``ok-to-stop`` would not let the node stop together with the others in maintenance."""
+        snapshot = situation.snapshot
+        [forecast] = self.cluster.forecast(snapshot, [ok_to_stop.question({node, *situation.closed()})])
+        if any(map(situation.active_on, forecast.question.stopped)):  # they are moved first
+            outcome = Outcome.RECOVERS if forecast.outcome is Outcome.DEGRADED else forecast.outcome
+            forecast = forecast._replace(moves=(), outcome=outcome)
+        found = ok_to_stop.answer(snapshot, forecast)
+        if found.verdict is ok_to_stop.Verdict.YES:
+            return ""
+        why = ok_to_stop.summary(found, snapshot)
+        if others := [situation.name(one) for one in situation.closed() if one != node]:
+            off = listed([*others, situation.name(node)])
+            return f"{listed(others)} {'is' if len(others) == 1 else 'are'} in maintenance; with {off} off, {why}"
+        return why
+
+    def carry_out(
+        self, operation: OperationRequest, _preflight: PreflightResult, on_step: Callable[[Step], object], /
+    ) -> Report:
+        """Take all steps that are left. If that stops, or is interrupted, the report says how far it has come."""
+        begun, self._force, self._has_asked = self.clock(), operation.force, False
+        self.tell = lambda text: on_step(Step(self.clock() - begun, text))
+        try:
+            verdict, why = "ok", self.run(operation)
+        except Stopped as error:
+            verdict, why = ("failed", f"{error}{self._so_far()}") if self._has_asked else ("refused", str(error))
+        except KeyboardInterrupt:
+            verdict, why = "unknown", f"interrupted{self._so_far()}"
+        return Report(verdict, why, "", (), self.clock() - begun, about_master=False)
+
+    def run(self, operation: OperationRequest) -> str:
+        """Return the result in words. Raises Stopped."""
+        if operation.action is ChangeKind.MAINTENANCE_END:
+            return self.bring_back(operation.node, despite_command=plan.COMMAND in self._force)
+        self.follow(partial(steps.begin, nodeid=operation.node, known=self._shown.closed() if self._shown else ()))
+        return self.take_out(operation.node)
+
+    def take_out(self, node: NodeId) -> str:
+        """Empty and suspend a node whose maintenance has begun."""
+        self.follow(partial(steps.leave, nodeid=node, may_restart=plan.RESTART in self._force))
+        objections = []
+
+        def may_stop(situation: Situation) -> Next:
+            objections.append(self.objection(situation, node))
+            return Wait(objections[-1]) if objections[-1] and plan.OK_TO_STOP not in self._force else None
+
+        name = self.follow(may_stop, REFUSED_S).name(node)
+        if objections[-1]:
+            return f"{name} is in maintenance, but it is NOT safe to switch it off: {objections[-1]}"
+        return f"{name} is in maintenance, and may be switched off"
+
+    def bring_back(self, node: NodeId, *, despite_command: bool = False) -> str:
+        self.follow(partial(steps.begin_return, nodeid=node, despite_command=despite_command))
+        may_restart = plan.RESTART in self._force
+        done = self.follow(partial(steps.come_back, nodeid=node, may_restart=may_restart, with_vms=self._with_vms))
+        later = "; failback will return the master role to it in a switchover" * steps.awaits_failback(done, node)
+        return f"{done.name(node)} is in service{later}"
+
+    def follow(self, next_of: Callable[[Situation], Next], timeout_s: float | None = None) -> Situation:
+        """Take steps until there is none left, and return the state then. Raises Stopped if there is no progress."""
+        since, said = self.clock(), ""
+        refused_since: float | None = None
+        while True:
+            situation, step = self._next(next_of)
+            if isinstance(step, Wait):
+                why: str | None = step.why
+            else:
+                assert situation is not None
+                if step is None:
+                    return situation
+                why = self._take(step, situation)
+            now = self.clock()
+            if why is None:
+                since, refused_since, said = now, None, ""
+                continue
+            refused_since = None if isinstance(step, Wait) else refused_since or now
+            if now - since > (timeout_s or self.timeout_s) or now - (refused_since or now) > REFUSED_S:
+                raise Stopped(f"gave up after {now - since:.0f} s: {why or 'the last change has had no effect'}")
+            if why and why != said and now - since >= 2 * LOOK_S:
+                self.tell(f"waiting: {(said := why)}")
+            self.pause(LOOK_S)
+
+    def _next(self, next_of: Callable[[Situation], Next]) -> tuple[Situation | None, Next]:
+        try:
+            situation = self.look()
+            return situation, next_of(situation)
+        except Stopped:
+            raise
+        except CoroctlError as error:  # the node that is asked may be rebooting
+            return None, Wait(str(error))
+
+    def _take(self, step: Do, situation: Situation) -> str | None:
+        """Return None if the step is done, else why not; that is empty if only the snapshot is behind."""
+        try:
+            found = self.changes.preflight(step.operation)
+        except CoroctlError as error:
+            return str(error)
+        if step.operation.action is ChangeKind.MARK and found.seen.digest != situation.digest():
+            return ""
+        # The operator has agreed to what the plan showed, which never includes pausing a VM.
+        force = self._force & {one.name for one in found.checks if not one.safety} - {"machines"}
+        if found.nothing or found.failing(force):
+            return "" if found.nothing else "; ".join(one.reason for one in found.failing(force))
+        if step.operation.vm and not step.operation.cold and found.interrupts:
+            return f"{step.operation.vm} cannot move live now"
+        self.tell(step.text)
+        had_asked, self._has_asked = self._has_asked, True
+        operation = step.operation._replace(force=force)
+        report = self.changes.carry_out(operation, found, lambda _step: None)
+        self._has_asked = had_asked or report.verdict != "refused"
+        if report.done and report.about_master:
+            self.tell(next((f"{one.name} is master" for one in report.nodes if one.role == "master"), "no master"))
+        if report.verdict == "failed":
+            raise Stopped(report.why)
+        if report.verdict == "withdrawn":
+            raise Stopped(f"{report.why}; with --cold, the next run restarts it instead")
+        return None if report.done else report.why or report.missing
+
+    def _so_far(self) -> str:
+        try:
+            situation = self.look()
+        except CoroctlError:
+            return ". Check coroctl maintenance, and run the same command again to continue"
+        marked = [(node, node.maintenance) for node in situation.snapshot.nodes if node.maintenance]
+        queued = [label(node) for node, record in marked if record.stage is Stage.QUEUED]
+        begun = [node for node, record in marked if record.stage is not Stage.QUEUED]
+        states = "".join(f". {label(node)}: {steps.standing_of(situation, node)}" for node in begun)
+        states += f". Not begun: {listed(queued)}" if queued else ""
+        return f"{states}. {self._advice(situation)}"
+
+    def _advice(self, situation: Situation) -> str:  # noqa: ARG002
+        return "Run the same command again to continue"

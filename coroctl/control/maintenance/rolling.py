@@ -1,0 +1,297 @@
+"""Take every node through a maintenance in turn, and run the operator's command for each, in this process's child.
+
+A node has come back when it runs under another boot ID than before the command, and has been healthy for STEADY_S.
+So a node that merely has not gone down yet never gets its VMs back. The records in corosync.conf hold the progress.
+They have no owner: it is the claim (claim.py) that keeps a second run from continuing one that is still alive.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import subprocess
+from functools import partial
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from coroctl.changes import ChangeKind, Check, Effect, Verdict
+from coroctl.conf.maintenance_record import value_of
+from coroctl.control.maintenance import plan, steps
+from coroctl.control.maintenance.procedure import REFUSED_S, Procedure
+from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
+from coroctl.control.operations import ALL_NODES, OperationRequest, check_force
+from coroctl.errors import CoroctlError
+from coroctl.model import Maintenance, NodeId, Stage, label
+
+if TYPE_CHECKING:
+    from coroctl.control.access.interface import Changes, ClusterAccess
+    from coroctl.control.maintenance.claimant import Claimant
+    from coroctl.control.preflight import PreflightResult
+    from coroctl.model import Node
+
+STEADY_S: Final = 5.0
+SSH_LOST: Final = 255
+"""The exit code of ssh when the host closes the connection, as it may when it reboots."""
+_BOOT_DIGITS: Final = 16
+_ABOUT_ONE_NODE: Final = ("joined", "configuration", "successor", "quorum", "replica", plan.OK_TO_STOP)
+"""Checks that are shown only if some node does not pass them."""
+
+
+class Job(NamedTuple):
+    """What is done to each node."""
+
+    command: str
+    reboots: bool = True
+    own: NodeId | None = None
+    """The node on which this process runs."""
+    output: int | None = None
+    """The file descriptor for the command's standard output; None: this process's."""
+
+
+def order(situation: Situation, own: NodeId | None) -> list[Node]:
+    """Return the nodes that are left: one that has begun, the standbys, the master, and last this process's own."""
+    nodes = situation.snapshot.nodes
+    left = [node for node in nodes if node.maintenance and node.maintenance.rolling] or list(nodes)
+    return sorted(
+        left, key=lambda node: (not _has_begun(node), node.nodeid == own, node.nodeid == situation.snapshot.master)
+    )
+
+
+def _has_begun(node: Node) -> bool:
+    return node.maintenance is not None and node.maintenance.stage is not Stage.QUEUED
+
+
+def _is_unfinished(situation: Situation) -> bool:
+    return any(node.maintenance and node.maintenance.rolling for node in situation.snapshot.nodes)
+
+
+def _merged(results: list[PreflightResult], more: list[Check]) -> tuple[Check, ...]:
+    """Return each check once, with its worst verdict."""
+    worst: dict[str, Check] = {}
+    for check in (*(check for one in results for check in one.checks), *more):
+        known = worst.setdefault(check.name, check)
+        if list(Verdict).index(check.verdict) > list(Verdict).index(known.verdict):
+            worst[check.name] = check
+    return tuple(worst.values())
+
+
+class EndOfAll(Procedure):
+    """Ends every maintenance, and cancels the rest of an unfinished run. A node that is not back can be left out."""
+
+    def planned(self, situation: Situation, operation: OperationRequest) -> PreflightResult:
+        marked = [node for node in situation.snapshot.nodes if node.maintenance]
+        nodes = marked or situation.snapshot.nodes[:1]
+        results = [self._planned_for(situation, operation, node) for node in nodes]
+        effects = tuple(dict.fromkeys(effect for one in results for effect in one.effects))
+        nothing = "" if marked else "no node is in maintenance"
+        checks = tuple(
+            one._replace(safety=False) if one.name == plan.JOINED else one
+            for one in _merged(results, [plan.restart([])])
+        )
+        return results[0]._replace(name=ALL_NODES, checks=checks, effects=effects, nothing=nothing)
+
+    def _planned_for(self, situation: Situation, operation: OperationRequest, node: Node) -> PreflightResult:
+        if not _is_away(node):
+            return Procedure.planned(self, situation, operation._replace(node=node.nodeid))
+        marking = OperationRequest(ChangeKind.MARK, node.nodeid, record=value_of(node.maintenance))
+        return plan.to_cancel(situation, node.nodeid, self.changes.preflight(marking))
+
+    def run(self, operation: OperationRequest) -> str:
+        left = []
+        for node in self.follow(lambda _situation: None).snapshot.nodes:
+            if _is_away(node) and plan.JOINED in operation.force:
+                self.follow(partial(steps.leave_out, nodeid=node.nodeid))
+                left.append(plan.stays(label(node)))
+            else:
+                self.bring_back(node.nodeid, despite_command=plan.COMMAND in operation.force)
+        return ". ".join(left) or "no node is in maintenance"
+
+
+def _is_away(node: Node) -> bool:
+    return _has_begun(node) and bool(steps.why_not_back(node))
+
+
+class Rolling(Procedure):
+    def __init__(
+        self, cluster: ClusterAccess, changes: Changes | None, timeout_s: float, job: Job, claimant: Claimant
+    ) -> None:
+        super().__init__(cluster, changes, timeout_s)
+        self._job, self._claimant = job, claimant
+
+    def preflight(self, operation: OperationRequest) -> PreflightResult:
+        claim = self._claimant.check(self.pause, self.tell)  # First, because it may wait.
+        found = super().preflight(operation._replace(force=operation.force - {claim.name}))
+        found = found._replace(checks=(claim, *found.checks))
+        check_force(found, operation.force)
+        return found
+
+    def planned(self, situation: Situation, operation: OperationRequest) -> PreflightResult:
+        """Check every node that is left. While one is out, the others can be judged only when their turn comes."""
+        nodes = order(situation, self._job.own)
+        judged = nodes[:1] if _has_begun(nodes[0]) else nodes
+        results = [Procedure.planned(self, situation, operation._replace(node=node.nodeid)) for node in judged]
+        trips = [trip for node in nodes for trip in steps.departures(situation, node.nodeid)]
+        more = [self._healthy(situation), plan.restart([*trips, *steps.returns(situation, nodes[0].nodeid)])]
+        checks = tuple(
+            one._replace(safety=True) if one.name == plan.OK_TO_STOP else one
+            for one in _merged(results, more)
+            if one.verdict is not Verdict.PASS or one.name not in _ABOUT_ONE_NODE
+        )
+        effects = tuple(Effect(*one) for one in self._effects(situation, nodes, len(trips)) if one[1])
+        return results[0]._replace(name=ALL_NODES, checks=checks, effects=effects, nothing="", loses=None, gains=None)
+
+    def _healthy(self, situation: Situation) -> Check:
+        for node in situation.snapshot.nodes:
+            if node.maintenance and node.maintenance.rolling and _has_begun(node):
+                continue
+            if _has_begun(node) or node.suspended:
+                why = f"{label(node)} is {'in maintenance' if _has_begun(node) else 'suspended'}"
+            else:
+                why = steps.why_not_back(node) or steps.why_not_ready(node)
+            if why:
+                return Check("nodes", Verdict.FAIL, f"{why}: all nodes must be in service", safety=True)
+        return Check("nodes", Verdict.PASS, "all nodes are in service", safety=True)
+
+    def _effects(self, situation: Situation, nodes: list[Node], vms: int) -> list[tuple[str, str]]:
+        job, snapshot = self._job, situation.snapshot
+        done = ", ".join(label(node) for node in snapshot.nodes if node not in nodes)
+        back = "has rebooted (see --no-reboot) and is healthy" if job.reboots else "is healthy after the command"
+        master = next((label(node) for node in nodes if node.nodeid == snapshot.master), "")
+        own = next((label(node) for node in nodes if node.nodeid == job.own and job.reboots), "")
+        settings = snapshot.mastership.settings if snapshot.mastership else None
+        again = "; failback returns it later, in a second switchover" if settings and settings.failback else ""
+        return [
+            ("done", done and f"{done}, in an earlier run that this one continues"),
+            ("order", ", ".join(map(label, nodes))),
+            ("command", f"{job.command} (runs here, once each node is out of service)"),
+            ("return", f"when the node {back}; the run stops if that takes more than {self.timeout_s:g} s"),
+            ("machines", f"{vms} move away and back; unmanaged VMs are not moved" if vms else ""),
+            ("address", master and f"moves to another node when it is the turn of {master}{again}"),
+            ("this node", own and f"this command ends when {own} reboots: run it again afterwards, on any node"),
+        ]
+
+    def run(self, operation: OperationRequest) -> str:  # noqa: ARG002
+        with self._claimant.held(self.pause):
+            situation = self.follow(partial(_queue, continues=bool(self._shown and _is_unfinished(self._shown))))
+            while _is_unfinished(situation):
+                node = order(situation, self._job.own)[0]
+                if node.maintenance is None or node.maintenance.stage is not Stage.RETURNING:
+                    self._service(node)
+                self.tell(self.bring_back(node.nodeid, despite_command=True))
+                situation = self.follow(lambda _situation: None)
+        return "all nodes are back in service"
+
+    def _take(self, step: Do, situation: Situation) -> str | None:
+        """The claim may have passed to another run while this process was stopped or cut off."""
+        return self._claimant.renew() or super()._take(step, situation)
+
+    def _advice(self, situation: Situation) -> str:
+        """Ask the preflight of the cancellation what it needs now."""
+        cancel = OperationRequest(ChangeKind.MAINTENANCE_END, NodeId(0), words=("--all",))
+        try:
+            if self._claimant.has_rival():
+                return "Another run has taken over, and coroctl maintenance shows its progress"
+            found = EndOfAll(self.cluster, self.changes).planned(situation, cancel)
+        except CoroctlError:
+            return super()._advice(situation)
+        if obstacles := [one.reason for one in found.failing(()) if one.safety]:
+            return f"The run can be continued or cancelled once this has cleared: {'; '.join(obstacles)}"
+        # The host that the operator has named may be the one that is down.
+        host = f" --host {shlex.quote(found.host)}" if found.host else ""
+        forced = "".join(f" --force {one.name}" for one in found.failing(()))
+        again = f"Run the same command again{host and f', with{host},'} to continue"
+        return f"{again}, or cancel with coroctl{host} maintenance --all --end{forced}"
+
+    def _service(self, node: Node) -> None:
+        """Take the node out, run the command unless it has already rebooted the node, and wait until that is back."""
+        nodeid, before = node.nodeid, node.maintenance.boot if node.maintenance else ""
+        if not before or self._awaited_boot(nodeid) == before:
+            if not _has_begun(node):
+                self.follow(_all_ready)
+                judged = self.follow(lambda now: _waiting(self.objection(now, nodeid)), REFUSED_S)
+                self.follow(partial(_begin, nodeid=nodeid, known=judged.closed()))
+            self.tell(self.take_out(nodeid))
+            before = self._awaited_boot(nodeid) if self._job.reboots else ""
+            self._record(nodeid, Stage.COMMAND, before)
+            self._run_command(node)
+        self._await_return(nodeid, before)
+
+    def _record(self, nodeid: NodeId, stage: Stage, boot: str) -> None:
+        def step(situation: Situation) -> Next:
+            if why := self._claimant.renew():  # Also if the record is there already: the command comes next.
+                return Wait(why)
+            node = situation.node(nodeid)
+            if node.maintenance is None or not node.maintenance.is_closed:
+                raise Stopped(f"somebody has ended the maintenance of {label(node)}")
+            what = "begins" if stage is Stage.COMMAND else "has failed"
+            record = node.maintenance._replace(stage=stage, boot=boot)
+            return steps.mark(node, record, f"recording that the command for {label(node)} {what}")
+
+        self.follow(step, REFUSED_S)
+
+    def _run_command(self, node: Node) -> None:
+        job, name = self._job, label(node)
+        self.tell(f"running the command for {name}")
+        self._has_asked = True
+        if node.nodeid == job.own and job.reboots:
+            self.tell(f"this command ends when {name} reboots: run it again afterwards to finish")
+        about = {"COROCTL_NODE": name, "COROCTL_NODE_ID": str(node.nodeid), "COROCTL_NODE_ADDRESS": node.address}
+        shell = ["/bin/sh", "-c", job.command]
+        code = subprocess.run(shell, env=os.environ | about, stdout=job.output, check=False).returncode
+        is_shut_down = node.nodeid == job.own and code < 0
+        if code and not (job.reboots and (code == SSH_LOST or is_shut_down)):
+            self._record(node.nodeid, Stage.OUT, "")
+            how = f"exited with {code}" if code > 0 else f"was killed by signal {-code}"
+            raise Stopped(f"the command for {name} {how}")
+
+    def _await_return(self, nodeid: NodeId, before: str) -> None:
+        """`before`: the boot that must have ended; empty if the node need not reboot."""
+        doubted = self.clock()
+
+        def step(situation: Situation) -> Next:
+            nonlocal doubted
+            now, name = self.clock(), situation.name(nodeid)
+            last, doubted = doubted, now  # stays so if the boot ID cannot be read
+            if why := steps.why_not_back(situation.node(nodeid)):
+                return Wait(why)
+            if before and self._boot(situation, nodeid) == before:
+                return Wait(f"{name} has not rebooted yet")
+            doubted = last
+            return Wait(f"{name} is back, and must stay so for {STEADY_S:g} s") if now - last < STEADY_S else None
+
+        self.follow(step)
+
+    def _awaited_boot(self, nodeid: NodeId) -> str:
+        found = []
+        self.follow(lambda situation: found.append(self._boot(situation, nodeid)))
+        return found[-1]
+
+    def _boot(self, situation: Situation, nodeid: NodeId) -> str:
+        """Return the beginning of the node's boot ID. Raises CoroctlError if that cannot be read now."""
+        read = self.cluster.host_reader(situation.snapshot, nodeid)
+        boot = read().boot_id.replace("-", "")[:_BOOT_DIGITS] if read else ""
+        if not boot:
+            raise Stopped(f"{situation.name(nodeid)} does not report its boot ID, so a reboot cannot be detected")
+        return boot
+
+
+def _begin(situation: Situation, nodeid: NodeId, known: list[NodeId]) -> Next:
+    if situation.node(nodeid).maintenance is None:
+        raise Stopped(f"somebody has removed {situation.name(nodeid)} from the queue")
+    return steps.begin(situation, nodeid, known)
+
+
+def _queue(situation: Situation, *, continues: bool) -> Next:
+    if _is_unfinished(situation):
+        return None
+    if continues:
+        raise Stopped("changed since you looked: the run that this one was to continue has ended")
+    return steps.mark(situation.snapshot.nodes[0], Maintenance(Stage.QUEUED, rolling=True), "queueing all nodes")
+
+
+def _all_ready(situation: Situation) -> Next:
+    reasons = (steps.why_not_back(node) or steps.why_not_ready(node) for node in situation.snapshot.nodes)
+    return _waiting(next(filter(None, reasons), ""))
+
+
+def _waiting(why: str) -> Next:
+    return Wait(why) if why else None

@@ -1,0 +1,267 @@
+"""Decide the next step of a maintenance from the cluster's present state alone. Pure.
+
+Nothing is remembered between steps, so whoever asks again, on any node, continues where another has stopped.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from coroctl.catalogue.row import listed, size
+from coroctl.changes import ChangeKind
+from coroctl.conf.maintenance_record import value_of
+from coroctl.control.operations import OperationRequest
+from coroctl.decision.vms.master.placement import preference
+from coroctl.errors import CoroctlError
+from coroctl.model import Maintenance, NodeStatus, ReplicaHealth, Role, Stage, label, named
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from coroctl.model import Node, NodeId, Snapshot
+    from coroctl.sources.corolistener.vms import VmList, VmView
+
+CAUGHT_UP_BYTES: Final = 1 << 20
+"""A replica with a smaller lag has caught up. While clients write, the lag is rarely 0."""
+
+
+class Stopped(CoroctlError):
+    """The maintenance cannot go on without an operator."""
+
+
+class Do(NamedTuple):
+    operation: OperationRequest
+    text: str
+
+
+class Wait(NamedTuple):
+    why: str
+
+
+Next = Do | Wait | None
+"""None: the goal is reached."""
+
+
+class Trip(NamedTuple):
+    vm: VmView
+    target: NodeId | None
+    """None if no node has room for the VM."""
+    is_live: bool
+
+
+class Situation(NamedTuple):
+    snapshot: Snapshot
+    vms: VmList
+    retries: bool = True
+    """Whether a VM whose last live migration has failed gets another one, instead of a restart."""
+
+    def node(self, nodeid: NodeId) -> Node:
+        found = self.snapshot.node(nodeid)
+        if found is None:
+            raise Stopped(f"node {nodeid} is no longer in the cluster")
+        return found
+
+    def name(self, nodeid: NodeId) -> str:
+        return named(self.snapshot, nodeid)
+
+    def active_on(self, nodeid: NodeId) -> list[VmView]:
+        """Return the node's VMs that run, or should. Those that are off stay there, and need no fencing."""
+        return [vm for vm in self.vms.vms if vm.node == nodeid and vm.state != "off"]
+
+    def away_from(self, nodeid: NodeId) -> list[VmView]:
+        return [vm for vm in self.vms.vms if vm.returns_to == nodeid]
+
+    def closed(self) -> list[NodeId]:
+        return [node.nodeid for node in self.snapshot.nodes if node.maintenance and node.maintenance.is_closed]
+
+    def digest(self) -> str:
+        """Return the digest of the corosync.conf from which the records were read."""
+        own = self.snapshot.node(self.snapshot.local)
+        return own.config_sha256 if own else ""
+
+    def is_live(self, vm: VmView) -> bool:
+        runs = vm.state in ("running", "migrating", "starting")
+        return self.vms.migrates and runs and (self.retries or not vm.stayed)
+
+
+def room(situation: Situation, nodeid: NodeId) -> dict[NodeId, int]:
+    """Return the free memory of each other node that accepts VMs, in MiB."""
+    barred = {nodeid, *situation.closed()}
+    usable = (node for node in situation.snapshot.nodes if node.role in (Role.MASTER, Role.SLAVE))
+    return {node.nodeid: node.free_mib for node in usable if node.free_mib is not None and node.nodeid not in barred}
+
+
+def departures(situation: Situation, nodeid: NodeId) -> list[Trip]:
+    """Return a target for each VM of the node, as the master would choose it. The largest VMs go first."""
+    free, trips = room(situation, nodeid), []
+    for vm in sorted(situation.active_on(nodeid), key=lambda vm: (-vm.memory_mib, vm.name)):
+        fitting = [node for node in free if free[node] >= vm.memory_mib and node not in vm.failed_on]
+        target = max(fitting, key=lambda node: preference(node, free[node]), default=None)
+        if target is not None:
+            free[target] -= vm.memory_mib
+        trips.append(Trip(vm, target, situation.is_live(vm)))
+    return trips
+
+
+def returns(situation: Situation, nodeid: NodeId) -> list[Trip]:
+    return [Trip(vm, nodeid, situation.is_live(vm)) for vm in situation.away_from(nodeid)]
+
+
+def mark(node: Node, record: Maintenance | None, text: str) -> Next:
+    """Return the step that gives the node that record, unless it has it."""
+    value = value_of(record)
+    operation = OperationRequest(ChangeKind.MARK, node.nodeid, words=(label(node), value), record=value)
+    return None if node.maintenance == record else Do(operation, text)
+
+
+def begin(situation: Situation, nodeid: NodeId, known: Collection[NodeId]) -> Next:
+    """Close the node to VMs. If an earlier maintenance has not ended, its VMs still return with this one's.
+
+    `known`: the nodes that were in maintenance when the checks found that this one may stop, too.
+    """
+    node = situation.node(nodeid)
+    former = node.maintenance or Maintenance(Stage.RETURNING)
+    if former.is_closed:
+        return None
+    if others := [situation.name(one) for one in situation.closed() if one not in known]:
+        raise Stopped(f"changed since you looked: somebody has begun the maintenance of {listed(others)}")
+    record = Maintenance(Stage.OUT, former.since or situation.vms.position, rolling=former.rolling)
+    return mark(node, record, f"marking {label(node)} as in maintenance")
+
+
+def leave(situation: Situation, nodeid: NodeId, *, may_restart: bool) -> Next:
+    """Move the VMs away, and then suspend the node, which hands over if it is master."""
+    node, name = situation.node(nodeid), situation.name(nodeid)
+    if nodeid not in situation.closed():
+        raise Stopped(f"somebody has ended the maintenance of {name}")
+    if moving := _under_way(situation, nodeid):
+        return moving
+    if trips := departures(situation, nodeid):
+        return _move(situation, trips[0], may_restart=may_restart)
+    if not node.suspended:
+        hands_over = ", which hands over the master role" if situation.snapshot.master == nodeid else ""
+        return Do(OperationRequest(ChangeKind.SUSPEND, nodeid), f"suspending {name}{hands_over}")
+    return Wait(f"{name} has not stepped down") if node.role not in (Role.SUSPENDED, None) else None
+
+
+def begin_return(situation: Situation, nodeid: NodeId, *, despite_command: bool) -> Next:
+    node = situation.node(nodeid)
+    if node.maintenance is None or not node.maintenance.is_closed:
+        return None
+    if node.maintenance.stage is Stage.COMMAND and not despite_command:
+        raise Stopped(f"changed since you looked: the command of --all was started for {label(node)}")
+    if why := why_not_back(node):
+        return Wait(why)
+    record = node.maintenance._replace(stage=Stage.RETURNING, boot="")
+    return mark(node, record, f"marking {label(node)} as returning to service")
+
+
+def come_back(situation: Situation, nodeid: NodeId, *, may_restart: bool, with_vms: bool) -> Next:
+    """Resume the node, move its VMs back, wait for its replica, and then remove the record."""
+    node, name = situation.node(nodeid), situation.name(nodeid)
+    if node.maintenance is None:
+        return None
+    if node.maintenance.is_closed:
+        raise Stopped(f"somebody has begun another maintenance of {name}")
+    if node.maintenance.stage is Stage.QUEUED:
+        return mark(node, None, f"removing {name} from the queue")
+    if why := why_not_back(node):
+        return Wait(why)
+    if node.suspended:
+        return Do(OperationRequest(ChangeKind.RESUME, nodeid), f"resuming {name}")
+    if why := why_not_ready(node):
+        return Wait(why)
+    if with_vms and (moving := _under_way(situation, nodeid)):
+        return moving
+    if with_vms and (trips := returns(situation, nodeid)):
+        return _move(situation, trips[0], may_restart=may_restart)
+    return mark(node, None, f"ending the maintenance of {name}")
+
+
+def leave_out(situation: Situation, nodeid: NodeId) -> Next:
+    """Take the node out of a run that is cancelled, but keep it in maintenance."""
+    node = situation.node(nodeid)
+    if (record := node.maintenance) is None or record.stage is Stage.QUEUED:
+        return mark(node, None, f"removing {label(node)} from the queue")
+    kept = Maintenance(Stage.OUT if record.is_closed else record.stage, record.since)
+    return mark(node, kept, f"leaving {label(node)} in maintenance")
+
+
+def why_not_back(node: Node) -> str:
+    """Return why the node cannot be resumed; empty if it can."""
+    if node.status is not NodeStatus.JOINED:
+        return f"{label(node)} is offline"
+    if node.role is None:
+        return f"corolistener on {label(node)} is unreachable"
+    if node.current is False:
+        return f"{label(node)} has not loaded the cluster's configuration"
+    return f"{label(node)} cannot vote yet" if node.can_vote is False else ""
+
+
+def why_not_ready(node: Node) -> str:
+    """Return why a node that is not suspended could not take over now; empty if it could, or never is to."""
+    replica = node.replica
+    if replica is not None and replica.state is not ReplicaHealth.PRIMARY:
+        if replica.state is not ReplicaHealth.FOLLOWING or replica.lag_bytes is None:
+            return f"the replica on {label(node)} does not follow the master"
+        if replica.lag_bytes >= CAUGHT_UP_BYTES:
+            return f"the replica on {label(node)} is more than {size(CAUGHT_UP_BYTES)} behind"
+    return f"{label(node)} cannot be master: {node.reason}" if node.prio and node.eligible is False else ""
+
+
+def _under_way(situation: Situation, nodeid: NodeId) -> Wait | None:
+    """Wait for a move to or from the node, also one that an interrupted run or somebody else has requested."""
+    own = situation.snapshot.node(situation.snapshot.local)
+    # A suspended node follows the inventory, but never calls it current.
+    if situation.vms.position and not situation.vms.known and not (own and own.suspended):
+        return Wait("the VM inventory is not up to date")
+    for vm in situation.vms.vms:
+        is_moving = vm.moving_to is not None or vm.state in ("waiting", "migrating", "starting")
+        if is_moving and nodeid in (vm.node, vm.moving_to, vm.returns_to):
+            return Wait(f"{vm.name} is {'moving' if vm.moving_to else vm.state}")
+    return None
+
+
+def _move(situation: Situation, trip: Trip, *, may_restart: bool) -> Next:
+    vm, is_live = trip.vm, trip.is_live
+    if trip.target is None:
+        return Wait(f"no node has {vm.memory} free for {vm.name}")
+    if not is_live and not may_restart and vm.state != "off":
+        raise Stopped(f"{vm.name} cannot move live; --cold restarts it on another node")
+    to = situation.name(trip.target)
+    operation = OperationRequest(ChangeKind.VM_MOVE, trip.target, words=(vm.name, to), vm=vm.name, cold=not is_live)
+    how = ", live" if is_live else "" if vm.state == "off" else ", with a restart"
+    return Do(operation, f"moving {vm.name} to {to}{how}")
+
+
+def standing_of(situation: Situation, node: Node) -> str:
+    """Describe how far the node's maintenance has come."""
+    if node.maintenance is None:
+        return "not in maintenance"
+    if node.maintenance.stage is Stage.QUEUED:
+        return "in service, waits for its turn"
+    here, away = len(situation.active_on(node.nodeid)), len(situation.away_from(node.nodeid))
+    is_closed, is_online = node.maintenance.is_closed, node.status is NodeStatus.JOINED
+    parts = (
+        "in maintenance" if is_closed else "returning to service",
+        "suspended" if node.suspended else "not suspended yet" * is_closed,
+        "" if is_online else "offline",
+        "its command was started" * (node.maintenance.stage is Stage.COMMAND),
+        f"{_vms(here)} still there" if here and is_closed else "",
+        f"{_vms(away)} to return" if away else "",
+    )
+    return ", ".join(filter(None, parts))
+
+
+def _vms(count: int) -> str:
+    return f"{count} VM{'s' * (count != 1)}"
+
+
+def awaits_failback(situation: Situation, nodeid: NodeId) -> bool:
+    """Return True if failback is on, and the node outranks the master and every other node that could be master."""
+    snapshot, node = situation.snapshot, situation.node(nodeid)
+    settings = snapshot.mastership.settings if snapshot.mastership else None
+    if settings is None or not settings.failback or node.witness or snapshot.master in (None, nodeid):
+        return False
+    rivals = (one for one in snapshot.nodes if one.nodeid != nodeid and (one.eligible or one.nodeid == snapshot.master))
+    return all((node.prio or 0) > (one.prio or 0) for one in rivals)

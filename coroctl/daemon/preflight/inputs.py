@@ -1,0 +1,172 @@
+"""The values that the checks of a preflight use."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.changes import ChangeKind
+from coroctl.daemon.status.facts import NO_SYSTEMD, DaemonFacts
+from coroctl.decision.vms.inventory import EMPTY, Inventory
+from coroctl.model import NodeId, label
+
+if TYPE_CHECKING:
+    from coroctl.control.preflight import Seen
+    from coroctl.decision.lease_types import Identity, Reason
+    from coroctl.decision.operator_requests import Edit
+    from coroctl.decision.settings import Settings
+    from coroctl.decision.state import StepContext
+    from coroctl.decision.vms.events import DomainRead
+    from coroctl.decision.vms.facts import Facts as VmFacts
+    from coroctl.decision.vms.state import VmState
+    from coroctl.decision.vms.types import ManagedVm
+
+
+class Known(NamedTuple):
+    vm_state: VmState
+    facts: VmFacts
+
+
+class Lookup(NamedTuple):
+    found: DomainRead | None = None
+    why: str = ""
+
+
+class Prediction(NamedTuple):
+    """What a preflight needs of a change's forecast."""
+
+    master: NodeId | None = None
+    """The node that serves afterwards."""
+    begins_s: float = 0.0
+    """When the present master begins to hand over."""
+    eligible: tuple[NodeId, ...] = ()
+    why: str = ""
+    """Why there is no forecast; empty if there is one."""
+    failed: bool = False
+    """Whether the forecast could not be computed, as opposed to a state from which none can start."""
+
+
+NOT_ASKED = Prediction(why="no forecast was requested")
+
+
+class RoleMove(NamedTuple):
+    """Which node loses the address, and which one gains it. None: no node."""
+
+    loses: NodeId | None
+    gains: NodeId | None
+    delay_s: float
+    """Seconds until the address begins to move, at least."""
+    by_failback: bool
+    """Whether the address moves only because failback is on."""
+    eligible: frozenset[NodeId]
+    """The nodes that may be master afterwards."""
+    waits_for: Reason | None = None
+    """The reason that must end first at the node that gains the address."""
+
+
+class Plan(NamedTuple):
+    edit: Edit
+    """The change as the lease holder would carry it out."""
+    node: NodeId
+    """The node that the change concerns; NOBODY: all nodes."""
+    after: Settings
+    wanted: Identity
+    """The file that an operator must have seen to request the change."""
+
+    @property
+    def verb(self) -> ChangeKind:
+        return self.edit.verb
+
+    def gives_role(self, forecast: RoleMove) -> bool:
+        """Return True if the change is to make its node the master."""
+        return self.verb is ChangeKind.PROMOTE or forecast.gains == self.node
+
+
+class Draft(NamedTuple):
+    problem: str = ""
+    """Why the file would be refused; empty if it would not."""
+    settings: Settings | None = None
+    """The file's settings; None if the file cannot be made."""
+    changes: tuple[str, ...] = ()
+    """The settings that differ."""
+    lines: tuple[str, ...] = ()
+    """The differences for people to read: first settings, then lines."""
+    ips: tuple[str, ...] | None = None
+    """The file's virtual IPs, without their prefixes; None if they are not known."""
+
+
+class Fit(NamedTuple):
+    """Whether a node could be master, as far as only that node can know."""
+
+    service: str
+    """What is wrong with the service's unit; empty if nothing is."""
+    why: str = ""
+    """Why the state of the unit is not known; empty if it is."""
+
+
+class LookedUp(NamedTuple):
+    """What takes time to find out, so it is looked up before the checks. Each change needs only some of it."""
+
+    draft: Draft
+    fit: Fit
+    """The state of the service on the node that is to become master, as that node reports it."""
+    vm: Lookup
+    prediction: Prediction = NOT_ASKED
+
+
+class Subject(NamedTuple):
+    ctx: StepContext
+    facts: DaemonFacts
+    plan: Plan
+    seen: Seen | None
+    looked_up: LookedUp
+    known: Known | None
+    """What this node knows of the VMs; None before it knows anything."""
+    forecast: RoleMove
+
+    def label(self, node: NodeId) -> str:
+        """Return the node's name, or "node ID" if it has none."""
+        return label(self.facts.node(node))
+
+    @property
+    def node(self) -> NodeId:
+        return self.plan.node
+
+    @property
+    def name(self) -> str:
+        """The name of what the change is about: a node (perhaps a new one), a former file, or a VM."""
+        edit = self.plan.edit
+        match edit.verb:
+            case ChangeKind.NODE_ADD:
+                return edit.text.partition(" ")[0]
+            case ChangeKind.RESTORE:
+                return f"version {edit.former.version}"
+            case kind if "machine" in kind.arguments:
+                return edit.text
+            case _:
+                return self.label(self.node)
+
+    @property
+    def takes(self) -> bool:
+        return self.plan.gives_role(self.forecast)
+
+    @property
+    def without_systemd(self) -> NodeId | None:
+        """The node that is to stop or start the service, and whose systemd is not responding; None if there is none."""
+        own = tuple((one.code, one.text) for one in self.facts.mastership.warnings)
+        reported = {**self.facts.alarms, self.ctx.instance.node: own}
+        nodes = (self.forecast.loses, self.forecast.gains)
+        return next((node for node in nodes if node and NO_SYSTEMD in dict(reported.get(node, ()))), None)
+
+    @property
+    def leaves(self) -> bool:
+        after = self.plan.after.member(self.node)
+        lowered = self.plan.verb is ChangeKind.PRIORITY and after is not None and not after.prio
+        return lowered or self.plan.verb in (ChangeKind.SUSPEND, ChangeKind.NODE_REMOVE)
+
+    @property
+    def inventory(self) -> Inventory:
+        return self.known.vm_state.replica.inventory if self.known is not None else EMPTY
+
+    @property
+    def vm(self) -> ManagedVm | None:
+        return self.inventory.vms.get(self.name)

@@ -1,0 +1,228 @@
+"""What an operator should know before a change: each check with its reason, and the effects of the change.
+
+Pure: uses the core's state, the daemon's facts and what was looked up before (`LookedUp`). It only judges: `refusal`
+says whether the change may still be requested, and the lease holder has the last word.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from coroctl.catalogue import reasons
+from coroctl.catalogue.row import listed
+from coroctl.changes import ChangeKind, Effect
+from coroctl.control.preflight import SILENCE_MS, PreflightResult, Seen
+from coroctl.daemon.preflight import checks, proxmox_check, replica_checks, vm_checks, votes
+from coroctl.daemon.preflight.inputs import Known, LookedUp, Plan, RoleMove, Subject
+from coroctl.daemon.preflight.observed import master_of, surveyed, surveyed_holder
+from coroctl.daemon.preflight.role_move import MAY_MOVE_ROLE, STAYS, is_predicted, role_move
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator
+
+    from coroctl.daemon.status.facts import DaemonFacts
+    from coroctl.decision.state import State, StepContext
+    from coroctl.model import NodeId
+
+WHOLE = frozenset({ChangeKind.RESTORE, ChangeKind.ADOPT})
+"""Changes that replace the file as a whole."""
+SHOWN = 4
+VERBS = {
+    **vm_checks.VERBS,
+    ChangeKind.ACCEPT_DATA_LOSS: ((*checks.HOLDER, replica_checks.awaited), replica_checks.loss_effects),
+    ChangeKind.SINGLE_COPY: ((*checks.SAFETY, replica_checks.single_copy), replica_checks.single_copy_effects),
+}
+"""The changes that have checks and effects of their own."""
+
+
+def run_checks(
+    state: State, now: int, facts: DaemonFacts, plan: Plan, seen: Seen | None, looked_up: LookedUp, known: Known | None
+) -> PreflightResult:
+    """Run all checks, and describe the effects. `now` is the daemon's clock, in microseconds.
+
+    The node must be in the loaded node list, unless it is added or waited for.
+    """
+    ctx = surveyed(state, now)
+    forecast = _role_move(ctx, plan, looked_up)
+    subject = Subject(ctx, facts, plan, seen, looked_up, known, forecast)
+    holder = surveyed_holder(ctx)
+    usual = (vm_checks.paused, checks.maintenance_goes_on, *checks.CHECKS.get(plan.verb, checks.SAFETY + checks.ROLE))
+    finders, tell = VERBS.get(plan.verb, (usual, _effects))
+    nothing = _nothing(subject)
+    if not nothing:
+        finders = (proxmox_check.file_is_writable, *finders)
+    # `conf adopt` repairs a node, and must work whatever else does not.
+    finders = (*finders, partial(is_predicted, required=not nothing and plan.verb is not ChangeKind.ADOPT))
+    return PreflightResult(
+        name=subject.name,
+        seen=Seen(holder.lease_id.term if holder else 0, *plan.wanted),
+        checks=tuple(check for find in finders for check in find(subject)),
+        effects=tuple(effect for effect in tell(subject) if effect.text),
+        nothing=nothing,
+        loses=forecast.loses,
+        gains=forecast.gains,
+        delay_s=forecast.delay_s,
+        interrupts=forecast.loses is not None or _is_open(subject) or vm_checks.stops_vm(subject),
+        risks_quorum=votes.quorum_at_risk(subject),
+        difference=looked_up.draft.lines if plan.verb in WHOLE else (),
+        removes_this_node=plan.after.member(ctx.instance.node) is None,
+    )
+
+
+def _role_move(ctx: StepContext, plan: Plan, looked_up: LookedUp) -> RoleMove:
+    if plan.verb is ChangeKind.ACCEPT_DATA_LOSS:
+        return replica_checks.forecast_loss(ctx, plan.node)
+    return role_move(ctx, plan, looked_up.prediction) if plan.verb in MAY_MOVE_ROLE else STAYS
+
+
+def refusal(found: PreflightResult, forced: Collection[str]) -> str:
+    """Return why the change must not be made: failed checks that cannot be, or were not, forced. Empty: it may."""
+    wrong = found.failing(forced)
+    if moved := [check.reason for check in wrong if check.name in (checks.VIEW, checks.IDLE)]:
+        return f"changed since you looked: {'; '.join(moved)}"
+    return "; ".join(f"{one.name}: {one.reason}" for one in wrong)
+
+
+def _nothing(subject: Subject) -> str:
+    ctx, plan = subject.ctx, subject.plan
+    member = ctx.files.settings.member(plan.node)
+    name = subject.name
+    match plan.verb:
+        case ChangeKind.PRIORITY if member is not None and member.prio == plan.edit.value:
+            return f"{name} has priority {plan.edit.value} already"
+        case ChangeKind.SUSPEND if member is not None and member.suspended:
+            return f"{name} is suspended already"
+        case ChangeKind.RESUME if member is not None and not member.suspended:
+            return f"{name} is not suspended"
+        case ChangeKind.MARK if plan.after.members == ctx.files.settings.members and subject.looked_up.draft.settings:
+            return f"{name} has that record already"
+        case ChangeKind.SINGLE_COPY if replica_checks.commits_alone(subject):
+            return f"{name} commits without its standby already"
+        case ChangeKind.ADOPT if checks.adopted(subject):
+            return f"{name} has that file already"
+        case ChangeKind.PROMOTE if master_of(ctx) == plan.node and _is_first(subject):
+            return f"{name} is master already, and has the highest priority"
+    return vm_checks.nothing(subject)
+
+
+def _is_first(subject: Subject) -> bool:
+    order = [(member.prio, -member.node) for member in subject.ctx.files.settings.members]
+    return max(order)[1] == -subject.node
+
+
+def _effects(subject: Subject) -> Iterator[Effect]:
+    yield Effect("configuration", _in_the_file(subject))
+    yield Effect("address", _address(subject))
+    yield Effect("manager", _service(subject))
+    yield Effect("machines", vm_checks.beside(subject))
+    yield Effect("quorum", votes.margin(subject))
+
+
+def _in_the_file(subject: Subject) -> str:
+    ctx, plan, name = subject.ctx, subject.plan, subject.name
+    member = ctx.files.settings.member(plan.node)
+    version = ctx.files.settings.identity.version + 1
+    match plan.verb:
+        case ChangeKind.PRIORITY | ChangeKind.PROMOTE:
+            was = member.prio if member is not None else 0
+            what = f"priority of {name}: {was} -> {_prio_after(plan, plan.node)}"
+        case ChangeKind.SUSPEND:
+            what = f"{name} is marked as suspended, also across restarts"
+        case ChangeKind.RESUME:
+            what = f"{name} is no longer marked as suspended"
+        case ChangeKind.NODE_ADD:
+            kind = "a witness with" if plan.edit.adds_witness else f"with priority {_prio_after(plan, plan.node)} and"
+            what = f"{name} ({', '.join(plan.edit.newcomer[1])}) becomes node {plan.node}, {kind} one vote"
+        case ChangeKind.NODE_REMOVE:
+            what = f"{name} is removed from the node list"
+        case ChangeKind.RESTORE:
+            what = f"as in {name}: {_changed(subject)}"
+        case ChangeKind.ADOPT:
+            return f"version {plan.wanted.version} replaces the file of {name} only, and its history keeps the old one"
+        case _:
+            what = _changed(subject)
+    return f"{what}; version {version} on every node{_raised(subject)}"
+
+
+def _prio_after(plan: Plan, node: NodeId) -> int:
+    member = plan.after.member(node)
+    return member.prio if member is not None else 0
+
+
+def _is_open(subject: Subject) -> bool:
+    """Return True if the role may move, and there is no forecast."""
+    return subject.plan.verb in MAY_MOVE_ROLE and bool(subject.looked_up.prediction.why)
+
+
+def _changed(subject: Subject) -> str:
+    shown, rest = subject.looked_up.draft.changes[:SHOWN], len(subject.looked_up.draft.changes) - SHOWN
+    return ", ".join([*shown, *([f"and {rest} more"] if rest > 0 else [])]) or "no setting differs"
+
+
+def _raised(subject: Subject) -> str:
+    """Describe how a new master raises its own priority to the largest (section 6, step 6)."""
+    after, gains = subject.plan.after, subject.forecast.gains
+    if gains is None or after.failback:
+        return ""
+    largest = max((member.prio, -member.node) for member in after.members)
+    if largest[1] == -gains:
+        return ""
+    return f", then {subject.label(gains)} raises its own priority to {largest[0] + 1}"
+
+
+def _address(subject: Subject) -> str:
+    loses, gains = subject.forecast.loses, subject.forecast.gains
+    mastership = subject.facts.mastership
+    what = mastership.address + mastership.more_ips or "the role (no address is configured)"
+    if _is_open(subject):
+        return "unknown: it may move to another node"
+    if loses is None and gains is None:
+        master = master_of(subject.ctx)
+        return f"stays on {subject.label(master)}" if master is not None else "stays unassigned"
+    if gains is None:
+        assert loses is not None
+        return f"{what} leaves {subject.label(loses)}, and no node takes it over"
+    others = _other_ips(subject)
+    if loses is None:
+        return f"{subject.label(gains)} takes {others or f'{what}, which is unassigned now'}"
+    moves = f"{what} moves from {subject.label(loses)} to {subject.label(gains)}"
+    if others:
+        moves = f"{what} leaves {subject.label(loses)}, and {subject.label(gains)} takes {others}"
+    if subject.without_systemd is not None:
+        return f"{moves} when systemd answers on {subject.label(subject.without_systemd)}"
+    settings = subject.ctx.files.settings
+    if settings.replica_sync is not None or settings.service_first:
+        return f"{moves} {_when(subject)}; the downtime lasts until the service has started there"
+    silence = (
+        f"with a downtime of less than {SILENCE_MS / 1000:g} s" if mastership.address else "without a gap in the lease"
+    )
+    return f"{moves} {_when(subject)}, {silence}"
+
+
+def _other_ips(subject: Subject) -> str:
+    """Name the virtual IPs that a new master takes, if the present one still has those of an earlier file."""
+    ips, in_use = subject.looked_up.draft.ips, {one.ip for one in subject.facts.mastership.virtual_ips}
+    return "" if ips is None or set(ips) == in_use else listed(ips) or "no virtual IP"
+
+
+def _when(subject: Subject) -> str:
+    delay, waits_for = subject.forecast.delay_s, subject.forecast.waits_for
+    if waits_for is not None:
+        return f"once this has cleared: {reasons.sentence(waits_for.value)}"
+    if subject.forecast.by_failback:
+        return f"when failback's {delay:g} s are over"
+    return f"after {delay:.0f} s" if delay else "at once"
+
+
+def _service(subject: Subject) -> str:
+    service, loses, gains = subject.facts.mastership.service, subject.forecast.loses, subject.forecast.gains
+    if not service or (loses is None and gains is None):
+        return ""
+    settings = subject.ctx.files.settings
+    steps = []
+    if loses is not None:
+        steps.append(f"stops on {subject.label(loses)} (at most {settings.service_stop_us / 1e6:g} s)")
+    if gains is not None:
+        steps.append(f"starts on {subject.label(gains)} (at most {settings.service_start_us / 1e6:g} s)")
+    return f"{service} {', then '.join(steps)}"

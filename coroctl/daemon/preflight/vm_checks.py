@@ -1,0 +1,361 @@
+"""What an operator should know before a change about VMs: adopt, forget, move, confirm-dead.
+
+Pure: uses the lease core's state, this node's knowledge of the VMs, and what was looked up before. The master has the
+last word: where this node does not know the inventory, it only warns.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterator, Mapping
+from typing import TYPE_CHECKING
+
+from coroctl.catalogue import reasons
+from coroctl.changes import ChangeKind, Check, Effect, Verdict
+from coroctl.daemon.preflight.checks import Finder, quorate_here, safe, view, way_to_empty
+from coroctl.daemon.preflight.observed import master_of, surveyed_holder
+from coroctl.daemon.status.vms import notices, waits
+from coroctl.decision.lease.former_holders import waited_for
+from coroctl.decision.lease_types import NOBODY
+from coroctl.decision.operator_requests import COLD
+from coroctl.decision.settings import SECOND
+from coroctl.decision.vms.master.requests import CLOSED, misfit
+from coroctl.decision.vms.node.live_migration import may_be_live
+from coroctl.decision.vms.node.strays import MISSING
+from coroctl.decision.vms.types import BY_ITSELF, STOP_GRACE_S, ManagedVm, Seen, Wanted
+
+if TYPE_CHECKING:
+    from coroctl.daemon.preflight.inputs import Subject
+
+SHOWN = 8
+"""VMs that are listed by name; of further ones only the number is given."""
+
+
+def beside(subject: Subject) -> str:
+    """Describe what a change of the configuration does to the node's VMs."""
+    vms, owned = subject.inventory.vms, subject.inventory.owned(subject.node)
+    match subject.plan.verb:
+        case _ if not vms:
+            return "no VMs are managed"
+        case ChangeKind.SUSPEND:
+            running = sum(_runs(vm) for vm in owned)
+            text = _count(running, "runs there, and is paused", "run there, and are paused")
+            return f"{text} until the node is resumed" if running else "none runs there"
+        case ChangeKind.RESUME:
+            paused = sum(one.seen is Seen.PAUSED for one in owned)
+            return _count(
+                paused, "is paused there, and is resumed", "are paused there, and are resumed", "none is paused there"
+            )
+        case ChangeKind.NODE_REMOVE if owned:
+            text = _count(len(owned), "still belongs to it", "still belong to it")
+            return f"{text} ({way_to_empty(subject)})"
+        case _:
+            return _count(len(vms), "is not affected", "are not affected")
+
+
+def paused(subject: Subject) -> Iterator[Check]:
+    """Warn of VMs that stand still while their node is suspended. A maintenance must not pause any."""
+    if subject.plan.verb is ChangeKind.SUSPEND and any(map(_runs, subject.inventory.owned(subject.node))):
+        in_maintenance = subject.known is not None and subject.known.facts.is_closed(subject.node)
+        yield Check("machines", Verdict.FAIL if in_maintenance else Verdict.WARN, beside(subject))
+
+
+def nothing(subject: Subject) -> str:
+    vm, name, owned = subject.vm, subject.name, subject.inventory.owned(subject.node)
+    match subject.plan.verb:
+        case ChangeKind.VM_MOVE if vm is not None and vm.node == subject.node and not vm.to:
+            return f"{name} is on {subject.label(subject.node)} already"
+        case ChangeKind.CONFIRM_DEAD if _is_sure(subject) and not owned and not _is_awaited(subject):
+            return f"no managed VM belongs to {name}"
+    return ""
+
+
+def stops_vm(subject: Subject) -> bool:
+    """Return True if a running VM is shut down, and started on another node."""
+    return subject.plan.verb is ChangeKind.VM_MOVE and _runs(subject.vm) and not _moves_live(subject)
+
+
+# Checks
+
+
+def _holder(subject: Subject) -> Iterator[Check]:
+    holder = surveyed_holder(subject.ctx)
+    if holder is None:
+        yield safe("holder", "", "no node holds the lease, so no node can make the change")
+    else:
+        name = subject.label(holder.node)
+        well = f"{name} is master and will make the change" if master_of(subject.ctx) == holder.node else ""
+        yield safe("holder", well, f"{name} holds the lease but is not master; this change needs a master")
+
+
+def _inventory(subject: Subject) -> Iterator[Check]:
+    if _is_awaited(subject):
+        return
+    if not any(member.replica for member in subject.ctx.files.settings.members):
+        yield safe("inventory", "", "no node has `replication: on`, so there is nowhere to keep an inventory")
+    elif _is_sure(subject) or (subject.known is not None and subject.plan.verb is ChangeKind.VM_ADOPT):
+        # The first adoption begins the inventory, and so needs none.
+        yield Check("inventory", Verdict.PASS, "this node's inventory is up to date", safety=True)
+    elif subject.known is not None and subject.known.facts.is_master:
+        text = "this node is master, and has no inventory: no VM is managed, or replication is not complete"
+        yield Check("inventory", Verdict.WARN, text, safety=True)
+    else:
+        text = "this node's inventory is outdated or does not exist yet; the master will use its own"
+        yield Check("inventory", Verdict.WARN, text, safety=True)
+
+
+def _managed(subject: Subject) -> Iterator[Check]:
+    vm = subject.vm
+    if vm is not None:
+        yield safe("managed", f"{subject.name} is managed, {_where(subject, vm)}", "")
+    elif _is_sure(subject):
+        yield safe("managed", "", f"no VM named {subject.name} is managed")
+    else:
+        yield Check("managed", Verdict.WARN, f"{subject.name} is not known here", safety=True)
+
+
+def _adoptable(subject: Subject) -> Iterator[Check]:
+    vm, found = subject.vm, subject.looked_up.vm.found
+    where = subject.label(subject.node)
+    if found is not None:
+        text = f"{subject.name} is on {where}: {found.domain.seen.value}, {found.memory_mib} MiB"
+        yield Check("found", Verdict.PASS, text)
+        for node, warning in found.warnings:
+            yield Check("portable", Verdict.WARN, f"{subject.name} on {subject.label(node)}: {warning}")
+    else:
+        yield Check("found", Verdict.FAIL, f"{subject.name} on {where}: {subject.looked_up.vm.why}")
+    if vm is None:
+        yield safe("managed", "no VM of that name is managed", "")
+    elif vm.node not in (subject.node, NOBODY) or (found is not None and found.domain.uuid != vm.uuid):
+        text = f"another VM of that name is managed, {_where(subject, vm)}"
+        yield safe("managed", "", text)
+    else:
+        yield safe("managed", f"it is managed, {_where(subject, vm)}: its definition is read again", "")
+
+
+def _target(subject: Subject) -> Iterator[Check]:
+    """Check whether the node can take the VM, by the master's own rules."""
+    vm, known = subject.vm, subject.known
+    if vm is None or known is None or vm.node == subject.node:
+        return
+    fact, own = known.facts.nodes.get(subject.node), subject.node == known.vm_state.instance.node
+    vm_status = known.vm_state.vm_status if own else fact.vm_status if fact is not None and fact.heard else None
+    suspended = known.facts.suspended if own else fact is not None and fact.suspended
+    epoch = known.facts.leader.term if known.facts.leader is not None else 0
+    why = misfit(vm, subject.node, vm_status, epoch, suspended=suspended)
+    why = CLOSED if known.facts.is_closed(subject.node) else why
+    name = subject.label(subject.node)
+    free = f", {vm_status.free_mib} MiB are free" if vm_status is not None else ""
+    yield safe("target", "" if why else f"{name} can take it{free}", f"{name}: {why}{free if 'memory' in why else ''}")
+    for one in notices(*known):
+        if (one["machine"], one["node"], one["unplaced"]) == (vm.name, subject.node, False):
+            yield Check("portable", Verdict.WARN, f"{vm.name} on {name}: {one['text']}")
+
+
+def _elsewhere(subject: Subject) -> Iterator[Check]:
+    """Check that the VM has not left its owner without a request: the move would start a second one (M8).
+
+    The owner's notice comes late, and only if a heartbeat has room for it. But an owner restarts a VM that should
+    run without reporting it off, unless it has left or cannot be started now.
+    """
+    vm, known = subject.vm, subject.known
+    if vm is None or known is None:
+        return
+    if any((one["machine"], one["node"], one["text"]) == (vm.name, vm.node, MISSING) for one in notices(*known)):
+        text = f"{vm.name} was migrated away from {subject.label(vm.node)}, and may be running on another host"
+        yield Check("elsewhere", Verdict.FAIL, text)
+    elif (vm.wanted, vm.seen, vm.seen_on, vm.to) == (Wanted.RUNNING, Seen.OFF, vm.node, NOBODY):
+        where = subject.label(vm.node)
+        text = f"{vm.name} should run, but is off on {where}; if it was migrated away, it may run on another host"
+        yield Check("elsewhere", Verdict.FAIL, text)
+
+
+def _owner(subject: Subject) -> Iterator[Check]:
+    vm = subject.vm
+    if vm is None or vm.node in (NOBODY, subject.ctx.instance.node, subject.node):
+        return
+    name = subject.label(vm.node)
+    if vm.node in subject.ctx.heard:
+        yield Check("owner", Verdict.PASS, f"{name}, its current node, is reachable")
+    else:
+        yield Check("owner", Verdict.WARN, f"{name}, its current node, is unreachable: the move waits for it")
+
+
+def _dead(subject: Subject) -> Iterator[Check]:
+    """Check for signs of life of the node, as the master does; the master sees more signs than this node."""
+    signs = ", ".join(_signs(subject))
+    yield safe("dead", "" if signs else f"no sign of life of {subject.name} is known here", f"it is alive: {signs}")
+
+
+def _signs(subject: Subject) -> Iterator[str]:
+    ctx, node = subject.ctx, subject.node
+    promise_us = ctx.files.settings.promise_us
+    if node == ctx.instance.node:
+        yield "it is this node"
+        return
+    if node in ctx.environment.members:
+        yield "corosync reports it online"
+    ages = {who: ages[node] for who, ages in subject.facts.reachability.items() if node in ages}
+    peer = ctx.peers.get(node)
+    if peer is not None and peer.heard_at:
+        ages.setdefault(ctx.instance.node, ctx.now - peer.heard_at)
+    for who, age_us in sorted(ages.items()):
+        if age_us < promise_us and (who == ctx.instance.node or who in ctx.heard):
+            yield f"{subject.label(who)} received a heartbeat from it {age_us / SECOND:.1f} s ago"
+
+
+def _recovery(subject: Subject) -> Iterator[Check]:
+    if subject.known is None or not subject.inventory.owned(subject.node):
+        return
+    found = next((wait for wait in waits(*subject.known) if wait.node == subject.node), None)
+    if found is None:
+        text = "its recovery is probably under way already: wait, if you can"
+        yield Check("recovery", Verdict.WARN, text)
+        return
+    why = f" ({found.why})" if found.why else ""
+    left = f", about {max(found.until_s - int(time.time()), 0)} s more" if found.until_s else ""
+    if found.waits_for in BY_ITSELF:
+        text = f"recovery is automatic, and waits for {reasons.sentence(found.code)}{left}{why}: wait, if you can"
+        yield Check("recovery", Verdict.WARN, text)
+    else:
+        yield Check("recovery", Verdict.PASS, f"it waits for {reasons.sentence(found.code)}{why}")
+
+
+# What will happen
+
+
+def _adopt(subject: Subject) -> Iterator[Effect]:
+    name, where, found = subject.name, subject.label(subject.node), subject.looked_up.vm.found
+    uuid = f" (uuid {found.domain.uuid})" if found is not None else ""
+    yield Effect(
+        "machine",
+        f"{name}{uuid} on {where} is managed from now on; its state does not change, and autostart is turned off",
+    )
+    if found is not None and found.domain.seen is Seen.OFF:
+        yield Effect("recovery", "it is off, and will not be started automatically")
+    else:
+        yield Effect(
+            "recovery",
+            f"paused when {where} loses quorum; restarted on another node when {where} is fenced or confirmed dead",
+        )
+    yield Effect(
+        "machine",
+        "move it with coroctl vm move; virsh migrate works too, but a fault during it can make the VM run twice",
+    )
+
+
+def _forget(subject: Subject) -> Iterator[Effect]:
+    vm = subject.vm
+    where = _where(subject, vm) if vm is not None else "where it is"
+    yield Effect("machine", f"{subject.name} stays as it is, {where}, and is no longer managed")
+    yield Effect("recovery", "it is neither paused, nor moved, nor started elsewhere; autostart stays off")
+
+
+def _move(subject: Subject) -> Iterator[Effect]:
+    name, vm, to = subject.name, subject.vm, subject.label(subject.node)
+    if vm is None:
+        yield Effect("machine", f"{name} moves to {to}: live if that is possible, else it is stopped and started")
+        return
+    if vm.to and vm.to != subject.node:
+        yield Effect("machine", f"it was on its way to {subject.label(vm.to)}; that move is cancelled")
+    starts = f"started on {to}" if vm.wanted is Wanted.RUNNING else f"defined on {to}, off"
+    if vm.node == NOBODY:
+        yield Effect("machine", f"{name} ({vm.memory_mib} MiB), which no node has, is {starts}")
+    elif _moves_live(subject):
+        text = f"{name} ({vm.memory_mib} MiB) moves live from {subject.label(vm.node)} to {to}"
+        yield Effect("machine", f"{text}: it keeps running, with a short pause")
+        yield Effect("recovery", f"if that fails, it stays on {subject.label(vm.node)}: --cold stops and starts it")
+    elif _runs(vm):
+        text = f"{name} ({vm.memory_mib} MiB) is shut down on {subject.label(vm.node)}"
+        grace = f"forced off after {STOP_GRACE_S:g} s"
+        yield Effect("machine", f"{text} ({grace}), and then {starts}: it is down meanwhile")
+    elif vm.seen is Seen.PAUSED:
+        text = f"{name} is paused, and cannot shut down: it is forced off on {subject.label(vm.node)}"
+        yield Effect("machine", f"{text}, and then {starts}; resume it first to keep what is in its memory")
+    else:
+        yield Effect("machine", f"{name} leaves {subject.label(vm.node)}, and is {starts}")
+
+
+def _confirm(subject: Subject) -> Iterator[Effect]:
+    if _is_awaited(subject):
+        yield Effect(
+            "role", f"the failover that waits for {subject.name} continues, and the next master takes the virtual IP"
+        )
+    left = sorted(subject.inventory.owned(subject.node), key=lambda vm: vm.name)
+    start = [one for one in left if one.wanted is Wanted.RUNNING]
+    if start:
+        memory = sum(one.memory_mib for one in start)
+        names = ", ".join(one.name for one in start[:SHOWN])
+        more = f" and {len(start) - SHOWN} more" if len(start) > SHOWN else ""
+        of = f"({memory} MiB) of {subject.name}"
+        sentence = _count(len(start), f"{of} runs on another node then", f"{of} run on other nodes then")
+        what = f"{sentence}: {names}{more}"
+        yield Effect("recovery", f"{what}; each on the node with the most free memory")
+    if len(left) > len(start):
+        off, of = len(left) - len(start), f"of {subject.name}, off: no node has"
+        yield Effect("machine", _count(off, f"{of} it then", f"{of} them then"))
+    if not _is_sure(subject):
+        yield Effect("recovery", f"all VMs of {subject.name} in the master's inventory are started on other nodes")
+    dangers = ", and ".join(_dangers(subject))
+    yield Effect("danger", f"if {subject.name} is not dead, {dangers}: make sure that it is powered off")
+
+
+def _dangers(subject: Subject) -> Iterator[str]:
+    ctx, awaited = subject.ctx, _is_awaited(subject)
+    # A witness does not know the service's disks. But without `takeover_waits`, only a disk makes a master wait.
+    if awaited and (ctx.environment.shared_disk or not ctx.disk.wanted.decided.takeover_waits):
+        yield "two nodes may mount the service's shared disk and corrupt it"
+    elif awaited:
+        yield "the service may run twice"
+    if not awaited or subject.inventory.owned(subject.node) or not _is_sure(subject):
+        yield "each VM may run twice and corrupt its disks"
+
+
+# Helpers
+
+
+def _is_sure(subject: Subject) -> bool:
+    """Return True if the inventory here is as new as the master's was when it first heard this daemon."""
+    if subject.known is None:
+        return False
+    replica = subject.known.vm_state.replica
+    leads = subject.known.facts.is_master and subject.known.vm_state.master.opened > 0
+    return leads or (replica.floor is not None and replica.inventory.position >= replica.floor)
+
+
+def _is_awaited(subject: Subject) -> bool:
+    """Return True if the virtual IP waits until this node is confirmed as dead, or fenced."""
+    return subject.plan.verb is ChangeKind.CONFIRM_DEAD and subject.node in waited_for(subject.ctx)
+
+
+def _moves_live(subject: Subject) -> bool:
+    cold, migrates = subject.plan.edit.value == COLD, subject.ctx.files.settings.migrates
+    return subject.vm is not None and may_be_live(subject.vm, subject.node, migrates=migrates, cold=cold)
+
+
+def _runs(vm: ManagedVm | None) -> bool:
+    return vm is not None and vm.node != NOBODY and vm.seen is Seen.RUNNING
+
+
+def _where(subject: Subject, vm: ManagedVm) -> str:
+    if vm.node == NOBODY:
+        return "and no node has it"
+    return f"{vm.seen.value} on {subject.label(vm.node)}"
+
+
+def _count(number: int, does: str, do: str, none: str = "") -> str:
+    """Return "1 VM ..." or "N VMs ..."; `none` replaces "0 VMs ..."."""
+    if number == 0 and none:
+        return none
+    return f"1 VM {does}" if number == 1 else f"{number} VMs {do}"
+
+
+EffectFinder = Callable[["Subject"], "Iterator[Effect]"]
+SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _inventory, view)
+VERBS: Mapping[ChangeKind, tuple[tuple[Finder, ...], EffectFinder]] = {
+    ChangeKind.VM_ADOPT: ((*SAFETY, _adoptable), _adopt),
+    ChangeKind.VM_FORGET: ((*SAFETY, _managed), _forget),
+    ChangeKind.VM_MOVE: ((*SAFETY, _managed, _target, _owner, _elsewhere), _move),
+    ChangeKind.CONFIRM_DEAD: ((*SAFETY, _dead, _recovery), _confirm),
+}
+"""For each kind of change: its checks, and the function that describes its effects."""

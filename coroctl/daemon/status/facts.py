@@ -1,0 +1,65 @@
+"""The facts that a status report needs beside the core's state: names, numbers, and problems that the daemon has found.
+
+`daemon/facts.py` collects them from all parts of the daemon, as plain values for `report.status`.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from coroctl.daemon.status.recent_history import RecentHistory
+from coroctl.model import Mastership, Node, NodeId, NodeStatus
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from coroctl.daemon.status.replica_report import ReplicaReport
+
+
+NO_SYSTEMD = "NO_SYSTEMD"
+"""The code of a warning that the preflight reads, too."""
+
+
+class Votes(NamedTuple):
+    present: int
+    needed: int
+    expected: int
+    ring_id: str = ""
+
+
+class DaemonFacts(NamedTuple):
+    """What the core does not know. The daemon fills it in."""
+
+    cluster_name: str
+    nodes: Mapping[NodeId, Node] = {}
+    """The configured nodes, with the fields that do not follow from the core's state; `report` fills in the others."""
+    mastership: Mastership = Mastership()
+    """Likewise. Its warnings are the problems that the daemon itself has found and that are not over."""
+    file: str = ""
+    transport: str = ""
+    guard: bool = True
+    """Whether another process would kill the service if this process stopped running."""
+    votes: Votes | None = None
+    statuses: Mapping[NodeId, NodeStatus] = {}
+    """Each node's status as corosync reports it. For other nodes, `past.seen` shows whether they were ever members."""
+    with_another_key: frozenset[NodeId] = frozenset()
+    """The nodes that encrypt with a key that this node does not have."""
+    reachability: Mapping[NodeId, Mapping[NodeId, int]] = {}
+    """For each node, this one included, how many microseconds ago it heard each other node."""
+    alarms: Mapping[NodeId, tuple[tuple[str, str], ...]] = {}
+    """Codes and details of the alarms and warnings that other nodes report."""
+    replicas: Mapping[NodeId, ReplicaReport] = {}
+    """What each node, this one included, has last reported about its copy of the service's data."""
+    vms: Mapping[str, Any] | None = None
+    """A summary of the VMs; None if this node has nothing to do with VMs."""
+    started: float = 0.0
+    """Wall clock, seconds since 1970."""
+    program: str = ""
+    past: RecentHistory = RecentHistory()
+    fenced: Mapping[NodeId, int] = {}
+    """The nodes that this daemon has fenced and not heard since, and when, in seconds since 1970."""
+    earlier_release: frozenset[NodeId] = frozenset()
+    """The nodes that speak protocol 3 or older."""
+
+    def node(self, nodeid: NodeId) -> Node:
+        return self.nodes.get(nodeid) or Node(nodeid, "", "", NodeStatus.UNKNOWN)

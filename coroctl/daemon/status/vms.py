@@ -1,0 +1,182 @@
+"""What people are shown of VMs and the inventory, as plain JSON values (docs/reference/sockets.md). Pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING, Any
+
+from coroctl.catalogue import reasons
+from coroctl.catalogue.alarms import reported
+from coroctl.daemon.status.vm_homes import homes
+from coroctl.decision.lease_types import NOBODY
+from coroctl.decision.vms.actions import Alarm
+from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE, START_FAILED
+from coroctl.decision.vms.node import reports
+from coroctl.decision.vms.types import BY_ITSELF, LOST, NOTHING, NOTICES_MAX, REPORTS_MAX, Seen
+
+if TYPE_CHECKING:
+    from coroctl.decision.vms.facts import Facts
+    from coroctl.decision.vms.inventory import Inventory, Move
+    from coroctl.decision.vms.state import VmState
+    from coroctl.decision.vms.types import ManagedVm, Position, VmStatus, Wait
+    from coroctl.model import NodeId
+
+ABOUT_NODES = frozenset({Alarm.BEHIND, Alarm.NOT_RECOVERED, Alarm.FENCING, Alarm.NOT_FENCED})
+FAILURES = 5
+"""Maximum number of failed nodes that are shown."""
+
+
+def inventory_json(vm_state: VmState, facts: Facts) -> dict[str, Any]:
+    """Return the inventory as this node knows it, and its VMs without their definitions."""
+    inventory = vm_state.replica.inventory
+    last = {move.name: move for move in inventory.moves}
+    returning = homes(inventory, facts.members_in_file)
+    return {
+        "inventory": {
+            "position": str(inventory.position) if inventory.position != NOTHING else None,
+            "changed_s": inventory.wall_s or None,
+            "master": facts.leader.node if facts.leader is not None else None,
+            "caught_up": vm_state.replica.floor is not None and inventory.position >= vm_state.replica.floor,
+            "acknowledged": str(vm_state.replica.acknowledged) if vm_state.replica.acknowledged != NOTHING else None,
+            "replicas": [replica(vm_state, facts, node) for node in sorted(facts.replicas)],
+            "alarms": alarms(vm_state),
+        },
+        "recovery": [wait(one) for one in waits(vm_state, facts)],
+        "notices": notices(vm_state, facts),
+        "machines": [
+            row(vm, last.get(name), vm_state, facts) | {"returns_to": returning.get(name)}
+            for name, vm in sorted(inventory.vms.items())
+        ],
+        "live_migration": facts.migrates,
+    }
+
+
+def summary_json(vm_state: VmState, facts: Facts) -> dict[str, Any]:
+    """Return the part for a snapshot of the cluster: small, however many VMs there are."""
+    return {
+        "managed": len(vm_state.replica.inventory.vms),
+        "position": str(vm_state.replica.inventory.position),
+        "recovery": [wait(one) for one in waits(vm_state, facts)],
+        "failures": failures(vm_state.replica.inventory),
+        "paused": paused(vm_state, facts),
+        "notices": notices(vm_state, facts, NOTICES_MAX),
+        "alarms": alarms(vm_state),
+    }
+
+
+def paused(vm_state: VmState, facts: Facts) -> list[dict[str, Any]]:
+    """Return the suspended nodes on which VMs are paused, and how many."""
+    suspended = {node for node, fact in facts.nodes.items() if fact.suspended}
+    suspended |= {vm_state.instance.node} if facts.suspended else set()
+    vms = vm_state.replica.inventory.vms.values() if suspended else ()
+    found = Counter(vm.seen_on for vm in vms if vm.seen_on in suspended and seen(vm, vm_state, facts) is Seen.PAUSED)
+    return [{"node": node, "machines": count} for node, count in sorted(found.items())]
+
+
+def notices(vm_state: VmState, facts: Facts, most: int | None = None) -> list[dict[str, Any]]:
+    """Return the notices of this node (all, or the first `most`), and those in the heartbeats of the others."""
+    by_node = {node: list(fact.vm_status.notices) for node, fact in facts.nodes.items() if fact.heard}
+    by_node[vm_state.instance.node] = reports.notices(vm_state.master, vm_state.local)[:most]
+    return [
+        {"machine": one.name, "node": node, "text": one.text, "unplaced": one.unplaced, "retry_s": one.retry_s or None}
+        for node, found in sorted(by_node.items())
+        for one in found
+    ]
+
+
+def alarms(vm_state: VmState) -> list[dict[str, Any]]:
+    """Return this daemon's alarms about VMs."""
+    return [
+        {
+            "code": what.name,
+            "what": reported(what.name, vms=True),
+            "about": about,
+            "node": int(about) if what in ABOUT_NODES else None,
+        }
+        for what, about in sorted(vm_state.alarms, key=str)
+    ]
+
+
+def failures(inventory: Inventory) -> list[dict[str, Any]]:
+    """Return the last nodes that were clear and lost their VMs, the oldest first: one operation each (M2 b)."""
+    found: dict[Position, list[Move]] = {}
+    for move in inventory.moves:
+        if move.target == NOBODY and move.why not in (START_FAILED, MOVED, MOVED_LIVE):
+            found.setdefault(move.position, []).append(move)
+    return [
+        {"node": moves[0].source, "why": moves[0].why, "at": moves[0].wall_s, "machines": len(moves)}
+        for moves in list(found.values())[-FAILURES:]
+    ]
+
+
+def waits(vm_state: VmState, facts: Facts) -> tuple[Wait, ...]:
+    """Return what the recovery of lost nodes waits for, as the master's heartbeats say."""
+    said = _status(vm_state, facts, facts.leader.node if facts.leader else vm_state.instance.node)
+    return said.waits if said else ()
+
+
+def _status(vm_state: VmState, facts: Facts, node: NodeId) -> VmStatus | None:
+    """Return what a node says of its VMs now; None if it is not heard."""
+    if node == vm_state.instance.node:
+        return vm_state.vm_status
+    fact = facts.nodes.get(node)
+    return fact.vm_status if fact is not None and fact.heard else None
+
+
+def wait(one: Wait) -> dict[str, Any]:
+    return {
+        "node": one.node,
+        "code": one.code,
+        "waits_for": reasons.sentence(one.code),
+        "by_hand": one.waits_for not in BY_ITSELF,
+        "until_s": one.until_s or None,
+        "why": one.why or None,
+    }
+
+
+def replica(vm_state: VmState, facts: Facts, node: NodeId) -> dict[str, Any]:
+    """Return the state of one node's replica, as far as that node is heard."""
+    said = _status(vm_state, facts, node)
+    if said is None:
+        return {"node": node, "state": "not heard", "position": None}
+    position = said.position
+    if position in (NOTHING, LOST):
+        return {"node": node, "state": "lost" if position == LOST else "none", "position": None}
+    return {"node": node, "state": "there", "position": str(position)}
+
+
+def seen(vm: ManagedVm, vm_state: VmState, facts: Facts) -> Seen:
+    """Return the state that the VM's node reports, also while no master records it, else the one in the inventory.
+
+    Nobody knows whether a VM still runs on a node that has been lost.
+    """
+    if vm.seen in (Seen.RUNNING, Seen.PAUSED) and vm.seen_on not in facts.members:
+        return Seen.UNKNOWN
+    said = _status(vm_state, facts, vm.seen_on)
+    if said is None:
+        return vm.seen
+    found = (one.seen for one in said.reports if (one.name, one.grant) == (vm.name, vm.grant) and not one.given_up)
+    # A heartbeat has room for some reports only; the others would say the same.
+    all_pause = said.paused and len(said.reports) >= REPORTS_MAX and vm.seen is Seen.RUNNING
+    return next(found, Seen.PAUSED if all_pause else vm.seen)
+
+
+def row(vm: ManagedVm, move: Move | None, vm_state: VmState, facts: Facts) -> dict[str, Any]:
+    moved = None
+    if move is not None:
+        moved = {"from": move.source or None, "to": move.target or None, "why": move.why, "time_s": move.wall_s}
+    return {
+        "name": vm.name,
+        "uuid": vm.uuid,
+        "node": vm.node or None,
+        "wanted": vm.wanted.value,
+        "seen": seen(vm, vm_state, facts).value,
+        "seen_on": vm.seen_on or None,
+        "priority": vm.priority,
+        "memory_mib": vm.memory_mib,
+        "moving_to": vm.to or None,
+        "live": vm.live > NOTHING,
+        "stayed": vm.stayed or None,
+        "failed_on": sorted(vm.tried),
+        "last_move": moved,
+    }

@@ -1,0 +1,155 @@
+"""A simulated cluster whose nodes record events as corolistener does, so that the real rules can read its history."""
+
+from __future__ import annotations
+
+import json
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Final
+
+from coroctl.analysis.history.values import Record
+from coroctl.catalogue import events
+from coroctl.daemon.status.event_details import describe
+from coroctl.decision.actions import Log, LogEvent, Step
+from coroctl.sim.clock import SECOND
+from coroctl.sim.world.cluster import Cluster
+from coroctl.sim.world.corosync import Corosync
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.daemon.status.event_details import Details
+    from coroctl.decision.actions import EditFile, RaiseAlarm
+    from coroctl.decision.lease_types import Identity
+    from coroctl.decision.operator_requests import Edit, Request
+    from coroctl.decision.settings import Settings
+    from coroctl.decision.vms.actions import Log as VmLog
+    from coroctl.model import NodeId
+    from coroctl.sim.world.node import SimNode
+
+SAMPLE_S: Final = 900
+OPERATOR: Final = "uid 0"
+
+
+class RecordingCluster(Cluster):
+    """Keeps `records`, dated by `wall`, and passes each one's line to `log`."""
+
+    def __init__(self, seed: int, settings: Settings) -> None:
+        super().__init__(seed, settings, hypervisors=True)
+        self.corosync = self._corosync = _RecordingCorosync(self)
+        self.records: list[Record] = []
+        self.log: Callable[[str], object] = lambda _line: None
+        self.wall: Callable[[], float] = lambda: self.wall_s + self.timeline.now / SECOND
+        """Returns the time of day, in seconds since 1970."""
+        self._silent_since: int | None = None
+        self.booted: dict[NodeId, int] = {}
+        self._edits: dict[Identity, Edit] = {}
+        self._requests: set[str] = set()
+        self._term = 0
+
+    def start(self) -> None:
+        super().start()
+        for node in self.sim_nodes:
+            self._corosync.record_view(node)
+
+    def write(self, node: NodeId, event: str, details: Details, actor: str = "") -> None:
+        at, level = self.wall(), events.level_of(event, details).name.lower()
+        clock = datetime.fromtimestamp(at, UTC).astimezone().isoformat(timespec="milliseconds")
+        pairs = (f"{key}={json.dumps(value) if ' ' in str(value) else value}" for key, value in details.items())
+        line = " ".join((clock, level, f"node{node}", str(self._term), event, *pairs))
+        self.records.append(Record(node, len(self.records), at, event, level, details, actor, "", line))
+        if event != "sample":
+            self.log(f"{line}\n")
+
+    def sample(self) -> None:
+        """Record the state of every node that runs."""
+        holder = self.holder()
+        for node, sim_node in self.sim_nodes.items():
+            if sim_node.state is not None:
+                row = self.files[sim_node.loaded].settings.member(node)
+                role = "master" if sim_node is holder else "suspended" if row and row.suspended else "slave"
+                state: Details = {"latency_us": self.network.delay(), "role": role}
+                master: Details = {"master": holder.node} if holder else {}
+                self.write(node, "sample", self._corosync.membership(node) | state | master)
+
+    def skip_to(self, wall_s: int) -> None:
+        """Set the time of day forward without simulating: in a quiet cluster, only samples are recorded meanwhile."""
+        while (ahead := wall_s - int(self.wall())) > 0:
+            to_sample = SAMPLE_S - int(self.wall()) % SAMPLE_S
+            self.wall_s += min(ahead, to_sample)
+            if to_sample <= ahead:
+                self.sample()
+
+    def record(self, node: NodeId, action: Log | VmLog) -> None:
+        super().record(node, action)
+        event, details = describe(action)
+        if isinstance(action, Log):
+            self._term = max(self._term, action.term)
+            if action.detail is Step.ADD_ADDRESS and self._silent_since is not None:
+                details["silent_ms"] = round((self.timeline.now - self._silent_since) / 1000, 1)
+            if action.event is LogEvent.INCARNATION:
+                details["uptime_s"] = round((self.timeline.now - self.booted.get(node, 0)) / SECOND, 1)
+        self.write(node, event, details)
+
+    def alarm_raised(self, sim_node: SimNode, action: RaiseAlarm) -> None:
+        super().alarm_raised(sim_node, action)
+        self.write(sim_node.node, *describe(action))
+
+    def address_changed(self, sim_node: SimNode) -> None:
+        answered = bool(self.speaking)
+        super().address_changed(sim_node)
+        if answered and not self.speaking:
+            self._silent_since = self.timeline.now
+
+    def request(self, sim_node: SimNode, edit: Edit, ident: str) -> Request:
+        self._requests.add(ident)
+        details: Details = {"request": ident, "verb": edit.verb.value, "node": edit.node, "value": edit.value}
+        self.write(sim_node.node, "asked", details | ({"text": edit.text} if edit.text else {}), OPERATOR)
+        return super().request(sim_node, edit, ident)
+
+    def edit(self, sim_node: SimNode, action: EditFile) -> None:
+        known = set(self.files)
+        super().edit(sim_node, action)
+        self._edits |= dict.fromkeys(self.files.keys() - known, action.edit)
+
+    def put_in_force(self, sim_node: SimNode, identity: Identity) -> None:
+        super().put_in_force(sim_node, identity)
+        if (edit := self._edits.get(identity)) is not None:
+            details: Details = {"configuration": str(identity), "verb": edit.verb.value, "node": edit.node}
+            actor = OPERATOR if edit.request in self._requests else f"node {edit.node} itself"
+            self.write(sim_node.node, "changed", details | {"value": edit.value}, actor)
+
+
+class _RecordingCorosync(Corosync):
+    """Numbers the memberships, as ring IDs do."""
+
+    def __init__(self, cluster: RecordingCluster) -> None:
+        super().__init__(cluster)
+        self._cluster = cluster
+        self._rings: dict[NodeId, tuple[frozenset[NodeId], str]] = {}
+        """The members and the ring ID that each node has recorded last."""
+        self._newest: dict[NodeId, tuple[frozenset[NodeId], str]] = {}
+        """The newest ring that has each node as a member."""
+
+    def start(self, sim_node: SimNode, then: Callable[[], None]) -> None:
+        self._cluster.booted[sim_node.node] = self._cluster.timeline.now
+        self._newest.pop(sim_node.node, None)
+        super().start(sim_node, then)
+
+    def report_view(self, node: NodeId) -> None:
+        self.record_view(node)
+        super().report_view(node)
+
+    def record_view(self, node: NodeId) -> None:
+        if (view := self.views.get(node)) is None:
+            return
+        if self._newest.get(min(view.members), (None, ""))[0] != view.members:
+            self._newest[min(view.members)] = view.members, f"{min(view.members)}.{len(self._cluster.records):x}"
+        self._rings[node] = self._newest[min(view.members)]
+        self._newest |= dict.fromkeys(view.members, self._rings[node])
+        self._cluster.write(node, "members", self.membership(node))
+
+    def membership(self, node: NodeId) -> Details:
+        members, ring = self._rings[node]
+        view = self.views.get(node)
+        quorate = "yes" if view is not None and view.quorate else "no"
+        return {"nodes": " ".join(map(str, sorted(members))), "quorate": quorate, "ring": ring}

@@ -1,0 +1,316 @@
+"""Run the daemons' own decision code on a simulated cluster, as a feed, for people without a cluster.
+
+``coroctl.sim`` runs in real time and repeats a story. The decision code determines roles, terms, configuration and
+where VMs run; corosync, network, nodes and hypervisors are simulated.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING
+
+from coroctl.analysis.history.snapshot_diff import Observation
+from coroctl.analysis.history.values import Past
+from coroctl.catalogue import events
+from coroctl.catalogue.row import Severity
+from coroctl.control.change import Report, Step
+from coroctl.control.config_progress import NodeReport
+from coroctl.control.role_outcome import RoleOutcome
+from coroctl.daemon.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
+from coroctl.daemon.preflight.observed import surveyed
+from coroctl.daemon.preflight.preflight import run_checks
+from coroctl.daemon.preflight.role_move import MAY_MOVE_ROLE, question
+from coroctl.daemon.status.event_details import Logged, describe
+from coroctl.daemon.status.facts import DaemonFacts, Votes
+from coroctl.daemon.status.recent_history import RecentHistory
+from coroctl.daemon.status.report import status
+from coroctl.daemon.status.vms import inventory_json, summary_json
+from coroctl.decision.operator_requests import COLD, ChangeKind, Edit
+from coroctl.decision.vms.facts import facts_of
+from coroctl.demo.records import SAMPLE_S
+from coroctl.demo.story import ENCORE_S, NIGHT, PRIOS, STORY, Act, populated
+from coroctl.model import Link, Mastership, Node, NodeId, NodeStatus, Snapshot, Source
+from coroctl.sim.clock import MS, SECOND
+from coroctl.sim.world.cluster import Cluster, edited
+from coroctl.sources.corolistener.snapshot import snapshot_of
+from coroctl.sources.corolistener.vms import VmList, from_json
+from coroctl.sources.feed import Update
+
+if TYPE_CHECKING:
+    from coroctl.control.operations import OperationRequest
+    from coroctl.control.preflight import PreflightResult
+    from coroctl.demo.records import RecordingCluster
+    from coroctl.demo.story import Episode
+    from coroctl.sim.world.node import SimNode
+    from coroctl.typed_json import Json
+
+WARM_UP_S = 10
+"""Virtual seconds that pass before the show begins, so that there is a master."""
+STEP_S = 0.05
+LATE_S = 1.0
+SETTLE_S = 30.0
+"""How long a change is followed, in virtual seconds."""
+
+MASTERSHIP = Mastership(address="10.0.0.100/32", device="eth0", service="vmmgr.service", membership_ms=3500)
+_NAMES = {NodeId(number): f"node{number}" for number in range(1, len(PRIOS) + 1)}
+_SHOWN = events.HISTORY | {"recovered", "machine-paused", "machine-granted"}
+"""The events that the console lists; the others are only in the log."""
+
+
+class Simulated:
+    """A feed of a simulated cluster, as one of its running nodes sees it. It also carries out operators' changes."""
+
+    def __init__(self, seed: int = 1, log: Callable[[str], object] = lambda _text: None) -> None:
+        """`log` is called with each line of the nodes' log."""
+        self._cluster = populated(seed)
+        self._cluster.log = log
+        self._lock = threading.Lock()
+        """The cluster belongs to whoever has it: the thread that lets its time pass, or one that asks for a change."""
+        self._seen: list[Observation] = []
+        self._night: Sequence[Episode] = NIGHT
+        self._is_told = True
+        """Whether the story goes on; it ends with the user's first change."""
+        self._vms: Known | None = None
+        self._publish: Callable[[Update], object] = lambda _update: None
+        self._latest: Update | None = None
+        self._begun, self._stopping = threading.Event(), threading.Event()
+        self._thread = threading.Thread(target=self._run, name="simulates a cluster", daemon=True)
+
+    def start(self, publish: Callable[[Update], object]) -> None:
+        self._publish = publish
+        self._thread.start()
+
+    def stop(self) -> None:
+        """End the simulation. After that nothing is logged."""
+        self._stopping.set()
+        self._cluster.log = lambda _text: None
+        if self._thread.is_alive():
+            self._thread.join(LATE_S)
+
+    def latest(self) -> Update | None:
+        """Return the cluster's present state; a simulation never has old data."""
+        return self._latest and self._latest._replace(at=time.monotonic(), notes=())
+
+    def vm_list(self) -> VmList:
+        """Return the VMs, as the same node reports them. Thread-safe."""
+        known = self._vms
+        return VmList((), known=False) if known is None else from_json(inventory_json(*known))
+
+    def past(self, period_s: float) -> Past:
+        """Return what the nodes have recorded. If the simulation runs, waits until the night is over."""
+        while self._thread.is_alive() and not self._begun.wait(STEP_S):
+            pass
+        with self._lock:
+            until, records = time.time(), tuple(self._cluster.records)
+        return Past(
+            tuple(one for one in records if one.at >= until - period_s - SAMPLE_S), _NAMES, until - period_s, until
+        )
+
+    def preflight(self, operation: OperationRequest) -> PreflightResult:
+        """Run the daemon's own checks."""
+        from coroctl.workers.forecast import predict
+
+        with self._lock:
+            node = _observer(self._cluster)
+            assert node.state is not None
+            now, settings = _clock(node), node.state.files.settings
+            value = settings.largest() + 1 if operation.action is ChangeKind.PROMOTE else operation.value or 0
+            edit = Edit(operation.action, operation.node, value, text=operation.vm or operation.record)
+            after = None if operation.vm else edited(settings, edit)
+            plan = Plan(edit, operation.node, after or settings, settings.identity)
+            looked_up = LookedUp(Draft(settings=after), Fit(""), Lookup())
+            if edit.verb in MAY_MOVE_ROLE:
+                change = question(surveyed(node.state, now), plan)
+                looked_up = looked_up._replace(prediction=predict(_status(node), change))
+            return run_checks(node.state, now, _facts(node), plan, None, looked_up, _known(node))
+
+    def carry_out(
+        self, operation: OperationRequest, preflight: PreflightResult, tell: Callable[[Step], object]
+    ) -> Report:
+        """Request the change from the simulated daemons, and follow it. From now on no story disturbs the user."""
+        verdict, why, role = "", "", RoleOutcome(operation, preflight)
+        with self._lock:
+            role.take(_status(_observer(self._cluster)))
+            self._is_told = False
+            seen, begin = len(self._seen), self._cluster.timeline.now
+            at = _observer(self._cluster).node
+            value = COLD if operation.cold else operation.value or 0
+            ident = self._cluster.ask(
+                at, operation.action, operation.node, value, name=operation.vm or operation.record
+            )
+        while True:
+            with self._lock:
+                took = (self._cluster.timeline.now - begin) / SECOND
+                fresh, latest, answer = self._seen[seen:], self._latest, self._cluster.outcomes.get(ident)
+                role.take(_status(_observer(self._cluster)))
+            seen += len(fresh)
+            verdict, why = (answer.verdict.value, answer.why) if answer else ("", "")
+            for one in fresh:
+                if one.code in _SHOWN or one.code == "master":
+                    tell(Step(took, one.text))
+            nodes = latest.snapshot.nodes if latest else ()
+            is_loaded = all(one.current is not False for one in nodes)
+            missing = "" if operation.vm else role.missing()
+            if verdict == "ok" and missing and (failure := role.failure()):
+                verdict, why = "failed", failure
+            has_ended = bool(verdict) and (verdict != "ok" or (is_loaded and not missing))
+            if has_ended or took >= SETTLE_S or self._stopping.wait(STEP_S):
+                break
+        missing = "" if verdict != "ok" or has_ended else missing or "not every node has followed yet"
+        reports = (
+            NodeReport(one.nodeid, one.name, str(one.config_version), one.current is not False, one.role.value)
+            for one in nodes
+            if one.role is not None
+        )
+        moves = not operation.vm and role.concerned
+        return Report(verdict or "unknown", why, missing, () if operation.vm else tuple(reports), took, moves)
+
+    def _run(self) -> None:
+        due = time.monotonic()
+        updates = show(self._cluster, lambda: self._is_told, self._night)
+        self._cluster.recorders.append(lambda node, action: self._seen.append(_observed(node, action)))
+        while True:
+            with self._lock:
+                self._latest = update = next(updates)
+                self._vms = _known(_observer(self._cluster))
+            self._begun.set()
+            self._publish(update)
+            # Keep to real time, because events are shown with the time of day; but do not catch up after a long pause.
+            now = time.monotonic()
+            due = max(due + STEP_S, now - LATE_S)
+            if self._stopping.wait(max(0.0, due - now)):
+                return
+
+
+def show(
+    cluster: RecordingCluster, is_told: Callable[[], bool] = lambda: True, night: Sequence[Episode] = ()
+) -> Iterator[Update]:
+    """Yield the state after each step of the endless story, as long as it is told; then only time passes.
+
+    The caller waits between the steps. The `night` is over before the first one.
+    """
+    seen: list[Observation] = []
+    histories = {node: RecentHistory() for node in cluster.sim_nodes}
+    cluster.recorders.append(lambda node, action: seen.append(_observed(node, action)))
+    cluster.start()
+    cluster.run(WARM_UP_S * SECOND)
+    _live_through(night, cluster, histories)
+    seen.clear()
+    while True:
+        steps = 0
+        for act in (*STORY, Act(ENCORE_S, "", lambda _cluster: None)):
+            while steps * STEP_S < act.at:
+                cluster.run(int(STEP_S * 1000) * MS)
+                steps += 1
+                notes = tuple(one for one in seen if one.code in _SHOWN)
+                seen.clear()
+                yield Update(snapshot(cluster, histories), time.monotonic(), notes)
+            if act.text and is_told():
+                act.happens(cluster)
+                yield Update(snapshot(cluster, histories), time.monotonic(), (Observation(Severity.WARNING, act.text),))
+
+
+def _live_through(
+    night: Sequence[Episode], cluster: RecordingCluster, histories: Mapping[NodeId, RecentHistory]
+) -> None:
+    """Simulate each episode at its time of day. From then on, the cluster has this host's clock."""
+    now = int(time.time())
+    for episode in night:
+        cluster.skip_to(now - episode.minutes_ago * 60)
+        episode.happens(cluster)
+        for _ in range(episode.simulated_s):
+            cluster.run(SECOND)
+            _remember(cluster, histories, cluster.wall())
+    cluster.skip_to(now)
+    cluster.wall = time.time
+
+
+def _remember(cluster: Cluster, histories: Mapping[NodeId, RecentHistory], wall: float) -> None:
+    for node, sim_node in cluster.sim_nodes.items():
+        if sim_node.state is not None:
+            histories[node].stepped(sim_node.state, _clock(sim_node), wall)
+
+
+def still() -> Snapshot:
+    """Return the cluster at the beginning of the story."""
+    return next(show(populated())).snapshot
+
+
+def _observed(node: NodeId, action: Logged) -> Observation:
+    event, details = describe(action)
+    row = events.row_of(event, details)
+    text = events.sentence(row, details, _NAMES, _NAMES[node])
+    return Observation(row.severity, text, recorded=True, code=row.code)
+
+
+def snapshot(cluster: Cluster, histories: Mapping[NodeId, RecentHistory] | None = None) -> Snapshot:
+    """Return the cluster as the daemon of the observing node tells it, with the links of the simulated network.
+
+    `histories`: what each node's daemon has seen until the last call.
+    """
+    if histories is None:
+        histories = {node: RecentHistory() for node in cluster.sim_nodes}
+    _remember(cluster, histories, time.time())
+    observer = _observer(cluster)
+    assert observer.state is not None
+    reachability = {
+        node: {other: _clock(sim_node) - contact.at for other, contact in histories[node].contacts.items()}
+        for node, sim_node in cluster.sim_nodes.items()
+        if sim_node.state is not None
+    }
+    facts = _facts(observer, histories[observer.node])._replace(reachability=reachability)
+    told = snapshot_of(status(observer.state, _clock(observer), facts))
+    nodes = tuple(one._replace(links=_links(observer, one.nodeid)) for one in told.nodes)
+    return told._replace(source=Source.SIMULATION, nodes=nodes, gaps=())
+
+
+def _links(observer: SimNode, node: NodeId) -> tuple[Link, ...]:
+    if node == observer.node:
+        return ()
+    cluster = observer.cluster
+    is_up = cluster.sim_nodes[node].powered and cluster.network.hears(observer.node, node)
+    latency_us = cluster.network.fastest + cluster.network.spread // 2
+    return (Link(0, f"10.0.0.{observer.node}", f"10.0.0.{node}", True, is_up, None, latency_us, None, None),)
+
+
+def _status(node: SimNode) -> Json:
+    assert node.state is not None
+    return status(node.state, _clock(node), _facts(node))
+
+
+def _clock(node: SimNode) -> int:
+    return node.clock.read(node.cluster.timeline.now)
+
+
+def _known(node: SimNode) -> Known | None:
+    vm_state, lease = node.vm_core.state, node.state
+    return None if vm_state is None or lease is None else Known(vm_state, facts_of(lease, _clock(node)))
+
+
+def _facts(node: SimNode, past: RecentHistory | None = None) -> DaemonFacts:
+    """Return what the daemon adds to the core's state."""
+    members = node.cluster.files[node.loaded].settings.members
+    present = sum(one.votes for one in members if node.state and one.node in node.state.environment.members)
+    total = sum(one.votes for one in members)
+    known = _known(node)
+    return DaemonFacts(
+        "VMmanager",
+        {one.node: numbered(one.node) for one in members},
+        MASTERSHIP,
+        transport="simulated",
+        votes=Votes(present, total // 2 + 1, total),
+        vms=None if known is None else summary_json(*known),
+        past=past or RecentHistory(),
+    )
+
+
+def numbered(node: NodeId) -> Node:
+    return Node(node, f"node{node}", "", NodeStatus.UNKNOWN, addresses=(f"10.0.0.{node}",))
+
+
+def _observer(cluster: Cluster) -> SimNode:
+    """Return the last node that runs and is quorate, because the story breaks the first nodes."""
+    running = [node for node in cluster.sim_nodes.values() if node.state is not None]
+    return next((one for one in reversed(running) if one.state and one.state.environment.quorate), running[-1])

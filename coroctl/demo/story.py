@@ -1,0 +1,150 @@
+"""The demo's cluster, and what is done to it: in the day before the demo starts, and while the user watches.
+
+Only faults and requests are written here. What follows from them is up to the decision code.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.decision.lease_types import Identity
+from coroctl.decision.operator_requests import ChangeKind
+from coroctl.decision.settings import Fencing, Member, Settings
+from coroctl.decision.vms.types import Seen
+from coroctl.demo.records import RecordingCluster
+from coroctl.model import NodeId
+from coroctl.sim.clock import MS, SECOND
+from coroctl.sim.world.hypervisor import sim_vm
+
+if TYPE_CHECKING:
+    from coroctl.sim.world.cluster import Cluster
+
+PRIOS = (100, 40, 10)
+VMS = (
+    ("db", 1, 8192),
+    ("mail", 1, 4096),
+    ("web1", 1, 2048),
+    ("build", 2, 16384),
+    ("web2", 2, 2048),
+    ("wiki", 2, 1024),
+    ("backup", 3, 4096),
+    ("web3", 3, 2048),
+)
+"""Each VM's name, the node that runs it in the beginning, and its memory in MiB."""
+ADOPTED_US = 6 * SECOND
+"""By this time there is a master."""
+MOVED = VMS[0][0]
+AGE_S = 26 * 3600
+"""The cluster was set up this long before the demo starts."""
+
+
+class Act(NamedTuple):
+    """An event of the story, `at` seconds after its beginning."""
+
+    at: float
+    text: str
+    happens: Callable[[Cluster], None]
+
+
+def power_off(cluster: Cluster) -> None:
+    holder = cluster.holder()
+    if holder is not None:
+        holder.power_off()
+
+
+def repair(cluster: Cluster) -> None:
+    """Switch every node on, and reconnect the network."""
+    cluster.network.heal()
+    for node in cluster.sim_nodes.values():
+        node.power_on()
+    cluster.corosync.changed(graceful=True)
+
+
+def isolate(cluster: Cluster) -> None:
+    """Cut the master off from all other nodes without notice: it must detect this itself."""
+    holder = cluster.holder()
+    if holder is None:
+        return
+    for other in cluster.sim_nodes:
+        if other != holder.node:
+            cluster.network.cut(holder.node, other, on=True)
+            cluster.network.cut(other, holder.node, on=True)
+    cluster.corosync.changed()
+
+
+def promote(cluster: Cluster) -> None:
+    """Request that the last node becomes master, as an operator would."""
+    last = max(cluster.sim_nodes)
+    cluster.ask(last, ChangeKind.PROMOTE, last)
+
+
+def move(cluster: Cluster) -> None:
+    """Request that a VM moves back to the first node, as an operator would."""
+    first = min(cluster.sim_nodes)
+    cluster.ask(first, ChangeKind.VM_MOVE, first, name=MOVED)
+
+
+STORY = (
+    Act(15, "(demo) the master loses power", power_off),
+    Act(35, "(demo) power is restored", repair),
+    Act(55, "(demo) a partition isolates the master", isolate),
+    Act(75, "(demo) the partition ends", repair),
+    Act(90, "(demo) an operator promotes node3", promote),
+    Act(100, f"(demo) an operator moves {MOVED} back to node1", move),
+)
+ENCORE_S = 115
+
+
+def _ask(verb: ChangeKind, node: int, cluster: Cluster) -> None:
+    cluster.ask(NodeId(node), verb, NodeId(node))
+
+
+def _move_back(cluster: Cluster) -> None:
+    """Request, one after the other, that the first node's VMs return to it."""
+    first = min(cluster.sim_nodes)
+    for number, name in enumerate(name for name, node, _ in VMS if node == first):
+        cluster.timeline.after(number * 2 * SECOND, partial(cluster.ask, first, ChangeKind.VM_MOVE, first, name=name))
+
+
+def _delay(fastest_us: int, cluster: Cluster) -> None:
+    cluster.network.fastest = fastest_us
+
+
+class Episode(NamedTuple):
+    """An event of the past, and the seconds that are simulated after it, until the cluster is quiet again."""
+
+    minutes_ago: int
+    happens: Callable[[Cluster], None]
+    simulated_s: int = 0
+
+
+NIGHT = (
+    Episode(1010, partial(_ask, ChangeKind.SUSPEND, 3), 2),
+    Episode(935, partial(_ask, ChangeKind.RESUME, 3), 2),
+    Episode(560, partial(_delay, 12_000)),
+    Episode(545, partial(_delay, 38_000)),
+    Episode(530, partial(_delay, 150)),
+    Episode(337, power_off, 14),
+    Episode(203, repair, 8),
+    Episode(171, partial(_ask, ChangeKind.PROMOTE, 1), 4),
+    Episode(166, _move_back, 8),
+)
+
+
+def populated(seed: int = 1) -> RecordingCluster:
+    """Return the story's cluster, which is not started yet. Its VMs run, and an operator adopts them.
+
+    There is a fence agent, so the VMs of a lost node are started elsewhere without an operator's confirmation.
+    """
+    members = tuple(Member(NodeId(number), prio, replica=True) for number, prio in enumerate(PRIOS, 1))
+    cluster = RecordingCluster(seed, Settings(Identity(1, "f0"), members, fencing=Fencing.AGENT))
+    cluster.wall_s = int(time.time()) - AGE_S
+    for number, (name, on, memory_mib) in enumerate(VMS):
+        node = NodeId(on)
+        cluster.sim_nodes[node].vm_core.hypervisor.put(sim_vm(name, Seen.RUNNING, memory_mib))
+        adopt = partial(cluster.ask, node, ChangeKind.VM_ADOPT, node, name=name)
+        cluster.timeline.at(ADOPTED_US + number * 100 * MS, adopt)
+    return cluster

@@ -1,0 +1,108 @@
+"""Writes the configuration that the server starts with: the recipe's defaults, the user's file, and what must hold."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.recipes.postgresql import files
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from pathlib import Path
+
+    from coroctl.recipes.postgresql.cluster import Cluster
+    from coroctl.recipes.postgresql.instance import Instance
+
+NOBODY = "coroctl_nobody"
+"""No replica has this name, so a server that waits for it acknowledges no commit."""
+
+DEFAULTS = {
+    "listen_addresses": "*",
+    "wal_keep_size": "1GB",
+    "wal_receiver_timeout": "10s",
+    "wal_sender_timeout": "10s",
+    "wal_retrieve_retry_interval": "1s",
+}
+REQUIRED = {
+    "fsync": "on",
+    "full_page_writes": "on",
+    "wal_log_hints": "on",
+    # WAL comes only from the master, and all of it is replayed.
+    "restore_command": "",
+    "primary_slot_name": "",
+    "recovery_min_apply_delay": "0",
+    "recovery_target": "",
+    "recovery_target_lsn": "",
+    "recovery_target_name": "",
+    "recovery_target_time": "",
+    "recovery_target_xid": "",
+    "recovery_target_timeline": "latest",
+}
+_OF_THE_ROLE = ("hot_standby", "synchronous_standby_names", "primary_conninfo")
+
+
+def replica_name(nodeid: int) -> str:
+    """Return the application_name under which a replica's acknowledgements count."""
+    return f"coroctl_{nodeid}"
+
+
+def standby_names(cluster: Cluster) -> str:
+    """Return the master's synchronous_standby_names. Not "*": that would count pg_receivewal and subscribers."""
+    others = [replica_name(nodeid) for nodeid in cluster.replicas if nodeid != cluster.nodeid]
+    return f"ANY {cluster.sync} ({', '.join(others or [NOBODY])})" if cluster.sync else ""
+
+
+def main_file(instance: Instance) -> Path:
+    return instance.runtime / "postgresql.conf"
+
+
+def asynchronous(instance: Instance) -> Path:
+    """While this file exists, the primary may acknowledge commits without a standby."""
+    return instance.runtime / "asynchronous"
+
+
+def write_for_standby(instance: Instance) -> None:
+    _write(instance, {"hot_standby": "on", "synchronous_standby_names": NOBODY})
+
+
+def write_for_primary(instance: Instance, cluster: Cluster) -> None:
+    """Without hot_standby, no client connects before the promotion is complete."""
+    _write(instance, {"hot_standby": "off", "synchronous_standby_names": standby_names(cluster)})
+
+
+def write_upstream(instance: Instance, conninfo: str) -> bool:
+    """Set primary_conninfo. Return True if that is a change."""
+    path, text = instance.runtime / "upstream.conf", _lines({"primary_conninfo": conninfo})
+    if files.read(path) == text:
+        return False
+    files.write(path, text)
+    return True
+
+
+def disable_overrides(instance: Instance) -> None:
+    """Comment out what ALTER SYSTEM has set against the recipe; postgresql.auto.conf is read last."""
+    path, ours = instance.data / "postgresql.auto.conf", {*REQUIRED, *_OF_THE_ROLE}
+    lines = files.read(path).splitlines(keepends=True)
+    kept = [f"# set by coroctl: {line}" if _setting_of(line) in ours else line for line in lines]
+    if kept != lines:
+        files.write(path, "".join(kept))
+
+
+def _setting_of(line: str) -> str:
+    return "".join(line.replace("=", " ").lower().split()[:1])
+
+
+def _write(instance: Instance, of_the_role: Mapping[str, str]) -> None:
+    parts = (
+        DEFAULTS,
+        {"include": str(instance.config_file)},
+        {**REQUIRED, **of_the_role, "primary_conninfo": "", "data_directory": str(instance.data)},
+        {"include_if_exists": "upstream.conf"},
+    )
+    head = f"# Generated at each start. Edit {instance.config_file} instead.\n"
+    files.write(main_file(instance), head + "\n".join(map(_lines, parts)))
+
+
+def _lines(settings: Mapping[str, str]) -> str:
+    escaped = {name: value.replace("\\", "\\\\").replace("'", "''") for name, value in settings.items()}
+    return "".join(f"{name} = '{value}'\n" for name, value in escaped.items())

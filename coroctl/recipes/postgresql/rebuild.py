@@ -1,0 +1,125 @@
+"""Makes a copy that cannot stream fit to follow the master: by pg_rewind, or by a new copy.
+
+The caller has entered the master's term, and has disconnected the walreceiver.
+"""
+
+from __future__ import annotations
+
+import re
+import shutil
+import time
+from typing import TYPE_CHECKING
+
+from coroctl.recipes.postgresql import files, server, timelines, upstream, wal
+from coroctl.recipes.postgresql.instance import Instance, PostgresError
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from coroctl.recipes.postgresql.server import Server
+    from coroctl.recipes.postgresql.source import Source
+    from coroctl.recipes.postgresql.timelines import Tip
+
+_RECOVERY_S = 600
+_POLL_S = 0.1
+_COMMON_CHECKPOINT = re.compile(r"rewinding from last common checkpoint at ([0-9A-F]+/[0-9A-F]+)")
+
+
+class CannotRewind(PostgresError):
+    """A new copy is needed."""
+
+
+def request(instance: Instance) -> Path:
+    """An operator creates this file to ask for a new copy."""
+    return instance.state / "rebuild"
+
+
+def rewind(source: Source, postmaster: Server, tip: Tip) -> None:
+    """Undo what the master does not have, and leave the server running and consistent.
+
+    Raises CannotRewind, or another PostgresError if the master is not available.
+    """
+    instance, master = source.instance, source.master
+    source.watch.during(master, lambda: source.describe().checkpointed, float("inf"), every_s=5 * _POLL_S)
+    _shut_down_at(source, postmaster, tip)
+    arguments = ("pg_rewind", "--source-server", f"--target-pgdata={instance.data}", "--no-ensure-shutdown")
+    # What fails in the dry run leaves the data intact, and the node keeps its position.
+    try:
+        common = _COMMON_CHECKPOINT.search(source.run(*arguments, "--dry-run"))
+    except PostgresError as error:
+        source.describe()
+        raise CannotRewind(str(error)) from None
+    if not common:
+        raise CannotRewind("pg_rewind does not see that the timelines have diverged")
+    if timelines.parse_lsn(common[1]) < source.describe().oldest_wal:
+        raise CannotRewind("the master no longer has the WAL since the last common checkpoint")
+    with upstream.locked(instance):
+        upstream.require_term(instance, master.term)
+        files.write(upstream.incomplete(instance), f"the rewind from {master.name} is not complete")
+    source.run(*arguments)
+    postmaster.start(hot_standby=True)
+    # The node has no position yet, so its acknowledgements must not count.
+    upstream.connect(instance, master, "coroctl_rewinding")
+    if not source.watch.during(master, lambda: postmaster.has_status("ready"), _RECOVERY_S, every_s=_POLL_S):
+        raise CannotRewind(f"the rewound database was not consistent after {_RECOVERY_S} s")
+    with upstream.locked(instance):
+        upstream.require_term(instance, master.term)
+        upstream.disconnect(instance)
+        _check_term(instance, master.term)
+        files.remove(upstream.incomplete(instance))
+
+
+def copy(source: Source, postmaster: Server) -> Path | None:
+    """Replace the data by a copy of the master's, and leave the server down. Return where the former data is now.
+
+    The former data, and with it the node's position, stays in place until the copy is complete.
+    """
+    instance, master = source.instance, source.master
+    draft = instance.state / "copy"
+    shutil.rmtree(draft, ignore_errors=True)
+    try:
+        source.run("pg_basebackup", "--dbname", f"--pgdata={draft}", "--checkpoint=fast", "--no-manifest", "-w")
+        _check_term(instance._replace(data=draft), master.term)
+        postmaster.stop()
+        postmaster.check_alone()
+        with upstream.locked(instance):
+            upstream.require_term(instance, master.term)
+            files.write(upstream.incomplete(instance), f"the copy from {master.name} is not complete")
+            aside = _set_aside(instance.data)
+            draft.rename(instance.data)
+            files.sync(instance.data.parent)
+            files.remove(request(instance))
+            files.remove(upstream.incomplete(instance))
+    finally:
+        shutil.rmtree(draft, ignore_errors=True)
+    return aside
+
+
+def _shut_down_at(source: Source, postmaster: Server, tip: Tip) -> None:
+    """Replay all WAL and shut down cleanly. pg_rewind's own crash recovery would write to the old timeline."""
+    instance = source.instance
+    question = f"SELECT pg_last_wal_replay_lsn() > '{timelines.format_lsn(tip.lsn)}'"
+
+    def replayed() -> bool:
+        return postmaster.has_status("ready") and server.query(instance, question) == "t"
+
+    if not source.watch.during(source.master, replayed, _RECOVERY_S, every_s=_POLL_S):
+        raise CannotRewind(f"this node's WAL was not replayed after {_RECOVERY_S} s")
+    # With no restartpoint left to make, the shutdown records the end of the WAL, which is where pg_rewind reads to.
+    server.query(instance, "CHECKPOINT")
+    postmaster.stop()
+    # Before PostgreSQL 16, pg_rewind takes the last checkpoint's timeline for the current one.
+    if instance.control_data()["Latest checkpoint's TimeLineID"] != str(tip.timeline.number):
+        raise CannotRewind(f"this node has no checkpoint on timeline {tip.timeline.number}")
+
+
+def _check_term(instance: Instance, term: int) -> None:
+    if (found := wal.tip(instance).term) != term:
+        raise PostgresError(f"the WAL in {instance.data} ends in term {found}, not in term {term}")
+
+
+def _set_aside(data: Path) -> Path | None:
+    if not data.exists() or not any(data.iterdir()):
+        return None
+    # A rename never replaces a folder that has files.
+    return data.rename(data.with_name(f"{data.name}.replaced-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}"))

@@ -1,0 +1,163 @@
+"""The local server: a child of the unit's main process, and so in the control group that corolistener kills."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.recipes.postgresql import configuration, files
+from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
+
+if TYPE_CHECKING:
+    from coroctl.recipes.postgresql.cluster import Watch
+
+SEE_LOG = "check `journalctl -u 'coroctl-postgresql*'`"
+EXITED = f"PostgreSQL has exited: {SEE_LOG}"
+POLL_S = 0.005
+"""PostgreSQL reports its state only in postmaster.pid; pg_ctl polls that, too, but every 100 ms."""
+_CONTROL = "global/pg_control"
+_LIMITS = {
+    "max_connections": "max_connections setting",
+    "max_locks_per_transaction": "max_locks_per_xact setting",
+    "max_prepared_transactions": "max_prepared_xacts setting",
+    "max_wal_senders": "max_wal_senders setting",
+    "max_worker_processes": "max_worker_processes setting",
+}
+"""The settings that must not be lower on a hot standby than on its primary, and their names in pg_controldata."""
+
+
+class PidFile(NamedTuple):
+    pid: int = 0
+    port: str = ""
+    socket_folder: str = ""
+    status: str = ""
+
+
+def pid_file(instance: Instance) -> PidFile:
+    lines = [line.strip() for line in files.read(instance.data / "postmaster.pid").split("\n")] + [""] * 8
+    return PidFile(int(lines[0]), lines[3], lines[4], lines[7]) if lines[0].isdecimal() else PidFile()
+
+
+def processes(instance: Instance) -> dict[int, str]:
+    """Return the title of each server process that works on the data, whoever has started it."""
+    found, data = {}, instance.data.resolve()
+    for folder in Path("/proc").iterdir():
+        with suppress(OSError):
+            if folder.name.isdecimal() and (folder / "cwd").readlink() == data:
+                program = (folder / "exe").readlink().name.removesuffix(" (deleted)")
+                if program == "postgres":
+                    found[int(folder.name)] = (folder / "cmdline").read_text(errors="replace")
+    return found
+
+
+def receivers(instance: Instance) -> list[int]:
+    return [pid for pid, title in processes(instance).items() if ": walreceiver" in title]
+
+
+def reload(instance: Instance) -> None:
+    if (pid := pid_file(instance).pid) in processes(instance):
+        with suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGHUP)
+
+
+def query(instance: Instance, statements: str) -> str:
+    """Run SQL on the local server as its superuser, and return the rows. Raises PostgresError."""
+    found = pid_file(instance)
+    if not found.socket_folder:
+        raise PostgresError("PostgreSQL is not running, or has no Unix socket")
+    # Whatever the user has configured: these commits must not wait for replicas, which cannot connect without them.
+    options = "-c synchronous_commit=local -c default_transaction_read_only=off -c statement_timeout=0"
+    target = (f"--host={found.socket_folder}", f"--port={found.port}", f"--dbname=dbname=postgres options='{options}'")
+    return instance.run("psql", *PSQL, *target, given=statements)
+
+
+def _primarys_limits(instance: Instance) -> dict[str, int]:
+    """Return the limits of the primary whose WAL was replayed last."""
+    control = instance.control_data()
+    return {name: int(control[field]) for name, field in _LIMITS.items()}
+
+
+class Server:
+    """Starts and stops the postmaster. It always starts in recovery, and so never writes to an old timeline."""
+
+    def __init__(self, instance: Instance, watch: Watch, locks: tuple[int, ...]) -> None:
+        self._instance = instance
+        self._watch = watch
+        self._locks = locks
+        self._process: subprocess.Popen[bytes] | None = None
+        self._limits: dict[str, int] = {}
+        self._control_changed = 0
+        signal.signal(signal.SIGHUP, lambda *_: reload(instance))
+
+    @property
+    def has_failed(self) -> bool:
+        """True if the server has ended without `stop`."""
+        return self._process is not None and not self.is_running
+
+    @property
+    def is_running(self) -> bool:
+        return self._process is not None and self._process.poll() is None
+
+    @property
+    def is_standby(self) -> bool:
+        return self.is_running and (self._instance.data / "standby.signal").exists()
+
+    def lacks_room(self) -> bool:
+        """Return True once if the primary has raised a limit above this standby's. Replay pauses until a restart."""
+        before, self._control_changed = self._control_changed, (self._instance.data / _CONTROL).stat().st_mtime_ns
+        if before == self._control_changed:
+            return False
+        return any(value > self._limits[name] for name, value in _primarys_limits(self._instance).items())
+
+    def has_status(self, *wanted: str) -> bool:
+        """Return True if postmaster.pid shows one of these states. Raises PostgresError if the server has ended."""
+        if not self._process or not self.is_running:
+            raise PostgresError(EXITED)
+        found = pid_file(self._instance)
+        return found.pid == self._process.pid and found.status in wanted
+
+    def check_alone(self) -> None:
+        """Raise PostgresError if a server uses the data. The processes of one that was just killed get a moment."""
+        if not self._watch.until(lambda: not processes(self._instance), 2, every_s=10 * POLL_S):
+            raise PostgresError(f"another PostgreSQL server uses {self._instance.data}: stop it")
+
+    def start(self, *, hot_standby: bool) -> None:
+        """Start the server with the configuration that was written last, and wait until it handles signals."""
+        instance = self._instance
+        self.check_alone()
+        # After a power cut, the process ID in it may belong to another process.
+        (instance.data / "postmaster.pid").unlink(missing_ok=True)
+        files.write(instance.data / "standby.signal", "")
+        configuration.disable_overrides(instance)
+        options = ("-D", str(instance.config_file.parent), "-c", f"config_file={configuration.main_file(instance)}")
+        # With lower limits a hot standby does not start, and would never learn that the primary has lowered them, too.
+        self._limits = {
+            name: max(least, int(instance.run("postgres", "-C", name, *options)))
+            for name, least in (_primarys_limits(instance) if hot_standby else {}).items()
+        }
+        command = instance.command("postgres", *options, *(f"--{name}={value}" for name, value in self._limits.items()))
+        environment = {name: value for name, value in os.environ.items() if name != "NOTIFY_SOCKET"}
+        self._process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, pass_fds=self._locks)
+        self._watch.until(lambda: self.has_status("starting", "standby", "ready"), float("inf"), every_s=POLL_S)
+
+    def promote(self) -> None:
+        """Let the server replay all WAL in pg_wal and open a new timeline; return when it accepts connections.
+
+        This is what ``pg_ctl promote`` does, but that refuses while a former primary is still in crash recovery.
+        """
+        assert self._process
+        self._watch.until(lambda: self.has_status("standby"), float("inf"), every_s=POLL_S)
+        (self._instance.data / "promote").touch()
+        self._process.send_signal(signal.SIGUSR1)
+        self._watch.until(lambda: self.has_status("ready"), float("inf"), every_s=POLL_S)
+
+    def stop(self) -> None:
+        """Shut the server down cleanly (fast mode), and wait for that."""
+        if self._process:
+            self._process.send_signal(signal.SIGINT)
+            self._process.wait()
+            self._process = None

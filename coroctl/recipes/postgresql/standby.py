@@ -1,0 +1,166 @@
+"""The standby service: runs this node's copy as a hot standby, and makes it follow each confirmed master."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.recipes.postgresql import cluster, configuration, files, rebuild, report, server, timelines, upstream, wal
+from coroctl.recipes.postgresql.cluster import Cluster, Master, Superseded, Watch
+from coroctl.recipes.postgresql.instance import Instance, PostgresError
+from coroctl.recipes.postgresql.report import Doing, Note
+from coroctl.recipes.postgresql.server import Server
+from coroctl.recipes.postgresql.source import Description, Source
+from coroctl.recipes.postgresql.timelines import Way
+
+if TYPE_CHECKING:
+    from coroctl.recipes.postgresql.timelines import Lineage, Tip
+
+_CHECK_S = 2.0
+_RETRY_S = 0.5
+_FIRST_PAUSE_S, _LONGEST_PAUSE_S = 5.0, 600.0
+"""After a failed copy. Each one loads the master."""
+
+
+def run(instance: Instance) -> None:
+    """Follow the masters until Terminated is raised."""
+    watch = Watch(instance)
+    with files.locked(upstream.server_lock(instance)) as lock:
+        postmaster = Server(instance, watch, (lock,))
+        report.note(instance, Note())
+        try:
+            Standby(instance, watch, postmaster).run()
+        finally:
+            postmaster.stop()
+
+
+class Standby:
+    def __init__(self, instance: Instance, watch: Watch, postmaster: Server) -> None:
+        self._instance = instance
+        self._watch = watch
+        self._postmaster = postmaster
+        self._following: Master | None = None
+        self._tip: Tip | None = None
+        """The end of the WAL, once it is read; it stands still until the walreceiver is connected."""
+        self._pause_s = _FIRST_PAUSE_S
+        self._note: Note = Note()
+
+    def run(self) -> None:
+        while True:
+            known = cluster.read(self._instance)
+            try:
+                pause_s = self._step(known)
+            except (PostgresError, OSError) as error:
+                self._say(str(error), Doing.FAILING)
+                pause_s = _RETRY_S
+            self._sleep(known, pause_s)
+
+    def _sleep(self, known: Cluster, pause_s: float) -> None:
+        self._watch.until(lambda: cluster.read(self._instance) != known, pause_s)
+
+    def _step(self, known: Cluster) -> float:
+        """Do what is due, and return the time until the next look.
+
+        While no master is known, a walreceiver stays connected: a restart of corolistener must not block commits.
+        """
+        master = None if known.is_master or known.nodeid not in known.replicas else known.master
+        requested = rebuild.request(self._instance).exists()
+        if not (master and requested):  # a requested copy must not depend on the data that it replaces
+            self._keep_running()
+        if master is None or (master == self._following and not requested and server.receivers(self._instance)):
+            return _CHECK_S
+        self._following = None
+        with upstream.locked(self._instance):
+            upstream.require_term(self._instance, master.term)
+            upstream.disconnect(self._instance)
+        source = Source(self._instance, self._watch, master)
+        why = "an operator has asked for it" if requested else self._unusable() or self._follow(source, known.nodeid)
+        return self._copy(source, why) if why else _CHECK_S
+
+    def _unusable(self) -> str:
+        return files.read(upstream.incomplete(self._instance)).strip()
+
+    def _keep_running(self) -> None:
+        """Run the server as a standby without a master, unless it runs as one already or has no usable data."""
+        if self._postmaster.has_failed:
+            self._postmaster.stop()
+            raise PostgresError(server.EXITED)
+        if self._unusable():
+            self._postmaster.stop()
+        elif not self._postmaster.is_standby or self._postmaster.lacks_room():
+            self._restart()
+
+    def _restart(self) -> None:
+        self._following = self._tip = None
+        self._postmaster.stop()
+        self._postmaster.check_alone()
+        with upstream.locked(self._instance):
+            upstream.disconnect(self._instance)
+            self._tip = wal.tip(self._instance)
+            wal.forget_later_timelines(self._instance, self._tip)
+        configuration.write_for_standby(self._instance)
+        self._postmaster.start(hot_standby=True)
+
+    def _follow(self, source: Source, nodeid: int) -> str:
+        """Stream from the master, after a rewind if that is needed. Return why a new copy is needed instead, or ""."""
+        tip = self._tip = self._tip or wal.tip(self._instance)
+        system = self._instance.control_data()["Database system identifier"]
+        theirs = source.describe()
+        if system != theirs.system:
+            return "this node has a different database"
+        way, why = self._way(tip, theirs, source.master)
+        if way is Way.COPY:
+            return why
+        if way is Way.REWIND:
+            self._say(f"rewinding from {source.master.name}: {why}", Doing.REBUILDING)
+            self._tip = None
+            try:
+                rebuild.rewind(source, self._postmaster, tip)
+            except rebuild.CannotRewind as error:
+                return f"a rewind is not possible: {error}"
+        else:
+            self._adopt_history(tip, theirs.lineage)
+        self._tip = None
+        upstream.connect(self._instance, source.master, configuration.replica_name(nodeid))
+        self._following, self._pause_s = source.master, _FIRST_PAUSE_S
+        self._say(f"following {source.master.name} in term {source.master.term}", Doing.FOLLOWING)
+        return ""
+
+    @staticmethod
+    def _way(tip: Tip, theirs: Description, master: Master) -> tuple[Way, str]:
+        """Raises PostgresError rather than drop WAL that this master may have acknowledged, or that is newer."""
+        way, why = timelines.way_to_follow(tip, theirs.lineage, theirs.oldest_wal)
+        term = max(one.term for one in tip.lineage)
+        if term > master.term or (term == master.term and way is Way.REWIND):
+            raise PostgresError(f"this node's data (term {term}) is ahead of the master's (term {master.term})")
+        return way, why
+
+    def _adopt_history(self, tip: Tip, theirs: Lineage) -> None:
+        """Give the server the master's history files. A master that was copied does not have its ancestors' files."""
+        later = [number for number in wal.known_timelines(self._instance) if number > tip.timeline.number]
+        if not all(timelines.leads_to(wal.lineage(self._instance, number), theirs) for number in later):
+            # The server is heading for a timeline of a failed master, and only a restart makes it turn back.
+            self._restart()
+        for timeline in theirs[len(tip.lineage) :]:
+            files.write(wal.history_file(self._instance, timeline.number), timeline.history)
+
+    def _copy(self, source: Source, why: str) -> float:
+        source.describe()
+        self._say(f"copying the database from {source.master.name}: {why}", Doing.REBUILDING)
+        self._tip = None
+        try:
+            aside = rebuild.copy(source, self._postmaster)
+        except Superseded:
+            raise
+        except (PostgresError, OSError) as error:
+            self._say(f"the copy from {source.master.name} failed: {error}", Doing.FAILING)
+            pause_s, self._pause_s = self._pause_s, min(2 * self._pause_s, _LONGEST_PAUSE_S)
+            return pause_s
+        self._say("the copy is complete" + (f"; the former data is in {aside}" if aside else ""), Doing.REBUILDING)
+        return 0
+
+    def _say(self, text: str, doing: Doing) -> None:
+        """Log what is new, and leave it for ``coroctl postgresql status``."""
+        if (note := Note(doing, text)) != self._note:
+            self._note = note
+            print(text, flush=True)
+            report.note(self._instance, note)

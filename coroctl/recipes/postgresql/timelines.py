@@ -1,0 +1,118 @@
+"""Timeline histories with the lease term of each timeline, and what a replica must do to follow a master. No I/O.
+
+Before a promotion, the master appends a comment with its term to the current history file. PostgreSQL copies that file
+into the new timeline's, so the timeline and its term come into being in one step, and are replicated together.
+"""
+
+from __future__ import annotations
+
+import re
+from enum import Enum
+from typing import NamedTuple
+
+from coroctl.recipes.postgresql.instance import PostgresError
+
+_STAMP = re.compile(r"^# coroctl: term (\d+) opens the next timeline$\n?", re.MULTILINE)
+_SWITCH = re.compile(r"\s*(\d+)\s+([0-9A-Fa-f]+/[0-9A-Fa-f]+)(\s|$)")
+
+
+class Timeline(NamedTuple):
+    number: int
+    begin: int
+    """The WAL location at which it branches off its parent."""
+    term: int
+    """0 if it was not opened by a master."""
+    history: str
+    """The text of its history file."""
+
+    def is_same(self, other: Timeline) -> bool:
+        """The number alone does not identify a timeline: two interrupted promotions can choose the same one."""
+        return self[:3] == other[:3]
+
+
+Lineage = tuple[Timeline, ...]
+"""A timeline and its ancestors, oldest first."""
+
+
+class Tip(NamedTuple):
+    """The last complete record of a node's WAL."""
+
+    lineage: Lineage
+    lsn: int
+    """Where the record begins."""
+
+    @property
+    def timeline(self) -> Timeline:
+        return self.lineage[-1]
+
+    @property
+    def term(self) -> int:
+        """Raises PostgresError if the data has left the masters' history."""
+        if not self.timeline.term and any(one.term for one in self.lineage):
+            raise PostgresError(f"timeline {self.timeline.number} was not opened by a master, but promoted by hand")
+        return self.timeline.term
+
+
+class Way(Enum):
+    STREAM = "stream"
+    REWIND = "rewind"
+    COPY = "copy"
+
+
+def parse_lsn(text: str) -> int:
+    high, _, low = text.partition("/")
+    return int(high, 16) << 32 | int(low, 16)
+
+
+def format_lsn(lsn: int) -> str:
+    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
+
+
+def stamped(history: str, term: int) -> str:
+    """Return a history file's text, prepared for a promotion in that term."""
+    newline = "\n" if history and not history.endswith("\n") else ""
+    return f"{history}{newline}# coroctl: term {term} opens the next timeline\n"
+
+
+def without_stamps(history: str) -> str:
+    return _STAMP.sub("", history)
+
+
+def lineage(number: int, history: str) -> Lineage:
+    """Return a timeline's lineage from its history file. Raises PostgresError if the text is damaged."""
+    found: list[Timeline] = []
+    begin = term = next_term = 0
+    text = parent_text = ""
+    for line in history.splitlines(keepends=True):
+        text += line
+        if stamp := _STAMP.match(line):
+            next_term = int(stamp[1])
+        elif switch := _SWITCH.match(line):
+            found.append(Timeline(int(switch[1]), begin, term, parent_text))
+            begin, term, next_term, parent_text = parse_lsn(switch[2]), next_term, 0, text
+        elif line.strip() and not line.lstrip().startswith("#"):
+            raise PostgresError(f"the history of timeline {number} is damaged: {line.strip()!r}")
+    return (*found, Timeline(number, begin, term, parent_text))
+
+
+def leads_to(own: Lineage, other: Lineage) -> bool:
+    """Return True if the first lineage is the other one, or a beginning of it."""
+    return len(own) <= len(other) and all(map(Timeline.is_same, own, other))
+
+
+def term_at(of: Lineage, end: int) -> int:
+    """Return the term of WAL that ends at this location. A timeline counts only from its first record."""
+    return max((one.term for one in of if one.begin < end), default=0)
+
+
+def way_to_follow(tip: Tip, master: Lineage, oldest_wal: int) -> tuple[Way, str]:
+    """Return how a copy of the master's database can follow it, and why it cannot simply stream."""
+    if not leads_to(tip.lineage, master):
+        # pg_rewind goes by timeline numbers, and would take two different timelines for one.
+        return Way.COPY, f"timeline {tip.timeline.number} of this node is not in the master's history"
+    later = master[len(tip.lineage) :]
+    if min([tip.lsn, *(one.begin for one in later)]) < oldest_wal:
+        return Way.COPY, "the master no longer has the WAL that this node needs (see wal_keep_size)"
+    if later and tip.lsn >= later[0].begin:
+        return Way.REWIND, f"this node has WAL beyond {format_lsn(later[0].begin)} that the master does not have"
+    return Way.STREAM, ""
