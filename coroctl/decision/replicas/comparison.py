@@ -173,8 +173,8 @@ def note_caught_up(ctx: StepContext, term: int) -> None:
     if term != replica.caught_up:
         has_failed = ctx.role_change.has_resources and not term
         terms = {node: peer.advertised.replica.caught_up for node, peer in ctx.peers.items() if peer.advertised}
-        before = (node for node in terms if has_failed and terms[node] == replica.caught_up)
-        ctx.replica = replica._replace(caught_up=term, had_caught_up=frozenset(before))
+        before = (node for node in terms if has_failed and terms[node] != replica.caught_up)
+        ctx.replica = replica._replace(caught_up=term, had_lagged=frozenset(before))
 
 
 def would_wait(ctx: StepContext, node: NodeId) -> bool:
@@ -182,7 +182,8 @@ def would_wait(ctx: StepContext, node: NodeId) -> bool:
     now = in_force.replication(ctx)
     if now is None or not ctx.instance.mutation_flags.stays_for_stale_copy:
         return False
-    is_behind = lags(ctx, node) and node not in ctx.replica.had_caught_up
+    can_tell = ctx.replica.caught_up == own_term(ctx)
+    is_behind = lags(ctx, node) and (can_tell or node in ctx.replica.had_lagged)
     return now.sync > 0 and (is_behind or bool(last_masters(ctx, now)))
 
 

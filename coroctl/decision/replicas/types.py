@@ -96,8 +96,8 @@ class ReplicaState(NamedTuple):
     """When the program last failed; 0 if it has succeeded since, or a master was confirmed."""
     master: ConfirmedMaster | None = None
     caught_up: int = 0
-    had_caught_up: frozenset[NodeId] = frozenset()
-    """While this master's `status` fails: the standbys that had caught up when it began to."""
+    had_lagged: frozenset[NodeId] = frozenset()
+    """While this master's `status` fails: the standbys that were known to lag when it began to."""
     synchronous: Ballot | None = None
     """The entry under which this master has found that k rejoining copies have every commit (R11)."""
     asking_since: int = 0
