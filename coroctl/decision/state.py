@@ -297,8 +297,8 @@ class Change(NamedTuple):
     """What the edited file says. None: the holder proposes of its own accord, and no operator waits for an answer."""
     why: str = ""
     """Why the change is being withdrawn; empty if it is not."""
-    inherited: bool = False
-    """True if a voter had accepted the entry before, so that it may have been decided already (C4)."""
+    unaware: frozenset[NodeId] | None = None
+    """Of an entry that may have been decided already (C4): the voters that had accepted no undecided one. Else None."""
 
 
 class Operations(NamedTuple):

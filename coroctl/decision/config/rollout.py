@@ -77,27 +77,44 @@ def settle(ctx: StepContext) -> None:
     every = [peers.own_accepted(ctx), *(advertised.staged for node, advertised in ctx.heard.items() if node in voted)]
     newest = max(filter(None, every), key=lambda one: (one.ballot, one.replication is not None), default=ctx.decided)
     if newest.ballot > ctx.decided.ballot and ctx.instance.mutation_flags.former_first:
-        propose(ctx, newest, inherited=True)
+        propose(ctx, newest, unaware_voters(ctx))
 
 
-def is_nothing_decided(ctx: StepContext) -> bool:
-    """Return True if no entry newer than the one known here can have been decided (C4).
+def unaware_voters(ctx: StepContext) -> frozenset[NodeId]:
+    """Return the voters that have accepted no undecided entry. They accept none of an earlier term any more."""
+    entries = {node: advertised.staged for node, advertised in ctx.heard.items()}
+    entries[ctx.instance.node] = peers.own_accepted(ctx)
+    without = (node for node, entry in entries.items() if entry is None or entry.ballot <= ctx.decided.ballot)
+    return frozenset(supporters(ctx).intersection(without))
 
-    A voter that has accepted none accepts none of an earlier term any more. Without those voters there is no majority.
+
+def gives_up(ctx: StepContext, change: Change, entry: Entry) -> bool:
+    """Withdraw a former holder's entry that is not accepted, if no entry can have been decided meanwhile (C4).
+
+    Nodes with a file of their own, or with a full disk, may never accept it. Return True if it is withdrawn.
     """
-    if not ctx.instance.mutation_flags.former_unless_undecided:
-        return True
-    accepted_by = {node: advertised.staged for node, advertised in ctx.heard.items()}
-    accepted_by[ctx.instance.node] = peers.own_accepted(ctx)
-    without = {node for node, entry in accepted_by.items() if entry is None or entry.ballot <= ctx.decided.ballot}
-    return not ctx.files.voters.has_majority(ctx.files.voters.weights.keys() - (without & supporters(ctx)))
+    if change.unaware is None:
+        return False
+    unaware, voters = change.unaware | unaware_voters(ctx), ctx.files.voters
+    if unaware != change.unaware:
+        ctx.operations = ctx.operations._replace(change=change._replace(unaware=unaware))
+    may_be_decided = voters.has_majority(voters.weights.keys() - unaware)
+    if may_be_decided and ctx.instance.mutation_flags.former_unless_undecided:
+        return False
+    if not ctx.is_due(change.since + INHERITED_US):
+        return False
+    ctx.operations = ctx.operations._replace(change=None)
+    if entry[1:] != ctx.decided[1:]:
+        log(ctx, LogEvent.WITHDRAWN, entry.identity)
+        propose(ctx, ctx.decided)
+    return True
 
 
-def propose(ctx: StepContext, entry: Entry, *, inherited: bool = False) -> None:
+def propose(ctx: StepContext, entry: Entry, unaware: frozenset[NodeId] | None = None) -> None:
     """Propose an entry to all nodes. No operator waits for an answer."""
     votes = entry.votes or ctx.decided.votes  # empty: accepted from a holder of release 0.1
     proposal = proposal_of(ctx, entry._replace(votes=votes))
-    change = Change(OF_ITS_OWN_ACCORD, ctx.instance.node, 0, ctx.now, proposal, inherited=inherited)
+    change = Change(OF_ITS_OWN_ACCORD, ctx.instance.node, 0, ctx.now, proposal, unaware=unaware)
     ctx.operations = ctx.operations._replace(change=change)
     if not member.needs_no_file(ctx, entry):
         log(ctx, LogEvent.PROPOSED, entry.identity)
@@ -349,12 +366,9 @@ def wait(ctx: StepContext, change: Change, entry: Entry) -> None:
     """Wait until enough nodes accept the entry. After 5 s, withdraw an edited file, and settle any other entry anew."""
     if change.after is None and entry.votes == ctx.decided.votes and member.needs_no_file(ctx, entry):
         return  # Any majority can accept it. Under a new ballot, slow disks would have to begin again.
-    if change.inherited and ctx.is_due(change.since + INHERITED_US) and is_nothing_decided(ctx):
-        # Nodes with a file of their own, or with a full disk, may never accept it.
-        ctx.operations = ctx.operations._replace(change=None)
-    elif not ctx.is_due(change.since + STAGE_US):
+    if gives_up(ctx, change, entry) or not ctx.is_due(change.since + STAGE_US):
         return
-    elif change.after is None:
+    if change.after is None:
         # Nodes that had accepted the entry may be gone. If it was decided, any majority knows it: ask the present one
         # anew.
         ctx.operations = ctx.operations._replace(change=None, settled=False)
