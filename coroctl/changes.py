@@ -134,3 +134,27 @@ class Effect(NamedTuple):
     what: str
     """configuration, address, manager, machines or quorum; for changes of VMs: machine, recovery, role or danger."""
     text: str
+
+
+class Seen(NamedTuple):
+    """The state that the operator saw when asking for a change. The daemon refuses the change if it is outdated."""
+
+    term: int
+    """The lease's term; 0 if there is no lease."""
+    version: int
+    digest: str
+
+    @property
+    def text(self) -> str:
+        """The state as one word, for ``--expect``."""
+        return f"{self.term}:{self.version}:{self.digest}"
+
+    @classmethod
+    def of_text(cls, text: str) -> Seen:
+        """Return the state that `text` has made. Raises ValueError for any other word."""
+        term, version, digest = text.split(":")
+        return cls(int(term), int(version), digest)
+
+    def as_json(self) -> dict[str, Any]:
+        """Return the keys that a change sends, and that a preflight tells."""
+        return {"term": self.term, "configuration": {"version": self.version, "digest": self.digest}}

@@ -1,4 +1,4 @@
-"""The client of corolistener's sockets with the names of release 0.1, kept for other programs (docs/reference/compatibility.md)."""
+"""The client of corolistener's sockets with the names of release 0.1, kept for other programs (compatibility.md)."""
 
 from __future__ import annotations
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from coroctl.catalogue.manual import articles
 
-DOCUMENT = Path(__file__).parents[1] / "docs" / "troubleshooting.md"
+DOCUMENT = Path(__file__).parents[1] / "docs/reference/alarms.md"
 BEGIN = "<!-- The rest of this page is generated from coroctl/catalogue/ by `python -m tests.troubleshooting`. -->\n"
 
 

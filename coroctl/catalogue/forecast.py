@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from collections.abc import Mapping
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from coroctl.catalogue import ok_to_stop, reasons, simulation
 from coroctl.catalogue.row import fill
 
 if TYPE_CHECKING:
-    from coroctl.analysis.forecast.values import Note
     from coroctl.catalogue.row import Names
 
 SENTENCES: Final = (
@@ -19,6 +19,13 @@ SENTENCES: Final = (
         "not-reported": "corolistener does not report what a forecast needs[: {why}]",
     }
 )
+
+
+class Note(NamedTuple):
+    """A code of `SENTENCES`, with the fields that its sentence needs."""
+
+    code: str
+    fields: Mapping[str, Any] = {}
 
 
 def sentence(note: Note, names: Names) -> str:

@@ -1,1 +1,1 @@
-"""The client's end of the daemon's sockets, and the list of operators' actions."""
+"""What a front end asks of a cluster: its state, changes and their progress, and maintenance."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from typing import Any, NamedTuple
 
-from coroctl.changes import Check, Effect, Verdict
+from coroctl.changes import Check, Effect, Seen, Verdict
 from coroctl.model import NodeId
 from coroctl.typed_json import plain, read
 
@@ -15,30 +15,6 @@ FORECAST = "forecast"
 """The check that passes if the effects on the master role are known."""
 FORECAST_S = 3.5
 """How long the daemon lets a preflight wait for its forecast. Clients of all releases give up after 5 s."""
-
-
-class Seen(NamedTuple):
-    """The state that the operator saw when asking for a change. The daemon refuses the change if it is outdated."""
-
-    term: int
-    """The lease's term; 0 if there is no lease."""
-    version: int
-    digest: str
-
-    @property
-    def text(self) -> str:
-        """The state as one word, for ``--expect``."""
-        return f"{self.term}:{self.version}:{self.digest}"
-
-    @classmethod
-    def of_text(cls, text: str) -> Seen:
-        """Return the state that `text` has made. Raises ValueError for any other word."""
-        term, version, digest = text.split(":")
-        return cls(int(term), int(version), digest)
-
-    def as_json(self) -> dict[str, Any]:
-        """Return the keys that a change sends, and that a preflight tells."""
-        return {"term": self.term, "configuration": {"version": self.version, "digest": self.digest}}
 
 
 class PreflightResult(NamedTuple):

@@ -1,4 +1,4 @@
-"""Collect what the parts of the daemon know beside the core's state, as plain values for `daemon/status/` and `daemon/preflight/`."""
+"""Collect what the parts of the daemon know beside the core's state, as plain values for `status/` and `preflight/`."""
 
 from __future__ import annotations
 

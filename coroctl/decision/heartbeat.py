@@ -5,7 +5,7 @@ moments wake up together, which halves the load of an idle cluster. The holder s
 nodes would by themselves; a node that does not hear the holder sends every heartbeat_ms to everybody.
 
 In a large cluster most datagrams go from one voter to another. While there is a holder, they only keep the two heard
-(L4). So the voters of a large cluster take turns when they answer a holder: docs/internals/lease.md, "Heartbeats between voters".
+(L4). So the voters of a large cluster take turns when they answer a holder: lease.md, "Heartbeats between voters".
 """
 
 from __future__ import annotations

@@ -6,11 +6,12 @@ from hashlib import sha256
 from typing import TYPE_CHECKING, Final, NoReturn
 
 from coroctl.conf.maintenance_record import value_of
-from coroctl.control.access.interface import LoadedFile, Log, Reading
+from coroctl.control.access.interface import Log
 from coroctl.demo.simulated import Simulated
 from coroctl.errors import CoroctlError
 from coroctl.model import Configuration, label
 from coroctl.sources.config.shown_files import checked
+from coroctl.sources.config.values import LoadedFile, Reading
 from coroctl_widgets.logfile.converted_file import open_file
 
 if TYPE_CHECKING:

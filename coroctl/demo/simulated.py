@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.analysis.history.snapshot_diff import Observation
 from coroctl.analysis.history.values import Past
+from coroctl.analysis.vms import VmList
 from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
 from coroctl.control.change import Report, Step
@@ -35,7 +36,7 @@ from coroctl.model import Link, Mastership, Node, NodeId, NodeStatus, Snapshot, 
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import Cluster, edited
 from coroctl.sources.corolistener.snapshot import snapshot_of
-from coroctl.sources.corolistener.vms import VmList, from_json
+from coroctl.sources.corolistener.vms import from_json
 from coroctl.sources.feed import Update
 
 if TYPE_CHECKING:

@@ -1,4 +1,4 @@
-"""A running lab as one object, as `coroctl.lab.fixtures` gives it to tests of other programs (docs/reference/compatibility.md)."""
+"""A running lab as one object, as `coroctl.lab.fixtures` gives it to tests of other programs (compatibility.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Starts and removes labs with the names of release 0.1, for users of `coroctl.lab.fixtures` (docs/reference/compatibility.md)."""
+"""Starts and removes labs with the names of release 0.1, for users of `coroctl.lab.fixtures` (compatibility.md)."""
 
 from __future__ import annotations
 

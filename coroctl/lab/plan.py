@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 from coroctl.conf.virtual_ips import VirtualIp, parse_one
 from coroctl.errors import LabError
 from coroctl.lab.services.catalog import SERVICES, Service
-from coroctl.recipes import RECIPES
+from coroctl.recipes.known import RECIPES
 from coroctl.recipes.recipe import Recipe
 
 if TYPE_CHECKING:

@@ -1,13 +1,5 @@
 """Recipes: tested set-ups for ``coroctl init --recipe`` and ``coroctl lab up --service``.
 
-A recipe is a folder here, with its files and a `RECIPE` in its ``__init__.py``, a row below, and a page in
-docs/recipes/.
+A recipe is a folder here, with its files and a `RECIPE` in its ``__init__.py``, a row in known.py, and a page in
+docs/guide/. Nothing is imported here: a failover waits for the start of the program in postgresql/.
 """
-
-from __future__ import annotations
-
-from coroctl.recipes import haproxy, patroni, postgresql_replicated
-
-_ALL = (haproxy.RECIPE, patroni.RECIPE, postgresql_replicated.RECIPE)
-
-RECIPES = {recipe.name: recipe for recipe in _ALL}

@@ -6,7 +6,8 @@ import re
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.forecast.values import Note, Outcome
+from coroctl.analysis.forecast.values import Outcome
+from coroctl.catalogue.forecast import Note
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeStatus
 from coroctl.sources.run_command import output

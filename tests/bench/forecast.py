@@ -6,6 +6,7 @@ import time
 
 from coroctl.analysis.forecast.simulation.engine import forecast
 from coroctl.analysis.forecast.values import Question
+from coroctl.analysis.vms import VmList, VmView
 from coroctl.model import (
     Availability,
     FailoverSettings,
@@ -19,7 +20,6 @@ from coroctl.model import (
     Snapshot,
     Source,
 )
-from coroctl.sources.corolistener.vms import VmList, VmView
 
 NODES, VMS = 16, 500
 ROUNDS = 3

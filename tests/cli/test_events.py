@@ -18,7 +18,8 @@ from tests.daemon.control.control_sockets import DEADLINE_S, Daemon, serving
 if TYPE_CHECKING:
     from pathlib import Path
 
-PROBE = "import sys, coroctl.sources.corolistener.client as c; c.Client.__init__.__defaults__ = (sys.argv[1], c.REAL_TIME)\n"
+PROBE = "import sys, coroctl.sources.corolistener.client as c\n"
+PROBE += "c.Client.__init__.__defaults__ = (sys.argv[1], c.REAL_TIME)\n"
 PROBE += "from coroctl.cli.main import main; sys.exit(main(sys.argv[2:]))"
 
 

@@ -276,19 +276,37 @@ def json_and_metrics(_former):
     yield "check --ignore", {"accepts": sorted(kind.value for kind in kinds)}
 
 
+PAGES = {
+    "hooks.md": ["reference/hooks.md"],
+    "control-sockets.md": ["reference/sockets.md"],
+    "status-json.md": ["reference/json.md"],
+    "actions.md": ["guide/changes.md"],
+    "monitoring.md": ["guide/monitoring.md"],
+    "incidents.md": ["guide/incidents.md"],
+    "forecast.md": ["guide/forecast.md"],
+    "replication.md": ["internals/replication.md"],
+    "troubleshooting.md": ["reference/alarms.md"],
+    "remote.md": ["guide/ssh.md"],
+}
+"""The name by which the recordings know a page, and the pages that have its tables."""
+WITH_CODES = {"troubleshooting.md": "code", "remote.md": "code over ssh"}
+
+
+def pages(recorded):
+    return "\n".join(Path("docs", page).read_text() for page in PAGES[recorded])
+
+
 def documents(_former):
     """What only a lab could show is taken from the documents: the `words` in their tables."""
-    files = ("hooks.md", "control-sockets.md", "status-json.md", "actions.md", "monitoring.md")
-    for file in (*files, "incidents.md", "forecast.md", "replication.md"):
-        text = Path("docs", file).read_text() if Path("docs", file).exists() else ""
-        for row in re.findall(r"(?m)^\| `.*", text):
+    for file in [name for name in PAGES if name not in WITH_CODES]:
+        for row in re.findall(r"(?m)^\| `.*", pages(file)):
             yield from ((f"docs/{file} has {word}", True) for word in re.findall(r"`([\w-]+)[`{]", row))
 
 
 def codes(_former):
     """The codes of alarms, reasons and unreadable hosts: `check --ignore`, JSON, metrics and hooks have them."""
-    for file, kind in (("troubleshooting.md", "code"), ("remote.md", "code over ssh")):
-        text = Path("docs", file).read_text().split("## Commands")[0]
+    for file, kind in WITH_CODES.items():
+        text = pages(file).split("## Commands")[0]
         for cell in re.findall(r"(?m)^\| (`[a-z][^|]*)", text):
             yield from ((f"{kind} {word}", True) for word in re.findall(r"`([a-z][a-z.-]*)`", cell))
 

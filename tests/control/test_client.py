@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import pytest
 
-from coroctl.control.preflight import Seen
+from coroctl.changes import Seen
 from coroctl.daemon.control import protocol, server
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.model import NodeId
@@ -53,7 +53,8 @@ async def test_roles_without_json(tmp_path: Path) -> None:
     async with serving(tmp_path) as daemon:
         daemon.shown = {"nodes": [{"nodeid": 1, "role": "master"}, {"nodeid": 4294967295, "role": None}]}
         assert await asked(daemon, lambda client: client.roles()) == {1: "master", 4294967295: "-"}
-        probe = "import sys, coroctl.sources.corolistener.client as c; print(c.Client(sys.argv[1]).roles(), 'json' in sys.modules)"
+        probe = "import sys, coroctl.sources.corolistener.client as c\n"
+        probe += "print(c.Client(sys.argv[1]).roles(), 'json' in sys.modules)"
         process = await asyncio.create_subprocess_exec(
             sys.executable, "-c", probe, str(daemon.folder), stdout=subprocess.PIPE
         )

@@ -6,10 +6,10 @@ import json
 
 import pytest
 
-from coroctl.changes import ChangeKind, Check, Verdict
+from coroctl.changes import ChangeKind, Check, Seen, Verdict
 from coroctl.cli.commands import status as status_command
 from coroctl.control.operations import OperationRequest
-from coroctl.control.preflight import FORECAST, PreflightResult, Seen
+from coroctl.control.preflight import FORECAST, PreflightResult
 from coroctl.control.role_outcome import RoleOutcome
 from coroctl.daemon.status.facts import DaemonFacts
 from coroctl.daemon.status.report import status

@@ -5,8 +5,9 @@ import json
 import pytest
 
 from coroctl.analysis.forecast import ok_to_stop
-from coroctl.analysis.forecast.values import Forecast, Note, Outcome, Question, Service
+from coroctl.analysis.forecast.values import Forecast, Outcome, Question, Service
 from coroctl.analysis.forecast.votes import votes_after
+from coroctl.catalogue.forecast import Note
 from coroctl.cli import main, target
 from coroctl.errors import CoroctlError
 from coroctl.model import (

@@ -10,9 +10,10 @@ from coroctl.analysis.forecast import text
 from coroctl.analysis.forecast.ok_to_stop import Verdict, answer
 from coroctl.analysis.forecast.simulation.engine import forecast
 from coroctl.analysis.forecast.simulation.times import Times, measured
-from coroctl.analysis.forecast.values import Change, Note, Outcome, Question
+from coroctl.analysis.forecast.values import Change, Outcome, Question
 from coroctl.analysis.history.values import Record
 from coroctl.catalogue import ok_to_stop, simulation
+from coroctl.catalogue.forecast import Note
 from coroctl.changes import ChangeKind
 from coroctl.cli.commands import ok_to_stop as ok_to_stop_command
 from coroctl.cli.commands import what_if

@@ -1,4 +1,4 @@
-"""The contract of docs/internals/replication.md on real servers, in the orders of events that random faults rarely hit."""
+"""The contract of replication.md on real servers, in the orders of events that random faults rarely hit."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ from tests import completion, tutorial
 
 ROOT = Path(__file__).parents[2]
 PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
-RULE_PAGES = [ROOT / "docs" / name for name in ("lease.md", "vm-rules.md", "replication.md")]
+RULE_PAGES = [ROOT / "docs/internals" / name for name in ("lease.md", "vm-rules.md", "replication.md")]
 RULE = r"[LPMICDR][0-9]{1,2}b?"
 SOURCES = ("coroctl", "widgets", "bindings", "tests", "packaging", "scripts", "monitoring", "docs", "screenshots")
 NOT_PATHS = {"dist", "N", "http:", "https:"}
@@ -126,7 +126,7 @@ def test_every_link_leads_somewhere(page: Path) -> None:
 
 def test_the_readme_links_to_every_page() -> None:
     readme = (ROOT / "README.md").read_text()
-    assert [page.name for page in (ROOT / "docs").glob("*.md") if f"(docs/{page.name}" not in readme] == []
+    assert [page.name for page in (ROOT / "docs").rglob("*.md") if f"({page.relative_to(ROOT)}" not in readme] == []
 
 
 def test_every_example_command_is_accepted() -> None:

@@ -60,7 +60,8 @@ def test_wheel_has_every_module_that_a_user_needs_and_no_other(wheel: zipfile.Zi
 
 def test_the_recipes_are_complete_in_the_wheel(wheel: zipfile.ZipFile, tmp_path: Path) -> None:
     """The .deb, the .rpm, coroctl.pyz and make install are all made from it."""
-    read = "from coroctl.recipes import RECIPES as R; print(all(r.template(f) for r in R.values() for f in r.files))"
+    read = "from coroctl.recipes.known import RECIPES as R\n"
+    read += "print(all(r.template(f) for r in R.values() for f in r.files))"
     command, environment = [sys.executable, "-S", "-c", read], {"PYTHONPATH": str(wheel.filename)}
     ran = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
     assert (ran.stdout, ran.stderr) == ("True\n", "")

@@ -11,7 +11,7 @@ from coroctl.cli.init.new_file import with_node_keys, with_section
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.document import Document
 from coroctl.conf.lint import lint
-from coroctl.recipes import RECIPES
+from coroctl.recipes.known import RECIPES
 from coroctl.recipes.recipe import Recipe, Run, filled
 from tests.cli.changing.test_init import PLAIN
 
@@ -43,6 +43,6 @@ def test_its_templates_are_complete_and_its_commands_are_sh(recipe: Recipe) -> N
 
 @each_recipe
 def test_its_page_has_its_command_and_its_packages(recipe: Recipe) -> None:
-    page = (TOP / f"docs/recipes/{recipe.name}.md").read_text()
+    page = (TOP / f"docs/guide/{recipe.name.partition('-')[0]}.md").read_text()
     assert f"coroctl init --recipe {recipe.name} " in page
     assert f"install {recipe.packages}" in page

@@ -1,4 +1,4 @@
-"""Checks the promises of docs/internals/lease.md after every step, from outside the nodes: P1, P1b, P3, P4, P8, and liveness.
+"""Checks the promises of lease.md after every step, from outside the nodes: P1, P1b, P3, P4, P8, and liveness.
 
 Two nodes can speak for the address at once only from the moment when one of them begins to. The checker looks at
 exactly that moment, so it misses no instant and needs no polling. It collects violations and never raises them: a run

@@ -1,4 +1,4 @@
-"""A synchronously replicated database that keeps the contract of docs/internals/replication.md, and a client that writes to it.
+"""A synchronously replicated database that keeps the contract of replication.md, and a client that writes to it.
 
 A log is a tuple of records. The promise P9, that no acknowledged commit is lost, is checked whenever a node opens a
 term, and whenever a commit is acknowledged.

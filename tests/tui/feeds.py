@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from textual.pilot import Pilot
 
     from coroctl.analysis.history.values import Story
+    from coroctl.analysis.vms import VmList
     from coroctl.model import Snapshot
-    from coroctl.sources.corolistener.vms import VmList
     from coroctl.sources.feed import Feed
     from coroctl.tui.profile import Profile
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from coroctl.analysis.vms import LastMove, VmList, VmView
 from coroctl.model import Failure, NodeId, VmSummary, Wait
-from coroctl.sources.corolistener.vms import LastMove, VmList, VmView
 from tests.alarms.build import NOW, ONE, THREE, TWO
 
 FAILED = Failure(THREE, "fenced by its agent in 3.1 s", NOW - 60, 2)

@@ -8,11 +8,11 @@ from typing import TYPE_CHECKING, Protocol
 import pytest
 from textual.events import Key
 
-from coroctl.changes import IN_CONSOLE, PROCEDURES, ChangeKind, Check, Effect, Verdict
+from coroctl.changes import IN_CONSOLE, PROCEDURES, ChangeKind, Check, Effect, Seen, Verdict
 from coroctl.control.change import Report, Step
 from coroctl.control.config_progress import NodeReport
 from coroctl.control.operations import OperationRequest
-from coroctl.control.preflight import PreflightResult, Seen
+from coroctl.control.preflight import PreflightResult
 from coroctl.model import Cause, NodeId, NodeStatus, Role
 from coroctl.sources.corolistener.client import Denied
 from coroctl.tui.app import Console

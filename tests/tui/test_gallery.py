@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.control.access.interface import LoadedFile
 from coroctl.model import Configuration, NodeId
+from coroctl.sources.config.values import LoadedFile
 from coroctl.tui.profile import Profile
 from tests.alarms.build import NOW, ONE, TWO, changed
 from tests.logfile.files import corosync_log

@@ -1,6 +1,6 @@
 """The one table of colours and signs: what each named style looks like on each class of terminal.
 
-Widgets name a style by its word (``ok``, ``warn``, ``row``), never by a colour. docs/internals/console-design.md explains the words.
+Widgets name a style by its word (``ok``, ``warn``, ``row``), never by a colour. console-design.md explains the words.
 """
 
 from __future__ import annotations

@@ -1,1 +1,1 @@
-"""Forecasts what a failure or a change would do to a cluster (docs/guide/forecast.md). Pure: it reads and changes nothing."""
+"""Forecasts what a failure or a change would do to a cluster (forecast.md). Pure: it reads and changes nothing."""

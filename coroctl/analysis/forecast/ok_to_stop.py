@@ -9,9 +9,9 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.analysis.forecast.values import Note, Outcome, Question
+from coroctl.analysis.forecast.values import Outcome, Question
 from coroctl.analysis.forecast.votes import count, no_quorum, votes_after
-from coroctl.catalogue.forecast import sentence
+from coroctl.catalogue.forecast import Note, sentence
 from coroctl.catalogue.ok_to_stop import ADVICE
 from coroctl.catalogue.row import size, word_for
 from coroctl.model import Availability, NodeStatus, ReplicaHealth, Role, label, named

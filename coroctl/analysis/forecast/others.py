@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.analysis.forecast.values import Forecast, NextFailure, Note, Outcome
+from coroctl.analysis.forecast.values import Forecast, NextFailure, Outcome
 from coroctl.analysis.forecast.votes import count, votes_after
+from coroctl.catalogue.forecast import Note
 from coroctl.model import NodeStatus
 
 if TYPE_CHECKING:

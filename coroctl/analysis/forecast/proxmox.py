@@ -8,7 +8,8 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.forecast.others import Reaction
-from coroctl.analysis.forecast.values import Move, Note
+from coroctl.analysis.forecast.values import Move
+from coroctl.catalogue.forecast import Note
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping

@@ -12,7 +12,8 @@ from coroctl.model import label, named
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from coroctl.analysis.forecast.values import Forecast, Move, Note, Question, Service
+    from coroctl.analysis.forecast.values import Forecast, Move, Question, Service
+    from coroctl.catalogue.forecast import Note
     from coroctl.model import NodeId, Snapshot
 
 MOST_NAMES = 6

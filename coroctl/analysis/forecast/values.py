@@ -3,10 +3,10 @@
 Each field is a key of ``what-if --json``. Times are seconds after the event, and None if they are not known.
 """
 
-from collections.abc import Mapping
 from enum import Enum
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from coroctl.catalogue.forecast import Note
 from coroctl.changes import ChangeKind
 from coroctl.decision.settings import Member
 from coroctl.model import NodeId
@@ -43,13 +43,6 @@ class Question(NamedTuple):
     @property
     def gone(self) -> frozenset[NodeId]:
         return frozenset((*self.lost, *self.stopped))
-
-
-class Note(NamedTuple):
-    """A code of catalogue/forecast.py, with the fields that its sentence needs."""
-
-    code: str
-    fields: Mapping[str, Any] = {}
 
 
 class Outcome(Enum):

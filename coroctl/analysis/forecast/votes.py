@@ -10,7 +10,8 @@ from collections import Counter
 from itertools import combinations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.analysis.forecast.values import Note, Votes
+from coroctl.analysis.forecast.values import Votes
+from coroctl.catalogue.forecast import Note
 from coroctl.model import Availability, NodeStatus
 
 if TYPE_CHECKING:

@@ -27,7 +27,7 @@ from coroctl.daemon.node_config import parsed
 from coroctl.daemon.service import listeners
 from coroctl.daemon.service.unit_checks import Fault, Problem, at_boot, examine
 from coroctl.errors import ConfigError
-from coroctl.recipes import RECIPES
+from coroctl.recipes.known import RECIPES
 from coroctl.recipes.recipe import Recipe, RecipeError
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ import json
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.forecast.ok_to_stop import Answer, Verdict, answer, question, text
-from coroctl.analysis.forecast.values import Note
+from coroctl.catalogue.forecast import Note
 from coroctl.catalogue.row import listed
 from coroctl.cli import target
 from coroctl.cli.text import plain

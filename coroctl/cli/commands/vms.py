@@ -8,11 +8,11 @@ import time
 from collections.abc import Callable
 
 from coroctl.analysis.alarms.vms import next_attempt
+from coroctl.analysis.vms import VmView
 from coroctl.cli import target
 from coroctl.cli.text import plain, table
 from coroctl.model import NodeId
 from coroctl.sources.corolistener.client import Client, Json
-from coroctl.sources.corolistener.vms import VmView
 from coroctl.typed_json import read
 
 OVER_SSH = True

@@ -1,6 +1,6 @@
 """``coroctl watch``: report changes and alarms as they come: as lines, to programs, and to a webhook.
 
-It needs no corolistener. Programs are called as corolistener calls its hooks (docs/reference/hooks.md), and the webhook gets what
+It needs no corolistener. Programs are called as corolistener calls its hooks (hooks.md), and the webhook gets what
 Prometheus' Alertmanager would post.
 """
 

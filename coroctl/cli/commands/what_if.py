@@ -7,7 +7,8 @@ import json
 from typing import TYPE_CHECKING, Any
 
 from coroctl.analysis.forecast import text
-from coroctl.analysis.forecast.values import Note, Question
+from coroctl.analysis.forecast.values import Question
+from coroctl.catalogue.forecast import Note
 from coroctl.catalogue.row import listed
 from coroctl.cli import target
 from coroctl.cli.text import plain

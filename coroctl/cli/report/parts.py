@@ -32,7 +32,8 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.history.values import Story
     from coroctl.cli.target import Target
-    from coroctl.control.access.interface import Log, Reading
+    from coroctl.control.access.interface import Log
+    from coroctl.sources.config.values import Reading
     from coroctl.sources.remote.host import Host
 
     Part = Callable[[], str | dict[str, Any]]

@@ -15,13 +15,12 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.forecast.values import Forecast, Question
     from coroctl.analysis.history.values import Story
-    from coroctl.conf.findings import Finding
-    from coroctl.conf.scanner import Line
+    from coroctl.analysis.vms import VmList
     from coroctl.control.change import Report, Step
     from coroctl.control.operations import OperationRequest
     from coroctl.control.preflight import PreflightResult
     from coroctl.model import Node, NodeId, Snapshot
-    from coroctl.sources.corolistener.vms import VmList
+    from coroctl.sources.config.values import LoadedFile, Reading
     from coroctl.sources.host.types import Host
     from coroctl_widgets.logfile.file import LogFile
 
@@ -37,26 +36,6 @@ class Log(NamedTuple):
     """The file's path, or a title if the log has none."""
     open: Callable[[str], LogFile]
     """Opens the log, given `path`. Blocks; raises OSError."""
-
-
-class Reading(NamedTuple):
-    """A configuration file, with the findings of lint."""
-
-    data: bytes = b""
-    lines: tuple[Line, ...] = ()
-    findings: tuple[Finding, ...] = ()
-    sha256: str = ""
-    reason: str = ""
-    """Why the file could not be read; empty if it could."""
-
-
-class LoadedFile(NamedTuple):
-    """A configuration file as a node has loaded it."""
-
-    data: bytes
-    version: int
-    on_disk: bool = False
-    """Whether this is the file on the node's disk instead, which may differ from the loaded one."""
 
 
 class Changes(Protocol):

@@ -8,12 +8,12 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from coroctl.control.access.interface import LoadedFile, Log, Reading
+from coroctl.control.access.interface import Log
 from coroctl.control.change import ChangeClient
 from coroctl.errors import CoroctlError
 from coroctl.model import label
 from coroctl.sources.corolistener.client import Client, Denied
-from coroctl.sources.corolistener.vms import VmList, vm_list
+from coroctl.sources.corolistener.vms import vm_list
 from coroctl.sources.live import Watch
 from coroctl.sources.query import CONF, node_list
 
@@ -22,7 +22,9 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.forecast.values import Forecast, Question
     from coroctl.analysis.history.values import Story
+    from coroctl.analysis.vms import VmList
     from coroctl.model import Node, NodeId, Snapshot
+    from coroctl.sources.config.values import LoadedFile, Reading
     from coroctl.sources.host.types import Host
     from coroctl_widgets.logfile.file import LogFile
 

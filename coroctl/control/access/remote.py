@@ -11,9 +11,10 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final
 
 from coroctl.catalogue import hosts
-from coroctl.control.access.interface import LoadedFile, Log, Reading
+from coroctl.control.access.interface import Log
 from coroctl.errors import CoroctlError
 from coroctl.model import Cause, label
+from coroctl.sources.config.values import LoadedFile, Reading
 from coroctl.sources.remote.feed import WAIT_S, RemoteFeed
 from coroctl.sources.remote.transport.route import ssh_command
 
@@ -22,12 +23,12 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.forecast.values import Forecast, Question
     from coroctl.analysis.history.values import Story
+    from coroctl.analysis.vms import VmList
     from coroctl.control.access.remote_changes import RemoteChanges
     from coroctl.control.change import Report, Step
     from coroctl.control.operations import OperationRequest
     from coroctl.control.preflight import PreflightResult
     from coroctl.model import Node, NodeId, Snapshot
-    from coroctl.sources.corolistener.vms import VmList
     from coroctl.sources.host import types
     from coroctl.sources.remote.host import Host
     from coroctl_widgets.logfile.file import LogFile

@@ -11,10 +11,10 @@ import pwd
 import time
 from typing import TYPE_CHECKING, Final
 
-from coroctl.changes import ChangeKind
+from coroctl.changes import ChangeKind, Seen
 from coroctl.control.change import EXIT_REFUSED, Report, Step, claimed_origin
 from coroctl.control.config_progress import NodeReport
-from coroctl.control.preflight import PreflightResult, Seen
+from coroctl.control.preflight import PreflightResult
 from coroctl.errors import CoroctlError
 from coroctl.sources.corolistener.client import ProtocolError, Rejected
 from coroctl.sources.remote.node_command import NodeCommand, NotInstalled, as_object

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.forecast import ok_to_stop
 from coroctl.analysis.forecast.values import Outcome
+from coroctl.analysis.vms import VmList
 from coroctl.catalogue.row import listed
 from coroctl.changes import ChangeKind
 from coroctl.control.change import Report, Step
@@ -23,7 +24,6 @@ from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
 from coroctl.control.operations import OperationRequest, check_force
 from coroctl.errors import CoroctlError
 from coroctl.model import Stage, label
-from coroctl.sources.corolistener.vms import VmList
 
 if TYPE_CHECKING:
     from collections.abc import Callable

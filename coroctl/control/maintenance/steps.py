@@ -18,8 +18,8 @@ from coroctl.model import Maintenance, NodeStatus, ReplicaHealth, Role, Stage, l
 if TYPE_CHECKING:
     from collections.abc import Collection
 
+    from coroctl.analysis.vms import VmList, VmView
     from coroctl.model import Node, NodeId, Snapshot
-    from coroctl.sources.corolistener.vms import VmList, VmView
 
 CAUGHT_UP_BYTES: Final = 1 << 20
 """A replica with a smaller lag has caught up. While clients write, the lag is rarely 0."""

@@ -10,8 +10,8 @@ import asyncio
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.catalogue.events.former import change_of
-from coroctl.changes import ENDS_A_WAIT, KEEP_THE_FILE
-from coroctl.control.preflight import FORECAST, FORECAST_S, PreflightResult, Seen
+from coroctl.changes import ENDS_A_WAIT, KEEP_THE_FILE, Seen
+from coroctl.control.preflight import FORECAST, FORECAST_S, PreflightResult
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.control.protocol import Refused
 from coroctl.daemon.peers.change_author import ChangeAuthor
@@ -76,7 +76,7 @@ class ChangeRequests:
         self._denied: dict[int, int] = {}
 
     async def preflight(self, edit: Edit, seen: Seen | None) -> dict[str, Any]:
-        """Return checks and effects (docs/reference/sockets.md). Refused if the node is unlisted, or a new one listed."""
+        """Return checks and effects (sockets.md). Refused if the node is unlisted, or a new one listed."""
         found = await self._look(edit, seen, FORECAST_S)
         return {"verb": edit.verb.value, "node": self._node(edit), **found.as_json()}
 

@@ -11,10 +11,9 @@ import json
 from enum import Enum
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
-from coroctl.changes import LARGEST_PRIO, PROCEDURES, ChangeKind
+from coroctl.changes import LARGEST_PRIO, PROCEDURES, ChangeKind, Seen
 from coroctl.conf.maintenance_record import OFF, record_of
 from coroctl.control.maintenance import claim
-from coroctl.control.preflight import Seen
 from coroctl.daemon.event_log.log_query import ArgumentError, LogWanted, flag, log_wanted, whole_number
 from coroctl.decision.lease_types import NOBODY, Identity
 from coroctl.decision.operator_requests import AS_WITNESS, COLD, Edit, Request

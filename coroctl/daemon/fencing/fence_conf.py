@@ -225,7 +225,7 @@ async def status(node: NodeId, device: Device, unit: str = "") -> tuple[Power, s
 
 
 async def fence(node: NodeId, device: Device) -> Outcome:
-    """Switch the node off and have that confirmed: D1 of docs/internals/vm-rules.md. The device's timeout bounds each call."""
+    """Switch the node off and have that confirmed: D1 of vm-rules.md. The device's timeout bounds each call."""
     if problem := await _unfit(device):
         return Outcome(off=False, power=Power.UNKNOWN, why=problem, asked_at=0)
     unit = f"corolistener-fence-{node}"

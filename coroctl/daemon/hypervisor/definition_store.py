@@ -1,4 +1,4 @@
-"""Reads and writes whole definitions on this node (M7 of docs/internals/vm-rules.md): in libvirt, and in the files beside it.
+"""Reads and writes whole definitions on this node (M7 of vm-rules.md): in libvirt, and in the files beside it.
 
 Nothing is overwritten or removed of which the inventory may lack a copy; it is kept in an archive first. Every method
 ends in bounded time, and raises HypervisorError or HypervisorUnknown. Calls about one VM are made one after the other.

@@ -97,7 +97,7 @@ class VmService:
         return self._fencing
 
     def node_leaves(self) -> None:
-        """Notify the VM core that the whole node is shutting down, not this daemon alone (D3 of docs/internals/vm-rules.md)."""
+        """Notify the VM core that the whole node is shutting down, not this daemon alone (D3 of vm-rules.md)."""
         self._note("node-leaving")
         self.core_loop.post_event(Leaving())
 

@@ -10,7 +10,7 @@ from coroctl.decision.vms.inventory import EMPTY, Inventory
 from coroctl.model import NodeId, label
 
 if TYPE_CHECKING:
-    from coroctl.control.preflight import Seen
+    from coroctl.changes import Seen
     from coroctl.decision.lease_types import Identity, Reason
     from coroctl.decision.operator_requests import Edit
     from coroctl.decision.settings import Settings

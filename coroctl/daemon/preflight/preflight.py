@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from coroctl.catalogue import reasons
 from coroctl.catalogue.row import listed
-from coroctl.changes import ChangeKind, Effect
-from coroctl.control.preflight import SILENCE_MS, PreflightResult, Seen
+from coroctl.changes import ChangeKind, Effect, Seen
+from coroctl.control.preflight import SILENCE_MS, PreflightResult
 from coroctl.daemon.preflight import checks, proxmox_check, replica_checks, vm_checks, votes
 from coroctl.daemon.preflight.inputs import Known, LookedUp, Plan, RoleMove, Subject
 from coroctl.daemon.preflight.observed import master_of, surveyed, surveyed_holder

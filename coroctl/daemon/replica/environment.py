@@ -1,4 +1,4 @@
-"""Writes replication.env, from which the service and the standby service learn who is master (docs/internals/replication.md)."""
+"""Writes replication.env, from which the service and the standby service learn who is master (replication.md)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Calls the program of `replica_position`, and interprets its exit code and its last line (docs/internals/replication.md)."""
+"""Calls the program of `replica_position`, and interprets its exit code and its last line (replication.md)."""
 
 from __future__ import annotations
 

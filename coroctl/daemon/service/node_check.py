@@ -1,4 +1,4 @@
-"""Runs `node_check` on this node again and again, and reports when the result has changed for good (docs/guide/services.md).
+"""Runs `node_check` on this node again and again, and reports when the result has changed for good (services.md).
 
 An unchanged result is no event, so it costs the core and the heartbeats nothing.
 """

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from coroctl.recipes import RECIPES
+from coroctl.recipes.known import RECIPES
 
 PAGE = "page"
 """The default: `manager_stub`, which needs neither packages nor a disk."""

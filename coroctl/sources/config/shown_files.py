@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING
 from coroctl.conf.files import load
 from coroctl.conf.lint import lint
 from coroctl.conf.scanner import scan
-from coroctl.control.access.interface import LoadedFile, Reading
 from coroctl.errors import ConfigError
 from coroctl.model import NodeId
 from coroctl.sources.config.host_addresses import local_facts
+from coroctl.sources.config.values import LoadedFile, Reading
 from coroctl.sources.corolistener.client import Client, ProtocolError
 
 if TYPE_CHECKING:

@@ -17,7 +17,7 @@ from coroctl.errors import CoroctlError
 if TYPE_CHECKING:
     from _socket import socket as Socket  # noqa: N812
 
-    from coroctl.control.preflight import Seen
+    from coroctl.changes import Seen
 
 VERSION = 1
 MOST_BYTES = 16 * 1024 * 1024
@@ -113,7 +113,7 @@ class Client:
         return self._send(STATUS, {"verb": "log", "node": node, **wanted}, timeout_s)
 
     def host(self, node: int, timeout_s: float = HOST_S) -> Json:
-        """Return the data of a node's host (docs/reference/sockets.md). Raises Silent if the node does not report it."""
+        """Return the data of a node's host (sockets.md). Raises Silent if the node does not report it."""
         answer: Json = self._once(STATUS, {"verb": "host", "nodes": [node]}, timeout_s)["hosts"][0]
         if "why" in answer:
             raise Silent(str(answer["why"]))

@@ -1,1 +1,1 @@
-"""The event history: the records of all nodes, summarised as sentences and time lines."""
+"""Fetches the records of all nodes: from the daemon, from the journal, or over ssh."""

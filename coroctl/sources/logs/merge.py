@@ -88,7 +88,7 @@ class MergedLog(MemoryFile):
     ) -> None:
         """Wait at most `patience_s` for the lines that exist.
 
-        `names` has the nodes' names. `wanted` is the request (docs/reference/sockets.md) without its node. `complain` is
+        `names` has the nodes' names. `wanted` is the request (sockets.md) without its node. `complain` is
         called with each new problem with a node; without it, the log has a line about that.
         """
         width = max((len(name) for name in names.values()), default=0)

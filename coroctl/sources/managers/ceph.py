@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.forecast.values import Note
+from coroctl.catalogue.forecast import Note
 from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.forecast import others, pacemaker, proxmox
 from coroctl.analysis.forecast.others import Reaction
-from coroctl.analysis.forecast.values import Note
+from coroctl.catalogue.forecast import Note
 from coroctl.errors import CoroctlError
 from coroctl.sources.managers import ceph
 from coroctl.sources.managers.pacemaker import CIBADMIN

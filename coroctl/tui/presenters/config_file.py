@@ -15,8 +15,8 @@ if TYPE_CHECKING:
 
     from coroctl.conf.findings import Finding
     from coroctl.conf.scanner import Line
-    from coroctl.control.access.interface import Reading
     from coroctl.model import Node, Snapshot
+    from coroctl.sources.config.values import Reading
 
 DIGITS = 12
 """Digits of a hash that are shown: as many as `coroctl conf history` shows."""

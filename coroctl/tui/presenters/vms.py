@@ -15,8 +15,8 @@ from coroctl_widgets import Align, Cell, Column, Note, Row, Tone
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from coroctl.analysis.vms import VmList, VmView
     from coroctl.model import NodeId, Snapshot
-    from coroctl.sources.corolistener.vms import VmList, VmView
     from coroctl.tui.view import View
 
 FAILURES = 2

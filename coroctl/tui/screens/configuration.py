@@ -18,8 +18,9 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.binding import BindingType
 
-    from coroctl.control.access.interface import ClusterAccess, Reading
+    from coroctl.control.access.interface import ClusterAccess
     from coroctl.model import Configuration
+    from coroctl.sources.config.values import Reading
     from coroctl.tui.view import View
 
 

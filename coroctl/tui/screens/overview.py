@@ -27,9 +27,9 @@ if TYPE_CHECKING:
     from textual.binding import BindingType
 
     from coroctl.analysis.history.values import History
+    from coroctl.analysis.vms import VmList
     from coroctl.control.access.interface import ClusterAccess
     from coroctl.model import Node
-    from coroctl.sources.corolistener.vms import VmList
     from coroctl.tui.forecasts import Forecaster
     from coroctl.tui.view import View
 

@@ -26,8 +26,8 @@ if TYPE_CHECKING:
     from textual.binding import BindingType
     from textual.screen import Screen
 
+    from coroctl.analysis.vms import VmList
     from coroctl.model import Node
-    from coroctl.sources.corolistener.vms import VmList
     from coroctl.tui.view import View
 
 T = TypeVar("T")

@@ -18,9 +18,9 @@ if TYPE_CHECKING:
     from textual.app import ComposeResult
     from textual.binding import BindingType
 
+    from coroctl.analysis.vms import VmList, VmView
     from coroctl.changes import ChangeKind
     from coroctl.control.access.interface import ClusterAccess
-    from coroctl.sources.corolistener.vms import VmList, VmView
     from coroctl.tui.view import View
 
 LOOK_S = 2.0

@@ -17,7 +17,7 @@ from coroctl.decision.operator_requests import Answer, Verdict
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterator, Collection
 
-    from coroctl.control.preflight import Seen
+    from coroctl.changes import Seen
     from coroctl.daemon.control.unix_sockets import Actor
     from coroctl.daemon.event_log.log_query import LogWanted
     from coroctl.decision.operator_requests import Edit, Request

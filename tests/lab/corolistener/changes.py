@@ -8,9 +8,9 @@ import time
 from hashlib import sha256
 from typing import TYPE_CHECKING
 
+from coroctl.changes import Seen
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.document import Document
-from coroctl.control.preflight import Seen
 from coroctl.daemon.config_files.history import FOUND
 from coroctl.errors import LabError
 from coroctl.lab import power_loss

@@ -1,6 +1,6 @@
 """A corosync cluster becomes one that corolistener serves, and gets a fourth node: as documented, and no more.
 
-Every command comes from the README or docs/guide/maintenance.md, or was printed by an earlier one. Only ssh is a stand-in:
+Every command comes from the README or maintenance.md, or was printed by an earlier one. Only ssh is a stand-in:
 nodes of a lab have no sshd, so a small program on each runs what it is sent.
 """
 

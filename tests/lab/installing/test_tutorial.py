@@ -1,4 +1,4 @@
-"""docs/guide/tutorial.md works as printed: each block runs on the host that the page names, and prints what the page shows.
+"""tutorial.md works as printed: each block runs on the host that the page names, and prints what the page shows.
 
 The nodes start without corosync and coroctl, and have the page's addresses on the lab's private bridge. They install
 with their real apt and talk through their real sshd. Only downloads and one transport are substituted:

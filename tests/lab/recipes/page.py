@@ -32,7 +32,8 @@ def lab_with(recipe: str, *, set_up: bool) -> Iterator[Lab]:
 
 def command(recipe: str, start: str) -> str:
     """Return the page's command that begins so."""
-    [found] = re.findall(rf"^    ({start}.*)$", (TOP / f"docs/recipes/{recipe}.md").read_text(), re.MULTILINE)
+    page = TOP / f"docs/guide/{recipe.partition('-')[0]}.md"
+    [found] = re.findall(rf"^    ({start}.*)$", page.read_text(), re.MULTILINE)
     return str(found)
 
 

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from coroctl.lab.host.run import until
-from coroctl.recipes import RECIPES
+from coroctl.recipes.known import RECIPES
 from coroctl.recipes.recipe import filled
 from tests.lab.corolistener.cluster import CONF
 from tests.lab.recipes import page

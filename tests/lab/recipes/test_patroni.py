@@ -8,7 +8,7 @@ import time
 import pytest
 
 from coroctl.lab.host.run import until
-from coroctl.recipes import RECIPES
+from coroctl.recipes.known import RECIPES
 from coroctl.recipes.recipe import filled
 from tests.lab.recipes import page
 from tests.safety import must_hold

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from textual.pilot import Pilot
 
-    from coroctl.sources.corolistener.vms import VmList
+    from coroctl.analysis.vms import VmList
 
 
 OF_A_MACHINE = PREFLIGHT._replace(name="db", loses=None, gains=None)

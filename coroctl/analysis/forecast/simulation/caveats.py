@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.forecast.simulation import reported
-from coroctl.analysis.forecast.values import Note
+from coroctl.catalogue.forecast import Note
 from coroctl.decision.lease_types import PASSING, Reason
 from coroctl.decision.vms.actions import LogEvent as VmEvent
 from coroctl.model import ReplicaHealth, Role
@@ -16,8 +16,8 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.forecast.simulation.world import World
     from coroctl.analysis.forecast.values import Forecast
+    from coroctl.analysis.vms import VmList
     from coroctl.model import Node, Snapshot
-    from coroctl.sources.corolistener.vms import VmList
 
 
 def obstacle(snapshot: Snapshot) -> Note | None:

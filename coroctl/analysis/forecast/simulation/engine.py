@@ -7,13 +7,14 @@ from typing import TYPE_CHECKING
 from coroctl.analysis.forecast.simulation import caveats, reported, results
 from coroctl.analysis.forecast.simulation.times import Times
 from coroctl.analysis.forecast.simulation.world import World
-from coroctl.analysis.forecast.values import Forecast, Note, Outcome
+from coroctl.analysis.forecast.values import Forecast, Outcome
 from coroctl.analysis.forecast.votes import count
+from coroctl.catalogue.forecast import Note
 
 if TYPE_CHECKING:
     from coroctl.analysis.forecast.values import Question, Votes
+    from coroctl.analysis.vms import VmList, VmView
     from coroctl.model import Snapshot
-    from coroctl.sources.corolistener.vms import VmList, VmView
 
 NEVER_MEASURED = Times()
 _ABOUT_LINKS = ("links-elsewhere", "links-unreported")

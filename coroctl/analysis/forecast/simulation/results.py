@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.analysis.forecast.values import Memory, Move, NextFailure, Note, Service
+from coroctl.analysis.forecast.values import Memory, Move, NextFailure, Service
 from coroctl.analysis.forecast.votes import no_quorum, votes_after
+from coroctl.catalogue.forecast import Note
 from coroctl.decision.actions import LogEvent
 from coroctl.decision.lease import former_holders
 from coroctl.decision.lease_types import Eligibility, Reason, eligibility_of
@@ -20,9 +21,9 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.forecast.simulation.world import World
     from coroctl.analysis.forecast.values import Question
+    from coroctl.analysis.vms import VmView
     from coroctl.decision.state import State
     from coroctl.model import NodeId
-    from coroctl.sources.corolistener.vms import VmView
 
 
 def _states(world: World) -> dict[NodeId, State]:

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.forecast.simulation.times import Times
     from coroctl.analysis.forecast.values import Change, Question, Votes
+    from coroctl.analysis.vms import VmView
     from coroctl.decision.actions import EditFile
     from coroctl.decision.events import Event
     from coroctl.decision.lease_types import Identity
@@ -35,7 +36,6 @@ if TYPE_CHECKING:
     from coroctl.decision.vms.actions import LogEvent as VmEvent
     from coroctl.model import NodeId, Snapshot
     from coroctl.sim.world.node import SimNode
-    from coroctl.sources.corolistener.vms import VmView
 
 WARM_UP_US = 15 * ROUND_US
 PATIENCE_US = 6 * SECOND

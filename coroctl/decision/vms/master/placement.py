@@ -1,6 +1,6 @@
 """As master: give VMs without an owner, one by one, to nodes that can run them.
 
-A VM goes where an operator wants it, else to any node: docs/internals/vm-rules.md, Recovery and M6 (f). The queue is the
+A VM goes where an operator wants it, else to any node: vm-rules.md, Recovery and M6 (f). The queue is the
 inventory itself: the VMs that have no owner and should run. So the next holder goes on where this one ended, and does
 not give a VM to another node that has an owner already: an owner changes only by M2.
 """

@@ -4,7 +4,7 @@ A live migration only copies. The source is the owner, and remains it until it h
 target has a paused copy that no node may run before the grant. So P2 depends on M1 and M2 alone: whatever is lost,
 frozen or restarted on the way, at most the owner's process executes. The second question is whether a copy is up to
 date. It is resumed only if the owner has reported, after the copying, that the VM runs there no more; otherwise the
-owner may have gone on, and written to disks in a way that the older copy does not know. docs/internals/vm-rules.md has both
+owner may have gone on, and written to disks in a way that the older copy does not know. vm-rules.md has both
 arguments in full.
 """
 

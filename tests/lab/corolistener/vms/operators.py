@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from types import TracebackType
     from typing import Self
 
-    from coroctl.control.preflight import Seen
+    from coroctl.changes import Seen
     from tests.lab.corolistener.cluster import Cluster
 
 AT_EACH = 8

@@ -1,0 +1,1 @@
+"""Judges what the sources have read: the present, the past and the next failure. Pure: it reads and changes nothing."""

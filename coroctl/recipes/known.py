@@ -1,0 +1,7 @@
+"""The recipes by name."""
+
+from __future__ import annotations
+
+from coroctl.recipes import haproxy, patroni, postgresql_replicated
+
+RECIPES = {recipe.name: recipe for recipe in (haproxy.RECIPE, patroni.RECIPE, postgresql_replicated.RECIPE)}
