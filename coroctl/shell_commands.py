@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from typing import TYPE_CHECKING, Final
 
-from coroctl.conf.escape import plain
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

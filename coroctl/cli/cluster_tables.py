@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.cli.toml_file import name_in, parse
 from coroctl.cli.user_config import Cluster, may_ask_for_read_only, problem, spelt, wrong
-from coroctl.conf.escape import plain, quoted
 from coroctl.errors import ConfigError, CoroctlError
+from coroctl.words import plain, quoted
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

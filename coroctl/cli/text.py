@@ -7,7 +7,7 @@ import sys
 import time
 from collections.abc import Sequence
 
-from coroctl.conf.escape import plain
+from coroctl.words import plain
 
 __all__ = ["escape_unencodable", "latency", "moment", "optional", "plain", "plural", "table"]
 

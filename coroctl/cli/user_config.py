@@ -13,8 +13,8 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from coroctl.conf.escape import plain, quoted
 from coroctl.errors import ConfigError, CoroctlError
+from coroctl.words import plain, quoted
 
 if TYPE_CHECKING:
     from coroctl.cli.toml_file import Toml

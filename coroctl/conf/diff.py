@@ -13,9 +13,9 @@ from typing import Final, NamedTuple
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.cmap_values import stored
 from coroctl.conf.document import Document
-from coroctl.conf.escape import plain
 from coroctl.conf.scanner import decode, encode
 from coroctl.conf.schema import SECTIONS
+from coroctl.words import plain
 
 WORDS: Final = ("passw", "secret", "token", "psk", "private")
 """An unknown key counts as secret if its name contains one of these words."""

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING
 
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.document import Document
-from coroctl.conf.escape import plain
 from coroctl.conf.findings import Finding, LocalAddress, LocalFacts, Severity
 from coroctl.conf.lint_input import Rule, Subject
 from coroctl.conf.rules import RULES, TEXT_RULES
 from coroctl.conf.scanner import foreign_form
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from coroctl.conf.scanner import Problem

@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from contextlib import suppress
 from ipaddress import ip_address
 
-from coroctl.conf.escape import quoted
 from coroctl.model import VirtualIp as VirtualIp
+from coroctl.words import quoted
 
 MOST = 16
 """The most addresses in the list."""

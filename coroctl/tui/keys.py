@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, NamedTuple
 from textual.binding import Binding
 from textual.keys import Keys, format_key
 
-from coroctl.conf.escape import quoted
 from coroctl.tui.screens.alarms import AlarmsScreen
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import ChoiceScreen
@@ -29,6 +28,7 @@ from coroctl.tui.screens.vms import VmsScreen
 from coroctl.tui.screens.what_if import Failures, WhatIfScreen
 from coroctl.tui.terminal_app import TerminalApp
 from coroctl.tui.wall.screens import AllEvents, WallScreen
+from coroctl.words import quoted
 from coroctl_widgets import AnnotatedText, ConfirmDialog, LiveTable, LogView
 
 if TYPE_CHECKING:

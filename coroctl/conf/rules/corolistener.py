@@ -7,9 +7,9 @@ from math import ceil
 
 from coroctl.conf.cluster import HEARTBEATS_A_LEASE, unit_names
 from coroctl.conf.diff import WORDS
-from coroctl.conf.escape import quoted
 from coroctl.conf.lint_input import Remark, Subject, error, repeated, rule, warning
 from coroctl.conf.schema import OUR_NODE_KEYS, SLACK_MS, integer, key_of, number
+from coroctl.words import quoted
 
 TICKET_MS = 100
 GRANULARITY_MS = 20

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 from ipaddress import ip_address
 from posixpath import dirname
 
-from coroctl.conf.escape import quoted
 from coroctl.conf.findings import LocalFacts
 from coroctl.conf.lint_input import Link, Node, Remark, Subject, error, rule, same
+from coroctl.words import quoted
 
 
 def _own(subject: Subject) -> Node | None:

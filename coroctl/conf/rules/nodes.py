@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from coroctl.conf.escape import quoted
 from coroctl.conf.lint_input import Node, Remark, Subject, error, repeated, rule, warning
 from coroctl.conf.schema import LINKS, U32, integer
+from coroctl.words import quoted
 
 NAME_MAX = 64
 """The maximum length of a host name in Linux; corosync accepts longer ones."""

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from coroctl.conf.escape import quoted
 from coroctl.conf.lint_input import Remark, Subject, error, rule, warning
 from coroctl.conf.rules.schema import value_problem
 from coroctl.conf.schema import QDEVICE_SECTIONS, SECTIONS, U32, Key, Type, number
+from coroctl.words import quoted
 
 EXECS_MAX = 32
 _EXITS = "corosync-qdevice does not start"

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from coroctl.conf.escape import quoted
 from coroctl.conf.lint_input import Remark, Subject, error, rule, warning
+from coroctl.words import quoted
 
 PROVIDER = "corosync_votequorum"
 _NOT_WITH_DEVICE = ("two_node", "last_man_standing", "auto_tie_breaker", "allow_downscale")

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from coroctl.conf.escape import quoted
 from coroctl.conf.lint_input import Remark, Subject, error, rule, warning
 from coroctl.model import Stale
+from coroctl.words import quoted
 
 POSITION, SYNC = "corolistener.replica_position", "corolistener.replica_sync"
 

@@ -9,7 +9,6 @@ from urllib.parse import urlsplit
 from coroctl.conf import virtual_ips
 from coroctl.conf.cluster import unit_names
 from coroctl.conf.document import Entry, Section
-from coroctl.conf.escape import quoted
 from coroctl.conf.lint_input import Remark, Subject, address, error, rule, warning
 from coroctl.conf.rules.text import has_comment
 from coroctl.conf.schema import (
@@ -25,6 +24,7 @@ from coroctl.conf.schema import (
     key_of,
     number,
 )
+from coroctl.words import quoted
 
 DEVICE_MAX = 15
 UNIT_MAX = 255

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from coroctl.conf.escape import quoted
 from coroctl.conf.lint_input import Remark, Subject, error, rule, warning
 from coroctl.conf.scanner import BOM, Kind, decode, encode
+from coroctl.words import quoted
 
 _NOT_PLAIN = re.compile(rb"[^\t\n -~]")
 

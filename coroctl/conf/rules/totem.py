@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from coroctl.conf.escape import quoted
 from coroctl.conf.lint_input import Remark, Subject, address, error, rule, warning
 from coroctl.conf.schema import LINKS, U32, default_of, integer
+from coroctl.words import quoted
 
 TOKEN_MS = 3000
 COEFFICIENT_MS = 650

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.conf.diff import diff
 from coroctl.conf.document import Document
-from coroctl.conf.escape import quoted
 from coroctl.conf.files import load
 from coroctl.daemon.config_files.history import FOUND, History
 from coroctl.daemon.config_files.staged_file import File, StagedFile
@@ -20,6 +19,7 @@ from coroctl.daemon.peers import change_author
 from coroctl.daemon.peers.tcp_protocol import LoadedFile, Pulled, Question
 from coroctl.daemon.state import atomic_files, state_file
 from coroctl.errors import ConfigError, CoroctlError
+from coroctl.words import quoted
 
 if TYPE_CHECKING:
     from pathlib import Path

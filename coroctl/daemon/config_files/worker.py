@@ -12,7 +12,6 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeVar
 
-from coroctl.conf.escape import plain
 from coroctl.daemon.config_files.corosync_reload import NotReloaded, Reloader, approve
 from coroctl.daemon.config_files.edits import edited, restored
 from coroctl.daemon.config_files.local_files import FilesError, LocalFiles
@@ -26,6 +25,7 @@ from coroctl.decision.actions import EditFile, FetchFile, LoadFile, StageFile
 from coroctl.decision.events import ConfigurationLoaded, Event, FileEdited, FileFailed, FileFetched, FileStaged
 from coroctl.decision.operator_requests import ChangeKind, Edit
 from coroctl.errors import CoroctlError
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from coroctl.conf.escape import plain
+from coroctl.words import plain
 
 PART = 200
 """Maximum characters of one part; a longer one is cut."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from coroctl.conf.escape import plain
+from coroctl.words import plain
 
 STRING_MAX: Final = 4096
 

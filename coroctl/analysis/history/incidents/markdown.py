@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.analysis.history.incidents import text
 from coroctl.catalogue.row import lasting, listed
-from coroctl.conf.escape import plain
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping

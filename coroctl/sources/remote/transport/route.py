@@ -10,9 +10,9 @@ import subprocess
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
-from coroctl.conf.escape import plain, quoted
 from coroctl.errors import CoroctlError
 from coroctl.model import Cause
+from coroctl.words import plain, quoted
 
 THIS_HOST: Final = "\0"
 """The destination that is read without ssh. No command line can contain it."""
