@@ -1,6 +1,13 @@
-"""Make text safe to show: characters that control a terminal or reverse the reading direction are escaped."""
+"""Put counts, lists, sizes, durations and times into words, and make foreign text safe to show.
+
+Times are seconds since 1970, and are shown in the local time zone. Every command loads this module, so it imports
+nothing that takes time.
+"""
 
 from __future__ import annotations
+
+import time
+from collections.abc import Iterable
 
 
 def plain(text: str) -> str:
@@ -14,3 +21,109 @@ def quoted(text: str, limit: int = 60) -> str:
     """Return the text in quotes, shortened to `limit` characters, for use in a message."""
     shown = text if len(text) <= limit else text[: limit - 3] + "..."
     return f"'{plain(shown)}'"
+
+
+def agreeing(count: int, one: str, several: str) -> str:
+    """Return the form of a word that agrees with the count."""
+    return one if count == 1 else several
+
+
+def plural(count: int, noun: str) -> str:
+    """Return ``1 vote`` or ``2 votes``."""
+    return f"{count} {agreeing(count, noun, f'{noun}s')}"
+
+
+def listed(words: Iterable[str], most: int | None = None) -> str:
+    """Return ``a, b and c``. A list of more than `most` words is cut to that many parts: ``a, b and 3 more``."""
+    parts = list(words)
+    if most is not None and len(parts) > most:
+        parts[most - 1 :] = [f"{len(parts) - most + 1} more"]
+    return f"{', '.join(parts[:-1])} and {parts[-1]}" if len(parts) > 1 else "".join(parts)
+
+
+def and_more(count: int) -> str:
+    """Return what follows a sentence that stands for `count` others too."""
+    return f" (and {count} more)" if count > 0 else ""
+
+
+def size(count: int) -> str:
+    """Return a number of bytes with a binary prefix."""
+    power = min((max(count, 1).bit_length() - 1) // 10, 4)
+    value = count / (1 << 10 * power)
+    return f"{value:.{1 if power and value < 9.95 else 0}f} {('B', 'KiB', 'MiB', 'GiB', 'TiB')[power]}"
+
+
+def lasting(seconds: float) -> str:
+    """Return a duration with the precision that people need."""
+    if seconds < 9.95:
+        return f"{seconds:.2g} s" if seconds < 0.995 else f"{seconds:.1f} s"
+    if seconds < 99.5:
+        return f"{seconds:.0f} s"
+    if seconds < 5970:
+        return f"{seconds / 60:.0f} min"
+    return f"{seconds / 3600:.0f} h" if seconds < 171_000 else f"{seconds / 86_400:.0f} days"
+
+
+def roughly(seconds: float) -> str:
+    """Return a predicted duration, without the precision that no prediction has."""
+    return "less than 0.1 s" if seconds < 0.1 else f"about {lasting(round(seconds, 1))}"
+
+
+def elapsed(seconds: float, *, exact: bool = True) -> str:
+    """Return a duration that is still running, in whole seconds; unless it is to be exact, in whole minutes."""
+    minutes, rest = divmod(max(int(seconds), 0), 60)
+    if minutes >= 10:
+        return lasting(seconds)
+    return f"{minutes} min {rest} s" if exact and minutes else f"{minutes} min" if minutes else f"{rest} s"
+
+
+def moment(at: float, *, zone: bool = False) -> str:
+    """Return ``2026-12-05 15:37:02``, with `zone` followed by ``+0100``."""
+    return _local("%Y-%m-%d %H:%M:%S" + " %z" * zone, at)
+
+
+def time_of_day(at: float, *, tenths: bool = False) -> str:
+    """Return ``15:37:02``, or with tenths ``15:37:02.4``."""
+    return _local("%H:%M:%S", at) + f".{int(at % 1 * 10)}" * tenths
+
+
+def day_and_time(at: float) -> str:
+    """Return ``12-05 15:37:02``, which is short and can be sorted."""
+    return _local("%m-%d %H:%M:%S", at)
+
+
+def clock(at: float) -> str:
+    """Return ``Sat 15:37``. A clock with seconds would repaint the console every second."""
+    return _local("%a %H:%M", at)
+
+
+def brief(at: float, now: float) -> str:
+    """Return a time for a narrow column: ``15:37:02`` today, ``Sat 15:37`` in the last days, otherwise ``Dec 05``."""
+    if is_same_day(at, now):
+        return time_of_day(at)
+    return clock(at) if abs(now - at) < 6 * 86_400 else _local("%b %d", at)
+
+
+def date(at: float, now: float) -> str:
+    """Return a time for a sentence: ``15:37`` or, on another day, ``Dec 5, 15:37``."""
+    return _local("%H:%M" if is_same_day(at, now) else "%b %-d, %H:%M", at)
+
+
+def to_the_second(at: float, now: float) -> str:
+    """Return ``15:37:02`` or, on another day, ``Dec 5 15:37:02``."""
+    return time_of_day(at) if is_same_day(at, now) else _local("%b %-d %H:%M:%S", at)
+
+
+def exact(at: float, now: float) -> str:
+    """Return when a line was logged: today with milliseconds, if it has them, otherwise with the date."""
+    if is_same_day(at, now):
+        return time_of_day(at) + (f".{int(at % 1 * 1000):03}" if at % 1 else "")
+    return day_and_time(at)
+
+
+def is_same_day(one: float, other: float) -> bool:
+    return time.localtime(one)[:3] == time.localtime(other)[:3]
+
+
+def _local(form: str, at: float) -> str:
+    return time.strftime(form, time.localtime(at))

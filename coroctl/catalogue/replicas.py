@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from coroctl.catalogue.row import size
 from coroctl.model import Replica, ReplicaHealth, Stale
+from coroctl.words import size
 
 _WORDS = {
     ReplicaHealth.PRIMARY: "primary",

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import re
 import shlex
-import time
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from coroctl.words import agreeing, lasting, listed, plural, roughly, time_of_day
+
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping
+    from collections.abc import Callable, Mapping
 
     from coroctl.model import NodeId
 
@@ -78,35 +79,6 @@ def outline(template: str) -> str:
     return re.sub(_FIELD, placeholder, template.replace("[", "").replace("]", ""))
 
 
-def listed(words: Iterable[str]) -> str:
-    """Join words to "a, b and c"."""
-    *first, last = (*words,) or ("",)
-    return f"{', '.join(first)} and {last}" if first else last
-
-
-def lasting(seconds: float) -> str:
-    """Return a duration with the precision that people need."""
-    if seconds < 9.95:
-        return f"{seconds:.2g} s" if seconds < 0.995 else f"{seconds:.1f} s"
-    if seconds < 99.5:
-        return f"{seconds:.0f} s"
-    if seconds < 5970:
-        return f"{seconds / 60:.0f} min"
-    return f"{seconds / 3600:.0f} h" if seconds < 171_000 else f"{seconds / 86_400:.0f} days"
-
-
-def roughly(seconds: float) -> str:
-    """Return a predicted duration, without the precision that no prediction has."""
-    return "less than 0.1 s" if seconds < 0.1 else f"about {lasting(round(seconds, 1))}"
-
-
-def size(count: int) -> str:
-    """Return a number of bytes with a binary prefix."""
-    power = min((max(count, 1).bit_length() - 1) // 10, 4)
-    value = count / (1 << 10 * power)
-    return f"{value:.{1 if power and value < 9.95 else 0}f} {('B', 'KiB', 'MiB', 'GiB', 'TiB')[power]}"
-
-
 def word_for(name: str) -> str:
     """Return a node's label as the argument of a command: quoted, and the ID if the node has no name."""
     return shlex.quote(re.sub(r"^node (?=[0-9]+$)", "", name))
@@ -120,7 +92,7 @@ def _node(node: Any, form: str, names: Names) -> str:
 def _sides(sides: Any, between: str, names: Names) -> str:
     """Return groups of nodes with `between` between them. Of a large group only the first few are named."""
     groups = [[_node(node, "", names) for node in side] for side in sides]
-    return between.join(listed(one if len(one) <= 4 else [*one[:3], f"{len(one) - 3} more"]) for one in groups)
+    return between.join(listed(one, 4) for one in groups)
 
 
 TYPES: Final[Mapping[str, Callable[[Any, str, Names], str]]] = {
@@ -129,12 +101,12 @@ TYPES: Final[Mapping[str, Callable[[Any, str, Names], str]]] = {
     "node": _node,
     "nodes": lambda value, form, names: listed(_node(node, form, names) for node in value),
     "names": lambda value, *_: listed(map(str, value)),
-    "verb": lambda value, forms, _: forms.split("/")[len(value) > 1],
+    "verb": lambda value, forms, _: agreeing(len(value) or 1, *forms.split("/")),
     "sides": _sides,
-    "count": lambda value, noun, _: f"{value} {noun}{'' if int(value) == 1 else 's'}",
+    "count": lambda value, noun, _: plural(int(value), noun),
     "seconds": lambda value, *_: lasting(float(value)),
     "roughly": lambda value, *_: roughly(float(value)),
-    "clock": lambda value, *_: time.strftime("%H:%M:%S", time.localtime(float(value))),
+    "clock": lambda value, *_: time_of_day(float(value)),
 }
 """How each type is shown. ``{n:count VM}`` is "1 VM" or "2 VMs", and ``{nodes:verb is/are}`` agrees with a list.
 ``{node:node word}`` and ``{vm:text word}`` are arguments of a command. A clock is in seconds since 1970."""

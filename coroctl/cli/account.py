@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from coroctl.analysis.history.incidents import text
 from coroctl.analysis.history.incidents.markdown import quoted
-from coroctl.catalogue.row import lasting, listed
-from coroctl.cli.text import moment, plain
+from coroctl.words import agreeing, lasting, listed, moment, plain
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -125,7 +124,7 @@ def sources(account: Account) -> Iterator[str]:
     for node, (first, last) in sorted(account.read.items()):
         periods.setdefault((moment(first)[:-3], moment(last)[:-3]), []).append(node)
     for (begin, end), nodes in periods.items():
-        yield f"Read the log{'s' * (len(nodes) > 1)} of {listed(nodes)} from {begin} to {end}."
+        yield f"Read the {agreeing(len(nodes), 'log', 'logs')} of {listed(nodes)} from {begin} to {end}."
     for node, offset in sorted(account.analysis.offsets.items()):
         how = "ahead" if offset > 0 else "behind"
         yield f"The clock of {node} was {lasting(abs(offset))} {how}; times are corrected, except in quoted lines."
@@ -134,7 +133,7 @@ def sources(account: Account) -> Iterator[str]:
     for node, why in sorted(account.missing.items()):
         reasons.setdefault(why, []).append(node)
     for why, nodes in reasons.items():
-        yield f"Missing: the log{'s' * (len(nodes) > 1)} of {listed(nodes)} ({why})."
+        yield f"Missing: the {agreeing(len(nodes), 'log', 'logs')} of {listed(nodes)} ({why})."
 
 
 def as_json(account: Account) -> dict[str, Any]:

@@ -10,9 +10,10 @@ from typing import TYPE_CHECKING, NamedTuple
 from coroctl.analysis.alarms import State, alarms, judge
 from coroctl.cli import target, user_config
 from coroctl.cli.node_list import EXIT_ERROR, EXIT_QUORATE, exit_code
-from coroctl.cli.text import plain, table
+from coroctl.cli.text import table
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeStatus
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     import argparse

@@ -13,11 +13,12 @@ from typing import TYPE_CHECKING
 
 from coroctl.changes import LARGEST_PRIO, ChangeKind, Check, Verdict
 from coroctl.cli import target
-from coroctl.cli.text import plain, table
+from coroctl.cli.text import table
 from coroctl.control.change import EXIT_REFUSED, ChangeClient, Report, Step
 from coroctl.control.operations import OperationRequest, command_line, role_name, to_type, topic
 from coroctl.sources.corolistener.client import CONTROL, GROUPS, Client, Denied, Json, Rejected
 from coroctl.sources.corolistener.snapshot import snapshot_of
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from coroctl.control.access.interface import Changes

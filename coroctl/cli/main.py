@@ -87,7 +87,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         sys.stderr.close()
         return EXIT_ERROR
     except OSError as error:
-        from coroctl.cli.text import plain
+        from coroctl.words import plain
 
         where = f"{error.filename}: " if error.filename else ""
         print(f"coroctl: {plain(f'{where}{error.strerror or error}')}", file=sys.stderr)

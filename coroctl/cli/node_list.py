@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import sys
 
-from coroctl.cli.text import plain
 from coroctl.model import Availability, Node, Role, Snapshot, Source
+from coroctl.words import plain
 
 EXIT_QUORATE = 0
 EXIT_ERROR = 1

@@ -5,13 +5,13 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from coroctl.cli.text import plain
 from coroctl.conf.cluster import read_cluster, unit_names
 from coroctl.conf.document import Document
 from coroctl.conf.findings import Finding, Severity
 from coroctl.daemon.node_config import own_node, parsed
 from coroctl.daemon.service.unit_checks import examine, examine_standby
 from coroctl.errors import ConfigError
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

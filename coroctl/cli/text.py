@@ -1,15 +1,10 @@
-"""Format tables, numbers and times as plain text. This module knows nothing about clusters."""
+"""Format tables and their numbers as plain text. This module knows nothing about clusters."""
 
 from __future__ import annotations
 
 import io
 import sys
-import time
 from collections.abc import Sequence
-
-from coroctl.words import plain
-
-__all__ = ["escape_unencodable", "latency", "moment", "optional", "plain", "plural", "table"]
 
 
 def table(header: Sequence[str], rows: Sequence[Sequence[str]], right: Sequence[int] = ()) -> list[str]:
@@ -23,16 +18,6 @@ def table(header: Sequence[str], rows: Sequence[Sequence[str]], right: Sequence[
         ).rstrip()
         for line in lines
     ]
-
-
-def moment(at: float) -> str:
-    """Format a time, given in seconds since 1970, as local date and time."""
-    return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at))
-
-
-def plural(count: int, word: str) -> str:
-    """Return ``1 vote`` or ``2 votes``."""
-    return f"{count} {word}" if count == 1 else f"{count} {word}s"
 
 
 def latency(microseconds: int | None) -> str:

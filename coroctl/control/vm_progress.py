@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.changes import ChangeKind
 from coroctl.errors import CoroctlError
+from coroctl.words import listed
 
 if TYPE_CHECKING:
     from coroctl.control.config_progress import NodeReport
@@ -18,8 +19,8 @@ if TYPE_CHECKING:
 
 SETTLE_S = 90.0
 """A VM that ignores a shutdown request is switched off after 60 s; the wait must be longer to see the move's end."""
-NAMED = 8
-"""How many VMs are listed by name; of the others only the number is given."""
+NAMED = 9
+"""The most parts of a list of VMs."""
 
 
 class VmProgress:
@@ -153,8 +154,7 @@ class VmProgress:
         left = sorted(name for name, one in known.items() if one["node"] == self._operation.node or not _is_up(one))
         if not left:
             return ""
-        more = f" and {len(left) - NAMED} more" if len(left) > NAMED else ""
-        return f"not running again yet: {', '.join(left[:NAMED])}{more}"
+        return f"not running again yet: {listed(left, NAMED)}"
 
 
 def _is_up(one: Json) -> bool:

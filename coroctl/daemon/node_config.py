@@ -23,6 +23,7 @@ from coroctl.daemon.peers.own_addresses import all_own, can_bind, is_own, with_z
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import MS, SECOND, Fencing, Member, Settings
 from coroctl.errors import ConfigError, CoroctlError
+from coroctl.words import and_more
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -53,8 +54,7 @@ def insist_sound(data: bytes, name: str) -> None:
     """
     errors = blockers(lint(data, name))
     if errors:
-        more = f" (and {len(errors) - 1} more)" if len(errors) > 1 else ""
-        raise UnsoundFile(f"{errors[0]}{more}")
+        raise UnsoundFile(f"{errors[0]}{and_more(len(errors) - 1)}")
 
 
 class Loaded(NamedTuple):

@@ -1,6 +1,6 @@
 import pytest
 
-from coroctl.catalogue.row import fields_of, fill, lasting, outline
+from coroctl.catalogue.row import fields_of, fill, outline
 
 NAMES = {1: "alpha", 2: "beta"}
 
@@ -29,8 +29,3 @@ def test_a_template_declares_its_fields():
     template = "{node:node} has {n:count VM}[: {why}]"
     assert fields_of(template) == {"node": "node", "n": "count", "why": "text"}
     assert outline(template) == "NODE has N VMs: WHY"
-
-
-def test_lasting():
-    found = [lasting(seconds) for seconds in (0.25, 1.26, 67, 5400, 7200, 259_200)]
-    assert found == ["0.25 s", "1.3 s", "67 s", "90 min", "2 h", "3 days"]

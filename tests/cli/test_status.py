@@ -7,7 +7,6 @@ import time
 import pytest
 
 from coroctl.cli.commands import links, status
-from coroctl.cli.text import moment
 from coroctl.model import (
     Availability,
     Configuration,
@@ -27,6 +26,7 @@ from coroctl.model import (
     Transition,
     Trouble,
 )
+from coroctl.words import moment
 
 UP = Link(0, "10.0.0.1", "10.0.0.2", True, True, 1446, 120, 1, 0)
 DOWN = Link(1, "10.1.0.1", "10.1.0.2", True, False, 1446, 1500, 2, 2)

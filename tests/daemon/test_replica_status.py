@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 import pytest
 
 from coroctl.analysis.alarms import alarms
-from coroctl.catalogue.row import size
 from coroctl.cli.commands import status as status_command
 from coroctl.daemon.status.facts import DaemonFacts, Votes
 from coroctl.daemon.status.replica_report import ReplicaReport
@@ -18,6 +17,7 @@ from coroctl.decision.replicas.types import DataPosition
 from coroctl.model import Node, NodeId, NodeStatus, ReplicaHealth
 from coroctl.sources.corolistener.snapshot import snapshot_of
 from coroctl.tui.presenters.overview import replica_lag
+from coroctl.words import size
 from tests.daemon.preflight.test_replicas import HEALTHY, MASTER_AND_DISK_LOST, THIRD_OFF, cluster_after, following
 
 if TYPE_CHECKING:

@@ -26,7 +26,6 @@ from coroctl.tui.presenters.band import headline, votes
 from coroctl.tui.presenters.node import facts, unavailable
 from coroctl.tui.presenters.node import headline as node_headline
 from coroctl.tui.presenters.overview import columns, count, more, rows
-from coroctl.tui.presenters.times import lasting, moment
 from coroctl.tui.view import View, shortened
 from coroctl_widgets import Tone, Votes
 from tests.alarms.build import NOW, SERVED, THREE, TWO, WELL, changed
@@ -212,19 +211,6 @@ def test_nobody_is_ready_to_take_over_if_the_next_failure_ends_the_majority() ->
         assert "take over" not in node_headline(shown, shown.nodes[1]).text
     assert cell(WELL, 1, "why")[0] == "ready to take over"
     assert node_headline(WELL, WELL.nodes[1]).text == "n2 is a standby and is ready to take over"
-
-
-@pytest.mark.parametrize(
-    ("seconds", "words"), [(0.4, "0 s"), (83, "1 min 23 s"), (5400, "90 min"), (7300, "2 h"), (86400, "24 h")]
-)
-def test_durations(seconds: float, words: str) -> None:
-    assert lasting(seconds) == words
-
-
-def test_a_moment_has_a_day_unless_it_is_today() -> None:
-    assert len(moment(NOW - 60, NOW)) == len("22:12:20")
-    assert " " in moment(NOW - 2 * 86400, NOW)
-    assert ":" not in moment(NOW - 20 * 86400, NOW)
 
 
 def test_the_title_counts_what_needs_attention() -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
@@ -11,6 +10,7 @@ from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.catalogue.alarms import ROWS
 from coroctl.catalogue.alarms.row import Impact
 from coroctl.model import Availability, Node, NodeStatus, Qdevice, Snapshot, Source
+from coroctl.words import time_of_day
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -126,7 +126,7 @@ def described(device: Qdevice) -> str:
     if device.server:
         known.append(f"server {device.server} {device.server_state.lower()}".rstrip())
     if device.alive and (device.last_poll or not device.server_state):  # Over ssh, only the state is read.
-        last = device.last_poll and time.strftime("%H:%M:%S", time.localtime(device.last_poll))
+        last = device.last_poll and time_of_day(device.last_poll)
         known.append(f"last poll {last or 'unknown (only root can read it)'}")
     return ", ".join(known)
 

@@ -10,6 +10,7 @@ from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.catalogue import hosts
 from coroctl.catalogue.alarms import ROWS
 from coroctl.model import Availability, NodeId, Snapshot, Source, View
+from coroctl.words import listed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -145,7 +146,7 @@ def _problem(view: View) -> tuple[str, str]:
 
 
 def _listed(views: Sequence[View]) -> str:
-    return views[0].host + (f" and {len(views) - 1} more" if len(views) > 1 else "")
+    return listed((view.host for view in views), 2)
 
 
 def _files(snapshot: Snapshot) -> Iterator[Finding]:

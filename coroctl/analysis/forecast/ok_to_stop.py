@@ -13,8 +13,9 @@ from coroctl.analysis.forecast.values import Outcome, Question
 from coroctl.analysis.forecast.votes import count, no_quorum, votes_after
 from coroctl.catalogue.forecast import Note, sentence
 from coroctl.catalogue.ok_to_stop import ADVICE
-from coroctl.catalogue.row import size, word_for
+from coroctl.catalogue.row import word_for
 from coroctl.model import Availability, NodeStatus, ReplicaHealth, Role, label, named
+from coroctl.words import size
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

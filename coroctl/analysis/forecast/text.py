@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING
 
 from coroctl.analysis.forecast.values import Outcome
 from coroctl.catalogue import forecast as catalogue
-from coroctl.catalogue.row import listed, roughly, size
 from coroctl.model import label, named
+from coroctl.words import agreeing, listed, plural, roughly, size
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -27,9 +27,9 @@ def event(question: Question, snapshot: Snapshot) -> str:
     """Return the question as a clause, such as "node1 fails"."""
     parts = []
     if question.lost:
-        parts.append(f"{_nodes(question.lost, snapshot)} {_verb(question.lost, 'fails', 'fail')}")
+        parts.append(f"{_nodes(question.lost, snapshot)} {agreeing(len(question.lost), 'fails', 'fail')}")
     if question.stopped:
-        parts.append(f"{_nodes(question.stopped, snapshot)} {_verb(question.stopped, 'is', 'are')} shut down")
+        parts.append(f"{_nodes(question.stopped, snapshot)} {agreeing(len(question.stopped), 'is', 'are')} shut down")
     if question.link is not None:
         parts.append(f"link {question.link} fails on {_nodes(question.link_on, snapshot) or 'all nodes'}")
     if question.change is not None:
@@ -50,12 +50,12 @@ def headline(found: Forecast, snapshot: Snapshot) -> str:
         return f"no node would be master: {sentence(service.why, snapshot)}"
     parts = []
     if down := [move for move in found.moves if move.target is None]:
-        parts.append(f"{_counted(down)} {_verb(down, 'stays', 'stay')} down")
+        parts.append(f"{_counted(down)} {agreeing(len(down), 'stays', 'stay')} down")
     if service is not None and service.after is not None and service.after != service.before:
         parts.append(f"{named(snapshot, service.after)} takes over{_after(service.downtime_s)}")
     if moved := [move for move in found.moves if move.target is not None]:
         last_s = max((move.after_s for move in moved if move.after_s is not None), default=None)
-        parts.append(f"{_counted(moved)} {_verb(moved, 'restarts', 'restart')}{_after(last_s)}")
+        parts.append(f"{_counted(moved)} {agreeing(len(moved), 'restarts', 'restart')}{_after(last_s)}")
     parts += [sentence(note, snapshot) for note in found.effects if note.code == "commits-wait"]
     return "; ".join(parts) or "; ".join(sentence(note, snapshot) for note in found.effects) or "the cluster recovers"
 
@@ -117,18 +117,19 @@ def _moves(moves: Sequence[Move], snapshot: Snapshot) -> Iterator[str]:
             stuck.setdefault(f": {sentence(move.why, snapshot)}" if move.why else "", []).append(move)
     for why, group in stuck.items():
         is_open = group[0].why is not None and group[0].why.code == "placement-unknown"
-        fate = f"{_verb(group, 'stops', 'stop')}; what follows is unknown" if is_open else None
-        yield f"{_names(group)} {fate or _verb(group, 'stays down', 'stay down')}{why}"
+        fate = f"{agreeing(len(group), 'stops', 'stop')}; what follows is unknown" if is_open else None
+        yield f"{_names(group)} {fate or agreeing(len(group), 'stays down', 'stay down')}{why}"
     for target in sorted({move.target for move in moves if move.target is not None}):
         group = [move for move in moves if move.target == target]
         last_s = max((move.after_s for move in group if move.after_s is not None), default=None)
-        yield f"{_names(group)} {_verb(group, 'restarts', 'restart')} on {named(snapshot, target)}{_after(last_s)}"
+        restart = agreeing(len(group), "restarts", "restart")
+        yield f"{_names(group)} {restart} on {named(snapshot, target)}{_after(last_s)}"
 
 
 def _memory(found: Forecast, snapshot: Snapshot) -> Iterator[str]:
     if homeless := [move for move in found.moves if move.why is not None and move.why.code == "vm-no-room"]:
         needed = sum(move.memory_mib for move in homeless)
-        yield f"not enough: {_counted(homeless)} with {_mib(needed)} {_verb(homeless, 'finds', 'find')} no room"
+        yield f"not enough: {_counted(homeless)} with {_mib(needed)} {agreeing(len(homeless), 'finds', 'find')} no room"
     if changed := [one for one in found.memory if one.free_after_mib != one.free_mib or homeless]:
         left = sorted(changed, key=lambda one: one.free_after_mib)[: MOST_NAMES // 2]
         each = ", ".join(f"{_mib(one.free_after_mib)} on {named(snapshot, one.node)}" for one in left)
@@ -157,21 +158,14 @@ def _mib(count: int) -> str:
     return size(max(count, 0) << 20)
 
 
-def _verb(subjects: Sequence[object], one: str, several: str) -> str:
-    return one if len(subjects) == 1 else several
-
-
 def _nodes(nodes: Iterable[NodeId], snapshot: Snapshot) -> str:
     return listed(named(snapshot, node) for node in nodes)
 
 
 def _names(moves: Sequence[Move]) -> str:
-    names = [move.name for move in moves]
-    return listed(
-        names if len(names) <= MOST_NAMES else [*names[: MOST_NAMES - 1], f"{len(names) - MOST_NAMES + 1} more"]
-    )
+    return listed((move.name for move in moves), MOST_NAMES)
 
 
 def _counted(moves: Sequence[Move]) -> str:
     noun = "VM" if all(move.kind == "vm" for move in moves) else "resource"
-    return f"{len(moves)} {noun}{'' if len(moves) == 1 else 's'}"
+    return plural(len(moves), noun)

@@ -9,7 +9,8 @@ from coroctl.analysis.history.incidents.reading.names import node_ids
 from coroctl.analysis.history.incidents.states import states_between
 from coroctl.analysis.history.values import STARTS_S, Happening, Past, Record
 from coroctl.catalogue import events
-from coroctl.catalogue.row import Severity, listed
+from coroctl.catalogue.row import Severity
+from coroctl.words import listed
 
 if TYPE_CHECKING:
     from coroctl.analysis.history.incidents.values import ClusterState

@@ -9,6 +9,7 @@ from coroctl.catalogue.events.observed import OBSERVED
 from coroctl.catalogue.events.recorded import IN_HISTORY, ONLY_IN_LOG, LogLevel
 from coroctl.catalogue.row import Row, Severity, fill
 from coroctl.changes import ChangeKind
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -52,7 +53,7 @@ def sentence(row: Row, details: Mapping[str, Any], names: Names, who: str = "") 
         "alarm": _alarm(text, names) if row.code in ("alarm", "alarm-over") else None,
     }
     said = fill(row.sentence if who else row.sentence.removeprefix("{who}").lstrip(": "), fields, names)
-    return said if said.isprintable() else "".join(one if one.isprintable() else ascii(one)[1:-1] for one in said)
+    return plain(said)
 
 
 def reason_of(details: Mapping[str, Any]) -> str:

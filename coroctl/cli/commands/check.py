@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 from coroctl.analysis.alarms import Alarm, Kind, Severity, State, all_alarms, folded, judge
 from coroctl.cli import target
-from coroctl.cli.text import plain, plural
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, NodeStatus, Snapshot
+from coroctl.words import plain, plural
 
 if TYPE_CHECKING:
     from coroctl.cli.all_clusters import Found

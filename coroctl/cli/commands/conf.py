@@ -12,12 +12,13 @@ from typing import TYPE_CHECKING, NamedTuple
 from coroctl import typed_json
 from coroctl.changes import ChangeKind
 from coroctl.cli import change, target
-from coroctl.cli.text import moment, plain, plural, table
+from coroctl.cli.text import table
 from coroctl.conf.document import Document
 from coroctl.conf.files import DEFAULT_FILE, load, load_document
 from coroctl.control.operations import OperationRequest
 from coroctl.errors import ConfigError, CoroctlError
 from coroctl.model import NodeId, Snapshot
+from coroctl.words import moment, plain, plural
 
 if TYPE_CHECKING:
     from coroctl.daemon.config_files.history import History

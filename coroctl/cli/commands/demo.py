@@ -17,6 +17,7 @@ from coroctl.lab import lifecycle, node
 from coroctl.lab.host.processes import this_process
 from coroctl.lab.lifecycle import end_on_signals
 from coroctl.tui.terminal.tty import is_terminal, suit_the_line
+from coroctl.words import time_of_day
 
 if TYPE_CHECKING:
     from coroctl.lab.plan import Plan
@@ -134,5 +135,5 @@ def _print_changes(plan: Plan, seconds: float | None) -> None:
             answer = node.ask(plan, running, "coroctl", "-l") if running else None
             if answer and (text := answer.stdout + answer.stderr) != last:
                 last = text
-                print(f"{time.strftime('%H:%M:%S')}\n{last}", flush=True)
+                print(f"{time_of_day(time.time())}\n{last}", flush=True)
         time.sleep(0.3)

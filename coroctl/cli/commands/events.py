@@ -9,9 +9,9 @@ import time
 from collections.abc import Iterator
 
 from coroctl.cli import target
-from coroctl.cli.text import moment, plain
 from coroctl.errors import CoroctlError
 from coroctl.sources.corolistener.client import Client, Json, NoDaemon
+from coroctl.words import moment, plain
 from coroctl_widgets.logfile import times
 
 OVER_SSH = True

@@ -13,10 +13,11 @@ from collections.abc import Iterator
 from typing import cast
 
 from coroctl.catalogue.manual import Article, articles_about, codes_like
-from coroctl.cli.text import escape_unencodable, plain
+from coroctl.cli.text import escape_unencodable
 from coroctl.errors import CoroctlError
 from coroctl.sources.logs.explain import Explanation, as_logged, explain
 from coroctl.sources.logs.tally import SHOWN_OF_BURST, Group, Tally
+from coroctl.words import plain
 from coroctl_widgets.logfile.decoding import lines_of
 
 _SEVERITIES = ("critical", "warning", "notice", "info")

@@ -49,11 +49,11 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     if target.of(args).hosts:
         return target.of(args).relay(follow=True)
-    from coroctl.cli.text import plain
     from coroctl.conf.cluster import read_cluster
     from coroctl.conf.files import load_document
     from coroctl.daemon.fencing.fence_conf import load_fences
     from coroctl.decision.vms.actions import TAKEOVER_WAITS
+    from coroctl.words import plain
 
     cluster = read_cluster(load_document(args.conf))
     names = {node.nodeid: node.name for node in cluster.nodes if node.nodeid is not None}

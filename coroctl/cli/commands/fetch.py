@@ -42,8 +42,8 @@ def run(_args: argparse.Namespace) -> int:
         return EXIT_OK
     import asyncio
 
-    from coroctl.cli.text import plain
     from coroctl.daemon.config_files.boot_fetch import fetch
+    from coroctl.words import plain
 
     replaced = asyncio.run(fetch(Path(CONF), Path(STATE), lambda line: print(plain(line), flush=True)))
     if replaced:

@@ -16,7 +16,6 @@ from coroctl.cli.init.answers import ASKED, OPTIONS, SECTION, Refused, agreed, p
 from coroctl.cli.init.new_file import is_sound, with_devices, with_node_keys, with_section, write_file
 from coroctl.cli.init.next_steps import next_steps, own_id
 from coroctl.cli.init.recipe_steps import SetUp
-from coroctl.cli.text import plain
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.diff import diff, in_lines
 from coroctl.conf.document import Document
@@ -29,6 +28,7 @@ from coroctl.daemon.service.unit_checks import Fault, Problem, at_boot, examine
 from coroctl.errors import ConfigError
 from coroctl.recipes.known import RECIPES
 from coroctl.recipes.recipe import Recipe, RecipeError
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from coroctl.conf.cluster import Cluster

@@ -9,8 +9,9 @@ import time
 from pathlib import Path
 
 from coroctl.cli import target
-from coroctl.cli.text import plain, table
+from coroctl.cli.text import table
 from coroctl.sources.corolistener.client import Client, Json
+from coroctl.words import plain
 
 OVER_SSH = True
 STATE = Path("/var/lib/corolistener")

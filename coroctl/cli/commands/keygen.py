@@ -69,9 +69,9 @@ def _rotate(args: argparse.Namespace) -> None:
     import asyncio
     from pathlib import Path
 
-    from coroctl.cli.text import plain
     from coroctl.daemon.config_files.boot_fetch import peers_of
     from coroctl.daemon.peers.key_rotation import RotationError, rotate
+    from coroctl.words import plain
 
     if args.file:
         raise RotationError("--file: each node's corosync.conf names its key file (keyfile), and --rotate uses that")
@@ -88,8 +88,8 @@ def _rotate(args: argparse.Namespace) -> None:
 
 
 def _print_made(file: str, key: Key, *, replaced: bool) -> None:
-    from coroctl.cli.text import plain
     from coroctl.shell_commands import word
+    from coroctl.words import plain
 
     print(f"made {plain(file)}, fingerprint {key.fingerprint}")
     print("copy it to every other node:")

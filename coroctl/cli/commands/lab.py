@@ -10,7 +10,6 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from coroctl.cli.text import plural
 from coroctl.errors import LabError
 from coroctl.lab import conditions, lifecycle, node, ssh
 from coroctl.lab.corosync_conf import TRANSPORTS
@@ -19,6 +18,7 @@ from coroctl.lab.host import network
 from coroctl.lab.lifecycle import end_on_signals
 from coroctl.lab.plan import NodePlan, Plan, load
 from coroctl.lab.services import catalog
+from coroctl.words import plural
 
 if TYPE_CHECKING:
     _Verbs = argparse._SubParsersAction[argparse.ArgumentParser]

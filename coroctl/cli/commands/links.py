@@ -9,9 +9,10 @@ import argparse
 from collections.abc import Iterator
 
 from coroctl.cli import snapshot_output
-from coroctl.cli.text import latency, optional, plain, table
+from coroctl.cli.text import latency, optional, table
 from coroctl.model import Availability, Link, Node, Snapshot, label, named
 from coroctl.sources.snapshot_json import to_json
+from coroctl.words import plain
 
 _HEADER = ("ID", "NAME", "LINK", "FROM", "TO", "STATE", "LATENCY", "MTU", "UPS", "DOWNS")
 

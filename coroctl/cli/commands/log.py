@@ -15,7 +15,7 @@ from itertools import chain
 from typing import TYPE_CHECKING
 
 from coroctl.cli import target
-from coroctl.cli.text import escape_unencodable, plain
+from coroctl.cli.text import escape_unencodable
 from coroctl.control.operations import find_node
 from coroctl.model import Node, NodeId, Snapshot
 from coroctl.sources.corolistener.client import Client, Json
@@ -23,6 +23,7 @@ from coroctl.sources.corolistener.snapshot import snapshot_of
 from coroctl.sources.logs.journal import JOURNAL, MOST_LINES
 from coroctl.sources.logs.known_logs import NAMES, LogUnreadable, choose_log, known_logs, open_log
 from coroctl.sources.logs.merge import MOST, LogSource, MergedLog
+from coroctl.words import plain
 from coroctl_widgets.logfile import times
 from coroctl_widgets.logfile.converted_file import ConvertedFile
 from coroctl_widgets.logfile.excerpt import Excerpt

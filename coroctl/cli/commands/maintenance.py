@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 
 from coroctl.changes import ChangeKind
 from coroctl.cli import change, target
-from coroctl.cli.text import plain
 from coroctl.control.change import ChangeClient
 from coroctl.control.maintenance import steps
 from coroctl.control.maintenance.claimant import Claimant
@@ -22,6 +21,7 @@ from coroctl.control.operations import OperationRequest, find_node
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, Role, Snapshot, label
 from coroctl.sources.corolistener.client import Client
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from coroctl.control.access.interface import Changes, ClusterAccess

@@ -15,9 +15,9 @@ from typing import Any, Final, NamedTuple
 
 from coroctl.analysis.alarms import Alarm, ClusterVerdict, all_alarms, folded, judge
 from coroctl.cli import target
-from coroctl.cli.text import plain
 from coroctl.errors import CoroctlError
 from coroctl.model import Link, Node, NodeStatus, Snapshot, label, named
+from coroctl.words import plain
 
 CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 _COROSYNC: Final = "ha_cluster_corosync_"

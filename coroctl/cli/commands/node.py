@@ -12,11 +12,11 @@ from coroctl import shell_commands as shell
 from coroctl.changes import ChangeKind
 from coroctl.cli import change, target
 from coroctl.cli.commands.keygen import key_file
-from coroctl.cli.text import plain
 from coroctl.conf.files import DEFAULT_FILE
 from coroctl.control.operations import OperationRequest, find_node
 from coroctl.model import NodeId, Snapshot
 from coroctl.sources.corolistener.client import Client, Rejected
+from coroctl.words import plain
 
 OVER_SSH = True
 EXIT_USAGE = 2

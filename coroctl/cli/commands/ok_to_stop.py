@@ -8,11 +8,10 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.forecast.ok_to_stop import Answer, Verdict, answer, question, text
 from coroctl.catalogue.forecast import Note
-from coroctl.catalogue.row import listed
 from coroctl.cli import target
-from coroctl.cli.text import plain
 from coroctl.errors import CoroctlError
 from coroctl.model import named
+from coroctl.words import listed, plain
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

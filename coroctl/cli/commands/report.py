@@ -14,8 +14,9 @@ from pathlib import Path
 from coroctl.cli import target
 from coroctl.cli.report.parts import Contents, file_name
 from coroctl.cli.report.redaction import HIDDEN, Redactor
-from coroctl.cli.text import escape_unencodable, moment, plain
+from coroctl.cli.text import escape_unencodable
 from coroctl.errors import CoroctlError
+from coroctl.words import moment, plain
 from coroctl_widgets.logfile import times
 
 OVER_SSH = True

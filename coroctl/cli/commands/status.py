@@ -16,9 +16,10 @@ from coroctl.analysis.standing import shown_role, shown_state
 from coroctl.catalogue.alarms.managers import why as why_not
 from coroctl.catalogue.replicas import lag
 from coroctl.cli import snapshot_output
-from coroctl.cli.text import moment, optional, plain, plural, table
+from coroctl.cli.text import optional, table
 from coroctl.model import Availability, Lease, Mastership, Node, NodeId, Role, Snapshot, View
 from coroctl.sources.snapshot_json import to_json
+from coroctl.words import moment, plain, plural
 
 if TYPE_CHECKING:
     from coroctl.typed_json import Json

@@ -10,10 +10,11 @@ from collections.abc import Callable
 from coroctl.analysis.alarms.vms import next_attempt
 from coroctl.analysis.vms import VmView
 from coroctl.cli import target
-from coroctl.cli.text import plain, table
+from coroctl.cli.text import table
 from coroctl.model import NodeId
 from coroctl.sources.corolistener.client import Client, Json
 from coroctl.typed_json import read
+from coroctl.words import plain
 
 OVER_SSH = True
 _HEADER = ("NAME", "NODE", "STATE", "WANTED", "MEMORY", "LAST MOVE")

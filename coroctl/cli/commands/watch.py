@@ -29,9 +29,10 @@ from coroctl.analysis.history.snapshot_diff import ALARMS, changes
 from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
 from coroctl.cli import target
-from coroctl.cli.text import escape_unencodable, plain
+from coroctl.cli.text import escape_unencodable
 from coroctl.daemon.programs.hooks import Hook, Hooks, objection, programs
 from coroctl.errors import CoroctlError
+from coroctl.words import moment, plain
 
 if TYPE_CHECKING:
     from coroctl.daemon.status.event_details import Value
@@ -103,7 +104,7 @@ async def report(feed: Feed, program: Path | None, webhook: str | None) -> None:
         while True:
             latest = feed.latest()
             for event in () if latest is None else news.look(latest, time.time()):
-                print(time.strftime("%F %T"), plain(event.line), flush=True)
+                print(moment(time.time()), plain(event.line), flush=True)
                 if hooks is not None and not news.is_old:
                     hooks.fire(event.hook, **event.details)
             if receiver is not None:

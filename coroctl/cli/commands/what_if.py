@@ -9,12 +9,11 @@ from typing import TYPE_CHECKING, Any
 from coroctl.analysis.forecast import text
 from coroctl.analysis.forecast.values import Question
 from coroctl.catalogue.forecast import Note
-from coroctl.catalogue.row import listed
 from coroctl.cli import target
-from coroctl.cli.text import plain
 from coroctl.control.operations import find_node
 from coroctl.errors import CoroctlError
 from coroctl.typed_json import plain as as_json
+from coroctl.words import listed, plain
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -12,13 +12,13 @@ import time
 
 from coroctl.analysis.history.incidents.markdown import escaped, markdown
 from coroctl.analysis.history.incidents.rules import analysed
-from coroctl.catalogue.row import listed
 from coroctl.cli import target
 from coroctl.cli.account import COLLECT, Account, account_of, as_json, as_text, sources
-from coroctl.cli.text import escape_unencodable, plain
+from coroctl.cli.text import escape_unencodable
 from coroctl.errors import CoroctlError
 from coroctl.sources.evidence import files
 from coroctl.sources.evidence.collect import short_name
+from coroctl.words import listed, plain
 from coroctl_widgets.logfile import times
 
 OVER_SSH = True

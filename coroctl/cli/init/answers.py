@@ -8,10 +8,10 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from coroctl.cli.init import address_devices
-from coroctl.cli.text import plain
 from coroctl.conf.rules.schema import value_problem
 from coroctl.conf.schema import PRIVILEGED_PORT, SECTIONS, Key, default_of
 from coroctl.errors import CoroctlError
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from coroctl.conf.cluster import Cluster, NodeConf

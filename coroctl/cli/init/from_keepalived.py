@@ -12,7 +12,6 @@ import textwrap
 from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 
-from coroctl.cli.text import plain
 from coroctl.conf.cluster import Cluster, NodeConf, read_cluster
 from coroctl.conf.document import Document
 from coroctl.conf.files import SIZE_MAX, load
@@ -20,6 +19,7 @@ from coroctl.conf.keepalived.instances import ChoiceNeeded
 from coroctl.conf.keepalived.notes import LOST_CHECKS, Kind, Note
 from coroctl.conf.keepalived.proposal import Proposal, Source, propose
 from coroctl.errors import ConfigError, CoroctlError
+from coroctl.words import plain
 
 _OWN_FILE = "/etc/keepalived/keepalived.conf"
 _STOP_FIRST = (

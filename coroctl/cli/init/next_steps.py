@@ -7,10 +7,10 @@ from typing import TYPE_CHECKING
 
 from coroctl import shell_commands as shell
 from coroctl.cli.init import witness_steps
-from coroctl.cli.text import plain
 from coroctl.conf.files import DEFAULT_FILE
 from coroctl.errors import ConfigError
 from coroctl.model import NodeId
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

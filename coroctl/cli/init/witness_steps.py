@@ -7,13 +7,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl import shell_commands as shell
-from coroctl.cli.text import plain
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.files import DEFAULT_FILE
 from coroctl.conf.rules.schema import value_problem
 from coroctl.conf.schema import SECTIONS
 from coroctl.daemon.config_files.edits import with_voter
 from coroctl.errors import CoroctlError
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from coroctl.cli.file_manager import FileManager

@@ -15,7 +15,6 @@ from coroctl import __version__
 from coroctl.cli.account import Account, account_of, as_json, as_text
 from coroctl.cli.commands import links, status
 from coroctl.cli.report.redaction import public_configuration, secrets_in
-from coroctl.cli.text import moment, plain
 from coroctl.conf.document import Document
 from coroctl.conf.schema import default_of
 from coroctl.errors import CoroctlError
@@ -25,6 +24,7 @@ from coroctl.sources.logs.entries import EntryParser
 from coroctl.sources.managers.pacemaker import CIB
 from coroctl.sources.query import CONF
 from coroctl.sources.run_command import output
+from coroctl.words import moment, plain
 from coroctl_widgets.logfile import lines
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from coroctl.conf.lint_input import Remark, Subject, error, rule, warning
-from coroctl.words import quoted
+from coroctl.words import plural, quoted
 
 PROVIDER = "corosync_votequorum"
 _NOT_WITH_DEVICE = ("two_node", "last_man_standing", "auto_tie_breaker", "allow_downscale")
@@ -29,7 +29,7 @@ def _two_node(subject: Subject) -> Iterator[Remark]:
     """Measured: with two_node and three nodes every fragment, even a single node, is quorate."""
     quorum, nodes = subject.cluster.quorum, len(subject.cluster.nodes)
     if quorum.two_node and nodes != 2:
-        message = f"two_node with {nodes} node{'s' if nodes != 1 else ''}: a single node would be quorate"
+        message = f"two_node with {plural(nodes, 'node')}: a single node would be quorate"
         yield error(subject.line("quorum.two_node"), message, "two_node is for exactly two nodes")
     elif quorum.two_node and _is_on(subject, "auto_tie_breaker"):
         message = "corosync switches two_node off when auto_tie_breaker is set"

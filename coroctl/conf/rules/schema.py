@@ -24,7 +24,7 @@ from coroctl.conf.schema import (
     key_of,
     number,
 )
-from coroctl.words import quoted
+from coroctl.words import listed, quoted
 
 DEVICE_MAX = 15
 UNIT_MAX = 255
@@ -44,8 +44,8 @@ _MANY = frozenset({"uidgid", "totem.interface.member"})
 _LISTS = frozenset({"corolistener.cloud_ip", "corolistener.service", "corolistener.standby_service"})
 """These keys take several values."""
 _VIRTUAL_IPS_FORM = "write ADDRESS[/PREFIX][@DEVICE], with commas between several: 192.0.2.10/24@eth0,2001:db8::10/64"
-_LINES_MAX = 20
-"""The maximum number of line numbers in a message."""
+_LINES_MAX = 21
+"""The most parts of a list of line numbers."""
 _NEEDED = {"logging.logger_subsys": "subsys", "logging.logging_daemon": "name"}
 """Measured: corosync does not start if one of these sections lacks its key."""
 _NEVER_EMPTY = frozenset({"logfile", "mcastaddr", *(f"ring{link}_addr" for link in range(LINKS))})
@@ -187,9 +187,8 @@ def _key_twice(subject: Subject) -> Iterator[Remark]:
 
 def _twice(section: Section, first: Entry, others: list[Entry]) -> Remark:
     wins = "first" if section.path == "logging.logger_subsys" else "last"
-    lines = ", ".join(str(other.line) for other in others[:_LINES_MAX])
-    more = f" and {len(others) - _LINES_MAX} more" if len(others) > _LINES_MAX else ""
-    message = f"key {quoted(first.key)} is given again in line {lines}{more}; the {wins} wins"
+    lines = listed((str(other.line) for other in others), _LINES_MAX)
+    message = f"key {quoted(first.key)} is given again in line {lines}; the {wins} wins"
     return warning(first.line, message, "list all values in one line, with commas" if first.path in _LISTS else "")
 
 

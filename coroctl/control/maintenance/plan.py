@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from coroctl.catalogue.row import listed, word_for
+from coroctl.catalogue.row import word_for
 from coroctl.changes import Check, Effect, Verdict
 from coroctl.control.maintenance import steps
 from coroctl.model import NodeStatus, Role, Stage
+from coroctl.words import agreeing, listed
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterator, Sequence
 
     from coroctl.control.maintenance.steps import Situation, Trip
     from coroctl.control.preflight import PreflightResult
@@ -21,7 +23,7 @@ RESTART: Final = "restart"
 OK_TO_STOP: Final = "ok-to-stop"
 COMMAND: Final = "command"
 JOINED: Final = "joined"
-SHOWN: Final = 8
+_names: Final = partial(listed, most=9)
 
 
 def to_leave(situation: Situation, nodeid: NodeId, suspension: PreflightResult, objection: str) -> PreflightResult:
@@ -146,7 +148,8 @@ def _trips(situation: Situation, trips: Sequence[Trip]) -> Iterator[Effect]:
         if one.target is not None:
             groups.setdefault((one.target, how), []).append(one.vm.name)
     for (target, how), names in sorted(groups.items()):
-        yield Effect("machines", f"{_names(names)} move{'s' * (len(names) == 1)} to {situation.name(target)}, {how}")
+        verb = agreeing(len(names), "moves", "move")
+        yield Effect("machines", f"{_names(names)} {verb} to {situation.name(target)}, {how}")
 
 
 def _staying(situation: Situation, nodeid: NodeId) -> Iterator[Effect]:
@@ -154,9 +157,3 @@ def _staying(situation: Situation, nodeid: NodeId) -> Iterator[Effect]:
         yield Effect("machines", f"off, and not moved: {_names(off)}")
     if situation.node(nodeid).free_mib is not None:
         yield Effect("machines", f"unmanaged VMs are not moved: check virsh list on {situation.name(nodeid)}")
-
-
-def _names(names: Iterable[str]) -> str:
-    every = list(names)
-    more = [f"{len(every) - SHOWN} more"] if len(every) > SHOWN else []
-    return listed([*every[:SHOWN], *more]) if every else ""

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.forecast import ok_to_stop
 from coroctl.analysis.forecast.values import Outcome
 from coroctl.analysis.vms import VmList
-from coroctl.catalogue.row import listed
 from coroctl.changes import ChangeKind
 from coroctl.control.change import Report, Step
 from coroctl.control.maintenance import plan, steps
@@ -24,6 +23,7 @@ from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
 from coroctl.control.operations import OperationRequest, check_force
 from coroctl.errors import CoroctlError
 from coroctl.model import Stage, label
+from coroctl.words import agreeing, listed
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -106,7 +106,7 @@ class Procedure:
         why = ok_to_stop.summary(found, snapshot)
         if others := [situation.name(one) for one in situation.closed() if one != node]:
             off = listed([*others, situation.name(node)])
-            return f"{listed(others)} {'is' if len(others) == 1 else 'are'} in maintenance; with {off} off, {why}"
+            return f"{listed(others)} {agreeing(len(others), 'is', 'are')} in maintenance; with {off} off, {why}"
         return why
 
     def carry_out(

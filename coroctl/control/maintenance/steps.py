@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.catalogue.row import listed, size
 from coroctl.changes import ChangeKind
 from coroctl.conf.maintenance_record import value_of
 from coroctl.control.operations import OperationRequest
 from coroctl.decision.vms.master.placement import preference
 from coroctl.errors import CoroctlError
 from coroctl.model import Maintenance, NodeStatus, ReplicaHealth, Role, Stage, label, named
+from coroctl.words import listed, plural, size
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -247,14 +247,10 @@ def standing_of(situation: Situation, node: Node) -> str:
         "suspended" if node.suspended else "not suspended yet" * is_closed,
         "" if is_online else "offline",
         "its command was started" * (node.maintenance.stage is Stage.COMMAND),
-        f"{_vms(here)} still there" if here and is_closed else "",
-        f"{_vms(away)} to return" if away else "",
+        f"{plural(here, 'VM')} still there" if here and is_closed else "",
+        f"{plural(away, 'VM')} to return" if away else "",
     )
     return ", ".join(filter(None, parts))
-
-
-def _vms(count: int) -> str:
-    return f"{count} VM{'s' * (count != 1)}"
 
 
 def awaits_failback(situation: Situation, nodeid: NodeId) -> bool:

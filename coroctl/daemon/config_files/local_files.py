@@ -19,7 +19,7 @@ from coroctl.daemon.peers import change_author
 from coroctl.daemon.peers.tcp_protocol import LoadedFile, Pulled, Question
 from coroctl.daemon.state import atomic_files, state_file
 from coroctl.errors import ConfigError, CoroctlError
-from coroctl.words import quoted
+from coroctl.words import listed, quoted
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from coroctl.decision.lease_types import Entry, Identity
     from coroctl.model import NodeId
 
-_SHOWN = 3
+_SHOWN = 4
 """Most differing settings that a message names."""
 
 
@@ -157,10 +157,8 @@ class LocalFiles(StagedFile):
 
 def _difference(own: File, pulled: Pulled) -> str:
     changes = diff(Document.parse(own.data), Document.parse(pulled.data)).changes
-    shown = [f"{one.key}: {_value(one.before)} -> {_value(one.after)}" for one in changes[:_SHOWN]]
-    if len(changes) > _SHOWN:
-        shown.append(f"and {len(changes) - _SHOWN} more")
-    return ", ".join(shown) or "only comments, order or layout differ"
+    shown = (f"{one.key}: {_value(one.before)} -> {_value(one.after)}" for one in changes)
+    return listed(shown, _SHOWN) or "only comments, order or layout differ"
 
 
 def _value(value: str | None) -> str:

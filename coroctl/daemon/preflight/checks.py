@@ -23,6 +23,7 @@ from coroctl.decision.lease_types import NOBODY, PASSING, Identity, Reason
 from coroctl.decision.operator_requests import Request
 from coroctl.decision.settings import SECOND
 from coroctl.model import Stage
+from coroctl.words import agreeing
 
 if TYPE_CHECKING:
     from coroctl.daemon.preflight.inputs import Subject
@@ -144,7 +145,7 @@ def _source(subject: Subject) -> Iterator[Check]:
     request = Request("", plan.edit, ctx.instance.node, 0, plan.wanted)
     have = sorted(node for node, advertised in ctx.heard.items() if advertised.identity == plan.wanted)
     names = ", ".join(subject.label(node) for node in have)
-    where = f"{names} {'has' if len(have) == 1 else 'have'} version {plan.wanted.version} of it"
+    where = f"{names} {agreeing(len(have), 'has', 'have')} version {plan.wanted.version} of it"
     if ctx.files.settings.read_only:
         return  # The check `proxmox` says so.
     why = adopt.objection(ctx, request) if ctx.files.adopting is None and not adopted(subject) else ""

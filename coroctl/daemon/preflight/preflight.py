@@ -10,13 +10,13 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.catalogue import reasons
-from coroctl.catalogue.row import listed
 from coroctl.changes import ChangeKind, Effect, Seen
 from coroctl.control.preflight import SILENCE_MS, PreflightResult
 from coroctl.daemon.preflight import checks, proxmox_check, replica_checks, vm_checks, votes
 from coroctl.daemon.preflight.inputs import Known, LookedUp, Plan, RoleMove, Subject
 from coroctl.daemon.preflight.observed import master_of, surveyed, surveyed_holder
 from coroctl.daemon.preflight.role_move import MAY_MOVE_ROLE, STAYS, is_predicted, role_move
+from coroctl.words import listed
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 WHOLE = frozenset({ChangeKind.RESTORE, ChangeKind.ADOPT})
 """Changes that replace the file as a whole."""
-SHOWN = 4
+SHOWN = 5
 VERBS = {
     **vm_checks.VERBS,
     ChangeKind.ACCEPT_DATA_LOSS: ((*checks.HOLDER, replica_checks.awaited), replica_checks.loss_effects),
@@ -156,8 +156,7 @@ def _is_open(subject: Subject) -> bool:
 
 
 def _changed(subject: Subject) -> str:
-    shown, rest = subject.looked_up.draft.changes[:SHOWN], len(subject.looked_up.draft.changes) - SHOWN
-    return ", ".join([*shown, *([f"and {rest} more"] if rest > 0 else [])]) or "no setting differs"
+    return listed(subject.looked_up.draft.changes, SHOWN) or "no setting differs"
 
 
 def _raised(subject: Subject) -> str:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.catalogue.row import listed, size
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
 from coroctl.daemon.preflight.observed import master_of, surveyed_holder
 from coroctl.daemon.preflight.role_move import STAYS
@@ -12,6 +11,7 @@ from coroctl.daemon.status.replica_report import awaited_by_holder, current_repo
 from coroctl.decision.lease.peers import skips_comparison
 from coroctl.decision.replicas import in_force, marks
 from coroctl.model import ReplicaHealth, Stale
+from coroctl.words import listed, size
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -23,12 +23,13 @@ from coroctl.decision.vms.master.requests import CLOSED, misfit
 from coroctl.decision.vms.node.live_migration import may_be_live
 from coroctl.decision.vms.node.strays import MISSING
 from coroctl.decision.vms.types import BY_ITSELF, STOP_GRACE_S, ManagedVm, Seen, Wanted
+from coroctl.words import agreeing, listed, plural
 
 if TYPE_CHECKING:
     from coroctl.daemon.preflight.inputs import Subject
 
-SHOWN = 8
-"""VMs that are listed by name; of further ones only the number is given."""
+SHOWN = 9
+"""The most parts of a list of VMs."""
 
 
 def beside(subject: Subject) -> str:
@@ -285,12 +286,10 @@ def _confirm(subject: Subject) -> Iterator[Effect]:
     start = [one for one in left if one.wanted is Wanted.RUNNING]
     if start:
         memory = sum(one.memory_mib for one in start)
-        names = ", ".join(one.name for one in start[:SHOWN])
-        more = f" and {len(start) - SHOWN} more" if len(start) > SHOWN else ""
+        names = listed((one.name for one in start), SHOWN)
         of = f"({memory} MiB) of {subject.name}"
         sentence = _count(len(start), f"{of} runs on another node then", f"{of} run on other nodes then")
-        what = f"{sentence}: {names}{more}"
-        yield Effect("recovery", f"{what}; each on the node with the most free memory")
+        yield Effect("recovery", f"{sentence}: {names}; each on the node with the most free memory")
     if len(left) > len(start):
         off, of = len(left) - len(start), f"of {subject.name}, off: no node has"
         yield Effect("machine", _count(off, f"{of} it then", f"{of} them then"))
@@ -347,7 +346,7 @@ def _count(number: int, does: str, do: str, none: str = "") -> str:
     """Return "1 VM ..." or "N VMs ..."; `none` replaces "0 VMs ..."."""
     if number == 0 and none:
         return none
-    return f"1 VM {does}" if number == 1 else f"{number} VMs {do}"
+    return f"{plural(number, 'VM')} {agreeing(number, does, do)}"
 
 
 EffectFinder = Callable[["Subject"], "Iterator[Effect]"]

@@ -8,7 +8,7 @@ from coroctl.analysis.alarms import Severity, State
 from coroctl.analysis.alarms.verdict import spare_nodes
 from coroctl.model import Availability, Source, label
 from coroctl.tui.presenters.history import shortener
-from coroctl.tui.presenters.times import clock, date, lasting
+from coroctl.words import clock, date, elapsed
 from coroctl_widgets import Headline, Tone, Votes
 
 if TYPE_CHECKING:
@@ -61,7 +61,7 @@ def headline(view: View | None, place: str = "", key: str = "", *, at_stake: boo
         key if step and step.opens else "",
         votes(snapshot, None if spare and at_stake else spare),
         "" if snapshot.cluster_name == view.label[0] else snapshot.cluster_name,
-        f"stale: {lasting(view.age)} old" if stale else _seen(snapshot),
+        f"stale: {elapsed(view.age)} old" if stale else _seen(snapshot),
         clock(view.now),
         stale,
         place,
@@ -77,7 +77,7 @@ def _sentence(snapshot: Snapshot, verdict: ClusterVerdict, now: float) -> str:
         # Without a master the fact is only that there is quorum, which the verdict and the votes say already.
         return verdict.reason if snapshot.master is not None else verdict.trouble or fact
     if fact and verdict.since is not None:
-        fact = f"{fact}, for {lasting(now - verdict.since)}"
+        fact = f"{fact}, for {elapsed(now - verdict.since)}"
     text = ": ".join(filter(None, (fact, verdict.trouble)))
     return f"{text[:1].upper()}{text[1:]}" if verdict.fact else text
 
@@ -87,7 +87,7 @@ def _since(verdict: ClusterVerdict, now: float) -> str:
     if verdict.since is None:
         return ""
     since = f"since {date(verdict.since, now)}"
-    return since if now - verdict.since < 60 else f"for {lasting(now - verdict.since, exact=False)}, {since}"
+    return since if now - verdict.since < 60 else f"for {elapsed(now - verdict.since, exact=False)}, {since}"
 
 
 def _via(snapshot: Snapshot) -> str:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from coroctl.conf.diff import diff, same, unified
 from coroctl.conf.document import Document
 from coroctl.errors import ConfigError
+from coroctl.words import agreeing, plural
 from coroctl_widgets import Note, Numbered, Span, Tone
 
 if TYPE_CHECKING:
@@ -51,7 +52,7 @@ def _settings(before: Side, after: Side) -> Note:
         return Note(f"settings cannot be compared: {error}", Tone.WARN)
     if not changes:
         return Note("no setting differs, only comments, order or layout", Tone.DIM)
-    count = f"{len(changes)} setting{'s' * (len(changes) > 1)} differ{'s' * (len(changes) == 1)}"
+    count = f"{plural(len(changes), 'setting')} {agreeing(len(changes), 'differs', 'differ')}"
     return Note(f"{count}: {', '.join(change.key for change in changes)}")
 
 

@@ -8,6 +8,7 @@ from coroctl.analysis.alarms.cluster import current_version
 from coroctl.conf.findings import Severity
 from coroctl.conf.scanner import Kind
 from coroctl.model import NodeStatus, label
+from coroctl.words import plural
 from coroctl_widgets import Align, Cell, Column, Note, Numbered, Row, Span, Tone
 
 if TYPE_CHECKING:
@@ -108,7 +109,7 @@ def _judged(reading: Reading | None) -> str:
 
 
 def _count(number: int, word: str) -> str:
-    return f"{number} {word}{'s' * (number != 1)}" if number else f"no {word}s"
+    return plural(number, word) if number else f"no {word}s"
 
 
 def lines(reading: Reading) -> list[Numbered]:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from coroctl.catalogue.row import Severity
 from coroctl.model import NodeStatus
-from coroctl.tui.presenters.times import moment
+from coroctl.words import brief, time_of_day
 from coroctl_widgets import Cell, Column, Note, Row, Tone
 
 if TYPE_CHECKING:
@@ -111,7 +111,7 @@ def recent(history: History, now: float, snapshot: Snapshot | None = None, most:
         text, *rest = _halves(one.text, room) if one is last or most >= TALL else (one.text,)
         if one is last:
             newest = slice(len(lines), len(lines) + 1 + len(rest))
-        lines.append(cells(one._replace(text=text), moment(one.at, now)))
+        lines.append(cells(one._replace(text=text), brief(one.at, now)))
         lines += [(Cell(""), Cell(""), Cell(more)) for more in rest]
     if lines[newest] and most > len(lines[newest]) and newest.start < len(lines) - most:
         below = lines[len(lines[newest]) - most :]
@@ -156,7 +156,7 @@ def details(one: Happening) -> tuple[Note, ...]:
 
 def _record(record: Record) -> Note:
     """Return the record as it appears in the node's log, but with the time of day only."""
-    clock = time.strftime("%H:%M:%S", time.localtime(record.at))
+    clock = time_of_day(record.at)
     return Note(" ".join(record.line.split(" ")[2:]), label=f"{clock}.{int(record.at % 1 * 1000):03}")
 
 

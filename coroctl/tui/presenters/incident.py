@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
@@ -10,10 +9,10 @@ from coroctl.analysis.alarms import State
 from coroctl.analysis.history.incidents import text
 from coroctl.analysis.history.incidents.states import state_at
 from coroctl.analysis.history.incidents.values import Certainty
-from coroctl.catalogue.row import Severity, lasting, listed
+from coroctl.catalogue.row import Severity
 from coroctl.tui.presenters import history
 from coroctl.tui.presenters.time_lines import earliest
-from coroctl.tui.presenters.times import date, moment
+from coroctl.words import and_more, brief, date, lasting, listed, plural, time_of_day, to_the_second
 from coroctl_widgets import Align, Cell, Column, Note, Row, TimedStep, Tone
 
 if TYPE_CHECKING:
@@ -36,7 +35,7 @@ _CERTAINTIES: Final = {Certainty.KNOWN: Tone.NORMAL, Certainty.LIKELY: Tone.NORM
 
 
 def _count(number: int, what: str) -> str:
-    return f"{number} {what}{'s' * (number != 1)}" if number else ""
+    return plural(number, what) if number else ""
 
 
 def summary(view: View, story: Story) -> tuple[Note, ...]:
@@ -67,16 +66,10 @@ def _workload(view: View) -> str:
     return "VM" if view.snapshot.is_for_corolistener else "resource"
 
 
-def when(at: float, now: float) -> str:
-    """Return a moment to the second, with its date unless that is today."""
-    is_today = time.localtime(at)[:3] == time.localtime(now)[:3]
-    return time.strftime("%H:%M:%S" if is_today else "%b %-d %H:%M:%S", time.localtime(at))
-
-
 def ago(at: float, now: float) -> str:
     """Return a moment and its age. It changes once a minute at most."""
     minutes = int(now - at) // 60
-    return f"{when(at, now)}, {f'{lasting(minutes * 60)} ago' if minutes > 0 else 'just now'}"
+    return f"{to_the_second(at, now)}, {f'{lasting(minutes * 60)} ago' if minutes > 0 else 'just now'}"
 
 
 def position(incidents: Sequence[Incident], number: int) -> tuple[Note, ...]:
@@ -104,7 +97,7 @@ def steps(incident: Incident, short: Shorten) -> list[TimedStep]:
         is_down = back is not None and back.at - down_s < one.at <= back.at
         found.append(
             TimedStep(
-                f"{time.strftime('%H:%M:%S', time.localtime(one.at))}.{int(one.at % 1 * 10)}",
+                time_of_day(one.at, tenths=True),
                 short(one.node),
                 short(text.sentence(one)),
                 "" if is_start else f"+{_offset(one.at - first)}",
@@ -246,7 +239,7 @@ def before(past: History, short: Shorten, until: float, now: float) -> list[Row]
     """Return the problems of the hours before a moment, the newest last."""
     found = (one for one in history.entries(past, short, until - BEFORE_S) if one.at < until)
     return [
-        Row(str(number), (Cell(moment(one.at, now), Tone.DIM), Cell(one.text)))
+        Row(str(number), (Cell(brief(one.at, now), Tone.DIM), Cell(one.text)))
         for number, one in enumerate(found)
         if one.severity in (Severity.WARNING, Severity.CRITICAL)
     ]
@@ -255,7 +248,7 @@ def before(past: History, short: Shorten, until: float, now: float) -> list[Row]
 def missing(past: History) -> tuple[Note, ...]:
     """Return the first gap in the records, and how many more there are."""
     found = history.missing(past)
-    return (found[0]._replace(text=f"{found[0].text} (and {len(found) - 1} more)"),) if len(found) > 1 else found
+    return tuple(one._replace(text=one.text + and_more(len(found) - 1)) for one in found[:1])
 
 
 def others(
@@ -266,6 +259,6 @@ def others(
     hints = {number - 1: keys[0], number + 1: keys[1]}
     entries = {place: history.entry(incidents[place], short) for place in sorted(nearest)}
     return [
-        Row(str(place), (*history.cells(one, moment(one.at, now)), Cell(hints.get(place, ""), Tone.PRESS)))
+        Row(str(place), (*history.cells(one, brief(one.at, now)), Cell(hints.get(place, ""), Tone.PRESS)))
         for place, one in entries.items()
     ]

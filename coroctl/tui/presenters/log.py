@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from coroctl.sources.logs.readable import readable
-from coroctl.tui.presenters.times import exact
+from coroctl.words import exact
 from coroctl_widgets.text import Align, fit
 
 if TYPE_CHECKING:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from itertools import dropwhile
 from typing import TYPE_CHECKING
 
@@ -12,7 +11,7 @@ from coroctl.analysis.standing import Standing, shown_role, standing
 from coroctl.control.operations import role_name
 from coroctl.model import Availability, ReplicaHealth, Role, label
 from coroctl.tui.presenters.overview import node_state, over_ssh, replica_lag
-from coroctl.tui.presenters.times import clock, lasting
+from coroctl.words import clock, elapsed, moment, plural
 from coroctl_widgets import Note, Tone, spark
 
 if TYPE_CHECKING:
@@ -117,8 +116,7 @@ def _failures(snapshot: Snapshot, node: Node) -> Iterator[Note]:
     failures = snapshot.vm_summary.failures if snapshot.vm_summary else ()
     for failure in failures:
         if failure.node == node.nodeid:
-            when = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(failure.at))
-            count = "1 VM" if failure.machines == 1 else f"{failure.machines} VMs"
+            when, count = moment(failure.at), plural(failure.machines, "VM")
             yield line("failed", f"{when}: {failure.why}; {count} restarted on other nodes", Tone.WARN)
 
 
@@ -177,7 +175,7 @@ def _hears(snapshot: Snapshot, node: Node) -> str:
 
 def _ago(age_ms: int) -> str:
     """Format an age. Ages below one second are all "just now", since they change five times a second."""
-    return "just now" if age_ms < 1000 else f"{lasting(age_ms / 1000)} ago"
+    return "just now" if age_ms < 1000 else f"{elapsed(age_ms / 1000)} ago"
 
 
 def services(host: Host) -> tuple[Note, ...]:
@@ -221,7 +219,7 @@ def _full(share: float) -> Tone:
 
 def host(host: Host) -> tuple[Note, ...]:
     """Return lines about the host's uptime, swap, disks and network."""
-    found = [line("uptime", lasting(host.uptime))] if host.uptime else []
+    found = [line("uptime", elapsed(host.uptime))] if host.uptime else []
     found += [line("swap", f"{host.swap_used / GIB:.1f} GiB in use", Tone.WARN)] if host.swap_used > GIB // 10 else []
     for disk in host.disks:
         share = disk.used / disk.total if disk.total else 0.0

@@ -11,7 +11,7 @@ from coroctl.analysis.standing import Standing, shown_role, shown_state, standin
 from coroctl.catalogue.replicas import lag
 from coroctl.model import Availability, NodeStatus, ReplicaHealth, Role, label
 from coroctl.tui.presenters import history, links
-from coroctl.tui.presenters.times import lasting, moment
+from coroctl.words import brief, elapsed
 from coroctl_widgets import Align, Cell, Column, Dot, Note, Row, Tone
 
 if TYPE_CHECKING:
@@ -186,15 +186,15 @@ def _details(node: Node, view: View) -> str:
     """Return a few words about the node's state or role."""
     snapshot, state = view.snapshot, standing(view.snapshot, node)
     if node.fenced_at is not None:
-        return f"fenced at {moment(node.fenced_at, view.now)}"
+        return f"fenced at {brief(node.fenced_at, view.now)}"
     if (own := snapshot.view_of(node.nodeid)) and own.availability is not Availability.ANSWERED:
         return over_ssh(own)
     if state is Standing.NON_MEMBER:
         return f"reachable, but not in {snapshot.viewer}'s corosync membership"
     if node.role is None and node.heard_ms is not None and node.heard_ms >= 1000:
-        return f"last seen {lasting(node.heard_ms / 1000)} ago"
+        return f"last seen {elapsed(node.heard_ms / 1000)} ago"
     if node.role is Role.MASTER and snapshot.mastership is not None and snapshot.mastership.since is not None:
-        return f"since {moment(snapshot.mastership.since, view.now)}"
+        return f"since {brief(snapshot.mastership.since, view.now)}"
     if node.eligible and snapshot.master not in (None, node.nodeid):
         return _readiness(node, snapshot)
     if state is Standing.NO_QUORUM and node.role is Role.SUSPENDED and not shown_role(snapshot, node):

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections import Counter
 from functools import partial
 from typing import TYPE_CHECKING
@@ -10,6 +9,7 @@ from typing import TYPE_CHECKING
 from coroctl.analysis.alarms import Kind, under_way
 from coroctl.model import named
 from coroctl.tui.presenters import alarms
+from coroctl.words import day_and_time, moment, plural
 from coroctl_widgets import Align, Cell, Column, Note, Row, Tone
 
 if TYPE_CHECKING:
@@ -78,7 +78,7 @@ def _move(one: VmView, snapshot: Snapshot) -> Cell:
         return Cell(f"not moved: {one.stayed}", Tone.WARN)
     if (move := one.last_move) is None:
         return Cell("-", Tone.DIM)
-    when = time.strftime("%m-%d %H:%M:%S", time.localtime(move.at))  # rows can be sorted by it
+    when = day_and_time(move.at)  # rows can be sorted by it
     return Cell(f"{when} {move.described(partial(named, snapshot))}")
 
 
@@ -131,8 +131,8 @@ def notes(view: View, vm_list: VmList | None, trouble: str) -> tuple[Note, ...]:
 def _failures(snapshot: Snapshot) -> Iterator[Note]:
     failures = snapshot.vm_summary.failures if snapshot.vm_summary else ()
     for one in failures[-FAILURES:]:
-        when = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(one.at))
-        affected = f"{one.machines} VM{'s' * (one.machines != 1)} affected"
+        when = moment(one.at)
+        affected = f"{plural(one.machines, 'VM')} affected"
         yield Note(f"{named(snapshot, one.node)} failed at {when}: {one.why}; {affected}", Tone.DIM)
 
 

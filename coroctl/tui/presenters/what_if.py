@@ -15,6 +15,7 @@ from coroctl.analysis.forecast.values import Forecast, Outcome, Question
 from coroctl.analysis.standing import shown_role
 from coroctl.model import NodeStatus, Role, label
 from coroctl.tui.presenters import band, overview
+from coroctl.words import plural
 from coroctl_widgets import Align, Cell, Column, Note, Row, Tone, Votes, neutral
 
 if TYPE_CHECKING:
@@ -190,7 +191,7 @@ def _link(snapshot: Snapshot, number: int) -> Cell:
     if not known:
         return Cell("? unknown", Tone.DIM)
     down = sum(not link.connected for link in known)
-    return Cell(f"○ down to {down} node{'s' * (down != 1)}", Tone.WARN) if down else Cell("● up")
+    return Cell(f"○ down to {plural(down, 'node')}", Tone.WARN) if down else Cell("● up")
 
 
 def totals(view: View, answer: Answer) -> list[Row]:

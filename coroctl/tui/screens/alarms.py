@@ -10,6 +10,7 @@ from coroctl.analysis.alarms import next_step
 from coroctl.tui.messages import Stepped
 from coroctl.tui.presenters import alarms
 from coroctl.tui.screens.page import Page
+from coroctl.words import plural
 from coroctl_widgets import AnnotatedText, Heading, Note, Tone
 
 if TYPE_CHECKING:
@@ -36,7 +37,7 @@ class AlarmsScreen(Page):
     def show(self, view: View) -> None:
         """Show the alarms of a new view."""
         super().show(view)
-        self._title.value = (Note(f"{len(view.alarms) or 'no'} alarm{'s' * (len(view.alarms) != 1)}", Tone.DIM),)
+        self._title.value = (Note(plural(len(view.alarms), "alarm") if view.alarms else "no alarms", Tone.DIM),)
         self._alarms.set_lines(alarms.numbered(view.alarms), "no alarms")
 
     @on(AnnotatedText.LineSelected)

@@ -19,6 +19,7 @@ from coroctl.tui.screens.history_panels import HistoryPanels
 from coroctl.tui.screens.log import LogScreen, Moment
 from coroctl.tui.screens.page import WIDE, Details, Page, key_of
 from coroctl.tui.screens.time_dialog import TimeDialog
+from coroctl.words import to_the_second
 from coroctl_widgets import Headline, Note, Steps, Tone
 
 if TYPE_CHECKING:
@@ -163,7 +164,7 @@ class HistoryScreen(Page):
     def action_choose(self) -> None:
         assert self._view is not None
         found, now, short = self._incidents[::-1], self._view.now, self._short
-        choices = [Choice(incident.when(one.begin, now), history.entry(one, short).text) for one in found]
+        choices = [Choice(to_the_second(one.begin, now), history.entry(one, short).text) for one in found]
         screen = ChoiceScreen("Incidents", choices, found.index(self._incident), finder=True)
         self.app.push_screen(screen, lambda place: None if place is None else self._move(on_step(found[place])))
 

@@ -9,6 +9,7 @@ from textual.containers import Horizontal, Vertical
 from coroctl.analysis.history.incidents import text
 from coroctl.tui.presenters import history, incident, time_lines
 from coroctl.tui.screens.page import WIDE, key_of
+from coroctl.words import to_the_second
 from coroctl_widgets import Align, Column, Heading, LiveTable, Note, Notes, Steps, TimeLines, Tone
 from coroctl_widgets.notes import lines_of
 
@@ -156,7 +157,7 @@ class HistoryPanels(Vertical):
         most = min(max(room.left // 4, min(room.left - around - 1, LEAST_NODES), 0), 2 * time_lines.MOST_NODES)
         value = time_lines.timeline(time_lines.present(view), period_s, most, first)
         if at is not None:
-            value = value._replace(marked=min(at, value.end - 0.001), label=incident.when(at, view.now))
+            value = value._replace(marked=min(at, value.end - 0.001), label=to_the_second(at, view.now))
         wanted = [lane for lane in value.lanes if self._is_roomy or not lane.samples]
         lanes = room.take(len(wanted), 1, around)
         self._lines.value = value._replace(lanes=value.lanes[:lanes])

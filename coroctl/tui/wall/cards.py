@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.alarms import Severity, State
 from coroctl.tui.presenters import history, overview
 from coroctl.tui.presenters.band import headline
-from coroctl.tui.presenters.times import lasting, moment
+from coroctl.words import brief, elapsed
 from coroctl_widgets import Cell, Column, Row, Tone
 from coroctl_widgets.time_lines import Mark
 from coroctl_widgets.wall_cards import Card
@@ -52,7 +52,7 @@ def _seen(name: str, view: View) -> Card:
         text, step = verdict.reason or view.snapshot.reason, verdict.next.text if verdict.next else ""
         found = found._replace(word=State.UNKNOWN.value, text=text, next=step)
     if said.stale and said.tone is Tone.GOOD:
-        text = f"No answer for {lasting(view.age)}; before that: {verdict}"
+        text = f"No answer for {elapsed(view.age)}; before that: {verdict}"
         return Card(name, State.UNKNOWN.value, Tone.DIM, text, next="check the network and ssh to its nodes")
     if said.tone is not Tone.GOOD:
         return found._replace(stale=said.seen if said.stale else "")
@@ -67,7 +67,7 @@ def _healthy(view: View) -> str:
         return f"quorate; {manager.name}: {manager.tally or 'no resources'}" if manager else "quorate"
     if verdict.since is None or view.now - verdict.since < 60:
         return verdict.fact
-    return f"{verdict.fact}, for {lasting(view.now - verdict.since, exact=False)}"
+    return f"{verdict.fact}, for {elapsed(view.now - verdict.since, exact=False)}"
 
 
 def worst_first(cards: Iterable[Card]) -> list[Card]:
@@ -99,7 +99,7 @@ def events(found: Iterable[tuple[str, Happening]], now: float) -> list[Row]:
         Row(
             str(number),
             (
-                Cell(moment(one.at, now), Tone.DIM, one.at),
+                Cell(brief(one.at, now), Tone.DIM, one.at),
                 _BADGES.get(one.severity, Cell("")),
                 Cell(name, Tone.DIM),
                 Cell(one.text),

@@ -9,11 +9,11 @@ from textual import on
 from textual.binding import Binding
 
 from coroctl.tui.keymap import UserKeysScreen
-from coroctl.tui.presenters.times import clock
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import key_of
 from coroctl.tui.wall import cards
 from coroctl.tui.wall.watched import DAY_S, minute_after
+from coroctl.words import clock
 from coroctl_widgets import Heading, Keys, KeyTable, LiveTable, Note, Notes, Tone
 from coroctl_widgets.wall import Tally, Wall
 

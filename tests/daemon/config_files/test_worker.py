@@ -229,7 +229,7 @@ async def test_a_file_that_never_was_the_clusters_is_not_written_over(tmp_path: 
         node.files.handle(FetchFile(1, identity_of(V8), N9))
         why = await node.failure()
         assert "was never the cluster's file, and is not overwritten" in why
-        assert "node 9: prio: '41' -> '40', totem.config_version: '7' -> '8'" in why
+        assert "node 9: prio: '41' -> '40' and totem.config_version: '7' -> '8'" in why
         assert "\n" not in why
 
 

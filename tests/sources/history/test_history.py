@@ -12,9 +12,10 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from coroctl.analysis.history.values import Happening, History, Past, PeriodState, Record
-from coroctl.catalogue.row import Severity, lasting, listed
+from coroctl.catalogue.row import Severity
 from coroctl.model import NodeId
 from coroctl.sources.history.read import read_past, summarised
+from coroctl.words import lasting, listed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

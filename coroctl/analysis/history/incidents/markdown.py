@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import re
-import time
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.history.incidents import text
-from coroctl.catalogue.row import lasting, listed
-from coroctl.words import plain
+from coroctl.words import lasting, listed, moment, plain, time_of_day
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -21,7 +19,10 @@ _MARKUP = re.compile(r"[\\`*_\[\]<>|~&#$!@]|:(?=//|[a-z]\w*:)|(?<=www)\.|^[-+=]|
 
 def markdown(incident: Incident, cluster: str = "", missing: Mapping[str, str] | None = None) -> str:
     """Return a document with the incident's times, effect, sequence and evidence. `missing`: as in `Evidence`."""
-    rows = [f"| {_clock(one.at)} | {escaped(one.node)} | {escaped(text.sentence(one))} |" for one in incident.steps]
+    rows = [
+        f"| {time_of_day(one.at, tenths=True)} | {escaped(one.node)} | {escaped(text.sentence(one))} |"
+        for one in incident.steps
+    ]
     others = [clue for step in incident.steps for clue in step.clues if clue not in incident.cause.evidence]
     sections = {
         "Sequence": "\n".join(["| Time | Node | Event |", "|---|---|---|", *rows]) if rows else "",
@@ -57,8 +58,8 @@ def _facts(incident: Incident, cluster: str) -> dict[str, str]:
     begin, end = incident.begin, incident.end
     return {
         "Cluster": cluster,
-        "Begin": _moment(begin),
-        "End": "still open" if end is None else f"{_moment(end)}, after {lasting(end - begin)}",
+        "Begin": moment(begin, zone=True),
+        "End": "still open" if end is None else f"{moment(end, zone=True)}, after {lasting(end - begin)}",
         "Nodes": listed(incident.nodes),
         "Cause": incident.cause.certainty.value,
         "Taken over by": incident.successor,
@@ -84,11 +85,3 @@ def quoted(clue: Clue) -> str:
     line = plain(clue.line.expandtabs(1))
     named = line if re.match(rf".{{,60}} {re.escape(clue.node)}[ .]", line) else f"{plain(clue.node)} | {line}"
     return named if clue.repeats == 1 else f"{named} ({clue.repeats} times)"
-
-
-def _moment(at: float) -> str:
-    return time.strftime("%Y-%m-%d %H:%M:%S %z", time.localtime(at))
-
-
-def _clock(at: float) -> str:
-    return f"{time.strftime('%H:%M:%S', time.localtime(at))}.{int(at % 1 * 10)}"

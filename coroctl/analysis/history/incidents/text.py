@@ -9,7 +9,8 @@ from coroctl.catalogue.events import reason_of
 from coroctl.catalogue.incidents.causes import CAUSES
 from coroctl.catalogue.incidents.steps import STEPS
 from coroctl.catalogue.reasons import worded
-from coroctl.catalogue.row import Severity, fill, lasting, listed
+from coroctl.catalogue.row import Severity, fill
+from coroctl.words import lasting, listed, plain
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -145,29 +146,27 @@ def _outage(incident: Incident, steps: Mapping[str, Step], still: set[str]) -> I
     if "no-master" in still:
         yield "no master"
     elif (step := steps.get("took-over")) and incident.severity is Severity.INFO:
-        yield "switchover" + ("" if step.node in incident.nodes else _printable(f" to {step.node}"))
+        yield "switchover" + ("" if step.node in incident.nodes else plain(f" to {step.node}"))
     elif step:
         slow = (step.fields.get("seconds") or 0) >= NOTICED_S
-        yield _printable(f"{step.node} took over") + (
+        yield plain(f"{step.node} took over") + (
             f" {'after' if 'at_least' in step.fields else 'in'} {_duration(step)}" if slow else ""
         )
     elif "master-again" in steps and (incident.downtime_s or 0) >= NOTICED_S:
         yield f"no master for {downtime(incident)}"
     if step := steps.get("no-quorum"):
         lasted = _duration(*(one for one in incident.steps if one.code == "quorum-back"))
-        where = _printable(f" on {step.node}") if step.node else ""
+        where = plain(f" on {step.node}") if step.node else ""
         yield f"no quorum{where}" + ("" if "no-quorum" in still or "times" in step.fields else f" for {lasted}")
 
 
 def _recovery(incident: Incident, steps: Mapping[str, Step]) -> Iterator[str]:
     if incident.fenced and not incident.cause.code.startswith("fenced"):
-        yield (
-            "fenced" if set(incident.fenced) == set(incident.nodes) else _printable(f"{listed(incident.fenced)} fenced")
-        )
+        yield ("fenced" if set(incident.fenced) == set(incident.nodes) else plain(f"{listed(incident.fenced)} fenced"))
     elif "fence-failed" in steps and incident.cause.code != "fence-failed":
         yield "fencing failed"
     elif "watchdog" in steps and not incident.cause.code.startswith("watchdog"):
-        yield _printable(f"{listed(one.node for one in incident.steps if one.code == 'watchdog')} reset by watchdog")
+        yield plain(f"{listed(one.node for one in incident.steps if one.code == 'watchdog')} reset by watchdog")
     if incident.restarted:
         noun = "VM" if "vm-restarted" in steps else "resource"
         hosts = sorted(
@@ -184,8 +183,4 @@ def _seconds(milliseconds: object) -> float | None:
 
 
 def _filled(template: str, fields: Mapping[str, Any]) -> str:
-    return _printable(fill(template, fields, {}))
-
-
-def _printable(text: str) -> str:
-    return text if text.isprintable() else "".join(one if one.isprintable() else ascii(one)[1:-1] for one in text)
+    return plain(fill(template, fields, {}))

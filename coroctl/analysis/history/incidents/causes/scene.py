@@ -9,7 +9,7 @@ from math import inf
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.history.incidents.reading.facts import Fact
-from coroctl.catalogue.row import listed
+from coroctl.words import listed
 
 if TYPE_CHECKING:
     from coroctl.analysis.history.incidents.causes.absences import Absence
