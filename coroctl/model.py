@@ -808,6 +808,11 @@ class Snapshot(NamedTuple):
         return _spare(votes, self.quorum.present, self.quorum.needed)
 
 
+def rank(prio: int | None, nodeid: NodeId) -> tuple[int, int]:
+    """Return a sort key for who becomes master, the best last: the highest priority, then the lowest ID."""
+    return prio or 0, -nodeid
+
+
 def label(node: Node) -> str:
     """Return the node's name, else ``node`` and its id."""
     return node.name or f"node {node.nodeid}"

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.lease_types import FIRST, Entry
 from coroctl.decision.replicas.types import Replication
-from coroctl.model import Maintenance, Stale
+from coroctl.model import Maintenance, Stale, rank
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable, Mapping
@@ -52,7 +52,7 @@ def in_lowest_terms(votes: Iterable[tuple[NodeId, int]]) -> Weights:
 
 def renumbered(prios: Mapping[NodeId, int]) -> dict[NodeId, int]:
     """Return the priorities 10, 20, 30 ... in the same order, for when one is above LARGEST_PRIO. 0 stays 0."""
-    order = sorted((node for node, prio in prios.items() if prio), key=lambda node: (prios[node], -node))
+    order = sorted((node for node, prio in prios.items() if prio), key=lambda node: rank(prios[node], node))
     return {**prios, **{node: place * 10 for place, node in enumerate(order, 1)}}
 
 

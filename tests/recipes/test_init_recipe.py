@@ -13,7 +13,8 @@ from coroctl.cli.init import recipe_steps
 from coroctl.cli.main import main
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.document import Document
-from coroctl.recipes.known import RECIPES, installer
+from coroctl.recipes import installer
+from coroctl.recipes.known import RECIPES
 from coroctl.recipes.recipe import Copy, File, InLab, On, Recipe, Run
 from tests.cli.changing.test_init import PLAIN
 from tests.conf.samples import changed

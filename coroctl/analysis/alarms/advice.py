@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from coroctl.catalogue.alarms import instead
 from coroctl.catalogue.row import fill
-from coroctl.model import NodeStatus, ReplicaHealth, Stage
+from coroctl.model import NodeStatus, ReplicaHealth, Stage, rank
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -64,7 +64,7 @@ def _for_a_switchover(snapshot: Snapshot, mastership: Mastership) -> tuple[str, 
     able = [node for node in snapshot.nodes if node.eligible and node.nodeid != mastership.master]
     if not able or mastership.master is None:
         return instead.NO_SUCCESSOR, {}
-    successor = max(able, key=lambda node: (node.prio or 0, -node.nodeid))
+    successor = max(able, key=lambda node: rank(node.prio, node.nodeid))
     has_failback = mastership.settings is not None and mastership.settings.failback
     template = instead.SWITCH_OVER_AND_BACK if has_failback else instead.SWITCH_OVER
     return template, {"successor": successor.nodeid, "master": mastership.master}

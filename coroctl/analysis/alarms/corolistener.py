@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.catalogue.alarms import reported_fields, reported_row
 from coroctl.catalogue.alarms.row import Impact
-from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, Stage, Stale, label
+from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, Stage, Stale, label, rank
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -150,7 +150,7 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
         return found("manager", holder.nodeid, reason=holder.reason, service=mastership.service)
     online = [node for node in snapshot.nodes if node.status is NodeStatus.JOINED and not node.witness]
     suspended = [node for node in online if is_suspended(node)]
-    best = max(suspended, key=lambda node: (node.prio or 0, -node.nodeid), default=holder)
+    best = max(suspended, key=lambda node: rank(node.prio, node.nodeid), default=holder)
     case = "/all-suspended" if suspended and suspended == online else "/suspended" if suspended else ""
     return found(f"master.none-may{case}", best.nodeid, reasons=_reasons(online))
 

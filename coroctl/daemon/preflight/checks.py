@@ -22,7 +22,7 @@ from coroctl.decision.lease.eligibility import ADDRESS_CHECKS, quorate
 from coroctl.decision.lease_types import NOBODY, PASSING, Identity, Reason
 from coroctl.decision.operator_requests import Request
 from coroctl.decision.settings import SECOND
-from coroctl.model import Stage
+from coroctl.model import Stage, rank
 from coroctl.words import agreeing
 
 if TYPE_CHECKING:
@@ -70,7 +70,7 @@ def _file(subject: Subject) -> Iterator[Check]:
 
 
 def _members(subject: Subject) -> Iterator[Check]:
-    """Check that every member's corolistener is reachable: a change fails if one cannot store it (section 7)."""
+    """Check that every member's corolistener is reachable: a change fails if one cannot store it."""
     ctx = subject.ctx
     asked = ctx.environment.members & {member.node for member in subject.plan.after.members}
     deaf = asked - ctx.heard.keys() - {ctx.instance.node}
@@ -232,8 +232,7 @@ def _eligible(subject: Subject) -> Iterator[Check]:
 
 def _newcomer(subject: Subject) -> Iterator[Check]:
     """Warn if the new node would become master once it runs."""
-    order = [(member.prio, -member.node) for member in subject.plan.after.members]
-    if max(order)[1] == -subject.node:
+    if max(subject.plan.after.members, key=lambda one: rank(one.prio, one.node)).node == subject.node:
         text = f"{subject.name} has the highest priority: it becomes master when it starts (see --prio)"
         yield Check("master", Verdict.WARN, text)
     else:

@@ -16,6 +16,7 @@ from coroctl.daemon.preflight import checks, proxmox_check, replica_checks, vm_c
 from coroctl.daemon.preflight.inputs import Known, LookedUp, Plan, RoleMove, Subject
 from coroctl.daemon.preflight.observed import master_of, surveyed, surveyed_holder
 from coroctl.daemon.preflight.role_move import MAY_MOVE_ROLE, STAYS, is_predicted, role_move
+from coroctl.model import rank
 from coroctl.words import listed
 
 if TYPE_CHECKING:
@@ -107,7 +108,7 @@ def _nothing(subject: Subject) -> str:
 
 
 def _is_first(subject: Subject) -> bool:
-    order = [(member.prio, -member.node) for member in subject.ctx.files.settings.members]
+    order = [rank(member.prio, member.node) for member in subject.ctx.files.settings.members]
     return max(order)[1] == -subject.node
 
 
@@ -160,14 +161,14 @@ def _changed(subject: Subject) -> str:
 
 
 def _raised(subject: Subject) -> str:
-    """Describe how a new master raises its own priority to the largest (section 6, step 6)."""
+    """Describe how a new master raises its own priority to the largest."""
     after, gains = subject.plan.after, subject.forecast.gains
     if gains is None or after.failback:
         return ""
-    largest = max((member.prio, -member.node) for member in after.members)
-    if largest[1] == -gains:
+    first = max(after.members, key=lambda one: rank(one.prio, one.node))
+    if first.node == gains:
         return ""
-    return f", then {subject.label(gains)} raises its own priority to {largest[0] + 1}"
+    return f", then {subject.label(gains)} raises its own priority to {first.prio + 1}"
 
 
 def _address(subject: Subject) -> str:

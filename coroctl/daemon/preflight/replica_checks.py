@@ -10,7 +10,7 @@ from coroctl.daemon.preflight.role_move import STAYS
 from coroctl.daemon.status.replica_report import awaited_by_holder, current_report, reading_of
 from coroctl.decision.lease.peers import skips_comparison
 from coroctl.decision.replicas import in_force, marks
-from coroctl.model import ReplicaHealth, Stale
+from coroctl.model import ReplicaHealth, Stale, rank
 from coroctl.words import listed, size
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 def lag(subject: Subject) -> Iterator[Check]:
     """Check that the replica of the preferred node has caught up (R6). If not, the forecast names another master."""
     eligible = (one for one in subject.plan.after.members if one.node in subject.forecast.eligible)
-    preferred = max(eligible, key=lambda one: (one.prio, -one.node), default=None)
+    preferred = max(eligible, key=lambda one: rank(one.prio, one.node), default=None)
     gains, loses = preferred and preferred.node, master_of(subject.ctx)
     if subject.plan.verb is ChangeKind.PROMOTE and skips_comparison(subject.ctx, subject.node):
         text = f"{subject.name} ignores replica_position: upgrade coroctl there, and check its corosync.conf"

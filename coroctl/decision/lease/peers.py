@@ -14,6 +14,7 @@ from coroctl.decision.lease import duplicate_nodeids, former_holders
 from coroctl.decision.lease_types import NOBODY, Eligibility, LeaseState, MessageId, Proposal, eligibility_of
 from coroctl.decision.log import alarm, log, over
 from coroctl.decision.settings import Voters
+from coroctl.model import rank as by_priority
 
 if TYPE_CHECKING:
     from coroctl.decision.lease_types import AdvertisedState, Ballot, Entry, Heartbeat, Identity, LeaseId, Weights
@@ -261,9 +262,10 @@ def rank(ctx: StepContext, node: NodeId) -> Rank:
     if node != ctx.instance.node:
         advertised = ctx.heard[node]
         eligibility = Eligibility.NONE if skips_comparison(ctx, node) else eligibility_of(advertised.reason)
-        return (eligibility, advertised.identity == decided, advertised.prio, -node)
+        return (eligibility, advertised.identity == decided, *by_priority(advertised.prio, node))
     settings, holding = ctx.files.settings, ctx.claim.lease_state is LeaseState.HOLDER
     member = settings.member(node)
     # Only reasons against the address count for a holder; no other pushes it out.
     reason = ctx.environment.unfit if holding and not ctx.instance.stopping else ctx.environment.reason
-    return (eligibility_of(reason), settings.identity == decided or holding, member.prio if member else 0, -node)
+    is_current = settings.identity == decided or holding
+    return (eligibility_of(reason), is_current, *by_priority(member.prio if member else 0, node))
