@@ -284,7 +284,7 @@ PAGES = {
     "monitoring.md": ["guide/monitoring.md"],
     "incidents.md": ["guide/incidents.md"],
     "forecast.md": ["guide/forecast.md"],
-    "replication.md": ["internals/replication.md"],
+    "replication.md": ["reference/replica-program.md"],
     "troubleshooting.md": ["reference/alarms.md"],
     "remote.md": ["guide/ssh.md"],
 }

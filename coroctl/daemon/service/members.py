@@ -1,4 +1,4 @@
-"""Asks systemd which units make up the service (docs/guide/services.md has the rule). Changes nothing."""
+"""Asks systemd which units make up the service (docs/reference/service-units.md has the rule). Changes nothing."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The service as a set of systemd units: starts, stops and kills it, each in bounded time (docs/guide/services.md).
+"""The service as a set of systemd units: starts, stops and kills it in bounded time (docs/reference/service-units.md).
 
 Kills go to the control groups first, and need no systemd. Callers pass the lease's end, and systemd checks the lease
 once more at the moment of each start (drop_ins.py).

@@ -1,4 +1,4 @@
-"""Runs `standby_service` while this node does not run the service (docs/guide/services.md).
+"""Runs `standby_service` while this node does not run the service (docs/reference/service-units.md).
 
 Nothing in the core waits for it, except the start of the service. A unit belongs to the standby service for as long as
 it has the drop-in below, so units of an earlier configuration or run of the daemon are found and stopped, too.

@@ -1,4 +1,4 @@
-"""Answers corolistener's two questions, `position` and `status` (docs/internals/replication.md)."""
+"""Answers corolistener's two questions, `position` and `status` (docs/reference/replica-program.md)."""
 
 from __future__ import annotations
 
