@@ -26,6 +26,20 @@ class ConfigError(CoroctlError):
         self.reason = reason
 
 
+class HostError(CoroctlError):
+    """A request to another host has failed."""
+
+    def __init__(self, host: str, reason: str) -> None:
+        super().__init__(f"{host}: {reason}")
+        self.host = host
+        self.reason = reason
+
+
+def without_host(error: Exception) -> str:
+    """Return the message for a sentence that names the host already."""
+    return error.reason if isinstance(error, HostError) else str(error)
+
+
 class LabError(CoroctlError):
     """The lab could not be brought into the requested state."""
 

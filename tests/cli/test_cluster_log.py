@@ -47,7 +47,7 @@ async def test_one_log_and_all_of_them(shell: Path, capsys: pytest.CaptureFixtur
 async def test_a_node_that_does_not_tell_its_log(shell: Path, capsys: pytest.CaptureFixture[str]) -> None:
     async def told(node: NodeId | None, _: LogWanted) -> AsyncGenerator[bytes, None]:
         if node == WELL.nodes[1].nodeid:
-            raise ReaderError(f"node {node}: it is gone")
+            raise ReaderError("it is gone")
         yield b'{"lines": [[1.5, "a line"]], "cut": true, "last": true}'
 
     async with serving(shell) as daemon:

@@ -68,7 +68,7 @@ async def test_more_nodes_than_connections(tmp_path: Path, monkeypatch: pytest.M
 async def test_a_node_that_does_not_tell_holds_nobody_up(tmp_path: Path) -> None:
     async def received(node: NodeId | None, _: LogWanted) -> AsyncGenerator[bytes, None]:
         if node == 4:
-            raise ReaderError("node 4: it is gone")
+            raise ReaderError("it is gone")
         yield b'{"lines": [[null, "x"]], "cut": true, "last": true}'
 
     complaints: list[str] = []

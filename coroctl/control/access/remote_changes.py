@@ -15,7 +15,7 @@ from coroctl.changes import ChangeKind, Seen
 from coroctl.control.change import EXIT_REFUSED, Report, Step, claimed_origin
 from coroctl.control.config_progress import NodeReport
 from coroctl.control.preflight import PreflightResult
-from coroctl.errors import CoroctlError
+from coroctl.errors import CoroctlError, HostError
 from coroctl.sources.corolistener.client import ProtocolError, Rejected
 from coroctl.sources.remote.node_command import NodeCommand, NotInstalled, as_object
 from coroctl.typed_json import read
@@ -123,7 +123,7 @@ def _preflight(host: Host, operation: OperationRequest) -> PreflightResult:
     if told is None and command.code == EXIT_REFUSED:
         raise Rejected("refused", _refusal(command))
     if told is None:
-        raise CoroctlError(f"{host.answer.host}: {command.reason}")
+        raise HostError(host.answer.host, command.reason)
     try:
         found = read(dict, told["preflight"])
         seen = Seen.of_text(found["state"]) if "state" in found else _UNSTATED

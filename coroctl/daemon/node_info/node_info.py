@@ -77,17 +77,14 @@ class NodeInfo:
         node = node or self._node
         here = node == self._node
         source = self._read(wanted) if here else self._pull.log(node, wanted, PEER_S)
-        try:
-            with self._own if here else self._routed:
-                async with aclosing(source):
-                    async for piece in source:
-                        last = _checked(piece)
-                        yield piece
-                        if last:
-                            return
-        except PullError as error:
-            raise PullError(f"node {node}: {error}") from error
-        raise ReaderError(f"node {node}: the log transfer was interrupted")
+        with self._own if here else self._routed:
+            async with aclosing(source):
+                async for piece in source:
+                    last = _checked(piece)
+                    yield piece
+                    if last:
+                        return
+        raise ReaderError("the log transfer was interrupted")
 
     async def hosts(self, nodes: Collection[NodeId]) -> dict[str, Any]:
         """Return data about each node's host, or why it is unknown; in bounded time."""

@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.history.values import Past, Record, Story
-from coroctl.errors import CoroctlError
+from coroctl.errors import CoroctlError, without_host
 from coroctl.sources.evidence.journal import MATCHES, OUTPUT
 from coroctl.sources.evidence.live import EARLIER_S, Truncated, blank, read_logs
 from coroctl.sources.history.read import OVERLAP_S, records_of, reusable, summarised
@@ -81,7 +81,7 @@ def _journals(host_of: Callable[[NodeId], Host], wanted: Mapping[NodeId, float])
         try:
             host = host_of(node)
         except CoroctlError as error:
-            found[node] = str(error).partition(": ")[2] or str(error)
+            found[node] = without_host(error)
         else:
             # Without --reverse, older versions of journalctl print the oldest lines since that time.
             newest = (OUTPUT, "--reverse", f"--lines={MOST_LINES}", f"--since=@{max(int(since), 0)}", *MATCHES)
@@ -90,7 +90,7 @@ def _journals(host_of: Callable[[NodeId], Host], wanted: Mapping[NodeId, float])
         try:
             found[node] = _journal(host, lines, boots)
         except CoroctlError as error:
-            found[node] = str(error).removeprefix(f"{host.answer.host}: ")
+            found[node] = without_host(error)
         boots.close()
     return found
 

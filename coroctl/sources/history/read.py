@@ -124,7 +124,7 @@ def _receive(
             try:
                 pieces = stream.take()
             except CoroctlError as error:
-                missing[node] = str(error).removeprefix(f"node {node}: ")
+                missing[node] = str(error)
                 del streams[fd]
                 continue
             lines[node].extend(text for piece in pieces for _, text in piece["lines"] if isinstance(text, str))

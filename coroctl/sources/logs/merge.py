@@ -12,7 +12,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
-from coroctl.errors import CoroctlError
+from coroctl.errors import CoroctlError, without_host
 from coroctl.model import NodeId
 from coroctl.sources.corolistener.client import Json
 from coroctl_widgets.logfile.memory_file import MemoryFile
@@ -143,14 +143,14 @@ class MergedLog(MemoryFile):
                 self._open[log.open(self._client, self._wanted).fileno()] = log
                 log.heard = now
             except CoroctlError as error:
-                self._fail(log, str(error))
+                self._fail(log, without_host(error))
 
     def _take(self, log: NodeLog) -> None:
         while log.stream is not None:
             try:
                 news = log.stream.take()
             except CoroctlError as error:
-                self._fail(log, str(error))
+                self._fail(log, without_host(error))
                 return
             if not news:
                 return
@@ -175,8 +175,7 @@ class MergedLog(MemoryFile):
         if log.node in self.silent:
             return
         self.silent.add(log.node)
-        name = self._names[log.node]
-        problem = f"{name} does not send its log: {why.removeprefix(f'node {log.node}: ').removeprefix(f'{name}: ')}"
+        problem = f"{self._names[log.node]} does not send its log: {why}"
         if self._complain is not None:
             self._complain(problem)
         else:

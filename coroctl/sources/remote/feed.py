@@ -9,7 +9,7 @@ from functools import partial
 from typing import Final, Self
 
 from coroctl.catalogue import hosts
-from coroctl.errors import CoroctlError
+from coroctl.errors import CoroctlError, HostError
 from coroctl.model import Cause, NodeId, NodeStatus, Snapshot, label
 from coroctl.sources.feed import Update
 from coroctl.sources.remote import discovery, views
@@ -113,7 +113,7 @@ class RemoteFeed:
             raise CoroctlError(f"no host is known for node {node}")
         host, answer = min(matching, key=lambda pair: (pair[1].snapshot is None, pair[1].problem is not None))
         if answer.problem is not None:
-            raise CoroctlError(f"{answer.host}: {hosts.sentence(answer.problem)}")
+            raise HostError(answer.host, hosts.sentence(answer.problem))
         return host
 
     def _open(self) -> None:

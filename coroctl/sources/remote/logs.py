@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from coroctl.conf.document import Document
-from coroctl.errors import CoroctlError
+from coroctl.errors import CoroctlError, without_host
 from coroctl.sources.logs.journal import JOURNAL, MATCHES, MOST_LINES
 from coroctl.sources.logs.known_logs import COROLISTENER_LOGS, DEFAULT_COROSYNC_LOG
 from coroctl.sources.query import CONF
@@ -86,7 +86,7 @@ class Pages:
             pass
         except (CoroctlError, OSError) as error:
             with suppress(BrokenPipeError):
-                self._send(CoroctlError(str(error)))
+                self._send(CoroctlError(without_host(error)))
         finally:
             os.close(self._writable)
 
@@ -163,7 +163,7 @@ class RemoteFile(MemoryFile):
         try:
             return output_of(self._host.file(self._path, size))
         except CoroctlError as error:
-            raise OSError(str(error)) from None
+            raise OSError(without_host(error)) from None
 
 
 def _after(known: bytes, data: bytes) -> bytes:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Self
 
-from coroctl.errors import CoroctlError
+from coroctl.errors import CoroctlError, HostError
 from coroctl.sources.remote.printable import printable, printable_json
 from coroctl.sources.remote.reply import BYTES_MAX
 from coroctl.typed_json import JsonError, parse, read
@@ -55,7 +55,7 @@ class NodeCommand:
         while (data := self._reply.read(ANSWER_S)) is not None:
             size = len(data.rpartition(b"\n")[2]) if self._is_endless and b"\n" in data else size + len(data)
             if size > BYTES_MAX:
-                raise CoroctlError(f"{self._host.answer.host}: the answer is larger than {BYTES_MAX >> 20} MiB")
+                raise HostError(self._host.answer.host, f"the answer is larger than {BYTES_MAX >> 20} MiB")
             if not data and not self._follow:
                 raise CoroctlError(f"coroctl on {self._host.answer.host} did not answer within {ANSWER_S:g} s")
             yield data
@@ -87,7 +87,7 @@ def json_of(host: Host, words: Sequence[str]) -> Json:
     with NodeCommand(host, words) as command:
         found = as_object(b"".join(command.output()))
     if found is None:
-        raise CoroctlError(f"{host.answer.host}: {command.reason}")
+        raise HostError(host.answer.host, command.reason)
     return found
 
 

@@ -6,7 +6,7 @@ import threading
 from collections.abc import Callable
 from typing import Final, NamedTuple
 
-from coroctl.errors import CoroctlError
+from coroctl.errors import HostError
 from coroctl.sources.remote.printable import printable
 
 BYTES_MAX: Final = 32 << 20
@@ -85,5 +85,5 @@ class Reply:
 
     def _code(self) -> int:
         if not isinstance(self._end, int):
-            raise CoroctlError(f"{self._host}: {self._end}")
+            raise HostError(self._host, str(self._end))
         return self._end
