@@ -9,6 +9,7 @@ import pytest
 from coroctl.analysis.alarms import Kind
 from coroctl.analysis.alarms.alarm import found, worded
 from coroctl.catalogue.alarms import ROWS, reported, reported_row
+from coroctl.catalogue.manual import articles
 from coroctl.catalogue.row import TYPES, fields_of
 from coroctl.cli.main import main
 from coroctl.daemon.service.unit_checks import Fault
@@ -95,3 +96,8 @@ def test_explain_explains_a_repeated_line_once_and_counts_it(capsys):
     assert main(["explain", "[TOTEM ] Retransmit List: 1a\n" * 3]) == 0
     out = capsys.readouterr().out
     assert (out.count("Next:"), out.splitlines()[-1]) == (1, "    3 times.")
+
+
+def test_no_alarm_is_explained_by_the_names_of_its_fields_alone():
+    texts = [(one.code, text) for one in articles() if one.type == "alarm" for text in (one.sentence, one.advice)]
+    assert [(code, text) for code, text in texts if text == text.upper()] == []
