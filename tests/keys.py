@@ -1,4 +1,4 @@
-"""``python -m tests.keys`` writes the table in docs/reference/keys.md anew, from the bindings. A test compares them."""
+"""``python -m tests.keys`` writes the tables in docs/reference/keys.md from the bindings. A test compares them."""
 
 from __future__ import annotations
 
@@ -10,42 +10,130 @@ from coroctl.tui.keys import catalogue, shown
 DOCUMENT = Path(__file__).parents[1] / "docs/reference/keys.md"
 BEGIN, END = "<!-- keys: python -m tests.keys -->\n", "<!-- end of keys -->\n"
 WHERE = {
-    "TerminalApp": "everywhere",
-    "ModalPage": "everywhere",
-    "Page": "every screen",
-    "NodeActing": "overview, a node",
+    "TerminalApp": "Everywhere",
+    "ModalPage": "Everywhere",
+    "Page": "Every screen",
+    "NodeActing": "A selected node",
+    "RowList": "Tables and texts",
+    "Overview": "Tables and texts",
+    "LiveTable": "Tables and texts",
     "VmsScreen": "VMs",
-    "Overview": "overview",
-    "RowList": "tables and texts",
-    "LiveTable": "tables",
-    "WhatIfScreen": "what if",
-    "Failures": "what if",
-    "HistoryScreen": "history",
-    "Details": "an event or a line in full",
-    "ConfigurationScreen": "configuration",
-    "Difference": "differences of two files",
-    "AnnotatedText": "the file, alarms",
-    "LogScreen": "log",
-    "LogView": "a log as a whole",
-    "ChoiceScreen": "lists to choose from",
-    "ConfirmDialog": "dialogs",
-    "WallPage": "screens of the wall",
-    "WallScreen": "the wall",
+    "WhatIfScreen": "What if",
+    "Failures": "What if",
+    "HistoryScreen": "History",
+    "Details": "An event or a line in full",
+    "ConfigurationScreen": "Config and alarms",
+    "Difference": "Config and alarms",
+    "AnnotatedText": "Config and alarms",
+    "LogScreen": "Log",
+    "LogView": "Log",
+    "ChoiceScreen": "Menus and dialogs",
+    "ConfirmDialog": "Menus and dialogs",
+    "WallPage": "The wall",
+    "WallScreen": "The wall",
 }
+"""The heading for each class that defines bindings, in the order of the page."""
+DOES = {
+    "TerminalApp.": "Exit, from any screen or dialog.",
+    "quit": "Exit, on the overview.",
+    "redraw": "Redraw the screen.",
+    "save": "Save the screen as SVG and as text, in this folder or in your home.",
+    "back": "Go back.",
+    "actions": "List the actions for the selected node or VM.",
+    "history": "Open the history.",
+    "WallScreen.history": "List the events of all clusters.",
+    "links": "Open the links.",
+    "machines": "Open the VMs.",
+    "resources": "Open the resources of Pacemaker or Proxmox VE.",
+    "log": "Open the log.",
+    "alarms": "Open the alarms.",
+    "configuration": "Open corosync.conf.",
+    "what-if": "Forecast the failure of the selected node.",
+    "next-step": "Open the action or screen for the step after `next`.",
+    "next-part": "Move to the next panel.",
+    "palette": "Search screens, nodes and actions; also VMs while a screen lists them.",
+    "help": "Explain the signs, and list the keys.",
+    "priority": "Set its priority.",
+    "promote": "Make it master. On the master in What if: switch over to its successor.",
+    "suspend": "Take it out of service, and pause its VMs.",
+    "resume": "End its suspension.",
+    "confirm-dead": "Confirm that it is powered off.",
+    "accept-data-loss": "Give up the commits that only it has.",
+    "maintenance": "Begin its maintenance.",
+    "maintenance-end": "End its maintenance.",
+    "accept-single-copy": "Let it commit without its only standby.",
+    "ssh": "Open a shell on it with ssh, as the user who runs the console.",
+    "down": "Move down.",
+    "up": "Move up.",
+    "right": "Scroll right.",
+    "left": "Scroll left.",
+    "page-down": "Move down by a page.",
+    "page-up": "Move up by a page.",
+    "first": "Go to the first line.",
+    "last": "Go to the last line.",
+    "open": "Open the selected item.",
+    "copy": "Copy the name or line to your terminal's clipboard, also through SSH, tmux or screen.",
+    "filter": "Show only the rows that match.",
+    "LogView.filter": "Show only the lines that match a text or regular expression.",
+    "sort": "Sort by the next column.",
+    "sort-back": "Sort by the previous column.",
+    "invert": "Reverse the order.",
+    "all-rows": "Clear the filter.",
+    "machine-move": "Move the VM to another node.",
+    "machine-forget": "Stop managing the VM.",
+    "more": "Show the next page of the lower part.",
+    "tick": "Let the node or link fail in the forecast, or undo that.",
+    "copy-forecast": "Copy the forecast, as `coroctl what-if` prints it.",
+    "earlier-step": "Go to the previous step, also of another incident.",
+    "later-step": "Go to the next step.",
+    "previous-incident": "Go to the previous incident.",
+    "next-incident": "Go to the next incident.",
+    "log-at-moment": "Open the log at that moment: of the step's node or, if that is offline, of all nodes.",
+    "all-events": "List every event.",
+    "export": "Write the incident as Markdown to incident-DATE-TIME.md, where `S` saves.",
+    "time": "Go to a time, such as 03:12 or 2d.",
+    "further-back": "Look further back: 1, 7 or 30 days.",
+    "less-far-back": "Look less far back.",
+    "incidents": "Choose an incident from a list.",
+    "incident-details": "Show the incident in full, with its log lines.",
+    "now": "Return to the present.",
+    "back-again": "Go back.",
+    "differences": "Compare the file with the selected node's, or close the comparison.",
+    "next-finding": "Go to lint's next finding.",
+    "previous-finding": "Go to the previous one.",
+    "corolistener": "Show corolistener's log.",
+    "corosync": "Show corosync's log.",
+    "journal": "Show the journal.",
+    "whose-log": "Choose another node, or all nodes.",
+    "find": "Search for a text or regular expression.",
+    "next-match": "Go to the next match.",
+    "previous-match": "Go to the previous match.",
+    "context": "Change the number of lines around a filter's matches.",
+    "follow": "Follow new lines, or stop.",
+    "open-file": "Open another file.",
+    "raw": "Switch between sentences and raw lines.",
+    "whole-line": "Show the line in full, with its explanation.",
+    "cancel-search": "Clear the search and the filter; without them, go back.",
+    "cancel": "Close it.",
+    "go-on": "Confirm what you have typed.",
+    "next-problem": "Go to the next cluster with a problem.",
+}
+"""What each binding does, by its name; by "class.name" where one name has two meanings."""
 
 
 def table() -> str:
-    """A row for each part of the console: its keys, and their names."""
-    rows: dict[str, dict[str, None]] = {}
+    """A table for each part of the console: the keys, what they do, and their names."""
+    parts: dict[str, dict[str, None]] = {heading: {} for heading in WHERE.values()}
     for key in (one for one in catalogue() if one.keys):
         keys = " ".join(f"`{shown(one)}`" for one in key.keys)
-        rows.setdefault(WHERE[key.owner], {})[f"{keys} {key.name or key.text.lower()}"] = None
-    lines = [f"| {where} | {', '.join(entries)} |" for where, entries in rows.items()]
-    return "\n".join(["| where | keys and their names |", "|---|---|", *lines]) + "\n"
+        does = DOES.get(f"{key.owner}.{key.name}") or DOES[key.name]
+        parts[WHERE[key.owner]][f"| {keys} | {does} | {key.name} |\n"] = None
+    head = "| Key | What it does | Name |\n|---|---|---|\n"
+    return "".join(f"\n## {heading}\n\n{head}{''.join(rows)}" for heading, rows in parts.items()) + "\n"
 
 
 def written(text: str) -> str:
-    """The document with the table of now."""
+    """The document with the current tables."""
     return re.sub(re.escape(BEGIN) + ".*?" + re.escape(END), lambda _: BEGIN + table() + END, text, flags=re.DOTALL)
 
 

@@ -10,6 +10,7 @@ from pathlib import Path
 
 TOP = Path(__file__).parents[1]
 SOURCE = TOP / "docs/reference/configuration.md"
+CONFIG_TOML = TOP / "docs/reference/config-toml.md"
 PAGE = TOP / "packaging/man/corolistener.conf.5"
 HEAD = r""".\" Generated from docs/reference/configuration.md by "python -m tests.manual". Do not edit.
 .TH COROLISTENER.CONF 5 "" coroctl "File formats"
@@ -22,6 +23,11 @@ FOOT = """.SH SEE ALSO
 .BR coroctl (8),
 .BR corosync.conf (5)
 """
+
+
+def source() -> str:
+    """Return the reference of all three files, with the page on config.toml as its last section."""
+    return SOURCE.read_text() + "\n#" + CONFIG_TOML.read_text().replace("## Settings\n\n", "")
 
 
 def escaped(code: str) -> str:
@@ -64,4 +70,4 @@ def page(markdown: str) -> str:
 
 
 if __name__ == "__main__":
-    PAGE.write_text(page(SOURCE.read_text()))
+    PAGE.write_text(page(source()))

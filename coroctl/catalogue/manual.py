@@ -23,6 +23,7 @@ _MEANINGS = {
     "blind": "corosync denies this user access",
     "blind/unusable": "neither corosync's libraries nor its tools can be used",
     "blind.host": "no host can be read over ssh (HOST: WHY)",
+    "configuration.error": "corosync.conf has an error: PROBLEM",
     "daemon": "corolistener is not running on this node, or does not answer",
     "daemon/unreachable": "NODE is online, but its corolistener is unreachable: REASON",
     "corolistener": "an alarm from another release of corolistener: DETAIL",

@@ -22,7 +22,7 @@ from coroctl.cli.main import main
 from tests.sources.evidence.night import LOGS, START, Line, text
 
 FILES = ("pve1.log", "pve2.log", "pve3.log")
-MANUAL = Path(__file__).parents[2] / "docs/guide/incidents.md"
+MANUAL = Path(__file__).parents[2] / "docs/reference/json.md"
 
 
 @pytest.fixture

@@ -280,13 +280,13 @@ PAGES = {
     "hooks.md": ["reference/hooks.md"],
     "control-sockets.md": ["reference/sockets.md"],
     "status-json.md": ["reference/json.md"],
-    "actions.md": ["guide/changes.md"],
-    "monitoring.md": ["guide/monitoring.md"],
-    "incidents.md": ["guide/incidents.md"],
-    "forecast.md": ["guide/forecast.md"],
+    "actions.md": ["guide/changes.md", "reference/checks.md"],
+    "monitoring.md": ["reference/metrics.md", "reference/json.md"],
+    "incidents.md": ["reference/json.md"],
+    "forecast.md": ["guide/forecast.md", "reference/forecast-rules.md", "reference/json.md"],
     "replication.md": ["reference/replica-program.md"],
     "troubleshooting.md": ["reference/alarms.md"],
-    "remote.md": ["guide/ssh.md"],
+    "remote.md": ["guide/ssh.md", "reference/remote.md"],
 }
 """The name by which the recordings know a page, and the pages that have its tables."""
 WITH_CODES = {"troubleshooting.md": "code", "remote.md": "code over ssh"}

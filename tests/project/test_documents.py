@@ -18,6 +18,7 @@ from tests import completion, tutorial
 
 ROOT = Path(__file__).parents[2]
 PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
+MANUAL = sorted(ROOT.glob("docs/*/*.md"))
 RULE_PAGES = [ROOT / "docs/internals" / name for name in ("lease.md", "vm-rules.md", "replication.md")]
 RULE = r"[LPMICDR][0-9]{1,2}b?"
 SOURCES = ("coroctl", "widgets", "bindings", "tests", "packaging", "scripts", "monitoring", "docs", "screenshots")
@@ -124,9 +125,14 @@ def test_every_link_leads_somewhere(page: Path) -> None:
         assert not anchor or anchor in anchors(target), f"{file}#{anchor}"
 
 
-def test_the_readme_links_to_every_page() -> None:
-    readme = (ROOT / "README.md").read_text()
-    assert [page.name for page in (ROOT / "docs").rglob("*.md") if f"({page.relative_to(ROOT)}" not in readme] == []
+def test_the_contents_link_to_every_page() -> None:
+    contents = (ROOT / "docs/README.md").read_text()
+    assert [page.name for page in MANUAL if f"]({page.parent.name}/{page.name})" not in contents] == []
+
+
+def test_each_page_is_a_topic_with_a_title_and_a_first_sentence() -> None:
+    assert len({page.name for page in MANUAL}) == len(MANUAL) > 30
+    assert [page.name for page in MANUAL if not re.match(r"# .+\n\n[A-Za-z`]", page.read_text())] == []
 
 
 def test_every_example_command_is_accepted() -> None:

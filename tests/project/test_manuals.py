@@ -29,7 +29,7 @@ def text_of(manual: str) -> str:
 
 def described(key: str) -> str:
     """Return what docs/reference/configuration.md says under the headings that name the key."""
-    sections = re.findall(r"(?ms)^### ([^\n]*)\n(.*?)(?=^##|\Z)", reference.SOURCE.read_text())
+    sections = re.findall(r"(?ms)^### ([^\n]*)\n(.*?)(?=^##|\Z)", reference.source())
     return " ".join(" ".join(text.split()) for heading, text in sections if f"`{key}`" in heading)
 
 
@@ -51,7 +51,7 @@ def test_every_setting_of_the_other_files_is_described() -> None:
 
 
 def test_the_examples_of_the_reference_are_valid(tmp_path: Path) -> None:
-    text = reference.SOURCE.read_text()
+    text = reference.source()
     names = {NodeId(node): f"node{node}" for node in (1, 2, 3)}
     fences = [parse_fences(one.encode(), "fence.conf", names) for one in re.findall(r"(?s)```ini\n(.*?)```", text)]
     assert {(len(one.devices), one.warnings) for one in fences} == {(3, ())}
@@ -61,7 +61,7 @@ def test_the_examples_of_the_reference_are_valid(tmp_path: Path) -> None:
 
 
 def test_the_configuration_page_is_current() -> None:
-    assert reference.PAGE.read_text() == reference.page(reference.SOURCE.read_text()), "run python -m tests.manual"
+    assert reference.PAGE.read_text() == reference.page(reference.source()), "run python -m tests.manual"
 
 
 @pytest.mark.parametrize("command", commands())
