@@ -51,7 +51,7 @@ def test_rows_explain_rows_that_exist_and_are_no_worse():
 
 
 def test_every_key_in_the_code_has_a_row():
-    text = "".join(file.read_text() for file in (PRODUCT / "alarms").glob("*.py"))
+    text = "".join(file.read_text() for file in (PRODUCT / "analysis/alarms").glob("*.py"))
     keys = set(re.findall(r'found\(\s*"([^"]+)"', text)) | set(re.findall(r'"([a-z.-]+/[a-z-]+)"', text))
     assert len(keys) > 40
     assert keys - ROWS.keys() == set()
