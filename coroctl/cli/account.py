@@ -137,7 +137,7 @@ def sources(account: Account) -> Iterator[str]:
 
 
 def as_json(account: Account) -> dict[str, Any]:
-    """Return the object that docs/guide/incidents.md describes."""
+    """Return the object that docs/reference/json.md describes."""
     return {
         "schema": SCHEMA,
         "since": account.since,

@@ -152,7 +152,7 @@ def test_a_cluster_is_set_up_and_gets_a_fourth_node(plain: Lab) -> None:
     looked = plain.run("node1", "coroctl", "node", "add", NEW, address, "--dry-run")
     assert f"{NEW} ({address}) becomes node 4" in looked
     assert plain.run("node1", "cat", CONF) == before
-    command = documented("docs/guide/maintenance.md", "coroctl node add").replace("10.0.0.4", address)
+    command = documented("docs/guide/changes.md", "coroctl node add").replace("10.0.0.4", address)
     added = run(plain, f"{command} --yes")
     assert "a majority is then 3 of 4 votes" in added
     run(plain, printed_steps(added))
