@@ -622,6 +622,20 @@ class Availability(Enum):
     """A client library is missing, or corosync's answer could not be used."""
 
 
+THIS_NODE = "this node"
+NO_COROSYNC = "corosync is not running on {viewer} (systemctl status corosync)"
+NO_COROLISTENER = "no corolistener runs on {viewer}"
+NO_ANSWER = "coroctl does not answer on {viewer}"
+NOT_COUNTED = "votequorum does not count {viewer}"
+NAMES_VIEWER = {one.format(viewer=THIS_NODE): one for one in (NO_COROSYNC, NO_COROLISTENER, NO_ANSWER, NOT_COUNTED)}
+"""The reasons of snapshots and gaps that name the node that was asked: as a node reports them, and their templates."""
+
+
+def reason_on(reason: str, viewer: str) -> str:
+    """Return the reason of a snapshot or a gap, as seen from `viewer`. Only a known one changes, and as a whole."""
+    return NAMES_VIEWER[reason].format(viewer=viewer) if reason in NAMES_VIEWER else reason
+
+
 class MissingData(NamedTuple):
     """A fact that is missing from a snapshot."""
 
@@ -723,11 +737,7 @@ class Snapshot(NamedTuple):
     @property
     def viewer(self) -> str:
         """The words for the node that was asked: "this node", or its name if the cluster is read over ssh."""
-        return named(self, self.local) if self.views and self.local else "this node"
-
-    def reason_of(self, node: Node) -> str:
-        """Return why the node is not master, with the `viewer` named."""
-        return node.reason.replace("this node", self.viewer)
+        return named(self, self.local) if self.views and self.local else THIS_NODE
 
     def seen_by(self, view: View) -> "Snapshot":
         """Return the cluster as one of the `views` has it, without VMs. The host must have answered."""

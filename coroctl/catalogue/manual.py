@@ -57,7 +57,7 @@ def articles() -> Iterator[Article]:
     rows += [("reason", *row[:4]) for row in reasons.ROWS.values()]
     rows += [("event", *row[:4]) for row in events.ROWS.values()]
     for kind, key, severity, sentence, advice in rows:
-        shown = (kind == "alarm" and _MEANINGS.get(key)) or outline(sentence.removeprefix("[{outage}: ]"))
+        shown = (kind == "alarm" and _MEANINGS.get(key)) or outline(sentence, outage="")
         remedy = outline(_ADVICE.get(advice, advice))
         yield Article(kind, key.partition("/")[0], severity.value, shown, remedy, fields_of(sentence + advice))
 

@@ -9,11 +9,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from coroctl.catalogue.row import Row, Severity, fill
+from coroctl.model import THIS_NODE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from coroctl.catalogue.row import Names
+    from coroctl.model import Node, Snapshot
 
 CRITICAL, WARNING, INFO = Severity.CRITICAL, Severity.WARNING, Severity.INFO
 _JOURNAL: Final = "check `journalctl -u corolistener` on that node"
@@ -55,7 +57,7 @@ _NOT_MASTER: Final = (  # status/node_roles.py:why_not_master
     Row("not-serving", INFO, "holds the lease, but is not serving"),
     Row("never-heard", WARNING, "no heartbeat from its corolistener yet", "start corolistener on that node"),
     Row("not-heard", WARNING, "no heartbeat from its corolistener for {seconds:seconds}", _JOURNAL),
-    Row("one-way", WARNING, "its corolistener receives no heartbeats from this node", "check the firewalls"),
+    Row("one-way", WARNING, "its corolistener receives no heartbeats from {viewer}", "check the firewalls"),
     Row("other-key", WARNING, "its corolistener uses a different key", "compare `coroctl keygen --show` on the nodes"),
 )
 _LEASE_LOST: Final = (  # decision/lease_types.py:LeaseLoss
@@ -107,3 +109,13 @@ def sentence(code: str, fields: Mapping[str, Any] | None = None, names: Names | 
         return code
     values = {name: worded(value) if name == "step" else value for name, value in (fields or {}).items()}
     return fill(ROWS[code].sentence, values, names or {})
+
+
+def why_not_master(snapshot: Snapshot, node: Node) -> str:
+    """Return the node's reason, as the snapshot's viewer sees it."""
+    if node.cause is None:  # An earlier release has sent only its sentence.
+        return node.reason.replace(THIS_NODE, snapshot.viewer)
+    if not snapshot.views or node.cause.code not in ROWS:
+        return node.reason
+    names = {one.nodeid: one.name for one in snapshot.nodes}
+    return sentence(node.cause.code, {**node.cause.fields, "viewer": snapshot.viewer}, names)

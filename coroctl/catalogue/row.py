@@ -2,6 +2,7 @@
 
 A template declares its fields and their types: ``{node:node} is {lag:int} bytes behind``. A field without a type is
 text. A part in square brackets is left out if one of its fields is missing or empty: ``stopped[: {why}]``.
+``{viewer}`` is the node that sees a fault: "this node", unless its name is given.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import shlex
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from coroctl.model import THIS_NODE
 from coroctl.words import agreeing, lasting, listed, plural, roughly, time_of_day
 
 if TYPE_CHECKING:
@@ -56,7 +58,7 @@ def fill(template: str, fields: Mapping[str, Any], names: Names) -> str:
             known = all(fields.get(field) not in (None, "", (), []) for field in fields_of(optional))
             return fill(optional, fields, names) if known else ""
         if (value := fields.get(name)) is None:
-            return "?"
+            return THIS_NODE if name == "viewer" else "?"
         try:
             return TYPES[kind or "text"](value, argument, names)
         except (TypeError, ValueError, OverflowError, OSError):
@@ -70,13 +72,16 @@ def fields_of(template: str) -> dict[str, str]:
     return {name: kind or "text" for name, kind, _ in re.findall(_FIELD, template)}
 
 
-def outline(template: str) -> str:
-    """Return a template as the manual shows it: with all optional parts, and the fields' names in capitals."""
+def outline(template: str, **given: str) -> str:
+    """Return a template as the manual shows it: with the names of the fields that are not `given` in capitals."""
 
-    def placeholder(found: re.Match[str]) -> str:
-        return f"N {found[3]}s" if found[2] == "count" else found[1].upper()
+    def part(found: re.Match[str]) -> str:
+        optional, name, kind, argument = found.groups()
+        if optional is not None:
+            return outline(optional, **given) if all(given.get(field, field) for field in fields_of(optional)) else ""
+        return {"viewer": THIS_NODE, **given}.get(name, f"N {argument}s" if kind == "count" else name.upper())
 
-    return re.sub(_FIELD, placeholder, template.replace("[", "").replace("]", ""))
+    return re.sub(_PART, part, template)
 
 
 def word_for(name: str) -> str:

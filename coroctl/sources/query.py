@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from coroctl.errors import ConfigError, CoroctlError
-from coroctl.model import Availability, Snapshot
+from coroctl.model import NO_COROSYNC, THIS_NODE, Availability, Snapshot
 from pycorosync.errors import (
     CorosyncBusy,
     CorosyncDenied,
@@ -40,7 +40,7 @@ DENIED = (
     " (do not use uidgid{}: it also grants write access to corosync)"
 )
 
-NOT_RUNNING = "corosync is not running on this node (systemctl status corosync)"
+NOT_RUNNING = NO_COROSYNC.format(viewer=THIS_NODE)
 
 NO_RING = (
     "corosync runs and cannot form a ring with other nodes: does a firewall drop its messages (UDP 5405),"

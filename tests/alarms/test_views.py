@@ -12,8 +12,10 @@ from coroctl.analysis.alarms.samples import StandingAlarms
 from coroctl.analysis.history.snapshot_diff import changes
 from coroctl.analysis.standing import Standing, standing
 from coroctl.catalogue.alarms import ROWS
+from coroctl.catalogue.reasons import why_not_master
 from coroctl.cli.commands import check, links, status
 from coroctl.model import Availability, Cause, ManagedNode, Manager, MissingData, Pause, Token
+from coroctl.sources.query import NOT_RUNNING
 from coroctl.sources.remote.answer import Answer
 from coroctl.sources.remote.views import combined
 from coroctl.sources.snapshot_json import from_json
@@ -155,11 +157,9 @@ def test_the_clock_that_differs_from_the_others_is_named_whatever_the_operators_
 
 
 def test_a_node_whose_corosync_is_down_says_why_it_is_offline():
-    down = answer(
-        3, availability=Availability.DOWN, reason="corosync is not running on this node", nodes=(), quorum=None
-    )
+    down = answer(3, availability=Availability.DOWN, reason=NOT_RUNNING, nodes=(), quorum=None)
     [alarm] = alarms(combined([answer(1, [1, 2]), answer(2, [1, 2]), down]), NOW)
-    assert alarm.text == "corosync is not running on n3; one more failure loses quorum"
+    assert alarm.text == "corosync is not running on n3 (systemctl status corosync); one more failure loses quorum"
     assert alarm.todo.startswith("on n3: check journalctl")
 
 
@@ -213,6 +213,31 @@ def test_no_sentence_says_this_node():
     for key in ROWS:
         alarm = worded(found(key, 2, viewer=3), combined(everybody()), {2: "n2", 3: "n3"})
         assert "this node" not in f"{alarm.text} {alarm.todo}", key
+
+
+def test_free_text_is_never_changed():
+    failure = "web_start_0 on n3: port 80 is in use on this node"
+    manager = Manager("Pacemaker", (), problems=(("failed-action", failure),))
+    assert said(everybody(manager=manager)) == [f"a resource action failed: {failure}"]
+    gaps = (MissingData("manager", "crm_mon: this node is not in the CIB"),)
+    assert said([answer(1), answer(2, gaps=gaps), answer(3)]) == [
+        "n2: the cluster manager cannot be read: crm_mon: this node is not in the CIB"
+    ]
+    assert "unknown: manager: crm_mon: this node is not in the CIB" in status.lines(combined(everybody(gaps=gaps)))
+
+
+@pytest.mark.parametrize(
+    ("cause", "reason", "shown"),
+    [
+        (Cause("one-way"), "any wording", "its corolistener receives no heartbeats from n1"),
+        (None, "it does not hear this node", "it does not hear n1"),
+        (Cause("promoting", {"step": "tell this node"}), "any wording", "being promoted: tell this node"),
+    ],
+)
+def test_a_reason_names_the_viewer_by_its_code_or_for_an_earlier_release_by_its_text(cause, reason, shown):
+    node = WELL.nodes[1]._replace(cause=cause, reason=reason)
+    assert why_not_master(combined(everybody()), node) == shown
+    assert why_not_master(WELL, node) == reason
 
 
 def test_the_main_view_stays_and_its_change_is_no_event():

@@ -8,7 +8,8 @@ import pytest
 
 from coroctl.analysis.alarms import Kind
 from coroctl.analysis.alarms.alarm import found, worded
-from coroctl.catalogue.alarms import ROWS, reported, reported_row
+from coroctl.catalogue.alarms import ROWS, daemon, instead, reported, reported_row
+from coroctl.catalogue.alarms.row import AS_ADVISED
 from coroctl.catalogue.manual import articles
 from coroctl.catalogue.row import TYPES, fields_of
 from coroctl.cli.main import main
@@ -43,6 +44,20 @@ def test_every_row_renders_with_all_its_fields():
         assert alarm.text
         assert alarm.todo
         assert not re.search(r"[\[\]{}?]$|[\[\]{}]|  ", f"{alarm.text} {alarm.todo}"), key
+
+
+def test_advice_with_a_command_says_on_which_node_to_run_it():
+    """What a daemon raises is always shown with its node."""
+    command = r"\b(coroctl|corosync-\S+|systemctl|journalctl|pcs|crm\w*|stonith_admin|ha-manager|ip -s|ping) "
+    place = r"\bon (\{|it\b|each|both|another|that|the )"
+    rows = [row for row in ROWS.values() if row not in daemon.ROWS and row.key != "corolistener/warning"]
+    vague = [row for row in rows if re.search(command, row.advice) and not re.search(place, row.advice)]
+    assert [row.key for row in vague if row.on is AS_ADVISED] == []
+
+
+def test_a_row_names_the_change_that_its_advice_recommends():
+    change = rf"coroctl ({'|'.join(instead.ON_PROXMOX)}|accept-data-loss)\b(?! shows)"
+    assert [key for key, row in ROWS.items() if row.command != ["", *re.findall(change, row.advice)][-1]] == []
 
 
 def test_rows_explain_rows_that_exist_and_are_no_worse():

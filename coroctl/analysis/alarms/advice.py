@@ -1,12 +1,11 @@
 """Word the advice of an alarm so that the command in it is accepted in the present state. Pure.
 
-The rules go by the command, not by the alarm, so they also cover a new row that names one of these commands.
+The rules go by the row's `command`, not by the alarm, so they also cover a new row.
 """
 
 from __future__ import annotations
 
-import re
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from coroctl.catalogue.alarms import instead
 from coroctl.catalogue.row import fill
@@ -19,8 +18,6 @@ if TYPE_CHECKING:
     from coroctl.catalogue.row import Names
     from coroctl.model import Mastership, Node, Snapshot
 
-_CHANGE: Final = rf"coroctl ({'|'.join(instead.ON_PROXMOX)}|accept-data-loss)\b(?! shows)"
-
 
 def is_proxmox(snapshot: Snapshot) -> bool:
     return snapshot.manager is not None and snapshot.manager.name == "Proxmox VE"
@@ -28,10 +25,10 @@ def is_proxmox(snapshot: Snapshot) -> bool:
 
 def advised(row: AlarmRow, fields: Mapping[str, Any], snapshot: Snapshot, names: Names) -> tuple[str, str]:
     """Return the advice, and the console's action that follows it; that is empty if there is none."""
-    usual, named = fill(row.advice, fields, names), re.findall(_CHANGE, row.advice)
-    if not named or snapshot.mastership is None:
+    usual = fill(row.advice, fields, names)
+    if not row.command or snapshot.mastership is None:
         return usual, row.action
-    template, more = _instead(named[-1], fields, snapshot, snapshot.mastership)
+    template, more = _instead(row.command, fields, snapshot, snapshot.mastership)
     if not template:
         return usual, row.action
     return fill(template, {**fields, **more, "advice": usual}, names), row.action if "{advice}" in template else ""

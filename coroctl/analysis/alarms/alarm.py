@@ -3,20 +3,19 @@
 from __future__ import annotations
 
 from enum import Enum
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.analysis.alarms.advice import advised
 from coroctl.catalogue.alarms import ROWS
-from coroctl.catalogue.alarms.row import Impact
-from coroctl.catalogue.row import Severity, fill
+from coroctl.catalogue.alarms.row import AS_ADVISED, HOST, LINK, Impact
+from coroctl.catalogue.row import Severity, fields_of, fill
+from coroctl.model import NAMES_VIEWER, reason_on
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from coroctl.catalogue.row import Names
     from coroctl.model import Mastership, NodeId, Snapshot
-
-THIS_NODE: Final = "this node"
 
 
 class Kind(Enum):
@@ -103,25 +102,26 @@ class Alarm(NamedTuple):
 def worded(finding: Finding, snapshot: Snapshot, names: Names) -> Alarm:
     """Make the sentences for a finding. What a daemon has reported names its node, to read the same on every node.
 
-    Over ssh a finding has a `viewer`, the node whose view it comes from. That name replaces "this node", also in the
-    reasons that other releases send as text.
+    Over ssh a finding has a `viewer`, the node whose view it comes from. Its own problems always name it.
     """
     row, fields = ROWS[finding.key], dict(finding.fields)
     if (because := fields.get("because")) is not None:
         cause = worded(because, snapshot, names)
         fields |= {"cause": cause.text, "advice": cause.todo}
-    text = fill(row.sentence, {**fields, "outage": nobody_serves(snapshot)}, names)
-    brief = fill(row.sentence, fields, names)
-    todo, action = advised(row, fields, snapshot, names)
+    prefix = place = ""
     if fields.get("reported") and finding.node is not None:
-        who = fill("{node:node}", fields, names)
-        text = brief = f"{who}: {text}"
-        todo = todo if finding.node == snapshot.local and not snapshot.views else f"on {who}: {todo}"
+        prefix, fields["viewer"] = fill("{node:node}: ", fields, names), None
+        place = "" if finding.node == snapshot.local and not snapshot.views else f"on {prefix}"
     elif fields.get("viewer") is not None:
-        who, is_own = fill("{viewer:node}", fields, names), fields.get("own")
-        prefix = f"{who}: " if is_own and THIS_NODE not in text else ""
-        text, brief = (prefix + one.replace(THIS_NODE, who) for one in (text, brief))
-        todo = (f"on {who}: " if is_own or row.needs_a_node else "") + todo.replace(THIS_NODE, who)
+        viewer, reason = fill("{viewer:node}", fields, names), fields.get("reason", "")
+        fields |= {"viewer": viewer, "reason": reason_on(reason, viewer)}
+        is_named = "viewer" in fields_of(row.sentence) or reason in NAMES_VIEWER
+        prefix = f"{viewer}: " if row.on in (HOST, LINK) and not is_named else ""
+        place = "" if row.on is AS_ADVISED else f"on {viewer}: "
+    text = prefix + fill(row.sentence, {**fields, "outage": nobody_serves(snapshot)}, names)
+    brief = prefix + fill(row.sentence, fields, names)
+    advice, action = advised(row, fields, snapshot, names)
+    todo = place + advice
     kind, _, which = row.code.partition(".")
     which = fields.get("which", which)
     return Alarm(row.impact.severity, Kind(kind), text, todo, finding.node, which, action, row.impact, finding, brief)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.catalogue.alarms import reported_fields, reported_row
 from coroctl.catalogue.alarms.row import Impact
+from coroctl.catalogue.reasons import why_not_master
 from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, Stage, Stale, label, rank
 
 if TYPE_CHECKING:
@@ -30,7 +31,8 @@ def presence(snapshot: Snapshot) -> Iterator[Finding]:
         return
     for node in snapshot.nodes:
         if node.status is NodeStatus.JOINED and node.nodeid != snapshot.local and node.role is None:
-            yield found("daemon/unreachable", node.nodeid, reason=node.reason or "its corolistener is unreachable")
+            reason = why_not_master(snapshot, node) or "its corolistener is unreachable"
+            yield found("daemon/unreachable", node.nodeid, reason=reason)
         if node.skew_ms is not None and abs(node.skew_ms) >= SKEW_MS:
             yield found(
                 "clock/ahead" if node.skew_ms > 0 else "clock/behind", node.nodeid, skew=abs(node.skew_ms) / 1000
@@ -134,7 +136,7 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
         return found("master.takeover-waits", nodes=former, former=former[0])
     if holder is None:
         key = "master.none" if snapshot.would_know_master else "master.none/minority"
-        return found(key, reasons=_reasons(snapshot.nodes), nodes=[node.nodeid for node in snapshot.nodes])
+        return found(key, reasons=_reasons(snapshot, snapshot.nodes), nodes=[node.nodeid for node in snapshot.nodes])
     if mounted := reports.get((holder.nodeid, "failover.still-mounted")):
         return found("master.not-ended/mounted", holder.nodeid, detail=mounted.fields["detail"])
     if (holder.nodeid, "corolistener.not-ended") in reports:
@@ -152,7 +154,7 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
     suspended = [node for node in online if is_suspended(node)]
     best = max(suspended, key=lambda node: rank(node.prio, node.nodeid), default=holder)
     case = "/all-suspended" if suspended and suspended == online else "/suspended" if suspended else ""
-    return found(f"master.none-may{case}", best.nodeid, reasons=_reasons(online))
+    return found(f"master.none-may{case}", best.nodeid, reasons=_reasons(snapshot, online))
 
 
 def is_suspended(node: Node) -> bool:
@@ -175,7 +177,7 @@ def _failover(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
         return
     others = [node for node in snapshot.nodes if node.nodeid != mastership.master and not node.witness]
     if others and not any(node.eligible for node in others):
-        yield found("failover.no-successor", reasons=_reasons(others))
+        yield found("failover.no-successor", reasons=_reasons(snapshot, others))
     for node in snapshot.nodes:
         if node.maintenance is not None and node.maintenance.stage is not Stage.QUEUED:
             yield found("node.suspended/maintenance" if node.suspended else "node.suspended/unfinished", node.nodeid)
@@ -205,5 +207,5 @@ def _needs_device(snapshot: Snapshot, voters: list[Node]) -> bool:
     return joined < sum(weights.values()) // 2 + 1
 
 
-def _reasons(nodes: Iterable[Node]) -> str:
-    return "; ".join(f"{label(node)}: {node.reason or 'unknown'}" for node in nodes)
+def _reasons(snapshot: Snapshot, nodes: Iterable[Node]) -> str:
+    return "; ".join(f"{label(node)}: {why_not_master(snapshot, node) or 'unknown'}" for node in nodes)

@@ -9,26 +9,13 @@ from coroctl.analysis.alarms import cluster, corolistener, links, managers, pair
 from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.catalogue import hosts
 from coroctl.catalogue.alarms import ROWS
+from coroctl.catalogue.alarms.row import HOST, LINK, RING
 from coroctl.model import Availability, NodeId, Snapshot, Source, View
 from coroctl.words import listed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-_OF_LINKS: Final = frozenset({"link.mtu", "flapping", "latency"})
-"""The codes of alarms that both ends of a link may raise."""
-_OF_THE_RING: Final = frozenset({"token.lost", "token.slow"})
-"""The codes of alarms that all members raise together."""
-_OF_THE_HOST: Final = frozenset(
-    {
-        *("corosync", "blind", "blind.manager", "quorum.device", "starved", "token.retransmits"),
-        *("pacemaker.stopped", "pacemaker.silent", "proxmox.not-mounted", "proxmox.read-only", "proxmox.corosync-conf"),
-    }
-)
-"""The codes of alarms that are about the host that raises them, even if they name no node."""
-_OF_A_NODE: Final = frozenset({"daemon", "configuration.error", "configuration/not-loaded", "configuration/bad-file",
-                               "configuration/refused", "pacemaker.no-dc/starting"})  # fmt: skip
-"""The same for single keys, where other cases of the code are about other nodes."""
 _NO_CONTACT: Final = ("unreachable", "no-answer", "disconnected")
 """The problems of ssh that are to be expected with a node that is offline."""
 
@@ -58,11 +45,9 @@ def from_outside(snapshot: Snapshot, main: Sequence[Finding], now: float) -> lis
 
 
 def _seen_by(viewer: NodeId | None, finding: Finding) -> Finding:
-    """Note whose view the finding comes from, and whether it is that node's `own` problem, for its sentences."""
-    code = ROWS[finding.key].code
-    if code in _OF_THE_HOST or finding.key in _OF_A_NODE:
-        return Finding(finding.key, viewer, {**finding.fields, "node": viewer, "viewer": viewer, "own": True})
-    return finding._replace(fields={**finding.fields, "viewer": viewer, "own": code in _OF_LINKS})
+    """Note whose view the finding comes from."""
+    node = viewer if ROWS[finding.key].on is HOST else finding.node
+    return Finding(finding.key, node, {**finding.fields, "node": node, "viewer": viewer})
 
 
 def _own(snapshot: Snapshot, view: View, now: float) -> Iterator[Finding]:
@@ -89,18 +74,18 @@ def _own(snapshot: Snapshot, view: View, now: float) -> Iterator[Finding]:
     )
     for one in (_seen_by(view.node, one) for one in every):
         is_reported = one.fields.get("reported") and one.node == view.node
-        if is_reported or one.fields["own"] or ROWS[one.key].code in _OF_THE_RING:
+        if is_reported or ROWS[one.key].on in (HOST, LINK, RING):
             yield one
 
 
 def _once(every: Sequence[Finding]) -> list[Finding]:
     """Keep one of the findings that several nodes have for the same fault: for links, one for the most common end."""
-    of_links = [one for one in every if one.key in _OF_LINKS]
+    of_links = [one for one in every if ROWS[one.key].on is LINK]
     often = Counter((one.key, one.fields["link"], end) for one in of_links for end in (one.node, one.fields["viewer"]))
     kept: dict[object, Finding] = {}
     for place, one in sorted(enumerate(every), key=lambda pair: pair[1].fields.get("viewer") or 0):
-        fault: object = one.key if one.key in _OF_THE_RING else place
-        if one.key in _OF_LINKS:
+        fault: object = one.key if ROWS[one.key].on is RING else place
+        if ROWS[one.key].on is LINK:
             both = [(one.key, one.fields["link"], end) for end in (one.node, one.fields["viewer"])]
             fault = max(both, key=lambda end: (often[end], end[2] or 0))
         kept.setdefault(fault, one)

@@ -4,7 +4,7 @@ The part of a key after its dot is the code on the wire, in the sockets and in h
 A row has one field at most, {detail} or {nodes}, since nodes of earlier releases expect one string.
 """
 
-from coroctl.catalogue.alarms.row import CRITICAL, DEGRADED, IMPAIRED, LAST_SPARE, MINOR
+from coroctl.catalogue.alarms.row import ANY_NODE, CRITICAL, DEGRADED, IMPAIRED, LAST_SPARE, MINOR
 from coroctl.catalogue.alarms.row import AlarmRow as Row
 
 NOT_ENDED = "check whether systemd or a process hangs; if it persists, reset the node, and another one takes over"
@@ -22,8 +22,8 @@ _CONFIRM = "if that node is certainly powered off: coroctl confirm-dead NODE"
 # fmt: off
 ROWS = (
     Row("corolistener.older-state", CRITICAL,
-        "other nodes know a newer incarnation of this node: its state file is outdated, or its nodeid is in use twice",
-        "check whether two hosts have this nodeid, or whether an old disk image was restored"),
+        "other nodes know a newer incarnation of {viewer}: its state file is outdated, or its nodeid is in use twice",
+        "check whether two hosts have {viewer}id, or whether an old disk image was restored"),
     Row("corolistener.twins", CRITICAL, "two hosts use the same nodeid[: {nodes:nodes}]",
         "stop one of them, and give it another nodeid"),
     Row("corolistener.state-lost", CRITICAL, "the state file is missing or damaged",
@@ -31,10 +31,10 @@ ROWS = (
     Row("corolistener.conflict", CRITICAL,
         "corosync.conf differs from the cluster's, but has the same version[: {detail}]",
         "coroctl conf adopt takes the cluster's file; to keep this one, raise its version and load it on most nodes",
-        explains="configuration/corolistener configuration.differs"),
+        explains="configuration/corolistener configuration.differs", command="conf adopt"),
     Row("corolistener.minority", CRITICAL, "corosync.conf was edited by hand, and is not the cluster's[: {detail}]",
         "load it on most nodes, or take the cluster's file with coroctl conf adopt",
-        explains="configuration/corolistener configuration.differs"),
+        explains="configuration/corolistener configuration.differs", command="conf adopt"),
     Row("corolistener.mad-term", CRITICAL, "a node with an impossibly high term is ignored[: {nodes:nodes}]",
         "on the ignored node, stop corolistener, remove its state from /var/lib/corolistener, and start it again"),
     Row("corolistener.store", CRITICAL, "the state file cannot be written[: {detail}]", _DISK),
@@ -46,7 +46,8 @@ ROWS = (
         f"check journalctl -u corolistener and the journal of the service's unit; {_STAYS}"),
     Row("corolistener.takeover", CRITICAL, "the failover waits until a former master has stopped[: {nodes:nodes}]",
         _CONFIRM),
-    Row("corolistener.positions", CRITICAL, "the failover waits for the data of {nodes:nodes}", MISSING_DATA),
+    Row("corolistener.positions", CRITICAL, "the failover waits for the data of {nodes:nodes}", MISSING_DATA,
+        command="accept-data-loss"),
     Row("corolistener.no-comparison", CRITICAL,
         "an earlier release ignores replica_position, and can lose commits as master[: {nodes:nodes}]",
         "upgrade coroctl on the named nodes; until then, the upgraded nodes do not vote for them"),
@@ -60,7 +61,7 @@ ROWS = (
 
     Row("manager.address-conflict", IMPAIRED, "address conflict[: {detail}]",
         "find the host with that MAC address, and remove the virtual IP from it"),
-    Row("corolistener.unreachable", IMPAIRED, "the master cannot be reached from this node[: {detail}]", UNREACHABLE),
+    Row("corolistener.unreachable", IMPAIRED, "the master cannot be reached from {viewer}[: {detail}]", UNREACHABLE),
     Row("failover.bad-unit", LAST_SPARE, "the service cannot run here[: {detail}]",
         "install or fix the unit, then systemctl daemon-reload; coroctl conf lint checks it"),
     Row("failover.still-mounted", LAST_SPARE, "the service's disk is not released[: {detail}]", STILL_MOUNTED),
@@ -102,27 +103,27 @@ ROWS = (
     Row("corolistener.unknown-node", DEGRADED, "a host that is not in the nodelist sends heartbeats",
         "coroctl events has its address; if it is a removed node, stop and disable corosync and corolistener on it"),
     Row("configuration.former-service", MINOR, "the new service is not in use yet[: {detail}]",
-        f"switch over to put the new service into use: {_SWITCH_OVER}"),
+        f"switch over to put the new service into use: {_SWITCH_OVER}", command="promote"),
     Row("configuration.former-addresses", MINOR, "the new virtual IPs are not in use yet[: the master has {detail}]",
-        f"switch over to put them into use: {_SWITCH_OVER}"),
+        f"switch over to put them into use: {_SWITCH_OVER}", command="promote"),
 )
 
 VM_ROWS = (
     Row("machines.store", CRITICAL, "the VM inventory cannot be written", _DISK),
     Row("machines.behind", CRITICAL, "a replica of the VM inventory is not keeping up[: {nodes:nodes}]",
-        "check that node's corolistener and disk: coroctl inventory status"),
+        "check that node's corolistener and disk: coroctl inventory status", on=ANY_NODE),
     Row("machines.unopened", CRITICAL, "the VM inventory cannot be opened",
-        "bring the nodes with replication: on back online; coroctl inventory status lists them"),
+        "bring the nodes with replication: on back online; coroctl inventory status lists them", on=ANY_NODE),
     Row("machines.command", CRITICAL, "a libvirt command failed[: {detail}]",
         "coroctl events shows the command and the error; compare with virsh list --all on that node"),
     Row("machines.not-placed", CRITICAL, "no node could start a VM[: {detail}]",
-        "coroctl vms shows why, and when it is retried; coroctl vm move NAME NODE tries at once"),
+        "coroctl vms shows why, and when it is retried; coroctl vm move NAME NODE tries at once", on=ANY_NODE),
     Row("machines.not-stored", CRITICAL, "the inventory lacks the changed definition of a VM[: {detail}]",
         "upgrade corolistener on the master, or store it now with coroctl vm adopt NAME NODE"),
     Row("machines.not-recovered", CRITICAL, "the VMs of an offline node are not recovered yet[: {nodes:nodes}]",
-        "coroctl status shows what the recovery waits for"),
+        "coroctl status shows what the recovery waits for", on=ANY_NODE),
     Row("machines.fencing", CRITICAL, "a node could not be fenced[: {nodes:nodes}]",
-        f"check the agent with coroctl fence test; {_CONFIRM}"),
+        f"check the agent with coroctl fence test; {_CONFIRM}", on=ANY_NODE),
     Row("machines.not-fenced", CRITICAL, "a node is still running after it was fenced[: {nodes:nodes}]",
         "its fence agent switches another host, or reports a wrong state: check the file that fence_conf names"),
 )

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import re
-from enum import IntEnum
+from enum import Enum, IntEnum, auto
 from typing import NamedTuple
 
 from coroctl.catalogue.row import Severity
@@ -35,8 +34,23 @@ class Impact(IntEnum):
 
 OUTAGE, CRITICAL, IMPAIRED, LAST_SPARE, DEGRADED, MINOR, UNDER_WAY = Impact
 
-_COMMAND = r"\b(coroctl|corosync-\S+|systemctl|journalctl|pcs|crm\w*|stonith_admin|ha-manager|ip -s|ping) "
-_PLACE = r"\bon (\{|it\b|each|both|another|that|this|the )"
+
+class On(Enum):
+    """On which node an alarm arises, and its advice is followed. That matters when a cluster is read over ssh."""
+
+    AS_ADVISED = auto()
+    """It is about the cluster, and the advice has no command or says itself where to run it."""
+    ANY_NODE = auto()
+    """It is about the cluster, and the advice has a command for any of its nodes."""
+    RING = auto()
+    """All members raise it together."""
+    LINK = auto()
+    """Both ends of a link may raise it."""
+    HOST = auto()
+    """It is about the host that raises it, even if it names no node."""
+
+
+AS_ADVISED, ANY_NODE, RING, LINK, HOST = On
 
 
 class AlarmRow(NamedTuple):
@@ -50,12 +64,10 @@ class AlarmRow(NamedTuple):
     """The keys of alarms that follow from this one, with blanks between them. They are folded into it."""
     action: str = ""
     """The guarded action on the alarm's node that helps, such as ``resume``."""
+    command: str = ""
+    """The change that the advice recommends, such as ``node add``. Where it would be refused, other advice is given."""
+    on: On = AS_ADVISED
 
     @property
     def code(self) -> str:
         return self.key.partition("/")[0]
-
-    @property
-    def needs_a_node(self) -> bool:
-        """Whether the advice has a command, and does not say on which node to run it."""
-        return bool(re.search(_COMMAND, self.advice)) and not re.search(_PLACE, self.advice)

@@ -9,6 +9,7 @@ from coroctl.catalogue.events.observed import OBSERVED
 from coroctl.catalogue.events.recorded import IN_HISTORY, ONLY_IN_LOG, LogLevel
 from coroctl.catalogue.row import Row, Severity, fill
 from coroctl.changes import ChangeKind
+from coroctl.model import THIS_NODE
 from coroctl.words import plain
 
 if TYPE_CHECKING:
@@ -43,7 +44,7 @@ def sentence(row: Row, details: Mapping[str, Any], names: Names, who: str = "") 
         **details,
         "node": None if text.get("node") == "0" else details.get("node"),
         **{key: reasons.worded(text[key]) for key in ("step", "text") if key in text},
-        "who": who or "this node",
+        "who": who or THIS_NODE,
         "event": row.code.replace("-", " "),
         "details": " ".join(f"{key}={value}" for key, value in text.items()),
         "nodes": text.get("nodes", "").split(),

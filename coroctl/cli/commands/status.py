@@ -14,10 +14,11 @@ from coroctl.analysis.alarms.verdict import spare_nodes
 from coroctl.analysis.alarms.verdict import to_json as verdict_to_json
 from coroctl.analysis.standing import shown_role, shown_state
 from coroctl.catalogue.alarms.managers import why as why_not
+from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
 from coroctl.cli import snapshot_output
 from coroctl.cli.text import optional, table
-from coroctl.model import Availability, Lease, Mastership, Node, NodeId, Role, Snapshot, View
+from coroctl.model import Availability, Lease, Mastership, Node, NodeId, Role, Snapshot, View, reason_on
 from coroctl.sources.snapshot_json import to_json
 from coroctl.words import moment, plain, plural
 
@@ -95,7 +96,7 @@ def lines(snapshot: Snapshot) -> list[str]:
         *_hosts(snapshot),
         *_resources(snapshot),
         *(
-            f"unknown: {gap.what}: {plain(gap.reason.replace('this node', snapshot.viewer))}"
+            f"unknown: {gap.what}: {plain(reason_on(gap.reason, snapshot.viewer))}"
             for gap in snapshot.gaps
             if gap.what != "roles" or snapshot.is_for_corolistener
         ),
@@ -156,7 +157,7 @@ def _nodes(snapshot: Snapshot) -> list[str]:
             _config(node),
             *((lag(node.replica) if node.replica else "-",) if lags else ()),
             *((plain(manager.state_of(node.nodeid)) or "-",) if manager else ()),
-            *((plain(snapshot.reason_of(node)) or "-",) if why else ()),
+            *((plain(why_not_master(snapshot, node)) or "-",) if why else ()),
         )
         for node in snapshot.nodes
     ]

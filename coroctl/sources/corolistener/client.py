@@ -13,6 +13,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from coroctl.errors import CoroctlError
+from coroctl.model import NO_COROLISTENER, THIS_NODE
 
 if TYPE_CHECKING:
     from _socket import socket as Socket  # noqa: N812
@@ -234,7 +235,7 @@ class NoDaemon(CoroctlError):
     """No corolistener runs on this node."""
 
     def __init__(self) -> None:
-        super().__init__("no corolistener runs on this node")
+        super().__init__(NO_COROLISTENER.format(viewer=THIS_NODE))
 
 
 class Denied(CoroctlError):

@@ -60,7 +60,7 @@ def with_original_roles(snapshot: Snapshot) -> Snapshot:
     The output of its ``-l`` is all that it offers.
     """
     if not os.access(ORIGINAL, os.X_OK):
-        return snapshot._replace(gaps=(*snapshot.gaps, MissingData("roles", "no corolistener runs on this node")))
+        return snapshot._replace(gaps=(*snapshot.gaps, MissingData("roles", str(NoDaemon()))))
     from coroctl.sources.run_command import ProgramFailed, output
 
     try:

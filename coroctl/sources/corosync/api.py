@@ -11,7 +11,20 @@ from collections.abc import Mapping
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, Self
 
-from coroctl.model import Availability, Link, MissingData, Node, NodeId, NodeStatus, Qdevice, Snapshot, Source, Token
+from coroctl.model import (
+    NOT_COUNTED,
+    THIS_NODE,
+    Availability,
+    Link,
+    MissingData,
+    Node,
+    NodeId,
+    NodeStatus,
+    Qdevice,
+    Snapshot,
+    Source,
+    Token,
+)
 from coroctl.model import Quorum as Vote
 from coroctl.sources.corosync.keys import (
     CONFIGURED,
@@ -263,7 +276,7 @@ def _connect_votequorum(stack: ExitStack) -> tuple[Votequorum | None, str]:
     from pycorosync.votequorum import Votequorum
 
     try:
-        return stack.enter_context(Votequorum.initialize()), "votequorum does not count this node"
+        return stack.enter_context(Votequorum.initialize()), NOT_COUNTED.format(viewer=THIS_NODE)
     except CorosyncLost:
         return None, "corosync serves no votequorum: quorum.provider is not set to corosync_votequorum"
     except (CorosyncError, LibraryMissing) as error:

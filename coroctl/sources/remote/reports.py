@@ -9,7 +9,7 @@ import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
-from coroctl.model import Availability, MissingData, Snapshot
+from coroctl.model import NO_ANSWER, THIS_NODE, Availability, MissingData, Snapshot
 from coroctl.sources import snapshot_json
 from coroctl.sources.config.snapshot import from_content, with_content
 from coroctl.sources.corosync import tools
@@ -110,7 +110,7 @@ class Reports:
             found = snapshot_json.from_json(printable_json(parse(self._latest[name]["json"])))
         except Exception as error:  # noqa: BLE001 - whatever a host answers, the console goes on
             raise BadAnswer(printable_json(str(error)[:200])) from None
-        return silenced(found, "coroctl does not answer on this node") if name in self._late else found
+        return silenced(found, NO_ANSWER.format(viewer=THIS_NODE)) if name in self._late else found
 
     def _confirmed(self, report: bytes) -> bytes:
         """Return the report on corosync that is to be used now, if any. `report` is empty if it has not changed."""

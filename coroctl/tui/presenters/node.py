@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from coroctl.analysis.alarms.alarm import serves
 from coroctl.analysis.alarms.cluster import described
 from coroctl.analysis.standing import Standing, shown_role, standing
+from coroctl.catalogue.reasons import why_not_master
 from coroctl.control.operations import role_name
 from coroctl.model import Availability, ReplicaHealth, Role, label
 from coroctl.tui.presenters.overview import node_state, over_ssh, replica_lag
@@ -124,7 +125,9 @@ def _status(snapshot: Snapshot, node: Node) -> Note:
     state, role = node_state(snapshot, node), shown_role(snapshot, node)
     text = ", ".join(filter(None, (state.text, "witness" if node.witness else role and role_name(role.value))))
     return line(
-        "state", f"{text}: {snapshot.reason_of(node)}" if node.reason and node.reason not in text else text, state.tone
+        "state",
+        f"{text}: {why_not_master(snapshot, node)}" if node.reason and node.reason not in text else text,
+        state.tone,
     )
 
 

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.alarms import Severity
 from coroctl.analysis.alarms.cluster import current_version
 from coroctl.analysis.standing import Standing, shown_role, shown_state, standing
+from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
 from coroctl.model import Availability, NodeStatus, ReplicaHealth, Role, label
 from coroctl.tui.presenters import history, links
@@ -201,7 +202,7 @@ def _details(node: Node, view: View) -> str:
         return "waiting for quorum"
     if node.cause and node.cause.code == "suspended":
         return "in maintenance" if node.maintenance and node.maintenance.is_closed else "by an operator"
-    return snapshot.reason_of(node)
+    return why_not_master(snapshot, node)
 
 
 def _readiness(standby: Node, snapshot: Snapshot) -> str:
