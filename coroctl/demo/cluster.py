@@ -59,7 +59,7 @@ class SimulatedCluster(Simulated):
         return [Log("corolistener", "all nodes", self._path, open_file)]
 
     def history(self, known: Story | None, period_s: float = 86_400.0) -> Story:  # noqa: ARG002
-        from coroctl.sources.history.read import summarised  # not for the first frame
+        from coroctl.analysis.history.story import summarised  # not for the first frame
 
         return summarised(self.past(period_s))
 

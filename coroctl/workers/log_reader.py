@@ -63,11 +63,12 @@ def main() -> int:
 
 
 def _tell_evidence(since: float, most: int, path: str) -> None:
-    from coroctl.sources.evidence.journal import condensed, local_lines
+    from coroctl.sources.evidence.journal import local_lines
+    from coroctl.sources.evidence.merge import condensed
 
     say(PULSE)
     say_often(PULSE, PULSE_S)
-    lines = condensed(local_lines(since, [path]), since)
+    lines = condensed(local_lines(since, [path]), since, time.time())
     _tell((Line(0, 0, line.encode("utf-8", "replace")) for line in lines[max(len(lines) - most, 0) :]), time.time())
     say(json.dumps({"lines": [], "cut": len(lines) > most, "last": True}).encode())
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 import coroctl
+from coroctl.analysis.history.story import summarised
 from coroctl.analysis.history.values import Past, Record
 from coroctl.catalogue import events
 from coroctl.catalogue.events.former import change_of, upgraded
@@ -28,7 +29,6 @@ from coroctl.decision.operator_requests import Edit
 from coroctl.decision.vms import actions as vms
 from coroctl.decision.vms.types import WaitsFor
 from coroctl.model import NodeId, Role
-from coroctl.sources.history.read import summarised
 from tests.catalogue.test_reasons import VALUES
 
 if TYPE_CHECKING:
@@ -81,7 +81,7 @@ def test_each_call_gives_the_fields_of_its_row(notes: list[tuple[str, ast.Call]]
 
 def test_the_rows_are_exactly_the_events_that_coroctl_derives() -> None:
     emitted = {f"role/{role.value}" for role in Role}
-    for node in syntax("sources/history/*.py", "sources/snapshot_diff.py"):
+    for node in syntax("analysis/history/*.py"):
         if isinstance(node, ast.Call) and ast.unparse(node.func).endswith(".derived"):
             emitted |= constants(node.args[1])
         elif isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "code":

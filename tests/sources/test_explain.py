@@ -13,8 +13,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.sources.logs import explain as module
-from coroctl.sources.logs.explain import MOST, PROGRAMS, entries, explain, patterns_of
+from coroctl.sources.logs import messages
+from coroctl.sources.logs.explain import MOST, explain
+from coroctl.sources.logs.messages import PROGRAMS, entries, patterns_of
 from coroctl.sources.logs.pattern_index import PatternIndex
 
 if TYPE_CHECKING:
@@ -99,7 +100,7 @@ def test_each_pattern_has_a_line():
 
 
 def test_each_file_is_read_and_no_id_is_used_twice():
-    paths = list(Path(module.__file__).with_name("messages").glob("*.toml"))
+    paths = list(Path(messages.__file__).parent.glob("*.toml"))
     assert {path.stem for path in paths} == set(PROGRAMS)
     assert sum(len(tomllib.loads(path.read_text(encoding="utf-8"))["message"]) for path in paths) == len(ENTRIES)
 

@@ -8,13 +8,14 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from coroctl.analysis.history.story import summarised
 from coroctl.analysis.history.values import Past, Record
 from coroctl.control.access.interface import Log
 from coroctl.control.access.local import LocalCluster
 from coroctl.model import NodeId
 from coroctl.sources.corolistener.client import Client
 from coroctl.sources.feed import Update
-from coroctl.sources.history.read import DAY_S, read_story, summarised
+from coroctl.sources.history.read import DAY_S, read_story
 from coroctl.sources.logs.known_logs import open_log
 from coroctl.sources.snapshot_json import from_json
 from coroctl.tui.app import Console

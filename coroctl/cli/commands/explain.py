@@ -53,7 +53,7 @@ def run(args: argparse.Namespace) -> int:
     tally, explained = Tally(time.time()), set[str]()
     try:
         for lines in _lines(args.line, path):
-            known = ((line, *counted) for line in lines if (counted := tally.add(line)))
+            known = ((line, *counted) for line in lines if (counted := tally.add(line, time.time())))
             if texts := [text for one in known if (text := _text(*one, explained, args, alone=alone))]:
                 print("\n".join(texts), flush=True)
     except KeyboardInterrupt:  # the usual end of `journalctl -f | coroctl explain`

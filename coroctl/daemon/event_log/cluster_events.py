@@ -1,6 +1,6 @@
 """Records what corosync reports: who is a member, which links fail, and every quarter of an hour a sample of the state.
 
-`coroctl.sources.history` makes sentences and time lines of these events. A sample needs about 70 bytes.
+`coroctl.analysis.history` makes sentences and time lines of these events. A sample needs about 70 bytes.
 """
 
 from __future__ import annotations

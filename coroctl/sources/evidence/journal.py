@@ -5,9 +5,7 @@ from __future__ import annotations
 import errno
 import os
 import subprocess
-import time
 from contextlib import suppress
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
@@ -16,7 +14,6 @@ from coroctl.sources.logs.journal import UNITS, check_access, journal_folders
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from coroctl.analysis.history.incidents.values import Boot, Clue
 
 OUTPUT: Final = "--output=short-iso-precise"
 _JOURNALCTL: Final = ("journalctl", "--no-pager")
@@ -75,26 +72,3 @@ def _journalctl(*arguments: str) -> Iterator[str]:
     ) as process:
         assert process.stdout is not None
         yield from process.stdout
-
-
-def condensed(lines: Iterable[str], since: float) -> list[str]:
-    """Return a log with the same evidence in few lines, for another node: the clues, and the list of boots."""
-    from coroctl.sources.evidence.collect import Collector
-    from coroctl.sources.evidence.merge import boots_of, clues_of
-
-    collector = Collector(time.time(), "this node", (since, float("inf")))
-    collector.take(lines)
-    return as_lines(clues_of("", collector.excerpts), boots_of("", collector.spans()))
-
-
-def as_lines(clues: Iterable[Clue], boots: Iterable[Boot]) -> list[str]:
-    """Return one node's evidence as a log, in the notations of syslog and of `journalctl --list-boots`."""
-    lines = []
-    for clue in clues:
-        lines.append(clue.line)
-        if clue.repeats > 1:
-            lines.append(f"{clue.at:.6f} - last message repeated {clue.repeats - 1} times")
-    for boot in boots:
-        first, last = (f"{datetime.fromtimestamp(at, UTC):%a %F %T.%f} UTC" for at in (boot.first, boot.last))
-        lines.append(f"0 {'0' * 32} {first} {last}")
-    return lines

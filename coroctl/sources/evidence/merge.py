@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import heapq
+import time
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final
@@ -84,3 +85,28 @@ def boots_of(node: str, spans: Sequence[Span]) -> list[Boot]:
     for moment in sorted(moment for span in spans for moment in span[:2]):
         moments[bisect_right(starts, moment)].append(moment)
     return [Boot(node, same[0], same[-1]) for same in moments.values()]
+
+
+def condensed(lines: Iterable[str], since: float, now: float) -> list[str]:
+    """Return a log with the same evidence in few lines, for another node: the clues, and the list of boots."""
+    collector = Collector(now, "this node", (since, float("inf")))
+    collector.take(lines)
+    return as_lines(clues_of("", collector.excerpts), boots_of("", collector.spans()))
+
+
+def as_lines(clues: Iterable[Clue], boots: Iterable[Boot]) -> list[str]:
+    """Return one node's evidence as a log, in the notations of syslog and of `journalctl --list-boots`."""
+    lines = []
+    for clue in clues:
+        lines.append(clue.line)
+        if clue.repeats > 1:
+            lines.append(f"{clue.at:.6f} - last message repeated {clue.repeats - 1} times")
+    for boot in boots:
+        first, last = (_in_utc(at) for at in (boot.first, boot.last))
+        lines.append(f"0 {'0' * 32} {first} {last}")
+    return lines
+
+
+def _in_utc(at: float) -> str:
+    seconds, microseconds = divmod(round(at * 1e6), 1_000_000)
+    return time.strftime(f"%a %F %T.{microseconds:06} UTC", time.gmtime(seconds))

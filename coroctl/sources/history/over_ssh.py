@@ -7,11 +7,12 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.history.story import summarised
 from coroctl.analysis.history.values import Past, Record, Story
 from coroctl.errors import CoroctlError, without_host
 from coroctl.sources.evidence.journal import MATCHES, OUTPUT
 from coroctl.sources.evidence.live import EARLIER_S, Truncated, blank, read_logs
-from coroctl.sources.history.read import OVERLAP_S, records_of, reusable, summarised
+from coroctl.sources.history.read import OVERLAP_S, records_of, reusable
 from coroctl.sources.remote.logs import path_of
 from coroctl.sources.remote.node_command import ANSWER_S, output_of
 

@@ -1,22 +1,16 @@
-"""Explain lines of logs: `messages/` says what each known message means, and what to do next."""
+"""Explain lines of logs: catalogue/messages/ says what each known message means, and what to do next."""
 
 from __future__ import annotations
 
 import json
 import re
-import tomllib
 from contextlib import suppress
 from functools import cache
-from importlib.resources import files
 from typing import Any, Final, NamedTuple
 
+from coroctl.sources.logs.messages import entries, patterns_of
 from coroctl.sources.logs.pattern_index import PatternIndex
 
-PROGRAMS: Final = (
-    "corosync", "knet", "qdevice", "pacemaker", "sbd", "pve-ha-manager", "pve-cluster", "kernel", "systemd", "host",
-    "corolistener",
-)  # fmt: skip
-"""The files of `messages/`, in the order in which they are searched."""
 MOST: Final = 1000
 """Only so many characters of a line are searched. This bounds the time that a hostile line can take."""
 
@@ -31,7 +25,7 @@ _JSON_MESSAGE: Final = re.compile(r'"MESSAGE" ?: ?("(?:[^"\\]|\\.){0,1000}")')
 
 
 class Explanation(NamedTuple):
-    """An entry of `messages/`, whose README describes the fields, and what the line itself says."""
+    """An entry of catalogue/messages/, whose README describes the fields, and what the line itself says."""
 
     id: str
     severity: str
@@ -76,19 +70,6 @@ def _message(line: str) -> str:
     if "\x1b" in line:
         line = _COLOUR.sub("", line)
     return line if line.isascii() else line.translate(_QUOTES)
-
-
-@cache
-def entries() -> dict[str, dict[str, Any]]:
-    """Return the entries of `messages/` by ID, in the order in which they are tried."""
-    folder = files(__package__).joinpath("messages")
-    texts = (folder.joinpath(f"{program}.toml").read_text(encoding="utf-8") for program in PROGRAMS)
-    return {entry["id"]: entry for text in texts for entry in tomllib.loads(text)["message"]}
-
-
-def patterns_of(entry: dict[str, Any]) -> list[str]:
-    """Return an entry's patterns, one for each wording of the message."""
-    return [entry["pattern"]] if isinstance(entry["pattern"], str) else list(entry["pattern"])
 
 
 @cache

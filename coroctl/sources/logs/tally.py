@@ -10,7 +10,8 @@ from functools import lru_cache
 from math import inf
 from typing import Any, Final, NamedTuple
 
-from coroctl.sources.logs.explain import MOST, Explanation, as_logged, entries, explain
+from coroctl.sources.logs.explain import MOST, Explanation, as_logged, explain
+from coroctl.sources.logs.messages import entries
 from coroctl_widgets.logfile import times
 
 PAUSE: Final = 10.0
@@ -70,10 +71,10 @@ class Group:
         self._rule = None if self.is_mixed else entries()[self.found.id].get("often")
         self._recent = deque(maxlen=self._rule["count"] if self._rule else 0)
 
-    def add(self, stamp: Stamp | None, count: int) -> None:
+    def add(self, stamp: Stamp | None, count: int, arrived: float) -> None:
         """Count a line that stands for `count` messages. A line without a time is paced by its arrival."""
         self.count += count
-        self._pace(time.time() if stamp is None else stamp.at)
+        self._pace(arrived if stamp is None else stamp.at)
         if stamp is None:
             return
         if self.first is None or stamp < self.first:
@@ -102,20 +103,20 @@ class Tally:
         self._previous: Group | None = None
         self._minute = lru_cache(maxsize=256)(lambda text: times.at_start(text, now))
 
-    def add(self, line: str) -> tuple[Explanation, Group] | None:
+    def add(self, line: str, arrived: float = 0.0) -> tuple[Explanation, Group] | None:
         """Count a line, and return its explanation and its group. None: the line has no known message of its own."""
         if (found := explain(line)) is None:
             if self._previous and (repeated := _LAST_REPEATED.search(line[:MOST])):
                 stamp, host = self._origin(line)
                 if host in ("", "last", self._previous.host):
-                    self._previous.add(stamp, int(repeated[1]))
+                    self._previous.add(stamp, int(repeated[1]), arrived)
             else:
                 self._previous = None
             return None
         stamp, host = self._origin(line)
         key: object = (host, found.id, *_identity(found))
         group = self._previous = self.groups.get(key) or self._new_group(key, line, found, host)
-        group.add(stamp, found.repeats)
+        group.add(stamp, found.repeats, arrived)
         return found, group
 
     def _new_group(self, key: object, line: str, found: Explanation, host: str) -> Group:

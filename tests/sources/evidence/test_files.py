@@ -13,8 +13,7 @@ import pytest
 
 from coroctl.sources.evidence import collect
 from coroctl.sources.evidence.files import LogUnusable, evidence_of_files, opened
-from coroctl.sources.evidence.journal import condensed
-from coroctl.sources.evidence.merge import evidence_of_lines
+from coroctl.sources.evidence.merge import condensed, evidence_of_lines
 from tests.sources.evidence.night import BOOTED, FORMATS, LOGS, START, Line, text
 
 SEEN_BY_PVE3 = [
@@ -204,7 +203,7 @@ def test_of_too_many_clues_the_newest_are_kept_and_the_reader_is_told(monkeypatc
 
 def test_what_a_node_sends_has_the_same_evidence_in_fewer_lines():
     lines = text(sorted([*LOGS["pve3"], *flood(600)])).splitlines()
-    short = condensed(lines, 0)
+    short = condensed(lines, 0, START + 86_400)
     whole, received = (evidence_of_lines({"pve3": log}, {}, START, START + 1500) for log in (lines, short))
     assert received == whole
     assert len(short) < 20

@@ -11,10 +11,11 @@ from typing import TYPE_CHECKING, Any, cast
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from coroctl.analysis.history.story import summarised
 from coroctl.analysis.history.values import Happening, History, Past, PeriodState, Record
 from coroctl.catalogue.row import Severity
 from coroctl.model import NodeId
-from coroctl.sources.history.read import read_past, summarised
+from coroctl.sources.history.read import read_past
 from coroctl.words import lasting, listed
 
 if TYPE_CHECKING:

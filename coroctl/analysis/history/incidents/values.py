@@ -19,7 +19,7 @@ class Clue(NamedTuple):
     node: str
     """The name of the node that logged it."""
     code: str
-    """An ID of sources/logs/messages/ or, if `recorded`, a code of catalogue/events/."""
+    """An ID of catalogue/messages/ or, if `recorded`, a code of catalogue/events/."""
     fields: Mapping[str, Any]
     line: str
     recorded: bool = False
