@@ -63,8 +63,8 @@ def main() -> int:
 
 
 def _tell_evidence(since: float, most: int, path: str) -> None:
-    from coroctl.sources.evidence.journal import local_lines
-    from coroctl.sources.evidence.merge import condensed
+    from coroctl.analysis.history.evidence.merge import condensed
+    from coroctl.sources.history.journal import local_lines
 
     say(PULSE)
     say_often(PULSE, PULSE_S)

@@ -64,9 +64,9 @@ def journal(node, weeks):
 
 
 def story(logs, weeks, *_):
+    from coroctl.analysis.history.evidence.merge import evidence_of_lines
     from coroctl.analysis.history.story import summarised
     from coroctl.analysis.history.values import Past
-    from coroctl.sources.evidence.merge import evidence_of_lines
 
     period = (BEGIN, BEGIN + weeks * WEEK_S)
     return summarised(Past((), NODES, *period), evidence_of_lines(logs, NODES, *period))

@@ -11,8 +11,8 @@ import time
 
 import pytest
 
+from coroctl.analysis.history.lines import tally
 from coroctl.cli.main import main
-from coroctl.sources.logs import tally
 from coroctl_widgets.logfile import times
 
 START = 1_790_000_000

@@ -7,9 +7,9 @@ import os
 
 import pytest
 
+from coroctl.analysis.history.lines.readable import readable
 from coroctl.cli.main import main
 from coroctl.sources.logs.known_logs import open_log
-from coroctl.sources.logs.readable import readable
 from coroctl_widgets.logfile import converted_file, times
 from coroctl_widgets.logfile.session import Session
 

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from coroctl.analysis.history.evidence.merge import evidence_of_lines
 from coroctl.analysis.history.story import summarised
 from coroctl.analysis.history.values import Past
 from coroctl.cli import target
@@ -21,7 +22,6 @@ from coroctl.control.access.interface import Log
 from coroctl.errors import CoroctlError
 from coroctl.model import Availability, ManagedResource, Manager, Node, NodeStatus, Snapshot, Source
 from coroctl.sources.config.shown_files import checked
-from coroctl.sources.evidence.merge import evidence_of_lines
 from coroctl_widgets.logfile.memory_file import MemoryFile
 from tests.sources.evidence.night import LOGS, START, Line, text
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
+from coroctl.analysis.history.evidence.merge import evidence_of_lines
 from coroctl.analysis.history.incidents.rules import analysed
 from coroctl.model import NodeId
-from coroctl.sources.evidence.merge import evidence_of_lines
 
 ZERO = 1_750_000_000
 

@@ -13,7 +13,7 @@ from coroctl.analysis.history.incidents.rules import incidents
 from coroctl.catalogue import events
 from coroctl.catalogue.incidents.causes import CAUSES
 from coroctl.catalogue.incidents.steps import STEPS
-from coroctl.sources.logs.messages import entries
+from coroctl.catalogue.messages import entries
 from tests.incidents.test_labs import LABS, evidence
 
 

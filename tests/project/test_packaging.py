@@ -55,7 +55,7 @@ def test_wheel_has_every_module_that_a_user_needs_and_no_other(wheel: zipfile.Zi
     sources |= {str(path.relative_to(TOP / "widgets")) for path in (TOP / "widgets").rglob("*.py")}
     sources |= {str(path.relative_to(TOP / "bindings")) for path in (TOP / "bindings").rglob("*.py")}
     assert {name for name in names if name.endswith(".py") and "/sim/bundled/" not in name} == sources
-    assert {"coroctl/py.typed", "coroctl_widgets/py.typed", "coroctl/sources/logs/messages/corosync.toml"} <= names
+    assert {"coroctl/py.typed", "coroctl_widgets/py.typed", "coroctl/catalogue/messages/corosync.toml"} <= names
 
 
 def test_the_recipes_are_complete_in_the_wheel(wheel: zipfile.ZipFile, tmp_path: Path) -> None:

@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.sources.logs import messages
-from coroctl.sources.logs.explain import MOST, explain
-from coroctl.sources.logs.messages import PROGRAMS, entries, patterns_of
-from coroctl.sources.logs.pattern_index import PatternIndex
+from coroctl.analysis.history.lines.explain import MOST, explain
+from coroctl.analysis.history.lines.pattern_index import PatternIndex
+from coroctl.catalogue import messages
+from coroctl.catalogue.messages import PROGRAMS, entries, patterns_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from coroctl.analysis.history.lines.readable import readable
 from coroctl.model import NodeId
-from coroctl.sources.logs.readable import readable
 
 NAMES = {NodeId(number): f"node{number}" for number in (1, 2, 3)}
 AT = "2026-12-21T14:56:24.339+00:00"

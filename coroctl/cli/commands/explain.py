@@ -12,11 +12,11 @@ import time
 from collections.abc import Iterator
 from typing import cast
 
+from coroctl.analysis.history.lines.explain import Explanation, as_logged, explain
+from coroctl.analysis.history.lines.tally import SHOWN_OF_BURST, Group, Tally
 from coroctl.catalogue.manual import Article, articles_about, codes_like
 from coroctl.cli.text import escape_unencodable
 from coroctl.errors import CoroctlError
-from coroctl.sources.logs.explain import Explanation, as_logged, explain
-from coroctl.sources.logs.tally import SHOWN_OF_BURST, Group, Tally
 from coroctl.words import plain
 from coroctl_widgets.logfile.decoding import lines_of
 

@@ -10,14 +10,14 @@ import shutil
 import sys
 import time
 
+from coroctl.analysis.history.evidence.collect import short_name
 from coroctl.analysis.history.incidents.markdown import escaped, markdown
 from coroctl.analysis.history.incidents.rules import analysed
 from coroctl.cli import target
 from coroctl.cli.account import COLLECT, Account, account_of, as_json, as_text, sources
 from coroctl.cli.text import escape_unencodable
 from coroctl.errors import CoroctlError
-from coroctl.sources.evidence import files
-from coroctl.sources.evidence.collect import short_name
+from coroctl.sources.history import files
 from coroctl.words import listed, plain
 from coroctl_widgets.logfile import times
 

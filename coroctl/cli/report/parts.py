@@ -12,6 +12,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 from coroctl import __version__
+from coroctl.analysis.history.evidence.merge import as_lines
+from coroctl.analysis.history.lines.entries import EntryParser
 from coroctl.analysis.history.story import summarised
 from coroctl.cli.account import Account, account_of, as_json, as_text
 from coroctl.cli.commands import links, status
@@ -19,8 +21,6 @@ from coroctl.cli.report.redaction import public_configuration, secrets_in
 from coroctl.conf.document import Document
 from coroctl.conf.schema import default_of
 from coroctl.errors import CoroctlError
-from coroctl.sources.evidence.merge import as_lines
-from coroctl.sources.logs.entries import EntryParser
 from coroctl.sources.managers.pacemaker import CIB
 from coroctl.sources.query import CONF
 from coroctl.sources.run_command import output

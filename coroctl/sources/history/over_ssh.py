@@ -7,11 +7,11 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.history.evidence.live import EARLIER_S, Truncated, blank, read_logs
 from coroctl.analysis.history.story import summarised
 from coroctl.analysis.history.values import Past, Record, Story
 from coroctl.errors import CoroctlError, without_host
-from coroctl.sources.evidence.journal import MATCHES, OUTPUT
-from coroctl.sources.evidence.live import EARLIER_S, Truncated, blank, read_logs
+from coroctl.sources.history.journal import MATCHES, OUTPUT
 from coroctl.sources.history.read import OVERLAP_S, records_of, reusable
 from coroctl.sources.remote.logs import path_of
 from coroctl.sources.remote.node_command import ANSWER_S, output_of
@@ -19,8 +19,8 @@ from coroctl.sources.remote.node_command import ANSWER_S, output_of
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from coroctl.analysis.history.evidence.live import Fetched
     from coroctl.model import NodeId, Snapshot
-    from coroctl.sources.evidence.live import Fetched
     from coroctl.sources.remote.host import Host
     from coroctl.sources.remote.reply import Reply
 

@@ -6,22 +6,22 @@ import socket
 import time
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.history.evidence.collect import short_name
+from coroctl.analysis.history.evidence.live import blank, read_logs
 from coroctl.analysis.history.story import summarised
 from coroctl.analysis.history.values import Past
 from coroctl.errors import CoroctlError
 from coroctl.model import Node, NodeId, NodeStatus
-from coroctl.sources.evidence.collect import short_name
-from coroctl.sources.evidence.journal import local_lines
-from coroctl.sources.evidence.live import blank, read_logs
+from coroctl.sources.history.journal import local_lines
 from coroctl.sources.history.read import reusable
 from coroctl.sources.logs.known_logs import known_logs
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from coroctl.analysis.history.evidence.live import Fetched
     from coroctl.analysis.history.values import Story
     from coroctl.model import Snapshot
-    from coroctl.sources.evidence.live import Fetched
 
 NOT_ASKED: Final = "only this node's journal was read"
 

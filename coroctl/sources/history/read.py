@@ -10,16 +10,16 @@ from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING
 
+from coroctl.analysis.history.evidence.live import EARLIER_S, Truncated, read_logs
 from coroctl.analysis.history.incidents.values import Evidence
 from coroctl.analysis.history.story import summarised
 from coroctl.analysis.history.values import Past, Record, Story
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
 from coroctl.sources.corolistener.client import Client, Stream
-from coroctl.sources.evidence.live import EARLIER_S, Truncated, read_logs
 
 if TYPE_CHECKING:
-    from coroctl.sources.evidence.live import Fetched
+    from coroctl.analysis.history.evidence.live import Fetched
 
 DAY_S = 86_400.0
 OVERLAP_S = 60.0

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.sources.logs.readable import readable
+from coroctl.analysis.history.lines.readable import readable
 from coroctl.words import exact
 from coroctl_widgets.text import Align, fit
 

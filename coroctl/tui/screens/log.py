@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, ClassVar, NamedTuple
 from textual import on
 from textual.binding import Binding
 
+from coroctl.analysis.history.lines.explain import explain
 from coroctl.model import NodeStatus, label
-from coroctl.sources.logs.explain import explain
 from coroctl.tui.presenters.log import REWORDED, Brief
 from coroctl.tui.screens.choice import Choice, ChoiceScreen
 from coroctl.tui.screens.page import Details, Page

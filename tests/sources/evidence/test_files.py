@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from coroctl.sources.evidence import collect
-from coroctl.sources.evidence.files import LogUnusable, evidence_of_files, opened
-from coroctl.sources.evidence.merge import condensed, evidence_of_lines
+from coroctl.analysis.history.evidence import collect
+from coroctl.analysis.history.evidence.merge import condensed, evidence_of_lines
+from coroctl.sources.history.files import LogUnusable, evidence_of_files, opened
 from tests.sources.evidence.night import BOOTED, FORMATS, LOGS, START, Line, text
 
 SEEN_BY_PVE3 = [

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from contextlib import contextmanager
 
+from coroctl.analysis.history.evidence.live import Truncated, blank, read_logs
 from coroctl.analysis.history.story import summarised
 from coroctl.analysis.history.values import Past, PeriodState
 from coroctl.errors import CoroctlError
 from coroctl.model import Availability, Node, NodeStatus, Snapshot, Source
-from coroctl.sources.evidence.live import Truncated, blank, read_logs
 from coroctl.sources.history.read import read_story
 from tests.sources.evidence.night import BOOTED, LOGS, START, Line, text
 from tests.sources.history.test_history import Nodes, Told

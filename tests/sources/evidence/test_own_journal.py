@@ -8,12 +8,12 @@ from pathlib import Path
 
 import pytest
 
+from coroctl.catalogue.messages import entries
 from coroctl.errors import CoroctlError
 from coroctl.model import Availability, Node, NodeStatus, Snapshot, Source
-from coroctl.sources.evidence import journal as evidence
+from coroctl.sources.history import journal as evidence
 from coroctl.sources.history.own_journal import NOT_ASKED, read_own_story
 from coroctl.sources.logs import journal, known_logs
-from coroctl.sources.logs.messages import entries
 
 NODES = tuple(Node(n, f"pve{n}", "", NodeStatus.JOINED) for n in (1, 2))
 PRESENT = Snapshot(Source.COROSYNC, Availability.ANSWERED, "prod", NODES, quorate=True, local=1)

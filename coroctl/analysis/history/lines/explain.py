@@ -8,8 +8,8 @@ from contextlib import suppress
 from functools import cache
 from typing import Any, Final, NamedTuple
 
-from coroctl.sources.logs.messages import entries, patterns_of
-from coroctl.sources.logs.pattern_index import PatternIndex
+from coroctl.analysis.history.lines.pattern_index import PatternIndex
+from coroctl.catalogue.messages import entries, patterns_of
 
 MOST: Final = 1000
 """Only so many characters of a line are searched. This bounds the time that a hostile line can take."""

@@ -8,8 +8,8 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from coroctl.analysis.history.incidents.values import Clue
-from coroctl.sources.logs.entries import Entry, EntryParser, event_of
-from coroctl.sources.logs.explain import MOST, as_logged, explain
+from coroctl.analysis.history.lines.entries import Entry, EntryParser, event_of
+from coroctl.analysis.history.lines.explain import MOST, as_logged, explain
 from coroctl_widgets.logfile import times
 
 if TYPE_CHECKING:

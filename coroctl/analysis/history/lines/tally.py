@@ -10,8 +10,8 @@ from functools import lru_cache
 from math import inf
 from typing import Any, Final, NamedTuple
 
-from coroctl.sources.logs.explain import MOST, Explanation, as_logged, explain
-from coroctl.sources.logs.messages import entries
+from coroctl.analysis.history.lines.explain import MOST, Explanation, as_logged, explain
+from coroctl.catalogue.messages import entries
 from coroctl_widgets.logfile import times
 
 PAUSE: Final = 10.0

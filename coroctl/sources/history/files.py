@@ -14,14 +14,14 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
+from coroctl.analysis.history.evidence.collect import MOST_CLUES, Collector, Excerpt, Span, short_name
+from coroctl.analysis.history.evidence.merge import boots_of, clues_of
 from coroctl.analysis.history.incidents.values import Evidence
+from coroctl.analysis.history.lines.entries import HALF_YEAR_S, EntryParser
+from coroctl.analysis.history.lines.explain import as_logged
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.document import Document
 from coroctl.errors import CoroctlError
-from coroctl.sources.evidence.collect import MOST_CLUES, Collector, Excerpt, Span, short_name
-from coroctl.sources.evidence.merge import boots_of, clues_of
-from coroctl.sources.logs.entries import HALF_YEAR_S, EntryParser
-from coroctl.sources.logs.explain import as_logged
 from coroctl.words import plain
 from coroctl_widgets.logfile import times
 from coroctl_widgets.logfile.decoding import lines_of

@@ -8,8 +8,8 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.history.evidence.collect import FOLD_S, Collector, Excerpt, Found, Span
 from coroctl.analysis.history.incidents.values import Boot, Clue, Evidence
-from coroctl.sources.evidence.collect import FOLD_S, Collector, Excerpt, Found, Span
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Mapping, Sequence

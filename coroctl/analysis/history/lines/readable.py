@@ -6,9 +6,9 @@ import re
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
+from coroctl.analysis.history.lines.entries import EntryParser, event_of
 from coroctl.catalogue import events
 from coroctl.model import NodeId
-from coroctl.sources.logs.entries import EntryParser, event_of
 
 _MERGED: Final = re.compile(r"(\S{1,64}) +\| ")
 _SUBSYSTEM: Final = re.compile(r"^\[\w+ *\] ")

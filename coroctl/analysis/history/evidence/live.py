@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.history.evidence.collect import FOLD_S, Collector, Span
+from coroctl.analysis.history.evidence.merge import boots_of, clues_of
 from coroctl.analysis.history.incidents.values import Boot, Clue, Evidence
 from coroctl.model import label
-from coroctl.sources.evidence.collect import FOLD_S, Collector, Span
-from coroctl.sources.evidence.merge import boots_of, clues_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping, Sequence
