@@ -53,11 +53,9 @@ def test_a_message_is_shown_again_after_a_pause(run):
     assert out[-5] == f"{line(10)}  (51 times so far)"
 
 
-def test_lines_without_times_are_paced_by_their_arrival(monkeypatch):
-    counts, due = tally.Tally(START), []
-    for second in [0] * 6 + [10]:
-        monkeypatch.setattr(time, "time", lambda second=second: START + second)
-        due.append(counts.add(DOWN)[1].is_due)
+def test_lines_without_times_are_paced_by_their_arrival():
+    counts = tally.Tally(START)
+    due = [counts.add(DOWN, START + second)[1].is_due for second in [0] * 6 + [10]]
     assert due == [True] * 5 + [False, True]
 
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import heapq
-import time
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.history.evidence.collect import FOLD_S, Collector, Excerpt, Found, Span
 from coroctl.analysis.history.incidents.values import Boot, Clue, Evidence
+from coroctl.analysis.history.lines.entries import in_utc
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable, Mapping, Sequence
@@ -102,11 +102,6 @@ def as_lines(clues: Iterable[Clue], boots: Iterable[Boot]) -> list[str]:
         if clue.repeats > 1:
             lines.append(f"{clue.at:.6f} - last message repeated {clue.repeats - 1} times")
     for boot in boots:
-        first, last = (_in_utc(at) for at in (boot.first, boot.last))
+        first, last = (in_utc(at) for at in (boot.first, boot.last))
         lines.append(f"0 {'0' * 32} {first} {last}")
     return lines
-
-
-def _in_utc(at: float) -> str:
-    seconds, microseconds = divmod(round(at * 1e6), 1_000_000)
-    return time.strftime(f"%a %F %T.{microseconds:06} UTC", time.gmtime(seconds))

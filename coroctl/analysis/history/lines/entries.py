@@ -155,3 +155,9 @@ def _value(name: str, text: str) -> str | int:
         return str(json.loads(text)) if text.startswith('"') else text
     except ValueError:
         return text
+
+
+def in_utc(at: float) -> str:
+    """Return a time as `journalctl --list-boots --utc` prints it, but with microseconds."""
+    seconds, microseconds = divmod(round(at * 1e6), 1_000_000)
+    return time.strftime(f"%a %F %T.{microseconds:06} UTC", time.gmtime(seconds))
