@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable
+from itertools import takewhile
 
 
 def plain(text: str) -> str:
@@ -39,6 +40,13 @@ def listed(words: Iterable[str], most: int | None = None) -> str:
     if most is not None and len(parts) > most:
         parts[most - 1 :] = [f"{len(parts) - most + 1} more"]
     return f"{', '.join(parts[:-1])} and {parts[-1]}" if len(parts) > 1 else "".join(parts)
+
+
+def common_domain(names: Iterable[str]) -> str:
+    """Return the end that several host names share, such as ``.fra1.example.com``; empty for a single name."""
+    domains = [name.split(".")[:0:-1] for name in names]
+    shared = takewhile(lambda parts: len(set(parts)) == 1, zip(*domains, strict=False))
+    return "".join(f".{part}" for part, *_ in reversed([*shared])) if len(domains) > 1 else ""
 
 
 def and_more(count: int) -> str:

@@ -10,6 +10,7 @@ from coroctl.analysis.history.snapshot_diff import changes
 from coroctl.analysis.history.values import Happening, History
 from coroctl.catalogue import reasons
 from coroctl.model import label
+from coroctl.words import common_domain
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -80,13 +81,8 @@ def shortened(snapshot: Snapshot) -> Snapshot:
 
     Reasons are worded with these names.
     """
-    names = [node.name.split(".") for node in snapshot.nodes]
-    least, same = min(map(len, names)) if len(names) > 1 else 1, 0
-    while same < least - 1 and len({name[-same - 1] for name in names}) == 1:
-        same += 1
-    nodes = [
-        node._replace(name=".".join(name[: len(name) - same])) for node, name in zip(snapshot.nodes, names, strict=True)
-    ]
+    domain = common_domain(node.name for node in snapshot.nodes)
+    nodes = [node._replace(name=node.name.removesuffix(domain)) for node in snapshot.nodes]
     labels = {node.nodeid: label(node) for node in nodes}
     for place, node in enumerate(nodes):
         if node.cause is not None and node.cause.code in reasons.ROWS:
