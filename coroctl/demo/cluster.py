@@ -59,9 +59,9 @@ class SimulatedCluster(Simulated):
         return [Log("corolistener", "all nodes", self._path, open_file)]
 
     def history(self, known: Story | None, period_s: float = 86_400.0) -> Story:  # noqa: ARG002
-        from coroctl.analysis.history.story import summarised  # not for the first frame
+        from coroctl.analysis.history.story import story_of  # not for the first frame
 
-        return summarised(self.past(period_s))
+        return story_of(self.past(period_s))
 
     def forecast(self, snapshot: Snapshot, questions: Sequence[Question]) -> list[Forecast]:
         from coroctl.control.access.forecasts import forecasts

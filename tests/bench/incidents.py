@@ -65,11 +65,11 @@ def journal(node, weeks):
 
 def story(logs, weeks, *_):
     from coroctl.analysis.history.evidence.merge import evidence_of_lines
-    from coroctl.analysis.history.story import summarised
+    from coroctl.analysis.history.story import story_of
     from coroctl.analysis.history.values import Past
 
     period = (BEGIN, BEGIN + weeks * WEEK_S)
-    return summarised(Past((), NODES, *period), evidence_of_lines(logs, NODES, *period))
+    return story_of(Past((), NODES, *period), evidence_of_lines(logs, NODES, *period))
 
 
 def table() -> list[Row]:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 import coroctl
-from coroctl.analysis.history.story import summarised
+from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import Past, Record
 from coroctl.catalogue import events
 from coroctl.catalogue.events.former import change_of, upgraded
@@ -82,7 +82,7 @@ def test_each_call_gives_the_fields_of_its_row(notes: list[tuple[str, ast.Call]]
 def test_the_rows_are_exactly_the_events_that_coroctl_derives() -> None:
     emitted = {f"role/{role.value}" for role in Role}
     for node in syntax("analysis/history/*.py"):
-        if isinstance(node, ast.Call) and ast.unparse(node.func).endswith(".derived"):
+        if isinstance(node, ast.Call) and ast.unparse(node.func) == "_derived":
             emitted |= constants(node.args[1])
         elif isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "code":
             emitted |= constants(node.value)
@@ -148,7 +148,7 @@ def test_the_history_of_a_former_release(release: str) -> None:
         for node, one in stored(release)
     ]
     records.sort(key=lambda one: one.at)
-    found = summarised(Past(tuple(records), NAMES, 0, records[-1].at)).happenings
+    found = story_of(Past(tuple(records), NAMES, 0, records[-1].at)).happenings
     texts = [one.text for one in found]
     assert {
         "the priority of node3 was set to 20 by root",
@@ -157,7 +157,7 @@ def test_the_history_of_a_former_release(release: str) -> None:
         "the priority of node2 was set to 101 by corolistener",
         "vm2 assigned to node1: live-migrated by an operator",
     } <= set(texts)
-    assert sum(text.startswith("failover from node1 to node2") for text in texts) == 1
+    assert sum(text.startswith("node2 takes over from node1") for text in texts) == 1
     assert all(one.severity is not Severity.CRITICAL for one in found), "fencing that is under way is no alarm"
     assert sum(text.startswith("node1 was fenced, ") for text in texts) == 1
 

@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import pytest
 
 from coroctl.analysis.history.evidence.merge import evidence_of_lines
-from coroctl.analysis.history.story import summarised
+from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import Past
 from coroctl.cli import target
 from coroctl.cli.main import main
@@ -89,7 +89,7 @@ class Cluster:
 
     def history(self, _known, _period_s):
         logs = {name: lines.splitlines() for name, lines in zip(NAMES.values(), self.lines.values(), strict=True)}
-        return summarised(Past((), NAMES, START, START + 1600), evidence_of_lines(logs, NAMES, START, START + 1600))
+        return story_of(Past((), NAMES, START, START + 1600), evidence_of_lines(logs, NAMES, START, START + 1600))
 
     def logs(self, _snapshot):
         return [Log("journal", "this node", "journal", lambda _: MemoryFile(self.lines["pve1"].encode()))]

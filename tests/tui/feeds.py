@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from coroctl.analysis.history.story import summarised
+from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import Past, Record
 from coroctl.control.access.interface import Log
 from coroctl.control.access.local import LocalCluster
@@ -48,7 +48,7 @@ def remembered(_known: Story | None = None, _period_s: float = DAY_S) -> Story:
         for number, one in enumerate(records)
     )
     names = {NodeId(number): f"n{number}" for number in (1, 2, 3)}
-    return summarised(Past(moved, names, NOW - 86_400, NOW))
+    return story_of(Past(moved, names, NOW - 86_400, NOW))
 
 
 def recorded() -> list[Snapshot]:

@@ -58,7 +58,7 @@ SCENES = (
     Scene("what-if", ("w",)),
     Scene("alarms", ("a",)),
     Scene("history", ("h", "right")),
-    Scene("event", ("h", "end", "e", "up", "up", "up", "up", "enter"), back=3),
+    Scene("event", ("h", "end", "e", *["up"] * 5, "enter"), back=3),
     Scene("configuration", ("c", "n"), lambda screen: bool(screen.query_one(AnnotatedText).text)),
     Scene(
         "difference",

@@ -1,47 +1,64 @@
-"""Build the history from the records and logs of any source."""
+"""Build the history from the records and logs of any source. The rules run once; the rest shows their result."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.analysis.history.address import address_events, address_periods
+from coroctl.analysis.history.happenings import happenings
 from coroctl.analysis.history.incidents.rules import analysed
-from coroctl.analysis.history.links import latencies, latency_events, link_events
-from coroctl.analysis.history.logged import evidence_of, logged_records, unchanged_membership
-from coroctl.analysis.history.members import member_events, member_periods, memberships
-from coroctl.analysis.history.others import single_events
-from coroctl.analysis.history.values import Past, Story
+from coroctl.analysis.history.incidents.values import Clue, ClusterState, Evidence
+from coroctl.analysis.history.periods import address_periods, latencies, node_periods
+from coroctl.analysis.history.recorded import Recorded
+from coroctl.analysis.history.values import Story
 from coroctl.catalogue.events.former import upgraded
-from coroctl.model import Snapshot
+from coroctl.model import NodeStatus, label
 
 if TYPE_CHECKING:
-    from coroctl.analysis.history.incidents.values import Evidence
+    from coroctl.analysis.history.values import Past
+    from coroctl.model import Snapshot
 
 
-def summarised(past: Past, logs: Evidence | None = None, present: Snapshot | None = None) -> Story:
-    """Summarise records and logs as incidents, sentences and time lines. What several nodes have recorded appears once.
+def story_of(past: Past, logs: Evidence | None = None, present: Snapshot | None = None) -> Story:
+    """Return the incidents, events and time lines. What several nodes have recorded appears once.
 
     `present` gives the time lines of a cluster in whose logs the membership has not changed.
     """
     records = (
         one._replace(details=upgraded(one.event, one.level, one.details, one.actor, one.origin)) for one in past.records
     )
-    recorded = past = past._replace(records=tuple(records))
-    evidence = evidence_of(past, logs)
+    past = past._replace(records=tuple(records))
+    evidence = _together(past, logs or Evidence((), {}, past.since, past.until))
     analysis = analysed(evidence)
-    if logs is not None:
-        every = (*past.records, *logged_records(past, logs, analysis.states))
-        past = past._replace(records=tuple(sorted(every, key=lambda one: one.at)))
-    rings = memberships(past, analysis.states) or unchanged_membership(logs, present)
-    links, troubles = link_events(past)
-    found = [
-        *member_events(past, rings),
-        *address_events(past, analysis),
-        *links,
-        *latency_events(past),
-        *single_events(past, analysis.states),
+    recorded = Recorded(analysis.clues, past.until)
+    members = [state for state in analysis.states if state.quorate is not None] or _unchanged(evidence, present)
+    measured = tuple(latencies(recorded))
+    return Story(
+        past,
+        happenings(past, analysis, recorded, measured),
+        tuple(address_periods(past, analysis.states)),
+        tuple(node_periods(past, analysis, members, recorded)),
+        measured,
+        analysis,
+        logs,
+        evidence,
+    )
+
+
+def _together(past: Past, logs: Evidence) -> Evidence:
+    """Return the records and the logs as one. A node's records replace corolistener's lines in its journal."""
+    clues = [
+        Clue(one.at, past.name(one.node), one.event, one.details, one.line, recorded=True, level=one.level)
+        for one in past.records
     ]
-    happenings = sorted((one for one in found if one.at >= past.since), key=lambda one: one.at)
-    nodes = (*member_periods(past, rings), *troubles)
-    lines = (tuple(address_periods(past, analysis)), nodes, tuple(latencies(past)))
-    return Story(recorded, tuple(happenings), *lines, analysis, logs, evidence)
+    recording = {clue.node for clue in clues}
+    logged = (clue for clue in logs.clues if not (clue.recorded and clue.node in recording))
+    return logs._replace(clues=(*logged, *clues), names=past.names)
+
+
+def _unchanged(evidence: Evidence, present: Snapshot | None) -> list[ClusterState]:
+    """Return the present membership for the time that the journals cover, given that they show no change."""
+    if not evidence.boots or present is None or present.quorate is None:
+        return []
+    online = frozenset(label(node) for node in present.nodes if node.status is NodeStatus.JOINED)
+    begin = max(evidence.since, min(boot.first for boot in evidence.boots))
+    return [ClusterState(begin, online, quorate=present.quorate)]

@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from enum import Enum
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from coroctl.analysis.history.incidents.values import Analysis, Evidence
-from coroctl.catalogue import events
-from coroctl.catalogue.row import Severity, fill
+from coroctl.words import common_domain
 
 if TYPE_CHECKING:
-    from coroctl.analysis.history.incidents.values import Incident
+    from coroctl.analysis.history.incidents.values import Clue, Incident
+    from coroctl.catalogue.row import Severity
     from coroctl.model import NodeId
 
 
-STARTS_S = 10.0
+OF_INCIDENT: Final = "incident"
+"""The code of the lines that tell an incident: its summary and its steps."""
 
 
 class Record(NamedTuple):
@@ -63,15 +64,9 @@ class Past(NamedTuple):
     def name(self, node: NodeId) -> str:
         return self.names.get(node, f"node {node}")
 
-    def starts(self, record: Record) -> bool:
-        """Return whether the node's corolistener was just starting: no node is quorate at once."""
-        starts = (one.at for one in self.records if one.event == "incarnation" and one.node == record.node)
-        return any(abs(at - record.at) < STARTS_S for at in starts)
-
-    def derived(self, at: float, code: str, records: Iterable[Record] = (), **fields: object) -> Happening:
-        """Return an event of catalogue/events/observed.py, which follows from `records`."""
-        row = events.ROWS[code]
-        return Happening(at, row.severity, fill(row.sentence, fields, self.names), tuple(records), code=code)
+    def short(self, name: str) -> str:
+        """Return a node's name without the domain that all nodes share, as the console's table of nodes has it."""
+        return name.removesuffix(common_domain(self.names.values())) if "." in name else name
 
 
 class Happening(NamedTuple):
@@ -81,12 +76,12 @@ class Happening(NamedTuple):
     """Seconds since 1970."""
     severity: Severity
     text: str
-    records: tuple[Record, ...] = ()
+    clues: tuple[Clue, ...] = ()
     """What the sentence was made from; empty if this console has seen it itself."""
     recorded: bool = False
     """Whether corolisteners record this, too: their records replace what this console has seen, once they are read."""
     code: str = ""
-    """Its row in the catalogue of events."""
+    """Its row in the catalogue of events, or `OF_INCIDENT`."""
 
 
 class PeriodState(Enum):

@@ -7,30 +7,22 @@ from typing import Final
 from coroctl.catalogue.events.recorded import CRITICAL, INFO, OK, WARNING
 from coroctl.catalogue.row import Row
 
-_DOWNTIME: Final = "[; virtual IP down for {silent_s:seconds}][ ({reason})]"
 _VOTES: Final = "[: {present} of {expected} votes]"
 _ENDS: Final = "[ to {node:node}][ between {nodes:nodes}]"
 
 OBSERVED: Final = (
-    Row("first-master", INFO, "{node:node} became master"),
-    Row("failover", WARNING, f"failover from {{former:node}} to {{node:node}}{_DOWNTIME}"),
-    Row("switchover", INFO, f"switchover from {{former:node}} to {{node:node}}{_DOWNTIME}"),
-    Row("master-again", WARNING, f"{{node:node}} is master again{_DOWNTIME}"),
-    Row("master-again/planned", INFO, f"{{node:node}} is master again{_DOWNTIME}"),
     Row("role/master", INFO, "{node:node} is now master"),
     Row("role/slave", INFO, "{node:node} is now standby"),
     Row("role/suspended", WARNING, "{node:node} is now suspended"),
     Row("is-offline", WARNING, "{node:node} is offline"),
     Row("offline", WARNING, "{nodes:nodes} went offline"),
-    Row("shut-down", INFO, "{nodes:nodes} shut down"),
     Row("online", OK, "{nodes:nodes} came online"),
     Row("no-quorum", CRITICAL, f"no quorum{_VOTES}"),
-    Row("quorum/lost", CRITICAL, f"quorum lost{_VOTES}[: only {{nodes:nodes}} online]"),
+    Row("quorum/lost", CRITICAL, f"quorum lost{_VOTES}"),
     Row("quorum", OK, f"the cluster has quorum{_VOTES}"),
     Row("ring", INFO, "new ring {ring}"),
     Row("expected-votes", WARNING, "expected votes changed from {before} to {expected}"),
     Row("link/down", WARNING, f"link {{link}}{_ENDS} is down"),
-    Row("link/was-down", WARNING, f"link {{link}}{_ENDS} was down for {{seconds:seconds}}"),
     Row("link/up", OK, f"link {{link}}{_ENDS} is up"),
     Row("link/slow", WARNING, "link latency of up to {ms:int} ms for {seconds:seconds}"),
     Row("node-added", INFO, "{node:node} was added to the configuration"),

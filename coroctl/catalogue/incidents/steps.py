@@ -1,122 +1,143 @@
-"""The steps of incidents. A code is a kind of fact, and `{who}` is the node that it is about.
+"""The steps of incidents. A code is a kind of fact, and a sentence follows the name of the node that it is about.
 
 A critical step makes its incident critical. Advice applies while the step has not been undone.
 """
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
-from coroctl.catalogue.row import Row, Severity
+from coroctl.catalogue.row import Severity
 
 CRITICAL, WARNING, OK, INFO = Severity.CRITICAL, Severity.WARNING, Severity.OK, Severity.INFO
 _STATUS: Final = "[ ({code}, status {status})]"
 _DOWNTIME: Final = "[, after {duration} of downtime]"
 _CONFIRM: Final = "make sure that {node} is powered off, and only then confirm that to the cluster"
 
+
+class Lead(NamedTuple):
+    """How a step's sentence begins where no column names the node `{who}`."""
+
+    line: str
+    clause: str
+    """Within another sentence."""
+
+
+class StepRow(NamedTuple):
+    code: str
+    severity: Severity
+    lead: Lead
+    sentence: str
+    advice: str = ""
+
+
+_BY: Final = Lead("{who} ", "{who} ")
+_ON: Final = Lead("{who}: ", "on {who}, ")
+_ALL: Final = Lead("", "")
+
 _ROWS: Final = (
     # membership
-    Row("unreachable", WARNING, "{who} no longer answers {observer}"),
-    Row("left", WARNING, "{who} leaves the membership"),
-    Row("cut-off", WARNING, "{who} keeps running, but loses {others:names}"),
-    Row("split", WARNING, "the cluster splits: {sides}"),
-    Row("back", OK, "{who} rejoins the cluster"),
-    Row("removed", INFO, "{who} is removed from the cluster"),
-    Row("still-offline", WARNING, "{who} is still offline"),
-    Row("still-apart", WARNING, "{who} is still cut off"),
-    Row("no-quorum", CRITICAL, "quorum is lost", "bring enough nodes back for quorum"),
-    Row("quorum-back", OK, "quorum is back after {duration}"),
+    StepRow("unreachable", WARNING, _BY, "no longer answers {observer}"),
+    StepRow("left", WARNING, _BY, "leaves the membership"),
+    StepRow("cut-off", WARNING, _BY, "keeps running, but loses {others:names}"),
+    StepRow("split", WARNING, _ALL, "the cluster splits: {sides}"),
+    StepRow("back", OK, _BY, "rejoins the cluster"),
+    StepRow("removed", INFO, _BY, "is removed from the cluster"),
+    StepRow("still-offline", WARNING, _BY, "is still offline"),
+    StepRow("still-apart", WARNING, _BY, "is still cut off"),
+    StepRow("no-quorum", CRITICAL, _ALL, "quorum is lost", "bring enough nodes back for quorum"),
+    StepRow("quorum-back", OK, _ALL, "quorum is back after {duration}"),
     # network
-    Row("link-down", WARNING, "{who}: link {link} from {observer} is down"),
-    Row("link-up", OK, "{who}: link {link} from {observer} is up again"),
-    Row("interface-down", WARNING, "{who}: interface[ {interface}] goes down"),
-    Row("token-lost", WARNING, "the token is late"),
-    Row("retransmits", WARNING, "messages are retransmitted"),
-    Row("wrong-key", WARNING, "{who} cannot decrypt packets[ from {address}]"),
-    Row("qnetd-lost", WARNING, "{who} cannot reach qnetd[: {reason}]"),
-    Row("qnetd-refused", WARNING, "{who} is refused by qnetd"),
-    Row("qdevice-lost", WARNING, "{who}: corosync-qdevice does not respond"),
+    StepRow("link-down", WARNING, _ON, "link {link} from {observer} is down"),
+    StepRow("link-up", OK, _ON, "link {link} from {observer} is up again"),
+    StepRow("interface-down", WARNING, _ON, "interface[ {interface}] goes down"),
+    StepRow("token-lost", WARNING, _ALL, "the token is late"),
+    StepRow("retransmits", WARNING, _ALL, "messages are retransmitted"),
+    StepRow("wrong-key", WARNING, _BY, "cannot decrypt packets[ from {address}]"),
+    StepRow("qnetd-lost", WARNING, _BY, "cannot reach qnetd[: {reason}]"),
+    StepRow("qnetd-refused", WARNING, _BY, "is refused by qnetd"),
+    StepRow("qdevice-lost", WARNING, _ON, "corosync-qdevice does not respond"),
     # corosync
-    Row("corosync-started", INFO, "{who}: corosync starts"),
-    Row("corosync-stopping", INFO, "{who}: corosync is asked to stop"),
-    Row("corosync-died", WARNING, f"{{who}}: corosync ends{_STATUS}"),
-    Row("corosync-gone", WARNING, "{who}: corosync is gone"),
-    Row("paused", WARNING, "{who}: corosync runs again[ after a stall of {seconds:seconds}]"),
-    Row("config-older", WARNING, "{who}: corosync exits: config_version {mine} is older than {theirs}"),
-    Row("config-invalid", WARNING, "{who}: corosync rejects its configuration[: {reason}]"),
-    Row("reload-failed", WARNING, "{who} cannot reload corosync.conf[: {reason}]"),
-    Row("config-differs", WARNING, "{who}: corosync.conf differs from the cluster's"),
-    Row("config-loaded", OK, "{who} loads the cluster's corosync.conf"),
-    Row("ring-not-stored", WARNING, "{who} cannot store the ring ID[: {reason}]"),
+    StepRow("corosync-started", INFO, _ON, "corosync starts"),
+    StepRow("corosync-stopping", INFO, _ON, "corosync is asked to stop"),
+    StepRow("corosync-died", WARNING, _ON, f"corosync ends{_STATUS}"),
+    StepRow("corosync-gone", WARNING, _ON, "corosync is gone"),
+    StepRow("paused", WARNING, _ON, "corosync runs again[ after a stall of {seconds:seconds}]"),
+    StepRow("config-older", WARNING, _ON, "corosync exits: config_version {mine} is older than {theirs}"),
+    StepRow("config-invalid", WARNING, _ON, "corosync rejects its configuration[: {reason}]"),
+    StepRow("reload-failed", WARNING, _BY, "cannot reload corosync.conf[: {reason}]"),
+    StepRow("config-differs", WARNING, _ON, "corosync.conf differs from the cluster's"),
+    StepRow("config-loaded", OK, _BY, "loads the cluster's corosync.conf"),
+    StepRow("ring-not-stored", WARNING, _BY, "cannot store the ring ID[: {reason}]"),
     # the host
-    Row("shutdown-asked", INFO, "{who}: a shutdown is requested[ by {user}][ through {process}]"),
-    Row("power-key", INFO, "{who}: the power button is pressed"),
-    Row("guest-shutdown", INFO, "{who}: its hypervisor asks it to shut down"),
-    Row("ups-shutdown", WARNING, "{who}: its UPS asks it to shut down"),
-    Row("shutting-down", INFO, "{who} shuts down"),
-    Row("booted", INFO, "{who} boots"),
-    Row("ran-on", INFO, "{who} is still running"),
-    Row("log-ends", WARNING, "{who}: its log ends"),
-    Row("overheated", WARNING, "{who} reaches a critical temperature"),
-    Row("kernel-panic", WARNING, "{who}: kernel panic[: {reason}]"),
-    Row("lockup", WARNING, "{who}: the kernel reports a lockup"),
-    Row("sysrq", WARNING, "{who}: SysRq is triggered"),
-    Row("out-of-memory", WARNING, "{who}: {process} is killed for lack of memory"),
-    Row("disk-full", WARNING, "{who}: no space left on a disk"),
-    Row("disk-failed", WARNING, "{who}: disk error[ on {device}]"),
-    Row("clock-stepped", WARNING, "{who}: the clock is stepped[ by {step} s]"),
-    Row("watchdog", WARNING, "{who}: its watchdog expires"),
-    Row("watchdog-late", WARNING, "{who}: its watchdog is about to expire"),
-    Row("sbd-disk-failed", WARNING, "{who}: sbd cannot read its disk"),
-    Row("watchdog-unfed", WARNING, "{who} stops feeding its watchdog[: {why}]"),
-    Row("unit-died", WARNING, f"{{who}}: [{{unit}}][{{daemon}}] ends{_STATUS}"),
+    StepRow("shutdown-asked", INFO, _ON, "a shutdown is requested[ by {user}][ through {process}]"),
+    StepRow("power-key", INFO, _ON, "the power button is pressed"),
+    StepRow("guest-shutdown", INFO, _ON, "its hypervisor asks it to shut down"),
+    StepRow("ups-shutdown", WARNING, _ON, "its UPS asks it to shut down"),
+    StepRow("shutting-down", INFO, _BY, "shuts down"),
+    StepRow("booted", INFO, _BY, "boots"),
+    StepRow("ran-on", INFO, _BY, "is still running"),
+    StepRow("log-ends", WARNING, _ON, "its log ends"),
+    StepRow("overheated", WARNING, _BY, "reaches a critical temperature"),
+    StepRow("kernel-panic", WARNING, _ON, "kernel panic[: {reason}]"),
+    StepRow("lockup", WARNING, _ON, "the kernel reports a lockup"),
+    StepRow("sysrq", WARNING, _ON, "SysRq is triggered"),
+    StepRow("out-of-memory", WARNING, _ON, "{process} is killed for lack of memory"),
+    StepRow("disk-full", WARNING, _ON, "no space left on a disk"),
+    StepRow("disk-failed", WARNING, _ON, "disk error[ on {device}]"),
+    StepRow("clock-stepped", WARNING, _ON, "the clock is stepped[ by {step} s]"),
+    StepRow("watchdog", WARNING, _ON, "its watchdog expires"),
+    StepRow("watchdog-late", WARNING, _ON, "its watchdog is about to expire"),
+    StepRow("sbd-disk-failed", WARNING, _ON, "sbd cannot read its disk"),
+    StepRow("watchdog-unfed", WARNING, _BY, "stops feeding its watchdog[: {why}]"),
+    StepRow("unit-died", WARNING, _ON, f"[{{unit}}][{{daemon}}] ends{_STATUS}"),
     # corolistener
-    Row("new-node", INFO, "{who}: corolistener starts for the first time"),
-    Row("daemon-stopping", INFO, "{who}: corolistener is stopped"),
-    Row("daemon-died", WARNING, f"{{who}}: corolistener ends{_STATUS}"),
-    Row("daemon-started", OK, "{who}: corolistener starts"),
-    Row("stalled", WARNING, "{who}: corolistener runs again[ after a stall of {seconds:seconds}]"),
-    Row("last-heard", WARNING, "{who} is last heard as master"),
-    Row("lease-lost", WARNING, "{who} loses the lease[: {reason}]"),
-    Row("hand-over", INFO, "{who} hands over the master role"),
-    Row("first-master", OK, "{who} becomes master"),
-    Row("took-over", OK, f"{{who}} takes over from {{former}}{_DOWNTIME}"),
-    Row("master-again", OK, f"{{who}} is master again{_DOWNTIME}"),
-    Row("no-master", CRITICAL, "no reachable node is master", "`coroctl status` shows why no node is master"),
-    Row("failover-waits", WARNING, "{who}: {text}"),
-    Row("service-failed", WARNING, "{who}: the service fails[: {detail}]"),
-    Row("service-back", OK, "{who}: the service runs again"),
-    Row("promotion-failed", WARNING, "{who}: its promotion fails[: {detail}]"),
-    Row("check-failed", WARNING, "{who}: node_check fails[: {why}]"),
-    Row("check-passed", OK, "{who}: node_check passes again"),
-    Row("uplink-down", WARNING, "{who}: the virtual IP's interface[ {device}] is down"),
-    Row("ping-failed", WARNING, "{who}: ping_target is unreachable"),
-    Row("eligible", OK, "{who} can be master again"),
-    Row("address-unreachable", WARNING, "{who} cannot reach the virtual IP[: {why}]"),
-    Row("address-conflict", WARNING, "{who} finds the virtual IP on {mac}"),
-    Row("cannot-write", WARNING, "{who}: corolistener cannot write[: {why}][: {detail}]"),
-    Row("state-damaged", WARNING, "{who} finds its files lost or damaged"),
-    Row("alarm", WARNING, "{who}: {text}[: {detail}]"),
+    StepRow("new-node", INFO, _ON, "corolistener starts for the first time"),
+    StepRow("daemon-stopping", INFO, _ON, "corolistener is stopped"),
+    StepRow("daemon-died", WARNING, _ON, f"corolistener ends{_STATUS}"),
+    StepRow("daemon-started", OK, _ON, "corolistener starts"),
+    StepRow("stalled", WARNING, _ON, "corolistener runs again[ after a stall of {seconds:seconds}]"),
+    StepRow("last-heard", WARNING, _BY, "is last heard as master"),
+    StepRow("lease-lost", WARNING, _BY, "loses the lease[: {reason}]"),
+    StepRow("hand-over", INFO, _BY, "hands over the master role"),
+    StepRow("first-master", OK, _BY, "becomes master"),
+    StepRow("took-over", OK, _BY, f"takes over from {{former}}{_DOWNTIME}"),
+    StepRow("master-again", OK, _BY, f"is master again{_DOWNTIME}"),
+    StepRow("no-master", CRITICAL, _ALL, "no reachable node is master", "`coroctl status` shows why no node is master"),
+    StepRow("failover-waits", WARNING, _ON, "{text}"),
+    StepRow("service-failed", WARNING, _ON, "the service fails[: {detail}]"),
+    StepRow("service-back", OK, _ON, "the service runs again"),
+    StepRow("promotion-failed", WARNING, _ON, "its promotion fails[: {detail}]"),
+    StepRow("check-failed", WARNING, _ON, "node_check fails[: {why}]"),
+    StepRow("check-passed", OK, _ON, "node_check passes again"),
+    StepRow("uplink-down", WARNING, _ON, "the virtual IP's interface[ {device}] is down"),
+    StepRow("ping-failed", WARNING, _ON, "ping_target is unreachable"),
+    StepRow("eligible", OK, _BY, "can be master again"),
+    StepRow("address-unreachable", WARNING, _BY, "cannot reach the virtual IP[: {why}]"),
+    StepRow("address-conflict", WARNING, _BY, "finds the virtual IP on {mac}"),
+    StepRow("cannot-write", WARNING, _ON, "corolistener cannot write[: {why}][: {detail}]"),
+    StepRow("state-damaged", WARNING, _BY, "finds its files lost or damaged"),
+    StepRow("alarm", WARNING, _ON, "{text}[: {detail}]"),
     # fencing, VMs and resources
-    Row("fence-asked", INFO, "{who} is to be fenced[: {reason}]"),
-    Row("fenced-alive", WARNING, "{who} learns that it was fenced"),
-    Row("fenced", INFO, "{who} is fenced"),
-    Row(
-        "fence-failed", CRITICAL, "{who} cannot be fenced[: {text}][: {reason}]", f"fix the fence device, or {_CONFIRM}"
+    StepRow("fence-asked", INFO, _BY, "is to be fenced[: {reason}]"),
+    StepRow("fenced-alive", WARNING, _BY, "learns that it was fenced"),
+    StepRow("fenced", INFO, _BY, "is fenced"),
+    StepRow(
+        "fence-failed", CRITICAL, _BY, "cannot be fenced[: {text}][: {reason}]", f"fix the fence device, or {_CONFIRM}"
     ),
-    Row("confirmed-dead", INFO, "{who} is confirmed dead by an operator"),
-    Row("stranded", CRITICAL, "{who}: its VMs cannot be recovered[: waiting for {why}]", _CONFIRM),
-    Row("vm-failed", WARNING, "{who}: libvirt fails for {machine}[: {text}]"),
-    Row("vm-started", OK, "{who} starts {machine}"),
-    Row("vm-restarted", OK, "{who} restarts {names:names}"),
-    Row("resource-failed", WARNING, "{who}: [{action} of ][{resource}][{failed}] fails[: {result}]"),
-    Row("resource-started", OK, "{who} starts {resource}"),
-    Row("resource-restarted", OK, "{who} starts {names:names}"),
+    StepRow("confirmed-dead", INFO, _BY, "is confirmed dead by an operator"),
+    StepRow("stranded", CRITICAL, _ON, "its VMs cannot be recovered[: waiting for {why}]", _CONFIRM),
+    StepRow("vm-failed", WARNING, _ON, "libvirt fails for {machine}[: {text}]"),
+    StepRow("vm-started", OK, _BY, "starts {machine}"),
+    StepRow("vm-restarted", OK, _BY, "restarts {names:names}"),
+    StepRow("resource-failed", WARNING, _ON, "[{action} of ][{resource}][{failed}] fails[: {result}]"),
+    StepRow("resource-started", OK, _BY, "starts {resource}"),
+    StepRow("resource-restarted", OK, _BY, "starts {names:names}"),
     # operators
-    Row("promoted", INFO, "{who} is promoted[ by {by}]"),
-    Row("priority", INFO, "{who} gets priority {value}[ from {by}]"),
-    Row("suspended", INFO, "{who} is suspended[ by {by}]"),
-    Row("standby", INFO, "{who} goes into standby"),
-    Row("resumed", OK, "{who} is back in service"),
+    StepRow("promoted", INFO, _BY, "is promoted[ by {by}]"),
+    StepRow("priority", INFO, _BY, "gets priority {value}[ from {by}]"),
+    StepRow("suspended", INFO, _BY, "is suspended[ by {by}]"),
+    StepRow("standby", INFO, _BY, "goes into standby"),
+    StepRow("resumed", OK, _BY, "is back in service"),
 )
 STEPS: Final = {row.code: row for row in _ROWS}

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from coroctl import __version__
 from coroctl.analysis.history.evidence.merge import as_lines
 from coroctl.analysis.history.lines.entries import EntryParser
-from coroctl.analysis.history.story import summarised
+from coroctl.analysis.history.story import story_of
 from coroctl.cli.account import Account, account_of, as_json, as_text
 from coroctl.cli.commands import links, status
 from coroctl.cli.report.redaction import public_configuration, secrets_in
@@ -114,7 +114,7 @@ class Contents:
         logs = story.logs and story.logs._replace(
             clues=tuple(one._replace(fields=_without_output(one.code, one.fields)) for one in story.logs.clues)
         )
-        return summarised(story.past._replace(records=records), logs)
+        return story_of(story.past._replace(records=records), logs)
 
     @cached_property
     def _account(self) -> Account:

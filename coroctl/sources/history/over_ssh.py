@@ -8,7 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.history.evidence.live import EARLIER_S, Truncated, blank, read_logs
-from coroctl.analysis.history.story import summarised
+from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import Past, Record, Story
 from coroctl.errors import CoroctlError, without_host
 from coroctl.sources.history.journal import MATCHES, OUTPUT
@@ -54,7 +54,7 @@ def read_remote_story(
         raise CoroctlError("; ".join(f"{node}: {why}" for node, why in logs.missing.items()))
     silent = tuple(f"the journal of {node} is missing: {why}" for node, why in logs.missing.items())
     records = tuple(sorted(found.values(), key=lambda one: one.at))
-    return summarised(Past(records, frame.names, frame.since, until, silent), logs, present)
+    return story_of(Past(records, frame.names, frame.since, until, silent), logs, present)
 
 
 def read_events(present: Snapshot, host_of: Callable[[NodeId], Host], period_s: float) -> list[Record]:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.history.evidence.collect import short_name
 from coroctl.analysis.history.evidence.live import blank, read_logs
-from coroctl.analysis.history.story import summarised
+from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import Past
 from coroctl.errors import CoroctlError
 from coroctl.model import Node, NodeId, NodeStatus
@@ -42,7 +42,7 @@ def read_own_story(period_s: float, known: Story | None, present: Snapshot, conf
         raise CoroctlError(f"cannot read this node's journal: {problem}")
     names = {node: name for node, name in logs.names.items() if node}
     records = tuple(one for one in (known.past.records if known else ()) if one.node != own.nodeid)
-    return summarised(Past(records, names, logs.since, until), logs, present)
+    return story_of(Past(records, names, logs.since, until), logs, present)
 
 
 def own_node(present: Snapshot) -> Node:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.analysis.history.evidence.live import EARLIER_S, Truncated, read_logs
 from coroctl.analysis.history.incidents.values import Evidence
-from coroctl.analysis.history.story import summarised
+from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import Past, Record, Story
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
@@ -42,7 +42,7 @@ def read_story(period_s: float, known: Story | None = None, client: Client | Non
     past = read_past(period_s, known.past if known else None, client)
     frame = Evidence((), past.names, past.since, past.until, addresses=past.addresses, witnesses=past.witnesses)
     fetch = partial(_journals, client, past.names.keys() - past.unanswered)
-    return summarised(past, read_logs(frame, fetch, known.logs if known else None))
+    return story_of(past, read_logs(frame, fetch, known.logs if known else None))
 
 
 def reusable(known: Story | None, period_s: float) -> Story | None:

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.alarms import Severity, State
 from coroctl.analysis.alarms.verdict import spare_nodes
 from coroctl.model import Availability, Source, label
-from coroctl.tui.presenters.history import shortener
 from coroctl.words import clock, date, elapsed
 from coroctl_widgets import Headline, Tone, Votes
 
@@ -109,7 +108,7 @@ def _failover(view: View) -> str:
     former = next((one.master for one in reversed(story.analysis.states) if one.at < last.begin and one.master), None)
     if former == last.successor:
         return ""
-    return shortener(story, view.snapshot)(f"failover from {former}") if former else "failover"
+    return f"failover from {story.past.short(former)}" if former else "failover"
 
 
 def _seen(snapshot: Snapshot) -> str:

@@ -6,6 +6,7 @@ import time
 from bisect import bisect_left
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
+from coroctl.analysis.history.values import OF_INCIDENT
 from coroctl.catalogue.row import Severity
 from coroctl.model import NodeStatus
 from coroctl.words import brief, time_of_day
@@ -14,8 +15,8 @@ from coroctl_widgets import Cell, Column, Note, Row, Tone
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Sequence
 
-    from coroctl.analysis.history.incidents.values import Incident
-    from coroctl.analysis.history.values import Happening, History, Record, Story
+    from coroctl.analysis.history.incidents.values import Clue, Incident
+    from coroctl.analysis.history.values import Happening, History
     from coroctl.model import Snapshot
 
     Shorten: TypeAlias = Callable[[str], str]
@@ -25,8 +26,8 @@ TALL = 6
 NEAR_S = 15.0
 """A symptom this close to a step of an incident is a part of that incident."""
 SYMPTOMS = frozenset({
-    "first-master", "failover", "switchover", "master-again", "role", "lease-lost", "suspended", "unreachable",
-    "is-offline", "offline", "shut-down", "online", "no-quorum", "quorum", "ring", "link/down", "link/was-down",
+    "role", "lease-lost", "suspended", "unreachable",
+    "is-offline", "offline", "online", "no-quorum", "quorum", "ring", "link/down",
     "link/up", "watching", "source-lost", "source-back", "corosync-lost", "incarnation", "start", "stalled",
     "alarm", "raised", "resolved", "manager", "service-back", "node-check-fails", "node-check-passes",
     "node-failed", "fencing-failed", "watchdog-not-fed", "recovery", "machine-granted/recovered",
@@ -51,22 +52,14 @@ class Entry(NamedTuple):
     is_incident: bool = False
 
 
-def shortener(story: Story | None, snapshot: Snapshot | None) -> Shorten:
-    """Return a function that drops the domain from names in a text, if the node table does so."""
-    names, nodes = story.past.names if story else {}, snapshot.nodes if snapshot else ()
-    pairs = ((names.get(node.nodeid, ""), node.name) for node in nodes)
-    domain = next((full.removeprefix(name) for full, name in pairs if full.startswith(f"{name}.")), "")
-    return lambda text: text.replace(domain, "")
-
-
 def entry(incident: Incident, short: Shorten) -> Entry:
-    from coroctl.analysis.history.incidents.text import summary  # not for the first frame
+    from coroctl.analysis.history.incidents.text import renamed, summary  # not for the first frame
 
-    return Entry(incident.begin, incident.severity, short(summary(incident)), is_incident=True)
+    return Entry(incident.begin, incident.severity, summary(renamed(incident, short)), is_incident=True)
 
 
 def _is_symptom(one: Happening) -> bool:
-    variants = (f"{one.code}/{record.text('text')}" for record in one.records[:1])
+    variants = (f"{one.code}/{clue.fields.get('text')}" for clue in one.clues[:1])
     return not SYMPTOMS.isdisjoint((one.code, one.code.partition("/")[0], *variants))
 
 
@@ -76,23 +69,28 @@ def _updated(incident: Incident, online: Collection[str], short: Shorten) -> Inc
     return incident._replace(open=tuple(still))
 
 
-def entries(history: History, short: Shorten, since: float = 0.0, online: Collection[str] = ()) -> list[Entry]:
+def entries(history: History, since: float = 0.0, online: Collection[str] = ()) -> list[Entry]:
     """Return the incidents that had not ended by `since`, and the other events from then on, by time.
 
     What this console has seen after the records were read is in no incident yet. Its own notices never are.
     """
     story = history.story
+    short = story.past.short if story else str
     incidents = [one for one in (story.incidents if story else ()) if one.end is None or one.end >= since]
     steps = sorted(step.at for one in incidents for step in one.steps)
 
     def is_told(one: Happening) -> bool:
         place = bisect_left(steps, one.at - NEAR_S)
         is_near = place < len(steps) and steps[place] <= one.at + NEAR_S
-        return is_near and _is_symptom(one) and story is not None and (bool(one.records) or one.at <= story.past.until)
+        return is_near and _is_symptom(one) and story is not None and (bool(one.clues) or one.at <= story.past.until)
 
-    rest = (one for one in history.happenings if one.at >= since and one.code != BOOKKEEPING and not is_told(one))
+    rest = (
+        one
+        for one in history.happenings
+        if one.at >= since and one.code not in (BOOKKEEPING, OF_INCIDENT) and not is_told(one)
+    )
     lines = (entry(_updated(one, online, short), short) for one in incidents)
-    found = [*lines, *(Entry(one.at, one.severity, short(one.text)) for one in rest)]
+    found = [*lines, *(Entry(one.at, one.severity, one.text) for one in rest)]
     return sorted(found, key=lambda one: one.at)
 
 
@@ -102,7 +100,7 @@ def recent(history: History, now: float, snapshot: Snapshot | None = None, most:
     The newest failure always stays in sight. It takes a second line if it is too long; in a tall list every entry does.
     """
     online = {node.name for node in (snapshot.nodes if snapshot else ()) if node.status is NodeStatus.JOINED}
-    found = entries(history, shortener(history.story, snapshot), now - DAY_S, online)
+    found = entries(history, now - DAY_S, online)
     room = width - sum(column.width + 2 for column in BRIEF[:-1]) - 2
     last = next((one for one in reversed(found) if one.is_incident and one.severity is not Severity.INFO), None)
     lines: list[tuple[Cell, ...]] = []
@@ -149,15 +147,15 @@ def details(one: Happening) -> tuple[Note, ...]:
         Note(when, Tone.DIM),
         Note(""),
     )
-    if not one.records:
-        return (*head, Note("Observed by this console; no node has recorded details."))
-    return (*head, *map(_record, sorted(one.records, key=lambda record: record.at)))
+    if one.clues:
+        return (*head, *map(_logged, sorted(one.clues, key=lambda clue: clue.at)))
+    return (*head, Note("No node has recorded details."))
 
 
-def _record(record: Record) -> Note:
-    """Return the record as it appears in the node's log, but with the time of day only."""
-    clock = time_of_day(record.at)
-    return Note(" ".join(record.line.split(" ")[2:]), label=f"{clock}.{int(record.at % 1 * 1000):03}")
+def _logged(clue: Clue) -> Note:
+    """Return a line of a node's log; one of corolistener's own with the time of day only."""
+    line = " ".join(clue.line.split(" ")[2:]) if clue.level else clue.line
+    return Note(line, label=f"{time_of_day(clue.at)}.{int(clue.at % 1 * 1000):03}")
 
 
 def missing(history: History) -> tuple[Note, ...]:

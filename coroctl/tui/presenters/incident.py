@@ -84,7 +84,7 @@ def steps(incident: Incident, short: Shorten) -> list[TimedStep]:
     """Return the steps. A bar is the time since the step before, and red during the downtime."""
     if not incident.steps:
         return []
-    down_s = incident.downtime_s or 0.0
+    incident, down_s = text.renamed(incident, short), incident.downtime_s or 0.0
     back = next((one for one in reversed(incident.steps) if one.ends_downtime and down_s), None)
     times = [one.at for one in incident.steps]
     first = min(incident.begin, times[0])
@@ -98,8 +98,8 @@ def steps(incident: Incident, short: Shorten) -> list[TimedStep]:
         found.append(
             TimedStep(
                 time_of_day(one.at, tenths=True),
-                short(one.node),
-                short(text.sentence(one)),
+                one.node,
+                text.sentence(one),
                 "" if is_start else f"+{_offset(one.at - first)}",
                 ((before - first) / scale, (one.at - first) / scale) if has_bar else None,
                 Tone.BAD if is_down else Tone.DIM,
@@ -114,7 +114,7 @@ def _offset(seconds: float) -> str:
 
 
 def cause(incident: Incident, short: Shorten) -> Note:
-    return Note(short(text.cause(incident)), _CERTAINTIES[incident.cause.certainty])
+    return Note(text.cause(text.renamed(incident, short)), _CERTAINTIES[incident.cause.certainty])
 
 
 def evidence(clues: Sequence[Clue], short: Shorten) -> list[Note]:
@@ -132,8 +132,9 @@ def evidence_rows(incident: Incident, short: Shorten) -> list[Row]:
 
 def outcome(incident: Incident, short: Shorten) -> tuple[Note, ...]:
     """Return how the incident ended or what is still open, and what to do next."""
-    advice = short(text.advice(incident))
-    return Note(short(text.ending(incident))), *([Note(advice, Tone.STRONG, "next")] if advice else ())
+    incident = text.renamed(incident, short)
+    advice = text.advice(incident)
+    return Note(text.ending(incident)), *([Note(advice, Tone.STRONG, "next")] if advice else ())
 
 
 def details(incident: Incident, short: Shorten, now: float) -> tuple[Note, ...]:
@@ -144,7 +145,7 @@ def details(incident: Incident, short: Shorten, now: float) -> tuple[Note, ...]:
             yield Note(f"{shown.name} {shown.text}".strip(), label=shown.time)
             yield from (Note(f"{one.label}: {one.text}", Tone.DIM, " ") for one in evidence(step.clues, short))
 
-    head = Note(short(text.summary(incident)), Tone.STRONG), Note(ago(incident.begin, now), Tone.DIM)
+    head = Note(history.entry(incident, short).text, Tone.STRONG), Note(ago(incident.begin, now), Tone.DIM)
     why = cause(incident, short), *evidence(incident.cause.evidence, short)
     return (*head, Note(""), *why, Note(""), *outcome(incident, short), Note(""), *sequence())
 
@@ -217,9 +218,10 @@ def in_brief(story: Story, incident: Incident | None, at: float | None, short: S
     """Return, for a small terminal, the cluster at a moment, the cause, what is open, and what to do next."""
     parts = {"then": "" if at is None else _cluster_line(state_at(story.analysis.states, at), incident, at, short)}
     if incident is not None:
+        incident = text.renamed(incident, short)
         still_open = "; ".join(text.still_open(incident))
         parts |= {"why": text.cause(incident), "open": still_open, "next": text.advice(incident)}
-    return tuple(Note(short(said), Tone.STRONG, label) for label, said in parts.items() if said)
+    return tuple(Note(said, Tone.STRONG, label) for label, said in parts.items() if said)
 
 
 def _cluster_line(state: ClusterState, shown: Incident | None, at: float, short: Shorten) -> str:
@@ -227,17 +229,17 @@ def _cluster_line(state: ClusterState, shown: Incident | None, at: float, short:
     parts = (
         "no quorum" * (state.quorate is False),
         f"★ {short(state.master)} master" if state.master else "no master" * (state.master == ""),
-        f"○ {short(listed(sorted(state.offline)))} offline" * bool(state.offline),
-        f"‖ {short(listed(sorted(state.suspended)))} suspended" * bool(state.suspended),
-        f"? {short(listed(sorted(silent)))} unreachable" * bool(silent),
+        f"○ {listed(map(short, sorted(state.offline)))} offline" * bool(state.offline),
+        f"‖ {listed(map(short, sorted(state.suspended)))} suspended" * bool(state.suspended),
+        f"? {listed(map(short, sorted(silent)))} unreachable" * bool(silent),
         f"● {len(state.online - silent)} online" * bool(state.online - silent),
     )
     return ", ".join(filter(None, parts)) or "nothing is recorded of that time"
 
 
-def before(past: History, short: Shorten, until: float, now: float) -> list[Row]:
+def before(past: History, until: float, now: float) -> list[Row]:
     """Return the problems of the hours before a moment, the newest last."""
-    found = (one for one in history.entries(past, short, until - BEFORE_S) if one.at < until)
+    found = (one for one in history.entries(past, until - BEFORE_S) if one.at < until)
     return [
         Row(str(number), (Cell(brief(one.at, now), Tone.DIM), Cell(one.text)))
         for number, one in enumerate(found)

@@ -103,7 +103,8 @@ class HistoryScreen(Page):
     @property
     def _short(self) -> Shorten:
         assert self._view is not None
-        return history.shortener(self._view.history.story, self._view.snapshot)
+        story = self._view.history.story
+        return story.past.short if story else str
 
     def show(self, view: View) -> None:
         """Show what has changed: the history, the present, the cursor, the size, or the minute."""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from textual.containers import Horizontal, Vertical
 
 from coroctl.analysis.history.incidents import text
-from coroctl.tui.presenters import history, incident, time_lines
+from coroctl.tui.presenters import incident, time_lines
 from coroctl.tui.screens.page import WIDE, key_of
 from coroctl.words import to_the_second
 from coroctl_widgets import Align, Column, Heading, LiveTable, Note, Notes, Steps, TimeLines, Tone
@@ -101,7 +101,7 @@ class HistoryPanels(Vertical):
     def _show_story(
         self, view: View, story: Story, at: float | None, place: Place, period_s: float, room: Room
     ) -> None:
-        short = history.shortener(story, view.snapshot)
+        short = story.past.short
         shown = None if place.incident is None else story.incidents[place.incident]
         marked = at
         if at is not None and shown is not None and place.step is not None:
@@ -123,7 +123,8 @@ class HistoryPanels(Vertical):
             self._show_evidence(shown, short, room)
             steps += room.take(wanted - steps, 1)
             self._give(self._steps, steps, self._steps_title)
-            self._steps_title.show(short(text.title(shown)), *incident.position(story.incidents, place.incident))
+            title = text.title(text.renamed(shown, short))
+            self._steps_title.show(title, *incident.position(story.incidents, place.incident))
             self._steps.show(incident.steps(shown, short), place.step)
             self._show_others(story, place.incident, short, view.now, room)
 
@@ -187,7 +188,7 @@ class HistoryPanels(Vertical):
         self._cluster.set_table(columns, rows)
         self._earlier.display = self._width >= WIDE - 4
         until = shown.begin if shown is not None and shown.begin - 1 <= at <= (shown.end or at) else at
-        self._before.set_rows(incident.before(view.history, short, until, view.now))
+        self._before.set_rows(incident.before(view.history, until, view.now))
 
     def _show_others(self, story: Story, number: int, short: Shorten, now: float, room: Room) -> None:
         lines = room.take(len(story.incidents) - 1, 1, TITLE)

@@ -66,7 +66,7 @@ class Watched:
 
     def recall(self, story: Story) -> None:
         """Keep as much of what the nodes have recorded as the wall shows."""
-        happenings = tuple(one._replace(records=()) for one in story.happenings[-KEPT:])
+        happenings = tuple(one._replace(clues=()) for one in story.happenings[-KEPT:])
         self._story = type(story)(story.past._replace(records=()), happenings)
         marks = ((one, Mark.HELD if one.state is PeriodState.SERVES else Mark.SILENT) for one in story.address[-KEPT:])
         self._recorded = tuple(Period(one.begin, one.end, mark) for one, mark in marks)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 
 from coroctl.analysis.history.evidence.live import Truncated, blank, read_logs
-from coroctl.analysis.history.story import summarised
+from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import Past, PeriodState
 from coroctl.errors import CoroctlError
 from coroctl.model import Availability, Node, NodeStatus, Snapshot, Source
@@ -16,6 +16,7 @@ from tests.sources.history.test_history import Nodes, Told
 NODES = tuple(Node(n, f"pve{n}", "", NodeStatus.JOINED) for n in (1, 2, 3))
 PRESENT = Snapshot(Source.COROSYNC, Availability.ANSWERED, "prod", NODES, quorate=True)
 DAY = 86_400
+FAILS = ["pve3 failed", "pve3 no longer answers pve1", "pve3 leaves the membership"]
 
 
 def read(after, known=None, logs=LOGS, asked=None):
@@ -38,7 +39,7 @@ def read(after, known=None, logs=LOGS, asked=None):
 
 
 def story(logs):
-    return summarised(Past((), logs.names, logs.since, logs.until), logs, PRESENT)
+    return story_of(Past((), logs.names, logs.since, logs.until), logs, PRESENT)
 
 
 def test_reading_in_steps_gives_what_reading_at_once_does():
@@ -78,7 +79,7 @@ def test_a_truncated_journal_covers_only_the_time_of_its_lines():
 def test_journals_give_incidents_sentences_and_time_lines():
     found = story(read(1600))
     assert [one.nodes for one in found.incidents] == [("pve3",)]
-    assert [one.text for one in found.happenings] == ["pve3 went offline", "pve3 came online"]
+    assert [one.text for one in found.happenings] == [*FAILS, "pve3 boots", "pve3 rejoins the cluster"]
     assert [one.state for one in found.nodes if one.node == 3] == [
         PeriodState.JOINED,
         PeriodState.LOST,
@@ -96,13 +97,17 @@ def test_without_a_change_the_time_lines_show_the_present_members():
 def test_the_links_of_a_node_that_was_offline_for_a_moment_are_not_told():
     soon = [one._replace(after=one.after - 190) if one.after > 900 else one for one in LOGS["pve1"]]
     found = story(read(1600, logs={"pve1": soon, "pve2": [], "pve3": []}))
-    assert [one.text for one in found.happenings] == ["pve3 went offline", "pve3 came online"]
+    assert [one.text for one in found.happenings] == [*FAILS, "pve3 rejoins the cluster"]
 
 
 def test_a_link_that_fails_alone_is_told():
     down, up = (LOGS["pve1"][place]._replace(after=after) for place, after in ((1, 100), (6, 160)))
     found = story(read(600, logs={**LOGS, "pve1": [LOGS["pve1"][0], down, up]}))
-    assert [one.text for one in found.happenings] == ["link 0 between pve1 and pve3 was down for 60 s"]
+    assert [(one.at - START, one.text) for one in found.happenings] == [
+        (100, "link 0 between pve1 and pve3 went down"),
+        (100, "pve3: link 0 from pve1 is down"),
+        (160, "pve3: link 0 from pve1 is up again"),
+    ]
 
 
 def test_a_node_of_an_earlier_release_sends_its_journal_instead(monkeypatch):

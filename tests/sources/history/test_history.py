@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, cast
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from coroctl.analysis.history.story import summarised
+from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import Happening, History, Past, PeriodState, Record
 from coroctl.catalogue.row import Severity
 from coroctl.model import NodeId
@@ -46,7 +46,7 @@ def past(*records: Record, since: float = 0.0) -> Past:
 
 
 def told(*records: Record, since: float = 0.0) -> list[str]:
-    return [one.text for one in summarised(past(*records, since=since)).happenings]
+    return [one.text for one in story_of(past(*records, since=since)).happenings]
 
 
 def periods(story: Story, node: NodeId) -> list[tuple[float, float, PeriodState]]:
@@ -70,11 +70,13 @@ def test_a_node_is_lost_and_another_takes_over() -> None:
         *everywhere(500, "1.10", "1 2 3"),
     )
     assert told(*records) == [
-        "node1 went offline",
-        "failover from node1 to node2; virtual IP down for 2.1 s",
-        "node1 came online",
+        "node1 failed; node2 took over in 2.1 s",
+        "node1 is last heard as master",
+        "node1 leaves the membership",
+        "node2 takes over from node1, after 2.1 s of downtime",
+        "node1 rejoins the cluster",
     ]
-    story = summarised(past(*records))
+    story = story_of(past(*records))
     assert [(one.state, one.node) for one in story.address] == [
         (PeriodState.SERVES, ONE),
         (PeriodState.SILENT, None),
@@ -98,21 +100,29 @@ def test_who_was_master_is_known_from_votes_if_that_node_cannot_tell() -> None:
         record(TWO, 101, "step", step="add address", silent_ms=2104.2),
         record(TWO, 102, "master"),
     )
-    assert told(*records) == ["node1 went offline", "failover from node1 to node2; virtual IP down for 2.1 s"]
+    assert told(*records) == [
+        "node1 becomes master",
+        "node1 failed; node2 took over in 2.1 s; still offline",
+        "node1 is last heard as master",
+        "node1 leaves the membership",
+        "node2 takes over from node1, after 2.1 s of downtime",
+    ]
     failed = (record(ONE, 4, "claimed"), record(ONE, 6, "claim-failed"), *records)
-    assert told(*failed)[1:] == ["node2 became master"], "node1 has told that it never was master"
+    assert [one for one in told(*failed) if "master" in one] == ["node2 becomes master"], (
+        "node1 has told that it never was master"
+    )
 
 
 def test_a_new_node_is_no_alarm() -> None:
     missing = record(ONE, 5, "start", "warning", text="state.json does not exist: this node asks its peers")
     damaged = record(ONE, 5, "start", "warning", text="state.json is damaged")
     alarm = record(ONE, 6, "alarm", "alert", what="state-lost", text="the state file is lost or damaged")
-    [said] = summarised(past(missing, alarm)).happenings
+    [said] = story_of(past(missing, alarm)).happenings
     assert (said.severity, said.text) == (
         Severity.INFO,
         "node1 started without a state file: it is new, or the file was removed",
     )
-    assert summarised(past(damaged, alarm)).happenings[-1].severity is Severity.CRITICAL
+    assert story_of(past(damaged, alarm)).happenings[-1].severity is Severity.CRITICAL
 
 
 def test_a_planned_hand_over() -> None:
@@ -124,20 +134,20 @@ def test_a_planned_hand_over() -> None:
         record(THREE, 101, "master"),
         record(ONE, 101, "slave"),
     )
-    [happening] = summarised(past(*records)).happenings
-    assert (happening.severity, happening.text) == (
-        Severity.INFO,
-        "switchover from node1 to node3; virtual IP down for 0.031 s",
-    )
-    assert [one.event for one in happening.records] == ["hand-over", "step", "step", "master"]
-    assert [one.state for one in summarised(past(*records)).address] == [PeriodState.SERVES, PeriodState.SERVES], (
+    found = story_of(past(*records)).happenings
+    assert [(one.severity, one.text, one.clues[0].code) for one in found] == [
+        (Severity.INFO, "node1 handed over; switchover to node3", "hand-over"),
+        (Severity.INFO, "node1 hands over the master role", "hand-over"),
+        (Severity.OK, "node3 takes over from node1, after 0.031 s of downtime", "step"),
+    ]
+    assert [one.state for one in story_of(past(*records)).address] == [PeriodState.SERVES, PeriodState.SERVES], (
         "nobody has noticed"
     )
 
 
 def test_nobody_serves_under_the_lease_of_another_node() -> None:
     """node1's corolistener was killed, so it has recorded nothing of it; node2 may not have the address."""
-    story = summarised(
+    story = story_of(
         past(*START, record(TWO, 100, "claimed"), record(TWO, 101, "lease"), record(TWO, 102, "coordinator"))
     )
     assert [(one.begin, one.end, one.state) for one in story.address] == [
@@ -147,14 +157,14 @@ def test_nobody_serves_under_the_lease_of_another_node() -> None:
 
 
 def test_a_sample_without_a_master_ends_the_service_of_one_that_told_nothing() -> None:
-    story = summarised(past(*START, members(TWO, 900, "1.8", "1 2 3", role="slave")))
+    story = story_of(past(*START, members(TWO, 900, "1.8", "1 2 3", role="slave")))
     assert [(one.end, one.state) for one in story.address] == [(900, PeriodState.SERVES), (END, PeriodState.SILENT)]
-    cut_off = summarised(past(*START, members(TWO, 900, "1.8", "1 2 3", "no", role="suspended")))
+    cut_off = story_of(past(*START, members(TWO, 900, "1.8", "1 2 3", "no", role="suspended")))
     assert [(one.end, one.state) for one in cut_off.address] == [(END, PeriodState.SERVES)]
 
 
 def test_what_is_so_for_days_is_known_without_any_event() -> None:
-    story = summarised(past(*START, since=1000))
+    story = story_of(past(*START, since=1000))
     assert story.happenings == ()
     assert [(one.begin, one.end, one.node) for one in story.address] == [(5, END, ONE)]
     assert [one.latency_us for one in story.latencies] == [90]
@@ -163,10 +173,31 @@ def test_what_is_so_for_days_is_known_without_any_event() -> None:
 def test_the_part_without_a_majority_does_not_tell_that_the_others_are_lost() -> None:
     alone = members(ONE, 100, "1.c", "1", "no")
     assert told(*START, alone, *everywhere(100.2, "2.c", "2 3"), *everywhere(300, "1.14", "1 2 3")) == [
-        "node1 went offline",
-        "node1 came online",
+        "node1 was cut off",
+        "node1 keeps running, but loses node2 and node3",
+        "node1 leaves the membership",
+        "node1 rejoins the cluster",
     ]
-    assert told(*START, alone) == ["node2 and node3 went offline", "quorum lost: only node1 online"]
+    assert told(*START, alone)[1:] == [
+        "node1 keeps running, but loses node2 and node3",
+        "no reachable node is master",
+        "quorum is lost",
+        "node2 and node3 went offline",
+    ]
+
+
+def test_a_node_returns_whose_failure_was_before_the_period() -> None:
+    alone = [members(node, 5, f"{node}.8", str(node), "no", role="suspended") for node in (ONE, TWO)]
+    assert told(*alone, *everywhere(100, "1.c", "1 2")) == ["node2 came online", "the cluster has quorum"]
+
+
+def test_each_repetition_has_its_line() -> None:
+    rings = [
+        one
+        for n in range(3)
+        for one in (*everywhere(100 + 8 * n, f"1.{n}c", "1 2"), *everywhere(104 + 8 * n, f"1.{n}f", "1 2 3"))
+    ]
+    assert told(*START, *rings)[1:] == ["node3 leaves the membership", "node3 rejoins the cluster"] * 3
 
 
 def test_nodes_that_boot_are_alone_at_first() -> None:
@@ -180,12 +211,14 @@ def test_nodes_that_boot_are_alone_at_first() -> None:
         "node2 and node3 came online",
         "the cluster has quorum",
     ]
-    story = summarised(past(*alone, *everywhere(3, "1.9", "1 2 3")))
+    story = story_of(past(*alone, *everywhere(3, "1.9", "1 2 3")))
     assert {one.state for one in story.nodes} == {PeriodState.JOINED}
 
 
 def test_who_shuts_a_node_down_does_not_lose_it() -> None:
-    assert told(*START, record(ONE, 90, "node-leaving"), *everywhere(100, "2.c", "2 3")) == ["node1 shut down"]
+    found = story_of(past(*START, record(THREE, 90, "node-leaving"), *everywhere(100, "1.c", "1 2"))).happenings
+    assert [one.text for one in found[1:]] == ["node3 shuts down", "node3 leaves the membership"]
+    assert {one.severity for one in found} == {Severity.INFO}
 
 
 def test_a_service_that_is_stopped_by_a_shutdown_is_no_alarm() -> None:
@@ -210,12 +243,32 @@ def test_a_change_is_told_once_with_its_author() -> None:
 
 def test_a_link_that_fails_is_told_once_by_both_ends() -> None:
     down = [record(node, 100 + node, "link-down", "warning", of=3, link=1) for node in (ONE, TWO)]
-    down += [record(THREE, 120, "link-down", "warning", of=other, link=1) for other in (ONE, TWO)]
+    down += [record(THREE, 104, "link-down", "warning", of=other, link=1) for other in (ONE, TWO)]
     up = [one._replace(at=one.at + 300, event="link-up", level="notice") for one in down]
-    assert told(*down) == ["link 1 to node3 is down"]
-    assert told(*down, *up) == ["link 1 to node3 was down for 5 min"]
-    assert told(down[0]) == ["link 1 between node1 and node3 is down"]
-    assert [one.node for one in summarised(past(*down)).nodes] == [THREE]
+    assert told(*down) == ["link 1 of node3 went down", "node3: link 1 from node1 is down"]
+    assert told(*down, *up) == [*told(*down), "node3: link 1 from node1 is up again"]
+    assert told(down[0])[0] == "link 1 between node1 and node3 went down"
+    assert [one.node for one in story_of(past(*down)).nodes] == [THREE]
+    assert periods(story_of(past(*down, *up)), THREE) == [(101, 401, PeriodState.TROUBLE)]
+
+
+def test_a_link_that_stays_down_after_its_node_is_back() -> None:
+    down = record(ONE, 201, "link-down", "warning", of=3, link=1)
+    records = (*START, *everywhere(100, "1.c", "1 2"), *everywhere(200, "1.10", "1 2 3"), down)
+    assert told(*records)[-2:] == ["node3 rejoins the cluster", "node3: link 1 from node1 is down"]
+    assert (201, END, PeriodState.TROUBLE) in periods(story_of(past(*records)), THREE)
+
+
+def test_names_lose_their_common_domain_and_other_text_keeps_it() -> None:
+    names = {node: f"{name}.example.org" for node, name in NAMES.items()}
+    failed = record(TWO, 50, "node-check-fails", why="db.example.org does not answer")
+    story = story_of(past(*START, failed, *everywhere(100, "1.c", "1 2"))._replace(names=names))
+    assert [one.text for one in story.happenings] == [
+        "node_check fails on node2: db.example.org does not answer",
+        "node3 failed; still offline",
+        "node3 leaves the membership",
+    ]
+    assert story.incidents[-1].nodes == ("node3.example.org",)
 
 
 def test_slow_links() -> None:
@@ -275,9 +328,10 @@ def test_what_the_console_has_seen_counts_until_the_records_are_read() -> None:
         )
     )
     assert [one.text for one in History(None, "no corolistener", seen).happenings] == [one.text for one in seen]
-    story = summarised(past(*START, *everywhere(10, "2.c", "2 3")))
+    story = story_of(past(*START, *everywhere(10, "1.c", "1 2")))
     assert [one.text for one in History(story, "", seen).happenings] == [
-        "node1 went offline",
+        "node3 failed; still offline",
+        "node3 leaves the membership",
         "corosync answers again",
         "new",
     ]
@@ -336,7 +390,7 @@ RECORDS = st.lists(
 @given(records=RECORDS, since=st.floats(0, END))
 def test_whatever_the_nodes_send(records: list[Record], since: float) -> None:
     """Other nodes' records may be damaged, incomplete, or by a clock that is wrong."""
-    story = summarised(past(*records, since=since))
+    story = story_of(past(*records, since=since))
     times = [one.at for one in story.happenings]
     assert times == sorted(times)
     assert all(since <= at <= END for at in times)
@@ -361,15 +415,21 @@ def test_a_real_failover() -> None:
     lines = (Path(__file__).parents[2] / "data/history.jsonl").read_text().splitlines()
     records = [Record(NodeId(node), *rest) for node, *rest in map(json.loads, lines)]
     serves = next(one for one in records if one.event == "master")
-    story = summarised(Past(tuple(records), NAMES, serves.at + 1, records[-1].at))
+    story = story_of(Past(tuple(records), NAMES, serves.at + 1, records[-1].at))
     assert [one.text for one in story.happenings] == [
-        "failover from node1 to node2; virtual IP down for 1.3 s (the virtual IP's interface is down)",
+        "the virtual IP's interface went down on node1; node2 took over in 1.3 s",
+        "node1 hands over the master role",
+        "node1: the virtual IP's interface is down",
+        "node2 takes over from node1, after 1.3 s of downtime",
         "the priority of node2 was set to 101 by corolistener",
-        "node1 went offline",
-        "node1 came online",
+        "node1 failed",
+        "node1 leaves the membership",
+        "node1 rejoins the cluster",
         "corolistener started on node1",
+        "node3 was promoted; switchover",
         "node3 was promoted by root",
-        "switchover from node2 to node3; virtual IP down for 0.11 s",
+        "node2 hands over the master role",
+        "node3 takes over from node2, after 0.11 s of downtime",
         "node2 was suspended by root",
         "node2 was resumed by root",
     ]

@@ -220,7 +220,7 @@ async def test_export_never_overwrites_and_reports_a_failure(tmp_path, monkeypat
 
 async def test_the_flat_list_is_one_key_away():
     async with opened() as pilot:
-        await pilot.press("e", "slash", *"interface", "enter", "enter")
+        await pilot.press("e", "slash", *"n1", "space", *"hands", "enter", "enter")
         await pilot.pause()
         assert isinstance(pilot.app.screen, Details)
         assert any("hand-over to=2" in one.text for one in pilot.app.screen.query_one("#details", Notes).value)

@@ -166,7 +166,8 @@ class Collector:
         if known is None or not self._period[0] <= entry.at <= self._period[1]:
             return
         code, fields, key = known
-        if excerpt.add(Clue(entry.at, excerpt.host, code, fields, entry.line[:MOST], event is not None, repeats), key):
+        clue = Clue(entry.at, excerpt.host, code, fields, entry.line[:MOST], event is not None, repeats, entry.level)
+        if excerpt.add(clue, key):
             self._kept.append(excerpt)
             if len(self._kept) > MOST_CLUES:
                 self._kept.popleft().found.popleft()

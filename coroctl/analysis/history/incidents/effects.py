@@ -44,6 +44,8 @@ class Effects:
 
     def __init__(self, facts: Facts, cases: Sequence[Case], away: Timeline) -> None:
         self.unexplained: list[Case] = []
+        self.first_masters: list[Fact] = []
+        """Those that follow from no case."""
         self._facts, self._away = facts, away
         self._case = {episode: case for case in cases for episode in case.episodes}
         self._begins = sorted(self._case, key=BEGIN)
@@ -62,7 +64,9 @@ class Effects:
         case = self._cause_of(gap)
         if case is None and gap.former:
             case = self._own_case(gap.former, gap.begin, effect, *self._lease_cause(gap, effect.at))
-        if case is not None:
+        if case is None:
+            self.first_masters.append(effect)
+        else:
             said = self._facts.find("lease-lost hand-over", gap.former, gap.begin - 30, effect.at)[-1:]
             case.effects += [_with_useless_time(effect, gap, case), *said]
             if not said and gap.former and gap.measured and effect.at - gap.begin > HAND_OVER_S:

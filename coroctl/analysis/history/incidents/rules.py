@@ -8,12 +8,14 @@ together becomes a case (`cases`), which gets its effects (`effects`) and is tol
 from __future__ import annotations
 
 from collections import Counter
+from itertools import pairwise
 from math import inf
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.history.incidents.cases import BEGIN, Timeline, absent_episodes, cases_of
 from coroctl.analysis.history.incidents.causes.absences import Absences
 from coroctl.analysis.history.incidents.causes.diagnoses import MOST_CLUES
+from coroctl.analysis.history.incidents.causes.scene import DETECTION_S
 from coroctl.analysis.history.incidents.effects import Effects
 from coroctl.analysis.history.incidents.masters import Masters
 from coroctl.analysis.history.incidents.reading.clocks import corrected
@@ -31,6 +33,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
     from coroctl.analysis.history.incidents.cases import Case
+    from coroctl.analysis.history.incidents.causes.troubles import Episode
     from coroctl.analysis.history.incidents.reading.facts import Fact
     from coroctl.analysis.history.incidents.values import Evidence
 
@@ -40,6 +43,12 @@ _SAME_S: Final = 0.001
 _SERVES: Final = ("took-over", "master-again")
 _RESTARTS: Final = ("vm-restarted", "resource-restarted")
 _SUBJECTS: Final = ("machine", "resource", "link", "unit")
+_CHANGES: Final = frozenset({
+    *_SERVES, "left", "back", "cut-off", "split", "log-ends", "booted", "no-quorum", "quorum-back",
+    "link-down", "link-up",
+})  # fmt: skip
+_AGAIN_S: Final = 2.0
+"""What a node logs within this time is the same occurrence."""
 _CLUSTER_WIDE: Final = frozenset({"split", "token-lost", "retransmits"})
 
 
@@ -65,12 +74,19 @@ def analysed(evidence: Evidence) -> Analysis:
     since = evidence.since - max([0.0, *offsets.values()])
     told = (_incident(case) for case in sorted([*cases, *effects.unexplained], key=BEGIN) if case.end >= since)
     told = (one._replace(of_witness=bool(one.nodes) and evidence.witnesses.issuperset(one.nodes)) for one in told)
-    return Analysis(tuple(told), tuple(states), offsets, names)
+    others = (*_steps(effects.first_masters), *(step for one in absent for step in _steps(_lasting_links(one))))
+    return Analysis(tuple(told), tuple(states), offsets, names, others, on_time.clues)
 
 
 def incidents(evidence: Evidence) -> tuple[Incident, ...]:
     """Return the incidents, the oldest first."""
     return analysed(evidence).incidents
+
+
+def _lasting_links(absent: Episode) -> list[Fact]:
+    """Return the failures of links that outlast a node's absence. corosync does not always log that a link is up."""
+    lasting = (one for one in absent.links if one.facts[0].recorded and one.end > absent.end + DETECTION_S)
+    return [fact for one in lasting for fact in one.facts]
 
 
 def _allow_for_maintenance(facts: Facts, case: Case) -> None:
@@ -144,10 +160,18 @@ def _steps(facts: Sequence[Fact]) -> tuple[Step, ...]:
         if kind in _RESTARTS:
             fields = {"names": list(dict.fromkeys(fact.fields["name"] for fact in found))}
         clues = {id(clue): clue for fact in (shown, *found[:MOST_CLUES]) for clue in fact.clues}
-        steps.append(Step(shown.at, node, kind, fields, tuple(clues.values())[:MOST_CLUES], kind in _SERVES))
+        each = _each(found) if kind in _CHANGES else ()
+        steps.append(Step(shown.at, node, kind, fields, tuple(clues.values())[:MOST_CLUES], kind in _SERVES, each))
     if not any(step.ends_downtime for step in steps):
         steps = [step._replace(ends_downtime=step.code == "quorum-back") for step in steps]
     return tuple(sorted(steps, key=AT))
+
+
+def _each(facts: Sequence[Fact]) -> tuple[Step, ...]:
+    """Return a step for each time that something happened; none if it happened once. A link is told from one end."""
+    own = [one for one in facts if one.observer == facts[0].observer or not one.kind.startswith("link-")]
+    times = [own[0], *(one for before, one in pairwise(own) if one.at - before.at > _AGAIN_S)]
+    return tuple(_steps([one])[0] for one in times) if len(times) > 1 else ()
 
 
 def _times(facts: Sequence[Fact]) -> int:
@@ -155,7 +179,7 @@ def _times(facts: Sequence[Fact]) -> int:
     counts: Counter[str] = Counter()
     last: dict[str, float] = {}
     for fact in facts:
-        counts[fact.observer] += fact.at - last.get(fact.observer, -inf) > 2
+        counts[fact.observer] += fact.at - last.get(fact.observer, -inf) > _AGAIN_S
         last[fact.observer] = fact.at
     return max(counts.values())
 

@@ -13,7 +13,7 @@ from coroctl.catalogue.row import Severity, fill
 from coroctl.words import lasting, listed, plain
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Callable, Iterator, Mapping
 
     from coroctl.analysis.history.incidents.values import Incident, Step
 
@@ -24,6 +24,35 @@ _CERTAINTY: Final = {
     Certainty.LIKELY: "The cause is likely, not proven",
     Certainty.UNKNOWN: "The cause is unknown",
 }
+_NAMES: Final = frozenset({"node", "nodes", "observer", "former", "first", "others", "peers", "sides", "witness"})
+"""The fields of causes and steps that name nodes."""
+
+
+def renamed(incident: Incident, label: Callable[[str], str]) -> Incident:
+    """Return the incident with other names for its nodes, such as those without a domain. Quoted lines keep theirs."""
+
+    def steps(known: tuple[Step, ...]) -> tuple[Step, ...]:
+        return tuple(renamed_step(one, label) for one in known)
+
+    return incident._replace(
+        nodes=tuple(map(label, incident.nodes)),
+        cause=incident.cause._replace(fields=_renamed(incident.cause.fields, label)),
+        steps=steps(incident.steps),
+        successor=label(incident.successor),
+        fenced=tuple(map(label, incident.fenced)),
+        open=steps(incident.open),
+    )
+
+
+def renamed_step(step: Step, label: Callable[[str], str]) -> Step:
+    return step._replace(node=label(step.node), fields=_renamed(step.fields, label))
+
+
+def _renamed(fields: Mapping[str, Any], label: Callable[[str], str]) -> dict[str, Any]:
+    def value(names: Any) -> Any:
+        return label(names) if isinstance(names, str) else [*map(value, names)] if isinstance(names, list) else names
+
+    return {key: value(one) if key in _NAMES else one for key, one in fields.items()}
 
 
 def title(incident: Incident) -> str:
@@ -56,14 +85,19 @@ def cause(incident: Incident) -> str:
 
 def sentence(step: Step) -> str:
     """Return a step, worded to follow the name of its node."""
-    return _step(STEPS[step.code].sentence.removeprefix("{who}").lstrip(": "), step)
+    return _step("", step)
+
+
+def line(step: Step) -> str:
+    """Return a step with the name of its node, and with its downtime however short that was."""
+    return _step(STEPS[step.code].lead.line, step, shortest_s=0.0)
 
 
 def _told(step: Step) -> str:
-    return _step(STEPS[step.code].sentence.replace("{who}: ", "on {who}, "), step)
+    return _step(STEPS[step.code].lead.clause, step)
 
 
-def _step(template: str, step: Step) -> str:
+def _step(lead: str, step: Step, shortest_s: float = NOTICED_S) -> str:
     fields = {
         **step.fields,
         "who": step.node,
@@ -72,11 +106,11 @@ def _step(template: str, step: Step) -> str:
     }
     if step.code in ("paused", "stalled") and "seconds" not in fields:
         fields["seconds"] = _seconds(step.fields.get("time"))
-    if step.code in ("took-over", "master-again") and (step.fields.get("seconds") or 0) < NOTICED_S:
+    if step.code in ("took-over", "master-again") and (step.fields.get("seconds") or 0) < shortest_s:
         fields["seconds"] = None
     if step.code in ("took-over", "master-again", "quorum-back") and fields.get("seconds") is not None:
         fields["duration"] = _duration(step)
-    return _filled(f"{template}[ ({{times}} times)]", fields)
+    return _filled(f"{lead}{STEPS[step.code].sentence}[ ({{times}} times)]", fields)
 
 
 def _bounded(seconds: float, *, at_most: bool, at_least: bool) -> str:
@@ -95,11 +129,6 @@ def _duration(*steps: Step) -> str:
     seconds = sum(step.fields["seconds"] for step in steps)
     at_most, at_least = (any(bound in step.fields for step in steps) for bound in ("at_most", "at_least"))
     return _bounded(seconds, at_most=at_most, at_least=at_least)
-
-
-def severity_of(step: Step) -> Severity:
-    """Return whether a step is a failure, a recovery or neither."""
-    return STEPS[step.code].severity
 
 
 def ending(incident: Incident) -> str:
@@ -183,4 +212,6 @@ def _seconds(milliseconds: object) -> float | None:
 
 
 def _filled(template: str, fields: Mapping[str, Any]) -> str:
+    if sides := fields.get("sides"):
+        fields = {**fields, "sides": " | ".join(map(listed, sides))}
     return plain(fill(template, fields, {}))

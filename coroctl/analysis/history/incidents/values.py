@@ -26,6 +26,8 @@ class Clue(NamedTuple):
     """Whether it is an event of corolistener."""
     repeats: int = 1
     """How many equal lines in a row it stands for."""
+    level: str = ""
+    """The level of an event, which is all that tells the urgency of one from a later release."""
 
 
 class Boot(NamedTuple):
@@ -81,6 +83,8 @@ class Step(NamedTuple):
     fields: Mapping[str, Any]
     clues: tuple[Clue, ...] = ()
     ends_downtime: bool = False
+    each: tuple[Step, ...] = ()
+    """If members, quorum, the master or a link changed this way several times, a step for each time."""
 
 
 class Incident(NamedTuple):
@@ -137,3 +141,6 @@ class Analysis(NamedTuple):
     """By how many seconds the clocks of nodes were ahead of the others' at the end; clocks that agree are left out."""
     names: Mapping[NodeId, str] = {}
     """The nodelist, with the node IDs that the logs reveal."""
+    steps: tuple[Step, ...] = ()
+    """Those of no incident: the first master, and links that stayed down after their node was back."""
+    clues: tuple[Clue, ...] = ()

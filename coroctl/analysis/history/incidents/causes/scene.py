@@ -9,7 +9,6 @@ from math import inf
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.history.incidents.reading.facts import Fact
-from coroctl.words import listed
 
 if TYPE_CHECKING:
     from coroctl.analysis.history.incidents.causes.absences import Absence
@@ -220,7 +219,7 @@ class Scene:
         views = self.absence.own or self.absence.noticed
         if own is None or not views or len(sides) < 2 or not (self.absence.undecided or len(own) > 1):
             return []
-        return [self._fact("split", views[0], sides=" | ".join(listed(sorted(side)) for side in sides))]
+        return [self._fact("split", views[0], sides=[sorted(side) for side in sides])]
 
     def lost_only_some(self) -> Found:
         """Its links to some survivors went down, and a log shows that those to others did not."""

@@ -1,0 +1,89 @@
+"""Choose those of corolistener's events that the history shows as they are: changes by operators, VMs, alarms."""
+
+from __future__ import annotations
+
+from operator import attrgetter
+from typing import TYPE_CHECKING, Final
+
+from coroctl.analysis.history.incidents.reading.names import node_ids
+from coroctl.analysis.history.incidents.states import states_between
+from coroctl.catalogue import events
+from coroctl.catalogue.row import Severity
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from coroctl.analysis.history.incidents.values import Analysis, Clue
+
+NEAR_S: Final = 10.0
+"""What a node records within this time belongs to the same start or shutdown."""
+GRANTED_S: Final = 60.0
+"""VMs that are assigned to a node within this time belong together, unless a node has failed in between."""
+
+
+class Recorded:
+    """The events among the clues, by time. None is later than `until`, whatever its node's clock says."""
+
+    def __init__(self, clues: Iterable[Clue], until: float) -> None:
+        own = sorted((one for one in clues if one.recorded), key=attrgetter("at"))
+        self.all = [one if one.at <= until else one._replace(at=until) for one in own]
+        self._by_code: dict[str, list[Clue]] = {}
+        for one in self.all:
+            self._by_code.setdefault(one.code, []).append(one)
+
+    def of(self, code: str) -> list[Clue]:
+        return self._by_code.get(code, [])
+
+    def near(self, event: Clue, code: str) -> list[Clue]:
+        """Return the events with a code that the same node has recorded at about the same time."""
+        return [one for one in self.of(code) if one.node == event.node and abs(one.at - event.at) < NEAR_S]
+
+
+def is_single(clue: Clue) -> bool:
+    """Whether this is an event that the catalogue puts in the history, or a warning of a later release."""
+    if not clue.recorded:
+        return False
+    row = events.row_of(clue.code, clue.fields, clue.level)
+    return row.code in events.HISTORY if row.code in events.ROWS else row.severity is not Severity.INFO
+
+
+def single_events(recorded: Recorded, analysis: Analysis) -> Iterator[tuple[Clue, ...]]:
+    """Yield the events of each sentence."""
+    changes: set[str] = set()
+    for one in filter(is_single, recorded.all):
+        if one.code == "changed":  # each node records it
+            if (configuration := str(one.fields.get("configuration"))) in changes:
+                continue
+            changes.add(configuration)
+        if not _is_expected(one, recorded, analysis):
+            yield (one,)
+    yield from _granted(recorded)
+
+
+def _is_expected(event: Clue, recorded: Recorded, analysis: Analysis) -> bool:
+    """Whether it only says that a node is new, has no quorum yet at its start, is offline or shuts down."""
+    what = event.fields.get("what") if event.code == "alarm" else ""
+    if what == "state-lost":
+        return any(one.fields.get("cause") == "no-state" for one in recorded.near(event, "start"))
+    if what == "not-staged":
+        states = states_between(analysis.states, event.at, event.at + NEAR_S)
+        offline = {node for state in states for node in state.offline}
+        return all(analysis.names.get(node) in offline for node in node_ids(event.fields.get("detail")))
+    if what == "service":
+        return bool(recorded.near(event, "node-leaving"))
+    return event.code == "suspended" and bool(recorded.near(event, "incarnation"))
+
+
+def _granted(recorded: Recorded) -> Iterator[tuple[Clue, ...]]:
+    """Yield which VMs were assigned to which node: those with the same cause together."""
+    waiting = recorded.of("machine-granted")
+    while waiting:
+        first = waiting[0]
+        until = min([first.at + GRANTED_S, *(one.at for one in recorded.of("node-failed") if one.at > first.at)])
+        together = tuple(
+            one
+            for one in waiting
+            if one.at < until and all(one.fields.get(key) == first.fields.get(key) for key in ("of", "text"))
+        )
+        waiting = [one for one in waiting if one not in together]
+        yield together
