@@ -752,26 +752,6 @@ class Snapshot(NamedTuple):
         return next((node.nodeid for node in self.nodes if node.role is Role.MASTER), None)
 
     @property
-    def can_lose(self) -> int | None:
-        """How many more members may fail, in the worst case, before the cluster stops working; None if not known.
-
-        The remaining votes must suffice for quorum. If corolistener runs, the nodes that can vote for a master must
-        also still be a majority, and at least one of them must be able to be master. With synchronous replication,
-        no more than `replica_sync` copies may be missing.
-        """
-        if self.votes_can_lose and self.mastership is None and self.daemon_gap is not None:
-            return None
-        if self.votes_can_lose is None or self.mastership is None:
-            return self.votes_can_lose
-        joined = [node for node in self.nodes if node.status is NodeStatus.JOINED]
-        votes = [node.votes or 0 for node in joined if node.can_vote is not False]
-        majority = sum(node.votes or 0 for node in self.nodes) // 2 + 1
-        able = sum(bool(node.eligible) for node in joined)
-        sync = self.mastership.replica_sync
-        copies = sync - len(self.missing_copies) if sync else able
-        return max(0, min(self.votes_can_lose, _spare(votes, sum(votes), majority), able - 1, copies))
-
-    @property
     def missing_copies(self) -> list[NodeId]:
         """The nodes that should have a copy of the service's data, and are unreachable or have none."""
         return [
@@ -805,18 +785,6 @@ class Snapshot(NamedTuple):
         expected = ("corolistener", "roles") if self.is_for_corolistener else ("corolistener",)
         return next((gap for gap in self.gaps if gap.what in expected), None)
 
-    @property
-    def votes_can_lose(self) -> int | None:
-        """How many more members may fail, in the worst case, before corosync's quorum is lost; None if not known.
-
-        The calculation uses the votes as they are now, and ignores that last_man_standing or allow_downscale may change
-        the expected votes in the meantime.
-        """
-        if self.quorum is None or not self.quorate:
-            return None
-        votes = [node.votes or 0 for node in self.nodes if node.status is NodeStatus.JOINED]
-        return _spare(votes, self.quorum.present, self.quorum.needed)
-
 
 def rank(prio: int | None, nodeid: NodeId) -> tuple[int, int]:
     """Return a sort key for who becomes master, the best last: the highest priority, then the lowest ID."""
@@ -832,12 +800,3 @@ def named(snapshot: Snapshot, nodeid: NodeId) -> str:
     """Return the `label` of the node with that id."""
     node = snapshot.node(nodeid)
     return label(node) if node else f"node {nodeid}"
-
-
-def _spare(votes: list[int], present: int, needed: int) -> int:
-    """Return how many nodes may fail, those with most votes first, before fewer than `needed` votes are present."""
-    for lost, vote in enumerate(sorted(votes, reverse=True)):
-        present -= vote
-        if present < needed:
-            return lost
-    return len(votes)

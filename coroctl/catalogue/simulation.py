@@ -13,6 +13,7 @@ _WHY_NO_MASTER: Final = {
     "not-enough-copies": "too few copies of the data would be left for a failover",
 }
 _WHY_NOT_RUNNING: Final = {
+    "vms-wait-for-confirmation": "without fencing, its VMs would wait for `confirm-dead`",
     "vm-paused": "paused on a suspended node",
     "vm-paused-no-quorum": "paused on a node without quorum",
     "vm-no-master": "only a master recovers VMs",

@@ -59,7 +59,9 @@ def check(conf: Path) -> Ready:
     if ready.loaded.cluster.is_witness(ready.node):
         return ready
     listener = ready.loaded.cluster.listener
-    later = [problem.text for problem in unit_checks.examine(listener.service or "")[1]]
+    found, problems = unit_checks.examine(listener.service or "")
+    later = [problem.text for problem in problems]
+    later += _no_margin(ready.loaded, [one.name for one in found.members if one.shared_disk])
     later += [one.text for one in unit_checks.examine_standby(listener.standby_service or "", listener.service or "")]
     if listener.cloud_ip is not None and not any(_NO_DEAD_MAN in warning for warning in ready.warnings):
         try:
@@ -155,6 +157,18 @@ def _why_no_ipv6(device: str) -> str:
         if switch.read_text().strip() != "0":
             return "disable_ipv6"
     return ""
+
+
+def _no_margin(loaded: Loaded, disks: list[str]) -> Iterator[str]:
+    """Yield a warning for each setting with which `coroctl check` is never OK (analysis/margin.py)."""
+    listener, replicas = loaded.cluster.listener, sum(node.replication for node in loaded.cluster.nodes)
+    if disks and listener.fencing == "none":
+        yield (
+            f"{disks[0]} is a shared disk, and fencing is off: if the master fails, the failover waits for"
+            " coroctl confirm-dead (alarm margin.no-fencing; see coroctl help fencing)"
+        )
+    if listener.replica_position and 0 < listener.replica_sync == replicas - 1:
+        yield f"commits need all {replicas} copies of the data: if one fails, writes wait (alarm margin.copies)"
 
 
 def _not_fenced(loaded: Loaded) -> Iterator[str]:

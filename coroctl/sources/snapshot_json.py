@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from itertools import zip_longest
 
+from coroctl.analysis.margin import can_lose
 from coroctl.model import Manager, Mastership, Node, Snapshot, Trouble, View
 from coroctl.typed_json import Json, JsonError, parse, plain, read
 
@@ -18,7 +19,7 @@ NODES_MAX = 1024
 
 def to_json(snapshot: Snapshot) -> Json:
     """Return the snapshot as plain JSON values. Unknown values are null, and ``unknown`` has the reasons."""
-    document = {"schema": VERSION, **plain(snapshot), "can_lose": snapshot.can_lose}
+    document = {"schema": VERSION, **plain(snapshot), "can_lose": can_lose(snapshot)}
     _add_forms(snapshot, document)
     for view, row in zip(snapshot.views, document["views"], strict=True):
         _add_forms(view, row)

@@ -9,7 +9,7 @@ import json
 import sys
 
 from coroctl.analysis.forecast.simulation.engine import forecast
-from coroctl.analysis.forecast.text import sentence
+from coroctl.analysis.forecast.text import next_failure, sentence
 from coroctl.analysis.forecast.values import Change, Question
 from coroctl.daemon.preflight.inputs import Prediction
 from coroctl.sources.corolistener.snapshot import snapshot_of
@@ -24,7 +24,8 @@ def predict(status: Json, change: Change) -> Prediction:
     found = forecast(snapshot, None, Question(change=change))
     if found.service is None:
         return Prediction(why="; ".join(sentence(note, snapshot) for note in found.unknowns) or "no reason is given")
-    return Prediction(found.service.after, found.service.begins_s, found.service.eligible)
+    fatal = "".join(next_failure(found, snapshot)) if found.next_failure and found.next_failure.fatal else ""
+    return Prediction(found.service.after, found.service.begins_s, found.service.eligible, fatal=fatal)
 
 
 def main() -> None:

@@ -7,6 +7,7 @@ import pytest
 from coroctl.analysis.alarms import Kind, Severity, alarms, all_alarms, to_json, under_way
 from coroctl.analysis.alarms.links import MANY_RETRANSMITS
 from coroctl.analysis.alarms.samples import LinkSamples
+from coroctl.analysis.margin import margin
 from coroctl.catalogue import reasons
 from coroctl.decision.vms.actions import Alarm as EstateAlarm
 from coroctl.decision.vms.types import BY_ITSELF, WaitsFor
@@ -414,9 +415,9 @@ def test_a_link_that_is_down_explains_its_own_flapping_only() -> None:
 
 
 def test_a_node_that_cannot_vote_is_an_alarm_and_no_reserve() -> None:
-    assert WELL.can_lose == 1
+    assert margin(WELL).can_lose == 1
     deaf = changed(THREE, can_vote=False, eligible=False, reason="it cannot store its state")
-    assert (deaf.votes_can_lose, deaf.can_lose) == (1, 0)
+    assert (margin(deaf).costs_quorum, margin(deaf).can_lose) == (False, 0)
     [alarm] = alarms(deaf, NOW)
     assert (alarm.severity, alarm.kind, alarm.node) == (Severity.CRITICAL, Kind.FAILOVER, THREE)
     assert alarm.text == "n3 cannot vote or be master: it cannot store its state"
@@ -424,7 +425,7 @@ def test_a_node_that_cannot_vote_is_an_alarm_and_no_reserve() -> None:
 
 def test_without_a_successor_no_node_can_be_lost() -> None:
     alone = WELL._replace(nodes=tuple(node._replace(eligible=node.nodeid == ONE) for node in WELL.nodes))
-    assert (alone.votes_can_lose, alone.can_lose) == (1, 0)
+    assert (margin(alone).costs_quorum, margin(alone).can_lose) == (False, 0)
 
 
 def test_a_takeover_that_waits_names_the_former_master_and_nothing_else() -> None:

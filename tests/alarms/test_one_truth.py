@@ -6,12 +6,17 @@ from collections import defaultdict
 
 import pytest
 
-from coroctl.analysis.alarms import State
+from coroctl.analysis.alarms import State, alarms, judge
+from coroctl.analysis.forecast.simulation.engine import forecast
+from coroctl.analysis.forecast.values import Outcome, Question
+from coroctl.analysis.margin import margin
 from coroctl.cli.commands import check, status
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.demo import simulated
+from coroctl.model import NodeStatus
 from coroctl.sim.clock import SECOND
 from coroctl.sources.feed import Update
+from coroctl.tui.forecasts import _facts
 from coroctl.tui.presenters.band import headline
 from coroctl.tui.view import Current
 from tests.alarms.build import NOW
@@ -46,19 +51,19 @@ def compare(scenarios, monkeypatch):
             view, new = (one.take(Update(snapshot, at), 0) for one in (old, Current(lambda: NOW, ("", ""))))
             code, (line, *details) = check._checked(options)
             printed, as_json = status.lines(snapshot), status.as_json(snapshot)
-            verdict, alarms = view.verdict, [(one.code, one.text) for one in view.alarms]
+            verdict, shown = view.verdict, [(one.code, one.text) for one in view.alarms]
             assert (headline(new), new.alarms) == (headline(view), view.alarms), name
             assert printed[0].endswith(f": {verdict}"), name
             assert (as_json["verdict"]["state"], as_json["verdict"]["reason"]) == (verdict.state.value, verdict.reason)
             assert verdict.reason in line, name
             assert code in EXIT_CODES[verdict.state], (name, line)
-            assert (code == check.OK) == (not alarms), name
+            assert (code == check.OK) == (not shown), name
             assert [
                 one[::-1] for one in re.findall(r"(?m)^  (?:WARNING|CRITICAL) +(.*) \[(.*)\]$", "\n".join(printed))
-            ] == alarms
+            ] == shown
             every = [(one["code"], one["text"]) for one in as_json["alarms"]]
             assert [re.match(r"\w+ \[(.*?)\] (.*?)\. To do: ", one).groups() for one in details] == every, name
-            assert [(one["code"], one["text"]) for one in as_json["alarms"] if not one["explained_by"]] == alarms
+            assert [(one["code"], one["text"]) for one in as_json["alarms"] if not one["explained_by"]] == shown
             assert not [one for one in view.alarms if re.search(r"(^| )\?", f"{one.text} {one.todo}")], (
                 "a field is missing"
             )
@@ -77,3 +82,30 @@ def test_in_some_scenarios(monkeypatch):
 @pytest.mark.parametrize("part", range(PARTS))
 def test_in_all_scenarios(part, monkeypatch):
     assert compare(names()[part::PARTS], monkeypatch) >= {State.SERVING, State.AT_RISK, State.DOWN}
+
+
+def forecasts_of_green(scenarios):
+    """Forecast the loss of each node in each state that is green. Return how many forecasts that took."""
+    seen, count = set(), 0
+    for name in scenarios:
+        for snapshot in snapshots(name):
+            facts = repr(_facts(snapshot))
+            if facts in seen or judge(snapshot, alarms(snapshot, NOW)).state is not State.SERVING:
+                continue
+            seen.add(facts)
+            assert margin(snapshot).can_lose, name
+            for node in snapshot.nodes:
+                if node.status is NodeStatus.JOINED:
+                    found, count = forecast(snapshot, None, Question(lost=(node.nodeid,))), count + 1
+                    assert found.outcome not in (Outcome.DOWN, Outcome.DEGRADED), (name, node.nodeid, found.service)
+    return count
+
+
+def test_in_some_scenarios_green_survives_each_failure():
+    assert forecasts_of_green(names()[::50]) > 10
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("part", range(PARTS))
+def test_in_all_scenarios_green_survives_each_failure(part):
+    assert forecasts_of_green(names()[part::PARTS]) > 100

@@ -11,6 +11,7 @@ from hypothesis import strategies as st
 from coroctl.analysis.alarms import Kind, State, alarms, judge
 from coroctl.analysis.alarms.alarm import Alarm, Severity
 from coroctl.analysis.alarms.verdict import NextStep, spare_nodes
+from coroctl.analysis.margin import margin
 from coroctl.changes import IN_CONSOLE
 from coroctl.model import (
     Availability,
@@ -224,7 +225,7 @@ def test_green_means_that_somebody_serves_and_one_more_node_may_fail(data: st.Da
     snapshot = snapshot._replace(quorate=lost < 2, quorum=snapshot.quorum._replace(present=3 - lost))
     verdict = judged(snapshot)
     if verdict.state in (State.SERVING, State.QUORATE):
-        assert snapshot.can_lose
+        assert margin(snapshot).can_lose
         assert snapshot.mastership is None or snapshot.mastership.master is not None
     elif verdict.state is State.DOWN:
         assert snapshot.master is None

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from coroctl.analysis.alarms import alarms
+from coroctl.analysis.margin import margin
 from coroctl.cli.commands import status as status_command
 from coroctl.daemon.status.facts import DaemonFacts, Votes
 from coroctl.daemon.status.replica_report import ReplicaReport
@@ -71,7 +72,7 @@ def test_a_missing_copy_would_block_a_failover() -> None:
     assert not [one for one in alarms(snapshot(HEALTHY, PRIMARY, following(0), following(9)), 0) if "cop" in one.code]
     shown = snapshot(HEALTHY, PRIMARY, following(0), ReplicaReport(1, ReplicaHealth.NO_COPY))
     assert "a failover would have to wait: no usable copy on n3" in [one.text for one in alarms(shown, 0)]
-    assert (shown.votes_can_lose, shown.can_lose) == (1, 0)
+    assert (margin(shown).costs_quorum, margin(shown).can_lose) == (False, 0)
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import socket
+from types import SimpleNamespace
 from typing import TYPE_CHECKING
 
 import pytest
@@ -135,3 +136,13 @@ def test_without_ping_it_says_which_package(paths: Paths, monkeypatch: pytest.Mo
     assert not any("iputils-ping" in warning for warning in check(paths.conf).warnings)
     monkeypatch.setenv("PATH", str(tmp_path))
     assert any("iputils-ping" in warning for warning in check(paths.conf).warnings)
+
+
+@pytest.mark.parametrize(("fencing", "warns"), [("none", True), ("watchdog", False)])
+def test_a_shared_disk_without_fencing_is_a_warning(paths, monkeypatch, fencing, warns):
+    disk = SimpleNamespace(members=[SimpleNamespace(name="srv-data.mount", shared_disk=True)])
+    monkeypatch.setattr("coroctl.daemon.service.unit_checks.examine", lambda _: (disk, ()))
+    monkeypatch.setattr("coroctl.daemon.service.unit_checks.examine_standby", lambda *_: ())
+    keys = (f"fencing: {fencing}", "watchdog_device: /dev/watchdog")
+    paths.conf.write_bytes(with_keys("corolistener", *keys, data=paths.conf.read_bytes()))
+    assert any("srv-data.mount is a shared disk" in one for one in check(paths.conf).warnings) is warns

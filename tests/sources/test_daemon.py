@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from coroctl.analysis.margin import margin
 from coroctl.daemon.status.report import status
 from coroctl.model import Availability, MissingData, Node, NodeId, NodeStatus, Role, Snapshot, Source, Trouble
 from coroctl.sources.corolistener import snapshot as source
@@ -72,8 +73,8 @@ def test_all_of_it_where_corosync_lets_nobody_ask() -> None:
     assert snapshot.nodes[2].config_version is None
     assert snapshot.local == NodeId(1)
     assert snapshot.quorum is not None
-    assert (snapshot.quorum.present, snapshot.quorum.ring_id, snapshot.votes_can_lose) == (3, "1.a", 1)
-    assert snapshot.can_lose == 0, "the corolistener of node 3 is not heard"
+    assert (snapshot.quorum.present, snapshot.quorum.ring_id, margin(snapshot).costs_quorum) == (3, "1.a", False)
+    assert margin(snapshot).can_lose == 0, "the corolistener of node 3 is not heard"
     assert [gap.what for gap in snapshot.gaps] == ["links"]
 
 

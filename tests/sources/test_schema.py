@@ -15,6 +15,7 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 from hypothesis import strategies as st
 
+from coroctl.analysis.margin import margin
 from coroctl.model import Availability, Node, NodeId, NodeStatus, Quorum, Snapshot, Source, View
 from coroctl.sources.snapshot_json import BYTES_MAX, from_json, from_output, to_json
 from coroctl.typed_json import JsonError
@@ -176,5 +177,5 @@ def test_how_many_may_fail_at_worst(votes: tuple[int, ...], needed: int, spare: 
     gone = Node(NodeId(99), "", "", NodeStatus.LEFT, votes=5)
     quorum = Quorum(sum(votes), needed, sum(votes), sum(votes), (), "")
     snapshot = Snapshot(Source.COROSYNC, Availability.ANSWERED, "", (*members, gone), True, quorum=quorum)
-    assert snapshot.can_lose == spare
-    assert snapshot._replace(quorate=False).can_lose is None
+    assert margin(snapshot).can_lose == spare
+    assert margin(snapshot._replace(quorate=False)).can_lose is None

@@ -7,13 +7,18 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms.advice import is_proxmox
 from coroctl.analysis.alarms.alarm import Finding, found
+from coroctl.analysis.margin import copies, serving_now
+from coroctl.analysis.margin import margin as margin_of
 from coroctl.catalogue.alarms import ROWS
 from coroctl.catalogue.alarms.row import Impact
 from coroctl.model import Availability, Node, NodeStatus, Qdevice, Snapshot, Source
 from coroctl.words import time_of_day
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator, Mapping, Sequence
+
+    from coroctl.catalogue.forecast import Note
+    from coroctl.model import NodeId
 
 HEARD_MS: Final = 3000
 """A corolistener that was heard within this time is alive."""
@@ -84,22 +89,41 @@ def allowing_for_maintenance(snapshot: Snapshot, every: Sequence[Finding]) -> li
 
 
 def margin(snapshot: Snapshot, others: Sequence[Finding]) -> Iterator[Finding]:
-    """Yield an alarm if the next failure would end quorum, or the service unless one of the `others` says so."""
+    """Yield an alarm if the next failure would end quorum, or something else unless one of the `others` says so."""
     rows = [ROWS[one.key] for one in others]
     is_said = any(
-        row.impact is Impact.OUTAGE or (row.key.startswith("failover") and row.impact is not Impact.DEGRADED)
+        row.impact is Impact.OUTAGE or (row.key.startswith("failover") and row.impact <= Impact.LAST_SPARE)
         for row in rows
     )
-    of_quorum, gone = snapshot.votes_can_lose == 0, [node.nodeid for node in missing(snapshot)]
-    if _is_split(snapshot) or not (of_quorum or (snapshot.can_lose == 0 and not is_said)):
+    left = margin_of(snapshot)
+    if _is_split(snapshot) or not (left.costs_quorum or (left.fatal and not is_said)):
         return
-    causes = (one for code in _TAKES_A_VOTE for one in others if ROWS[one.key].code == code)
-    if of_quorum and len(gone) > 1:
+    gone, codes = [node.nodeid for node in missing(snapshot)], {why.code for why in left.fatal.values()}
+    because = next((one for code in _TAKES_A_VOTE for one in others if ROWS[one.key].code == code), None)
+    if codes.isdisjoint(("no-quorum", "no-majority", "last-eligible")):
+        yield from _waits_for_operator(snapshot, left.fatal)
+    elif all("qnetd_on" in why.fields for why in left.fatal.values()):
+        yield found("margin.qnetd", next(iter(left.fatal)))
+    elif left.costs_quorum and len(gone) > 1:
         yield found("margin/several", count=len(gone), nodes=gone)
-    elif because := next(causes, None):
-        yield found("margin" if of_quorum else "margin/service", because=because)
+    elif because:
+        yield found("margin" if left.costs_quorum else "margin/service", because=because)
     else:
         yield found("margin/too-few-voters" if snapshot.is_for_corolistener else "margin/too-few")
+
+
+def _waits_for_operator(snapshot: Snapshot, fatal: Mapping[NodeId, Note]) -> Iterator[Finding]:
+    """Yield what would wait after the next failure, although there would be a majority and a successor."""
+    serving, codes = serving_now(snapshot), {why.code for why in fatal.values()}
+    assert serving is not None
+    if codes & {"not-enough-copies", "commits-wait"}:
+        there = copies(snapshot, serving)
+        behind = [node.nodeid for node in snapshot.nodes if node.replica is not None and node.nodeid not in there]
+        yield found("margin.copies/behind" if behind else "margin.copies", nodes=behind or sorted(there))
+    if "waits-for-confirmation" in codes:
+        yield found("margin.no-fencing", serving.master)
+    elif hosts := [node for node, why in fatal.items() if why.code == "vms-wait-for-confirmation"]:
+        yield found("margin.no-fencing/vms", nodes=hosts)
 
 
 def votes(snapshot: Snapshot) -> Iterator[Finding]:

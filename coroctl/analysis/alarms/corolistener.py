@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms.alarm import Finding, found
+from coroctl.analysis.margin import margin
 from coroctl.catalogue.alarms import reported_fields, reported_row
 from coroctl.catalogue.alarms.row import Impact
 from coroctl.catalogue.reasons import why_not_master
@@ -183,7 +184,7 @@ def _failover(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
             yield found("node.suspended/maintenance" if node.suspended else "node.suspended/unfinished", node.nodeid)
         elif node in others and is_suspended(node):
             yield found("node.suspended", node.nodeid)
-    if 0 < (mastership.replica_sync or 0) <= len(snapshot.missing_copies) and snapshot.votes_can_lose != 0:
+    if 0 < (mastership.replica_sync or 0) <= len(snapshot.missing_copies) and not margin(snapshot).costs_quorum:
         yield found("failover.too-few-copies", nodes=snapshot.missing_copies)
 
 

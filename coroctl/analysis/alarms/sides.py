@@ -10,6 +10,7 @@ from itertools import combinations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.alarms.alarm import Finding, found
+from coroctl.analysis.margin import margin
 from coroctl.model import Availability, NodeId, Snapshot, View
 
 if TYPE_CHECKING:
@@ -60,7 +61,7 @@ def partition(snapshot: Snapshot) -> Iterator[Finding]:
     elif not quorate:
         yield found("quorum/partition", sides=[side.nodes for side in every], nodes=lost)
     else:
-        key = "cut.partition/last" if snapshot.votes_can_lose == 0 else "cut.partition"
+        key = "cut.partition/last" if margin(snapshot).costs_quorum else "cut.partition"
         yield found(key, quorate=[main.nodes], sides=[side.nodes for side in others], nodes=lost)
 
 

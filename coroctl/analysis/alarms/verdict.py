@@ -10,6 +10,7 @@ from enum import Enum
 from typing import Final, NamedTuple
 
 from coroctl.analysis.alarms.alarm import Alarm, Kind, nobody_serves, serves
+from coroctl.analysis.margin import can_lose
 from coroctl.catalogue.alarms.row import Impact
 from coroctl.model import NodeId, Snapshot, named
 
@@ -123,7 +124,7 @@ def _fact(snapshot: Snapshot) -> tuple[State, str]:
 
 def spare_nodes(snapshot: Snapshot, alarms: Sequence[Alarm]) -> int | None:
     """Return how many nodes can fail safely. Without fencing, Pacemaker makes no failure safe: then None."""
-    return None if any(one.code == "pacemaker.no-fencing" for one in alarms) else snapshot.can_lose
+    return None if any(one.code == "pacemaker.no-fencing" for one in alarms) else can_lose(snapshot)
 
 
 def next_step(alarm: Alarm) -> NextStep:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.analysis.forecast.values import Forecast, NextFailure, Outcome
 from coroctl.analysis.forecast.votes import count, votes_after
+from coroctl.analysis.margin import fatal
 from coroctl.catalogue.forecast import Note
 from coroctl.model import NodeStatus
 
@@ -58,8 +59,8 @@ def forecast(snapshot: Snapshot, question: Question, react: Callable[[Question, 
 
 
 def _next_failure(snapshot: Snapshot, question: Question, votes: Votes) -> NextFailure | None:
-    after = {node: votes_after(snapshot, question._replace(lost=(*question.lost, node))) for node in votes.members}
-    if None in after.values():
+    further = (question._replace(lost=(*question.lost, node)) for node in votes.members)
+    if any(votes_after(snapshot, one) is None for one in further):
         return None
-    fatal = tuple(node for node, left in after.items() if left and not left.quorate)
-    return NextFailure(fatal, Note("quorum-goes") if fatal else None)
+    nodes = tuple(fatal(snapshot, votes.members, votes.present, None, question))
+    return NextFailure(nodes, Note("quorum-goes") if nodes else None)

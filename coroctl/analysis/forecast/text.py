@@ -69,7 +69,7 @@ def lines(found: Forecast, snapshot: Snapshot) -> list[tuple[str, str]]:
         **{topic: _moves([one for one in found.moves if one.kind == kind], snapshot) for kind, topic in kinds.items()},
         "memory": _memory(found, snapshot),
         "also": _notes(found.effects, snapshot),
-        "after that": _next_failure(found, snapshot),
+        "after that": next_failure(found, snapshot),
         "unknown": _notes(found.unknowns, snapshot),
         "assumes": _notes(found.assumptions, snapshot),
     }
@@ -137,7 +137,7 @@ def _memory(found: Forecast, snapshot: Snapshot) -> Iterator[str]:
         yield f"{'' if homeless else 'enough; '}free afterwards: {each}{others}"
 
 
-def _next_failure(found: Forecast, snapshot: Snapshot) -> Iterator[str]:
+def next_failure(found: Forecast, snapshot: Snapshot) -> Iterator[str]:
     if (further := found.next_failure) is None:
         return
     if not further.fatal:
@@ -145,9 +145,8 @@ def _next_failure(found: Forecast, snapshot: Snapshot) -> Iterator[str]:
         return
     is_any = found.votes is not None and len(further.fatal) == len(found.votes.members) > 1
     who = "any other node" if is_any else " or ".join(named(snapshot, node) for node in further.fatal)
-    yield f"the failure of {who} would stop the cluster" + (
-        f": {sentence(further.why, snapshot)}" if further.why else ""
-    )
+    stops = "VMs" if further.why and further.why.code == "vms-wait-for-confirmation" else "the cluster"
+    yield f"the failure of {who} would stop {stops}" + (f": {sentence(further.why, snapshot)}" if further.why else "")
 
 
 def _after(seconds: float | None) -> str:

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.alarms import Alarm, Kind, Severity, State, all_alarms, folded, judge
+from coroctl.analysis.margin import can_lose
 from coroctl.cli import target
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, NodeStatus, Snapshot
@@ -182,8 +183,8 @@ def numbers(snapshot: Snapshot, found: Iterable[Alarm]) -> list[str]:
     metrics = [f"nodes_joined={len(joined)};;;0;{len(snapshot.nodes)}"]
     if (quorum := snapshot.quorum) is not None:
         metrics.append(f"votes={quorum.present};;{quorum.needed}:;0;{quorum.expected}")
-    if snapshot.can_lose is not None:
-        metrics.append(f"can_lose={snapshot.can_lose};1:;;0")
+    if (spare := can_lose(snapshot)) is not None:
+        metrics.append(f"can_lose={spare};1:;;0")
     if links:
         metrics.append(f"links_down={sum(not link.connected for link in links)};0;;0;{len(links)}")
         metrics.append(f"link_failures={sum(link.failures or 0 for link in links)}c")

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from coroctl.analysis.alarms import Alarm, ClusterVerdict, all_alarms, folded, judge
+from coroctl.analysis.margin import can_lose
 from coroctl.cli import target
 from coroctl.errors import CoroctlError
 from coroctl.model import Link, Node, NodeStatus, Snapshot, label, named
@@ -155,7 +156,7 @@ def _corosync(snapshot: Snapshot) -> Iterable[Family]:
     joined = [(_node(one), one.status is NodeStatus.JOINED) for one in nodes if one.status is not NodeStatus.UNKNOWN]
     yield Family("coroctl_node_joined", "Whether corosync has the node in its membership", joined)
     may_fail = "How many more nodes may fail, in the worst case, before the cluster stops working"
-    yield Family("coroctl_nodes_that_may_fail", may_fail, [({}, snapshot.can_lose)])
+    yield Family("coroctl_nodes_that_may_fail", may_fail, [({}, can_lose(snapshot))])
 
 
 def _links(snapshot: Snapshot) -> Iterable[Family]:

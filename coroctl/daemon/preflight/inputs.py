@@ -43,6 +43,8 @@ class Prediction(NamedTuple):
     """Why there is no forecast; empty if there is one."""
     failed: bool = False
     """Whether the forecast could not be computed, as opposed to a state from which none can start."""
+    fatal: str = ""
+    """The sentence that the cluster would not survive one more failure afterwards; empty if it would."""
 
 
 NOT_ASKED = Prediction(why="no forecast was requested")

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.analysis.margin import spare
 from coroctl.changes import KEEP_THE_FILE
 from coroctl.decision.operator_requests import ChangeKind
+from coroctl.words import plural
 
 if TYPE_CHECKING:
     from coroctl.daemon.preflight.inputs import Subject
@@ -29,21 +31,14 @@ class Tally(NamedTuple):
     @property
     def spare(self) -> int:
         """How many members may fail, at worst, before quorum is lost."""
-        left, lost = self.present, 0
-        for votes in sorted(self.each.values(), reverse=True):
-            left -= votes
-            if left < self.needed:
-                return lost
-            lost += 1
-        return lost
+        return spare(self.each.values(), self.present, self.needed)
 
     @property
     def may_fail(self) -> str:
         if not self.suffice:
             return "quorum is lost"
-        spare = self.spare
-        return {0: "one more failure loses quorum", 1: "1 more node can fail"}.get(
-            spare, f"{spare} more nodes can fail"
+        return (
+            f"quorum survives {plural(self.spare, 'more failure')}" if self.spare else "one more failure loses quorum"
         )
 
 

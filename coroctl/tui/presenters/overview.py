@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms import Severity
 from coroctl.analysis.alarms.cluster import current_version
+from coroctl.analysis.margin import can_lose
 from coroctl.analysis.standing import Standing, shown_role, shown_state, standing
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
@@ -210,7 +211,7 @@ def _readiness(standby: Node, snapshot: Snapshot) -> str:
         return "master once caught up"
     if standby.replica is not None and standby.replica.lag_bytes != 0:
         return "lag unknown" if standby.replica.state is ReplicaHealth.UNKNOWN else "not caught up"
-    return "can be promoted" if snapshot.can_lose == 0 else "ready to take over"
+    return "can be promoted" if can_lose(snapshot) == 0 else "ready to take over"
 
 
 def over_ssh(own: HostView) -> str:
@@ -284,7 +285,7 @@ def attention(snapshot: Snapshot) -> int:
 def failure_lines(snapshot: Snapshot) -> int:
     """Return the lines of the panel "If it fails now": one for each online node, and one for a second failure."""
     online = sum(node.status is NodeStatus.JOINED for node in snapshot.nodes)
-    return online + (online > 2 and bool(snapshot.can_lose)) if snapshot.quorate else 0
+    return online + (online > 2 and bool(can_lose(snapshot))) if snapshot.quorate else 0
 
 
 def nothing(snapshot: Snapshot) -> str:

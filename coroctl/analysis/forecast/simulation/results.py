@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.analysis import margin
 from coroctl.analysis.forecast.values import Memory, Move, NextFailure, Service
-from coroctl.analysis.forecast.votes import no_quorum, votes_after
+from coroctl.analysis.forecast.votes import no_quorum
 from coroctl.catalogue.forecast import Note
 from coroctl.decision.actions import LogEvent
 from coroctl.decision.lease import former_holders
@@ -13,7 +14,7 @@ from coroctl.decision.lease_types import Eligibility, Reason, eligibility_of
 from coroctl.decision.replicas import in_force
 from coroctl.decision.settings import Fencing
 from coroctl.decision.vms.actions import LogEvent as VmEvent
-from coroctl.model import ReplicaHealth, Role, Stale
+from coroctl.model import Role, Stale
 from coroctl.sim.clock import SECOND
 
 if TYPE_CHECKING:
@@ -138,47 +139,23 @@ def effects(world: World, question: Question, served: Service) -> Iterator[Note]
     if served.after is None or sync is None:
         return
     commits = in_force.commits(_states(world)[served.after])
-    if commits is not None and len(_standbys(world, served)) < commits.sync:
+    if commits is not None and len(margin.copies(world.snapshot, _serving(world, served))) <= commits.sync:
         yield Note("commits-wait", {"sync": sync})
     if not sync and served.after != served.before and served.before not in question.stopped and not question.change:
         yield Note("commits-lost")
 
 
-def _standbys(world: World, served: Service) -> set[NodeId]:
-    """Return the remaining nodes whose copies can confirm commits."""
-    copies = {node.nodeid: node.replica.state for node in world.snapshot.nodes if node.replica is not None}
-    healthy = {node for node, state in copies.items() if state in (ReplicaHealth.FOLLOWING, ReplicaHealth.PRIMARY)}
-    return (healthy & _voters(world)) - {served.after}
+def _serving(world: World, served: Service) -> margin.Serving:
+    assert served.after is not None
+    state = _states(world)[served.after]
+    mark = replication.others if (replication := in_force.replication(state)) else Stale.OFF
+    voters = frozenset(_voters(world))
+    return margin.Serving(served.after, state.files.voters.weights, voters, frozenset(served.eligible), mark)
 
 
 def next_failure(world: World, question: Question, served: Service) -> NextFailure | None:
-    """Count what would be left without each further node. A simulation for each would take too long."""
+    """Return the margin that is left. A simulation for each further node would take too long."""
     if served.after is None:
         return None
-    found = {node: why for node in world.votes.members if (why := _why_fatal(world, question, served, node))}
+    found = margin.fatal(world.snapshot, world.votes.members, world.votes.present, _serving(world, served), question)
     return NextFailure(tuple(found), next(iter(found.values()), None))
-
-
-def _why_fatal(world: World, question: Question, served: Service, node: NodeId) -> Note | None:
-    assert served.after is not None
-    state = _states(world)[served.after]
-    settings = state.files.settings
-    votes = votes_after(world.snapshot, question._replace(lost=(*question.lost, node), change=None))
-    if votes is not None and not votes.quorate:
-        return no_quorum(votes)
-    if not state.files.voters.has_majority(_voters(world) - {node}):
-        return Note("no-majority")
-    if set(served.eligible) <= {node}:
-        return Note("last-eligible")
-    copies = {served.after, *_standbys(world, served)}
-    mark = replication.others if (replication := in_force.replication(state)) else Stale.OFF
-    if mark is not Stale.OFF and node == served.after:
-        return Note("not-enough-copies")
-    if settings.replica_sync and node in copies and mark is not Stale.ON:
-        if len(copies) - 1 < max(len(settings.replicas) - settings.replica_sync, 0) and node == served.after:
-            return Note("not-enough-copies")
-        if len(copies) - 2 < settings.replica_sync:
-            return Note("commits-wait", {"sync": settings.replica_sync})
-    if node == served.after and former_holders.waits(state) and settings.fencing is Fencing.NONE:
-        return Note("waits-for-confirmation", {"nodes": [node]})
-    return None

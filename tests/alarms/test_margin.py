@@ -1,0 +1,88 @@
+"""The verdict and `can_lose` say of each single failure what its forecast says."""
+
+import pytest
+
+from coroctl.analysis.alarms import State, alarms, judge
+from coroctl.analysis.forecast.simulation.engine import forecast
+from coroctl.analysis.forecast.values import Outcome, Question
+from coroctl.analysis.forecast.votes import votes_after
+from coroctl.analysis.margin import margin
+from coroctl.model import FailoverSettings, Qdevice, Replica, ReplicaHealth, Trouble, VmSummary
+from tests.alarms.build import ALL, NOW, ONE, SERVED, THREE, TWO, WELL, changed
+
+PRIMARY, FOLLOWING = Replica(ReplicaHealth.PRIMARY, 4, 90), Replica(ReplicaHealth.FOLLOWING, 4, 90, 0)
+
+
+def with_settings(**settings):
+    return WELL._replace(mastership=SERVED._replace(settings=FailoverSettings(**settings)))
+
+
+def armed(snapshot, *nodes):
+    for node in ALL:
+        snapshot = changed(node, snapshot, watchdog_ms=10_000 if node in nodes else 0)
+    return snapshot
+
+
+def with_copies(*replicas):
+    snapshot = WELL._replace(mastership=SERVED._replace(settings=FailoverSettings(), replica_sync=1))
+    for node, replica in zip(ALL, replicas, strict=True):
+        snapshot = changed(node, snapshot, replica=replica, witness=replica is None, eligible=replica is not None)
+    return snapshot
+
+
+CLUSTERS = {
+    "a virtual IP": (with_settings(), (), None),
+    "a disk and an agent": (with_settings(shared_disk=True, fencing="agent"), (), None),
+    "a disk without fencing": (with_settings(shared_disk=True), (ONE,), "margin.no-fencing"),
+    "a disk and watchdogs": (armed(with_settings(shared_disk=True, fencing="watchdog"), *ALL), (), None),
+    "a disk, and no watchdog on the master": (
+        armed(with_settings(shared_disk=True, fencing="watchdog"), TWO, THREE),
+        (ONE,),
+        "margin.no-fencing",
+    ),
+    "three copies": (with_copies(PRIMARY, FOLLOWING, FOLLOWING), (), None),
+    "two copies and a witness": (with_copies(PRIMARY, FOLLOWING, None), (ONE, TWO), "margin.copies"),
+    "a standby that does not report": (
+        with_copies(PRIMARY, FOLLOWING, Replica(ReplicaHealth.UNKNOWN)),
+        (ONE, TWO),
+        "margin.copies",
+    ),
+}
+
+
+@pytest.mark.parametrize("name", CLUSTERS)
+def test_a_node_is_fatal_exactly_if_its_forecast_leaves_something_down(name):
+    snapshot, fatal, code = CLUSTERS[name]
+    outcomes = {node: forecast(snapshot, None, Question(lost=(node,))).outcome for node in ALL}
+    assert tuple(node for node in ALL if outcomes[node] in (Outcome.DOWN, Outcome.DEGRADED)) == fatal
+    assert (tuple(margin(snapshot).fatal), margin(snapshot).can_lose) == (fatal, 0 if fatal else 1)
+    found = alarms(snapshot, NOW)
+    assert [one.code for one in found] == ([code] if code else [])
+    assert judge(snapshot, found).state is (State.AT_RISK if fatal else State.SERVING)
+
+
+@pytest.mark.parametrize(("fencing", "managed", "fatal"), [("none", 1, ALL), ("none", 0, ()), ("agent", 1, ())])
+def test_vms_need_fencing(fencing, managed, fatal):
+    snapshot = with_settings(fencing=fencing)._replace(vm_summary=VmSummary(managed, (), (), ()))
+    assert tuple(margin(snapshot).fatal) == fatal
+    assert [one.code for one in alarms(snapshot, NOW)] == ["margin.no-fencing"] * bool(fatal)
+
+
+def test_an_agent_that_is_not_usable_fences_nobody():
+    snapshot = with_settings(shared_disk=True, fencing="agent")
+    broken = changed(TWO, snapshot, alarms=(Trouble("", "no such agent", code="FENCE_AGENT"),))
+    assert (tuple(margin(broken).fatal), margin(broken).can_lose) == ((ONE,), 0)
+
+
+@pytest.mark.parametrize(("server", "fatal"), [("10.0.0.1:5403", (ONE,)), ("10.0.0.9:5403", ())])
+def test_a_quorum_device_fails_with_the_node_that_runs_its_server(server, fatal):
+    nodes = tuple(node._replace(role=None, prio=None) for node in WELL.nodes[:2])
+    device = Qdevice("Qdevice", 1, True, True, True, server, "Connected", NOW, "ffsplit", (ONE, TWO))
+    snapshot = WELL._replace(nodes=nodes, mastership=None, qdevice=device)
+    assert tuple(node for node in (ONE, TWO) if not votes_after(snapshot, Question(lost=(node,))).quorate) == fatal
+    assert (tuple(margin(snapshot).fatal), margin(snapshot).can_lose) == (fatal, 0 if fatal else 1)
+    assert [one.code for one in alarms(snapshot, NOW)] == ["margin.qnetd"] * bool(fatal)
+
+
+def test_without_a_master_no_node_is_to_spare():
+    assert margin(WELL._replace(mastership=SERVED._replace(master=None))).can_lose == 0
