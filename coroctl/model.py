@@ -112,6 +112,10 @@ class Cause(NamedTuple):
     fields: Mapping[str, str | float] = {}
 
 
+PASSING_REASONS = frozenset({"starting", "leftovers", "holdoff", "backoff", "handed-over"})
+"""The values of `Node.barred` that end by themselves within seconds."""
+
+
 class ReplicaHealth(Enum):
     """The state of a node's copy of the service's data. Heartbeats carry its position here: add new ones at the end."""
 

@@ -1,14 +1,15 @@
 """Carry out one change: run its preflight, send the request, follow its progress, and report the result.
 
 The daemon completes the change even if no client follows it: a lost connection only ends the reports. The functions
-block; the console calls them on a thread. This module knows the daemon's snapshot format, and prints nothing.
+block; the console calls them on a thread. This module prints nothing.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterable
-from typing import NamedTuple
+from collections.abc import Callable, Iterable, Mapping
+from contextlib import closing, suppress
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from coroctl.changes import ABOUT_VMS
 from coroctl.control.config_progress import ConfigProgress, NodeReport
@@ -16,7 +17,13 @@ from coroctl.control.operations import OperationRequest, check_force
 from coroctl.control.preflight import FORECAST, FORECAST_S, PreflightResult, from_json
 from coroctl.control.vm_progress import VmProgress
 from coroctl.errors import CoroctlError
-from coroctl.sources.corolistener.client import CONTROL, GROUPS, Client, Denied, Outcome, ProtocolError
+from coroctl.model import NodeId
+from coroctl.sources.corolistener.client import CONTROL, GROUPS, Client, Denied, Outcome, ProtocolError, Stream
+from coroctl.sources.corolistener.snapshot import DaemonStatus, status_of
+from coroctl.sources.corolistener.vms import vm_list
+
+if TYPE_CHECKING:
+    from coroctl.analysis.vms import VmList
 
 EXIT_REFUSED = 4
 """The exit code of a command that has changed nothing."""
@@ -55,22 +62,46 @@ class Report(NamedTuple):
     @property
     def sentence(self) -> str:
         """How the change has ended: done, unknown or FAILED, why, and who serves now, if it was about that."""
+        return "{}{} {}".format(*self.parts)
+
+    @property
+    def parts(self) -> tuple[str, str, str]:
+        """The sentence's first word, the punctuation after it, and the rest."""
         master = next(
             (f"{node.name} serves" for node in self.nodes if node.role == "master"), "no reachable node is master"
         )
         now = f". Now {master}" if self.about_master else ""
         match self.verdict:
             case "ok" if self.missing:
-                how = f"UNKNOWN: the change is in force, but after {self.took_s:.0f} s {self.missing}"
+                return "UNKNOWN", ":", f"the change is in force, but after {self.took_s:.0f} s {self.missing}{now}"
             case "ok":
-                how = f"done after {self.took_s:.2f} s{self.why and f': {self.why}'}"
+                return "done", "", f"after {self.took_s:.2f} s{self.why and f': {self.why}'}{now}"
             case "refused" | "withdrawn":
-                how = f"FAILED, and nothing was changed: {self.why}"
+                return "FAILED", ",", f"and nothing was changed: {self.why}{now}"
             case "failed":
-                how = f"FAILED after {self.took_s:.1f} s: {self.why}"
+                return "FAILED", "", f"after {self.took_s:.1f} s: {self.why}{now}"
             case _:
-                how = f"UNKNOWN after {self.took_s:.0f} s: {self.why}"
-        return f"{how}{now}"
+                return "UNKNOWN", "", f"after {self.took_s:.0f} s: {self.why}{now}"
+
+
+class Daemon(Protocol):
+    """The corolistener that takes a change and reports on it: this node's, or one of the demo."""
+
+    def now(self) -> float: ...
+
+    def ask(self, meanwhile: Callable[[int | None], object]) -> Outcome:
+        """Request the change. `meanwhile` is called until the answer comes, with its file descriptor if it has one."""
+
+    def wait(self, wait_s: float, answer: int | None) -> None:
+        """Wait for news or for that file descriptor, but no longer than `wait_s`."""
+
+    def statuses(self) -> Iterable[DaemonStatus]:
+        """Return those that have come since the last call."""
+
+    def names(self) -> Mapping[NodeId, str]: ...
+
+    def vms(self) -> VmList | None:
+        """Return None if they are not known."""
 
 
 class ChangeClient:
@@ -106,51 +137,98 @@ class ChangeClient:
         self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object]
     ) -> Report:
         """Request the change and follow it; `on_step` is called with each step."""
-        now = self._client.clock.now
-        begin = now()
+        with closing(_LocalDaemon(self._client, operation, preflight, self._asked_by)) as daemon:
+            return follow(daemon, operation, preflight, on_step)
 
-        def tell(lines: Iterable[str]) -> None:
-            for line in lines:
-                on_step(Step(now() - begin, line))
 
-        # Create this before the request: it reports VMs by comparing them with their state before the change.
-        progress = (
-            VmProgress(self._client, operation)
-            if operation.action in ABOUT_VMS
-            else ConfigProgress(self._client, operation, preflight)
-        )
-        asked = iter(["requested"])  # told once, and only after it is sent: a stopped terminal must not hold it up
+def follow(
+    daemon: Daemon, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object]
+) -> Report:
+    """Have the daemon make the change, and follow it until its outcome is known or the time is up."""
+    begin, is_told = daemon.now(), False
+    progress = (
+        VmProgress(operation, daemon.names(), daemon.vms())
+        if operation.action in ABOUT_VMS
+        else ConfigProgress(operation, preflight)
+    )
 
-        def follow(answer: int) -> None:
-            tell(asked)
-            tell(progress.look(LOOK_AGAIN_S, answer))
+    def news(wait_s: float, answer: int | None = None) -> list[str]:
+        daemon.wait(wait_s, answer)
+        if isinstance(progress, VmProgress):
+            return progress.take(daemon.vms())
+        return [line for status in daemon.statuses() for line in progress.take(status)]
 
+    def look(wait_s: float, answer: int | None = None) -> None:
+        nonlocal is_told
+        if not is_told:  # only after the request is sent: a stopped terminal must not hold it up
+            is_told = True
+            on_step(Step(daemon.now() - begin, "requested"))
+        for line in news(wait_s, answer):
+            on_step(Step(daemon.now() - begin, line))
+
+    outcome = daemon.ask(lambda answer: look(LOOK_AGAIN_S, answer))
+    look(0)
+    made = outcome.verdict == "ok"
+    missing = _settle(progress, look, daemon.now) if made else ""
+    if not made:
+        news(LOOK_AGAIN_S)
+    took_s, moves = daemon.now() - begin, isinstance(progress, ConfigProgress) and progress.about_master()
+    moves = moves and not (made and preflight.removes_this_node)  # this node cannot see who serves then
+    if missing and (why := progress.failure()):
+        return Report(progress.failed, why, "", progress.nodes(made=True), took_s, moves)
+    return Report(outcome.verdict, outcome.why, missing, progress.nodes(made=made), took_s, moves)
+
+
+class _LocalDaemon:
+    """Implements `Daemon`. A broken stream is opened again; the steps in between are missed."""
+
+    def __init__(self, client: Client, operation: OperationRequest, preflight: PreflightResult, asked_by: str) -> None:
+        self._client, self._operation, self._seen, self._asked_by = client, operation, preflight.seen, asked_by
+        self._stream: Stream | None = None
+        self.now = client.clock.now
+        self._connect()
+
+    def _connect(self) -> None:
+        if self._stream is None and self._operation.action not in ABOUT_VMS:
+            with suppress(CoroctlError):
+                self._stream = self._client.watch()
+
+    def close(self) -> None:
+        if self._stream is not None:
+            self._stream.close()
+            self._stream = None
+
+    def wait(self, wait_s: float, answer: int | None) -> None:
+        self._connect()
+        fds = (self._stream.fileno() if self._stream else None, answer)
+        self._client.clock.wait([fd for fd in fds if fd is not None], wait_s)
+
+    def statuses(self) -> list[DaemonStatus]:
         try:
-            outcome = self._ask(operation, preflight, follow)
-            tell(asked)
-            tell(progress.look(0))
-            made = outcome.verdict == "ok"
-            missing = _settle(progress, tell, now) if made else ""
-            if not made:
-                progress.look(LOOK_AGAIN_S)
-            took_s, moves = now() - begin, isinstance(progress, ConfigProgress) and progress.about_master()
-            moves = moves and not (made and preflight.removes_this_node)  # this node cannot see who serves then
-            if missing and (why := progress.failure()):
-                return Report(progress.failed, why, "", progress.nodes(made=True), took_s, moves)
-            return Report(outcome.verdict, outcome.why, missing, progress.nodes(made=made), took_s, moves)
-        finally:
-            progress.close()
+            return [status_of(one) for one in self._stream.take()] if self._stream else []
+        except CoroctlError:
+            self.close()
+            return []
 
-    def _ask(
-        self, operation: OperationRequest, preflight: PreflightResult, meanwhile: Callable[[int], object]
-    ) -> Outcome:
+    def names(self) -> dict[NodeId, str]:
+        with suppress(CoroctlError):
+            return {node.nodeid: node.name for node in status_of(self._client.snapshot()).snapshot.nodes}
+        return {}
+
+    def vms(self) -> VmList | None:
+        with suppress(CoroctlError):
+            return vm_list(self._client)
+        return None
+
+    def ask(self, meanwhile: Callable[[int | None], object]) -> Outcome:
+        operation = self._operation
         user, origin = claimed_origin()
         more = {**operation.arguments(), "force": sorted(operation.force)}
         try:
             return self._client.change(
                 operation.action.verb,
                 operation.node,
-                preflight.seen,
+                self._seen,
                 more,
                 user=self._asked_by[:128] or user,
                 origin=origin,
@@ -166,9 +244,7 @@ def claimed_origin() -> tuple[str, str]:
     return user[:128], (os.environ.get("SSH_CONNECTION") or "").partition(" ")[0][:128]
 
 
-def _settle(
-    progress: ConfigProgress | VmProgress, tell: Callable[[Iterable[str]], object], now: Callable[[], float]
-) -> str:
+def _settle(progress: ConfigProgress | VmProgress, look: Callable[[float], object], now: Callable[[], float]) -> str:
     """Wait for the outcome of an accepted change; return what is missing when the time is up."""
     begun = now()
     end = begun + progress.settle_s
@@ -180,5 +256,5 @@ def _settle(
         left = end - now()
         if left <= 0:
             return missing
-        tell(progress.look(min(left, LOOK_AGAIN_S)))
+        look(min(left, LOOK_AGAIN_S))
     return ""

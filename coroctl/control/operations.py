@@ -62,7 +62,7 @@ def to_type(operation: OperationRequest, preflight: PreflightResult) -> tuple[st
         return "VM's name", operation.vm
     if preflight.name == ALL_NODES:
         return "word", "all"
-    return "node's name", preflight.name.removeprefix("node ")
+    return "node's name", str(operation.node) if preflight.name == f"node {operation.node}" else preflight.name
 
 
 def check_force(preflight: PreflightResult, force: frozenset[str]) -> None:

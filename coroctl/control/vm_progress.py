@@ -1,21 +1,19 @@
-"""Describe the progress of a change about VMs, as this node's corolistener reports it: released, assigned, running.
-
-This module knows the daemon's report of the inventory (docs/reference/sockets.md). If it fails, the change is not
-affected.
-"""
+"""Describe the progress of a change about VMs, as a corolistener reports it: released, assigned, running."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
 from coroctl.changes import ChangeKind
-from coroctl.errors import CoroctlError
 from coroctl.words import listed
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from coroctl.analysis.vms import VmList, VmView
     from coroctl.control.config_progress import NodeReport
     from coroctl.control.operations import OperationRequest
-    from coroctl.sources.corolistener.client import Client, Json
+    from coroctl.model import NodeId
 
 SETTLE_S = 90.0
 """A VM that ignores a shutdown request is switched off after 60 s; the wait must be longer to see the move's end."""
@@ -24,59 +22,55 @@ NAMED = 9
 
 
 class VmProgress:
-    """The progress of a change, updated by `look`."""
+    """The progress of a change, updated by `take`."""
 
     settle_s = SETTLE_S
     failed = "withdrawn"
     """The report's verdict if `failure` returns a reason."""
 
-    def __init__(self, client: Client, operation: OperationRequest) -> None:
-        self._client = client
+    def __init__(self, operation: OperationRequest, names: Mapping[NodeId, str], before: VmList | None) -> None:
+        """`before`: the VMs before the request; None if the daemon has not reported them."""
         self._operation = operation
-        self._names = self._read_names()
-        self._latest = self._ask_daemon()
+        self._names = names
+        self._latest = before
         self._concerned = frozenset(name for name, one in self._vms().items() if self._is_meant(one))
         """The VMs that the change concerns; for confirm-dead, those that the node had and that should run."""
         self._before = self._states()
         self._position = self._where()
         """The newest inventory operation before the change: until there is a newer one, `stayed` is outdated."""
 
-    def close(self) -> None:
-        """Do nothing: there is no stream to close."""
-
-    def look(self, wait_s: float, other: int | None = None) -> list[str]:
-        """Wait `wait_s` seconds, or until the file descriptor `other` is readable; return what is new, in words."""
-        self._client.clock.wait([] if other is None else [other], wait_s)
-        self._latest = self._ask_daemon() or self._latest
+    def take(self, latest: VmList | None) -> list[str]:
+        """Return what is new in the list, in words."""
+        self._latest = latest or self._latest
         now, before = self._states(), self._before
         self._before = now
         return [f"{name}: {state}" for name, state in sorted(now.items()) if before.get(name) != state]
 
     def under_way(self) -> bool:
         """Whether the VM is being copied. A live migration always ends by itself, whether it succeeds or not."""
-        known = self._vms().get(self._operation.vm, {})
-        return self._operation.action is ChangeKind.VM_MOVE and bool(known.get("live"))
+        known = self._vms().get(self._operation.vm)
+        return self._operation.action is ChangeKind.VM_MOVE and known is not None and known.live
 
     def failure(self) -> str:
         """Return why an accepted live migration has failed; empty if it has not."""
         known = self._vms().get(self._operation.vm)
         if self._operation.action is not ChangeKind.VM_MOVE or known is None or self._where() == self._position:
             return ""
-        stays = known["stayed"] and not known["moving_to"]
-        return f"{known['name']} was not moved, and is {self._state(known)}" if stays else ""
+        stays = known.stayed and not known.moving_to
+        return f"{known.name} was not moved, and is {self._state(known)}" if stays else ""
 
     def start_failed(self) -> bool:
         """Return True if the target of a move has failed to start the VM, so that waiting is in vain."""
         known, target = self._vms().get(self._operation.vm), self._operation.node
         if self._operation.action is not ChangeKind.VM_MOVE or known is None or self._where() == self._position:
             return False
-        return target in known["failed_on"] and target not in (known["node"], known["moving_to"])
+        return target in known.failed_on and target not in (known.node, known.moving_to)
 
     def missing(self) -> str:
         """Return what has not happened yet; empty if everything has, or if this node cannot see it."""
         if self._latest is None:
             return "this node's corolistener does not report the outcome"
-        if self._latest["inventory"]["position"] is None:
+        if not self._latest.position:
             return ""
         known = self._vms().get(self._operation.vm)
         if self._operation.action is ChangeKind.CONFIRM_DEAD:
@@ -87,75 +81,60 @@ class VmProgress:
             return f"{self._operation.vm} is not in the inventory of this node yet"
         return self._not_moved(known) if self._operation.action is ChangeKind.VM_MOVE else ""
 
-    def nodes(self, *, made: bool) -> tuple[NodeReport, ...]:  # noqa: ARG002 - as Sight has it
+    def nodes(self, *, made: bool) -> tuple[NodeReport, ...]:  # noqa: ARG002 - as ConfigProgress has it
         return ()
 
-    def _read_names(self) -> dict[int, str]:
-        try:
-            rows = self._client.snapshot()["nodes"]
-        except CoroctlError:
-            return {}
-        return {row["nodeid"]: row["name"] for row in rows if row["name"]}
+    def _node(self, node: NodeId | None) -> str:
+        return (node and self._names.get(node)) or f"node {node}"
 
-    def _node(self, node: int) -> str:
-        return self._names.get(node, f"node {node}")
+    def _vms(self) -> dict[str, VmView]:
+        return {one.name: one for one in self._latest.vms} if self._latest else {}
 
-    def _ask_daemon(self) -> Json | None:
-        try:
-            return self._client.vms()
-        except CoroctlError:
-            return None
-
-    def _vms(self) -> dict[str, Json]:
-        return {one["name"]: one for one in self._latest["machines"]} if self._latest else {}
-
-    def _is_meant(self, one: Json) -> bool:
+    def _is_meant(self, one: VmView) -> bool:
         if self._operation.action is ChangeKind.CONFIRM_DEAD:
-            return bool(one["node"] == self._operation.node and one["wanted"] == "running")
-        return bool(one["name"] == self._operation.vm)
+            return one.node == self._operation.node and one.wanted == "running"
+        return one.name == self._operation.vm
 
-    def _where(self) -> str | None:
+    def _where(self) -> str:
         """Return the newest inventory operation that this node knows."""
-        return self._latest["inventory"]["position"] if self._latest and self._latest["inventory"] else None
+        return self._latest.position if self._latest else ""
 
     def _states(self) -> dict[str, str]:
         names = self._concerned | {self._operation.vm}
         return {name: self._state(one) for name, one in self._vms().items() if name in names}
 
-    def _state(self, one: Json) -> str:
-        if one["moving_to"] and one["live"]:
+    def _state(self, one: VmView) -> str:
+        if one.moving_to and one.live:
             return self._on_its_way(one)
-        if one["moving_to"]:
-            return f"{self._node(one['node'])} is asked to give it up for {self._node(one['moving_to'])}"
-        if one["node"] is None:
+        if one.moving_to:
+            return f"{self._node(one.node)} is asked to give it up for {self._node(one.moving_to)}"
+        if one.node is None:
             return "no node has it"
-        if one["seen_on"] != one["node"]:
-            return f"given to {self._node(one['node'])}"
-        stays = f", and stays there: {one['stayed']}" if one["stayed"] else ""
-        return f"{one['seen']} on {self._node(one['node'])}{stays}"
+        if one.seen_on != one.node:
+            return f"given to {self._node(one.node)}"
+        stays = f", and stays there: {one.stayed}" if one.stayed else ""
+        return f"{one.seen} on {self._node(one.node)}{stays}"
 
-    def _on_its_way(self, one: Json) -> str:
-        to = self._node(one["moving_to"])
-        if one["node"] is None:
-            return f"has left {self._node(one['seen_on'])}, and waits for {to}"
-        return f"{one['seen']} on {self._node(one['node'])}, on its way to {to}, live"
+    def _on_its_way(self, one: VmView) -> str:
+        to = self._node(one.moving_to)
+        if one.node is None:
+            return f"has left {self._node(one.seen_on)}, and waits for {to}"
+        return f"{one.seen} on {self._node(one.node)}, on its way to {to}, live"
 
-    def _not_moved(self, one: Json) -> str:
-        if one["node"] == self._operation.node and (one["wanted"] == "off" or _is_up(one)):
+    def _not_moved(self, one: VmView) -> str:
+        if one.node == self._operation.node and (one.wanted == "off" or _is_up(one)):
             return ""
         if self.start_failed():
             target = self._node(self._operation.node)
-            return f"the start of {one['name']} has failed on {target}: see coroctl events and coroctl vms"
-        return f"{one['name']} does not run on {self._node(self._operation.node)} yet: {self._state(one)}"
+            return f"the start of {one.name} has failed on {target}: see coroctl events and coroctl vms"
+        return f"{one.name} does not run on {self._node(self._operation.node)} yet: {self._state(one)}"
 
     def _not_recovered(self) -> str:
         """List the VMs that do not run elsewhere yet. The last report about the dead node itself is outdated."""
         known = {name: one for name, one in self._vms().items() if name in self._concerned}
-        left = sorted(name for name, one in known.items() if one["node"] == self._operation.node or not _is_up(one))
-        if not left:
-            return ""
-        return f"not running again yet: {listed(left, NAMED)}"
+        left = sorted(name for name, one in known.items() if one.node == self._operation.node or not _is_up(one))
+        return f"not running again yet: {listed(left, NAMED)}" if left else ""
 
 
-def _is_up(one: Json) -> bool:
-    return bool(one["node"] and one["seen"] == "running" and one["seen_on"] == one["node"])
+def _is_up(one: VmView) -> bool:
+    return bool(one.node and one.seen == "running" and one.seen_on == one.node)

@@ -10,7 +10,7 @@ from enum import Enum, IntEnum
 from typing import TYPE_CHECKING, Annotated, NamedTuple
 
 from coroctl.decision.replicas.types import NO_STATUS, ReplicaStatus, Replication
-from coroctl.model import NodeId
+from coroctl.model import PASSING_REASONS, NodeId
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.types import VmStatus
@@ -195,7 +195,7 @@ CANNOT_VOTE = frozenset({Reason.STARTING, Reason.DISK, Reason.UNTRUSTED})
 """A node with one of these reasons votes for no node."""
 
 
-PASSING = frozenset({Reason.STARTING, Reason.LEFTOVERS, Reason.HOLDOFF, Reason.BACKOFF, Reason.HANDED_OVER})
+PASSING = frozenset(map(Reason, PASSING_REASONS))
 """These reasons end by themselves within seconds."""
 
 

@@ -16,9 +16,7 @@ from coroctl.analysis.history.values import Past
 from coroctl.analysis.vms import VmList
 from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
-from coroctl.control.change import Report, Step
-from coroctl.control.config_progress import NodeReport
-from coroctl.control.role_outcome import RoleOutcome
+from coroctl.control.change import Report, Step, follow
 from coroctl.daemon.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
 from coroctl.daemon.preflight.observed import surveyed
 from coroctl.daemon.preflight.preflight import run_checks
@@ -35,7 +33,8 @@ from coroctl.demo.story import ENCORE_S, NIGHT, PRIOS, STORY, Act, populated
 from coroctl.model import Link, Mastership, Node, NodeId, NodeStatus, Snapshot, Source
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import Cluster, edited
-from coroctl.sources.corolistener.snapshot import snapshot_of
+from coroctl.sources.corolistener.client import Outcome
+from coroctl.sources.corolistener.snapshot import DaemonStatus, snapshot_of, status_of
 from coroctl.sources.corolistener.vms import from_json
 from coroctl.sources.feed import Update
 
@@ -51,8 +50,8 @@ WARM_UP_S = 10
 """Virtual seconds that pass before the show begins, so that there is a master."""
 STEP_S = 0.05
 LATE_S = 1.0
-SETTLE_S = 30.0
-"""How long a change is followed, in virtual seconds."""
+ANSWER_S = 30.0
+"""How long the answer to a request is waited for, in virtual seconds."""
 
 MASTERSHIP = Mastership(address="10.0.0.100/32", device="eth0", service="vmmgr.service", membership_ms=3500)
 _NAMES = {NodeId(number): f"node{number}" for number in range(1, len(PRIOS) + 1)}
@@ -69,7 +68,6 @@ class Simulated:
         self._cluster.log = log
         self._lock = threading.Lock()
         """The cluster belongs to whoever has it: the thread that lets its time pass, or one that asks for a change."""
-        self._seen: list[Observation] = []
         self._night: Sequence[Episode] = NIGHT
         self._is_told = True
         """Whether the story goes on; it ends with the user's first change."""
@@ -131,47 +129,12 @@ class Simulated:
         self, operation: OperationRequest, preflight: PreflightResult, tell: Callable[[Step], object]
     ) -> Report:
         """Request the change from the simulated daemons, and follow it. From now on no story disturbs the user."""
-        verdict, why, role = "", "", RoleOutcome(operation, preflight)
-        with self._lock:
-            role.take(_status(_observer(self._cluster)))
-            self._is_told = False
-            seen, begin = len(self._seen), self._cluster.timeline.now
-            at = _observer(self._cluster).node
-            value = COLD if operation.cold else operation.value or 0
-            ident = self._cluster.ask(
-                at, operation.action, operation.node, value, name=operation.vm or operation.record
-            )
-        while True:
-            with self._lock:
-                took = (self._cluster.timeline.now - begin) / SECOND
-                fresh, latest, answer = self._seen[seen:], self._latest, self._cluster.outcomes.get(ident)
-                role.take(_status(_observer(self._cluster)))
-            seen += len(fresh)
-            verdict, why = (answer.verdict.value, answer.why) if answer else ("", "")
-            for one in fresh:
-                if one.code in _SHOWN or one.code == "master":
-                    tell(Step(took, one.text))
-            nodes = latest.snapshot.nodes if latest else ()
-            is_loaded = all(one.current is not False for one in nodes)
-            missing = "" if operation.vm else role.missing()
-            if verdict == "ok" and missing and (failure := role.failure()):
-                verdict, why = "failed", failure
-            has_ended = bool(verdict) and (verdict != "ok" or (is_loaded and not missing))
-            if has_ended or took >= SETTLE_S or self._stopping.wait(STEP_S):
-                break
-        missing = "" if verdict != "ok" or has_ended else missing or "not every node has followed yet"
-        reports = (
-            NodeReport(one.nodeid, one.name, str(one.config_version), one.current is not False, one.role.value)
-            for one in nodes
-            if one.role is not None
-        )
-        moves = not operation.vm and role.concerned
-        return Report(verdict or "unknown", why, missing, () if operation.vm else tuple(reports), took, moves)
+        self._is_told = False
+        return follow(_Daemon(self._cluster, self._lock, self._stopping, operation), operation, preflight, tell)
 
     def _run(self) -> None:
         due = time.monotonic()
         updates = show(self._cluster, lambda: self._is_told, self._night)
-        self._cluster.recorders.append(lambda node, action: self._seen.append(_observed(node, action)))
         while True:
             with self._lock:
                 self._latest = update = next(updates)
@@ -183,6 +146,50 @@ class Simulated:
             due = max(due + STEP_S, now - LATE_S)
             if self._stopping.wait(max(0.0, due - now)):
                 return
+
+
+class _Daemon:
+    """Implements `control.change.Daemon` with the observing node."""
+
+    def __init__(
+        self, cluster: Cluster, lock: threading.Lock, stopping: threading.Event, operation: OperationRequest
+    ) -> None:
+        self._cluster, self._lock, self._stopping, self._operation = cluster, lock, stopping, operation
+        self._skipped_s = 0.0
+        """A simulation that has ended has no time of its own."""
+        self._unread = [self._status()]
+
+    def now(self) -> float:
+        return self._cluster.timeline.now / SECOND + self._skipped_s
+
+    def ask(self, meanwhile: Callable[[int | None], object]) -> Outcome:
+        asked, end = self._operation, self.now() + ANSWER_S
+        with self._lock:
+            at, value = _observer(self._cluster).node, COLD if asked.cold else asked.value or 0
+            request = self._cluster.ask(at, asked.action, asked.node, value, name=asked.vm or asked.record)
+        while (answer := self._cluster.outcomes.get(request)) is None and self.now() < end:
+            meanwhile(None)
+        return Outcome(answer.verdict.value, answer.why) if answer else Outcome("unknown", "no answer")
+
+    def wait(self, wait_s: float, answer: int | None) -> None:  # noqa: ARG002
+        if wait_s and self._stopping.wait(STEP_S):
+            self._skipped_s += wait_s
+
+    def statuses(self) -> list[DaemonStatus]:
+        found, self._unread = [*self._unread, self._status()], []
+        return found
+
+    def names(self) -> Mapping[NodeId, str]:
+        return _NAMES
+
+    def vms(self) -> VmList | None:
+        with self._lock:
+            known = _known(_observer(self._cluster))
+        return known and from_json(inventory_json(*known))
+
+    def _status(self) -> DaemonStatus:
+        with self._lock:
+            return status_of(_status(_observer(self._cluster)))
 
 
 def show(

@@ -16,7 +16,7 @@ from coroctl.daemon.status.report import status
 from coroctl.demo.simulated import numbered
 from coroctl.model import NodeId
 from coroctl.sim.clock import MS, SECOND
-from coroctl.sources.corolistener.snapshot import snapshot_of
+from coroctl.sources.corolistener.snapshot import snapshot_of, status_of
 from tests.schedules.scenario import build, parse
 
 PROMOTE, SUSPEND, PRIORITY = ChangeKind.PROMOTE, ChangeKind.SUSPEND, ChangeKind.PRIORITY
@@ -41,14 +41,12 @@ def outcome(commands, verb, node, gains, *, checks=()):
     cluster, value = started(commands), 999 * (verb is PRIORITY)
     first = seen_at(cluster, 5)
     seen = Seen(first["term"], **first["configuration"]["loaded"])
-    role = RoleOutcome(
-        OperationRequest(verb, node), PreflightResult("", seen, checks, (), "", gains and 1, gains, 0, False, False)
-    )
-    role.take(first)
+    preflight = PreflightResult("", seen, checks, (), "", gains and 1, gains, 0, False, False)
+    role = RoleOutcome(OperationRequest(verb, node), preflight, status_of(first))
     request = cluster.ask(NodeId(5), verb, node, value)
     for _ in range(500):
         cluster.run(20 * MS)
-        role.take(now := seen_at(cluster, 5))
+        role.status = status_of(now := seen_at(cluster, 5))
         loaded = now["configuration"]["loaded"]["version"] > seen.version
         if request in cluster.outcomes and loaded and (not role.missing() or role.failure()):
             return role.missing() and role.failure(), now["mastership"]["master"]

@@ -136,7 +136,7 @@ def test_a_report_has_the_steps_of_its_own_action_and_what_every_node_has_loaded
     feed = Simulated(log=logged.append)
     updates: SimpleQueue[Update] = SimpleQueue()
     feed.start(updates.put)
-    updates.get(timeout=60)
+    latest = updates.get(timeout=60)
     told: list[list[str]] = []
     for action in (ChangeKind.SUSPEND, ChangeKind.RESUME):
         ask, steps = OperationRequest(action, NodeId(3)), list[str]()
@@ -148,5 +148,7 @@ def test_a_report_has_the_steps_of_its_own_action_and_what_every_node_has_loaded
         assert all(node.current for node in report.nodes)
         told.append(steps)
     feed.stop()
-    assert told == [["node3 paused backup", "node3 paused web3"], []]
+    for version, steps in enumerate(told, latest.snapshot.nodes[0].config_version + 1):
+        assert (steps[0], steps[-1]) == ("requested", f"version {version} is loaded by node1, node2, node3")
+        assert all(f"version {version} " in step for step in steps[1:])
     assert any(" node3 " in line and "machine-paused machine=web3" in line for line in logged[-40:])

@@ -7,7 +7,8 @@ Whatever state the daemon is in, callers wait at most `ANSWER_S`. This module kn
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
 
 from coroctl.errors import CoroctlError
 from coroctl.model import (
@@ -32,6 +33,19 @@ SILENT_S = 2.5
 """The daemon sends something every second; if nothing arrives for this long, it counts as frozen."""
 RETRY_S = 1.0
 SCHEMA = 1
+_UNSUPPORTED = "corolistener sent its status in a format that this coroctl does not support"
+
+
+class DaemonStatus(NamedTuple):
+    """A daemon's snapshot, with what else is needed to follow a change."""
+
+    snapshot: Snapshot
+    mastership: Mastership
+    staged: Mapping[NodeId, int]
+    """The version of the file that each node has stored for a change, if it has one."""
+    has_conflict: bool
+    """Whether the daemon's file differs from the cluster's, but has the same version."""
+    failback: bool
 
 
 def with_daemon(snapshot: Snapshot, client: Client | None = None) -> Snapshot:
@@ -53,9 +67,7 @@ def combined(snapshot: Snapshot, status: Json) -> Snapshot:
             return snapshot_of(status)
         return _merged(snapshot, status)
     except (KeyError, TypeError, ValueError, AttributeError):
-        return without(
-            snapshot, ProtocolError("corolistener sent its status in a format that this coroctl does not support")
-        )
+        return without(snapshot, ProtocolError(_UNSUPPORTED))
 
 
 def _merged(snapshot: Snapshot, status: Json) -> Snapshot:
@@ -86,6 +98,18 @@ def snapshot_of(status: Json) -> Snapshot:
         mastership=_mastership(status),
         vm_summary=None if status.get("machines") is None else read(VmSummary, status["machines"]),
     )
+
+
+def status_of(status: Json) -> DaemonStatus:
+    """Read the status of any release. Raises ProtocolError if it has another format."""
+    try:
+        snapshot, own = snapshot_of(status), status["configuration"]
+        files = {row["nodeid"]: row["staged"] for row in status["nodes"]} | {status["node"]: own["staged"]}
+        staged = {node: read(int, file["version"]) for node, file in files.items() if file}
+        assert snapshot.mastership is not None
+        return DaemonStatus(snapshot, snapshot.mastership, staged, own["conflict"] is not None, bool(own["failback"]))
+    except (KeyError, TypeError, ValueError, AttributeError):
+        raise ProtocolError(_UNSUPPORTED) from None
 
 
 def _node(row: Json) -> Node:

@@ -126,9 +126,9 @@ def report_dialog(
         rows.append(Remark(f"{role_name(node.role)}, {file}" if node.loaded else "unreachable", node.name))
     # An action on a VM changes no configuration file, so it has no such list.
     heading = [Remark("Nodes", title=True)] if report.nodes else []
-    word, _, text = report.sentence.partition(" ")
+    word, _, text = report.parts
     tone = _tone(report)
-    end = Remark(text, word.rstrip(",:"), tone, strong=True)
+    end = Remark(text, word, tone, strong=True)
     remarks = (end, *_steps(steps), *heading, *rows)
     corner = f"took {report.took_s:.1f} s"
     return ConfirmContent(
