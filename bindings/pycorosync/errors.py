@@ -32,13 +32,14 @@ class CorosyncError(PycorosyncError):
     """A call into corosync failed.
 
     ``verb`` is the name of the C function (see its man page), ``status`` the name of the cs_error_t (corotypes.h)
-    without its prefix, such as ``NOT_EXIST``.
+    without its prefix, such as ``NOT_EXIST``. ``detail`` explains it in words, and may be empty.
     """
 
     def __init__(self, verb: str, status: str, detail: str = "") -> None:
         super().__init__(f"{verb}: {detail or status}")
         self.verb = verb
         self.status = status
+        self.detail = detail
 
 
 class CorosyncLost(CorosyncError):

@@ -143,7 +143,7 @@ def explain(error: Exception | None) -> tuple[Availability, str]:
         case CorosyncBusy():
             return Availability.SILENT, NO_RING
         case CorosyncImpostor():
-            return Availability.DOWN, str(error).removeprefix(f"{error.verb}: ")
+            return Availability.DOWN, error.detail
         case CorosyncLost():
             return Availability.DOWN, NOT_RUNNING
         case CorosyncDenied():

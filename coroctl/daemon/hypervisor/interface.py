@@ -26,6 +26,11 @@ class HypervisorAway(HypervisorError):
 class HypervisorUnknown(CoroctlError):
     """No answer came: the request may have been carried out, may still be under way, or not."""
 
+    def __init__(self, what: str, cause: str, *, is_pending: bool = False) -> None:
+        super().__init__(f"{what}: {cause}" + "; it may still happen" * is_pending)
+        self.what = what
+        self.cause = cause
+
 
 class State(Enum):
     RUNNING = "running"

@@ -51,7 +51,6 @@ START_S = 60.0
 END_S = 45.0
 """libvirt waits 15 s for a qemu that is to end, and 15 s more for one that it has killed."""
 MEMORY_STEP = 0.05
-MAY_HAPPEN = "; it may still happen"
 
 
 class _Call(NamedTuple):
@@ -244,7 +243,7 @@ class Libvirt:
                 self._worn = True
                 self._connected.clear()  # the next call waits for the connection that replaces this one
                 self._changed.set()
-            raise HypervisorUnknown(f"{what}: libvirtd has not answered within {timeout_s:g} s{MAY_HAPPEN}")
+            raise HypervisorUnknown(what, f"libvirtd has not answered within {timeout_s:g} s", is_pending=True)
         return answer.result()
 
     async def _ready(self, what: str, deadline: float) -> Session:

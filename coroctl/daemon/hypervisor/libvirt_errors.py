@@ -50,7 +50,7 @@ def translate(error: Any, what: str) -> CoroctlError:
     if found := _NO_SERVER.search(said):
         return HypervisorError(f"{what}: cannot connect to {found[1]}: {found[2]}")
     if error.get_error_domain() in _LOST:
-        return HypervisorUnknown(f"{what}: the connection failed before an answer came ({said})")
+        return HypervisorUnknown(what, f"the connection failed before an answer came ({said})")
     if error.get_error_code() in _REFUSED:
         return HypervisorError(f"{what}: libvirt denied access ({said})")
     causes = (text.format(*found.groups()) for pattern, text in _CAUSES if (found := re.search(pattern, said)))

@@ -23,7 +23,7 @@ from coroctl.daemon.hypervisor.interface import (
     Route,
     State,
 )
-from coroctl.daemon.hypervisor.libvirt_driver import MAY_HAPPEN, Libvirt
+from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
 from coroctl.daemon.hypervisor.vm_watch import VmWatch
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.vms import events
@@ -84,8 +84,7 @@ def domain(one: hypervisor.Domain, definition: str = "") -> Domain:
 
 def _in_vain(error: HypervisorUnknown) -> str:
     """Describe a request without an answer, once it is known to have failed. A heartbeat may cut off the end."""
-    what, _, cause = str(error).partition(": ")
-    return f"{what} did not take effect: {cause.removesuffix(MAY_HAPPEN)}"
+    return f"{error.what} did not take effect: {error.cause}"
 
 
 class NodeHypervisor:

@@ -62,7 +62,7 @@ class Check:
         if code == 0:
             return Result(Outcome.YES)
         ending = "was killed" if code is None else f"ended with {code}"
-        why = f"{self._target} {ending}: {text}".removesuffix(": ")
+        why = f"{self._target} {ending}{text and f': {text}'}"
         return Result(Outcome.NO if code == NO_CODE else Outcome.ERROR, why)
 
     def _request(self, timeout_s: float) -> Result:
