@@ -268,7 +268,7 @@ async def test_the_events_of_another_node_are_told_like_a_log(tmp_path: Path) ->
 
 async def test_a_node_that_is_not_there(tmp_path: Path) -> None:
     async with paired(tmp_path) as pair:
-        with pytest.raises(PullError, match="^it has no address"):
+        with pytest.raises(PullError, match=r"^it has no address"):
             await log_lines(pair, LogWanted(LOG), NOBODY)
         [found] = (await pair.here.hosts([NOBODY]))["hosts"]
         assert found == {"node": NOBODY, "why": "it has no address in the node list"}
