@@ -1,4 +1,4 @@
-"""Puts the simulator's schedules into the wheel, and makes the README and the project links fit for a package index.
+"""Puts the manual and the simulator's schedules into the wheel, and fits the README's links to a package index.
 
 Links lead to the repository. Its public address stands only in pyproject.toml, as `Repository` in [project.urls].
 Until it is there, pictures are left out, and links are plain text.
@@ -50,14 +50,21 @@ class Description(MetadataHookInterface):
             metadata["urls"] = links(repository) | metadata["urls"]
 
 
-class Simulator(BuildHookInterface):
-    """Copies what ``python -m coroctl.sim`` needs from tests/ to `coroctl.sim.bundled`."""
+class Bundle(BuildHookInterface):
+    """Copies docs/ to coroctl/docs, and what ``python -m coroctl.sim`` needs from tests/ to `coroctl.sim.bundled`.
+
+    An editable installation reads both in the checkout.
+    """
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         self._folder = TemporaryDirectory()
+        if version == "editable":
+            return
+        for page in Path(self.root, "docs").rglob("*.md"):
+            build_data["force_include"][str(page)] = f"coroctl/{page.relative_to(self.root)}"
         tests, copies = Path(self.root, "tests"), Path(self._folder.name)
         files = [*tests.glob("schedules/*.py"), *tests.glob("simulator/*.py")]
-        if version == "editable" or not files:
+        if not files:
             return
         (copies / "__init__.py").touch()
         for file in files:

@@ -17,7 +17,9 @@ FOLDER = Path(__file__).parents[1] / "packaging/completion"
 FILES = {"bash": "{}", "zsh": "_{}", "fish": "{}.fish"}
 """What each shell wants the file for a program to be called."""
 NODES: Any = shtab.cmd("sed -n 's/^[[:space:]]*name:[[:space:]]*//p' /etc/corosync/corosync.conf 2>/dev/null")
+TOPICS: Any = shtab.cmd("coroctl help --list 2>/dev/null")
 COMPLETED: dict[object, Any] = {
+    "TOPIC": TOPICS,
     "NODE": NODES,
     "FILE": shtab.FILE,
     "PATH": shtab.FILE,

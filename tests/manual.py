@@ -8,6 +8,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+from coroctl.cli.manual.pages import reference
+
 TOP = Path(__file__).parents[1]
 SOURCE = TOP / "docs/reference/configuration.md"
 CONFIG_TOML = TOP / "docs/reference/config-toml.md"
@@ -34,9 +36,19 @@ def escaped(code: str) -> str:
     return code.replace("\\", r"\e").replace("-", r"\-").replace("~", r"\(ti").replace("'", r"\(aq")
 
 
+def link(found: re.Match[str]) -> str:
+    """Return a link as `coroctl help` shows it."""
+    text, target = found[1], reference("reference/configuration.md", found[2])
+    if not target:
+        return text
+    if text.endswith(".md"):
+        return f"`{target}`"
+    return f"{text}: `{target}`" if found.string[: found.start()].endswith("(") else f"{text} (`{target}`)"
+
+
 def inline(text: str) -> str:
     """Return a line of running text as roff."""
-    text = re.sub(r"\[([^\]]+)\]\(([^)#]+)[^)]*\)", r"\1 in docs/\2", text.strip())
+    text = re.sub(r"\[([^\]]+)\]\(([^)]+)\)", link, text.strip())
     text = re.sub(r"`([^`]+)`", lambda found: rf"\fB\%{escaped(found[1])}\fR", text)
     return re.sub(r"\*\*(.+?)\*\*", r"\\fB\1\\fR", text)
 

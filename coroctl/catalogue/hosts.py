@@ -69,7 +69,7 @@ ROWS: Final = {
             "denied",
             WARNING,
             "corosync refuses the account, and `sudo -n` failed[: {detail}]",
-            "log in as root, or allow sudo without a password (docs/guide/ssh.md)",
+            "log in as root, or allow sudo without a password (see `coroctl help ssh`)",
         ),
         Row("other-cluster", WARNING, "belongs to another cluster[ ({cluster})]", _LIST),
         Row("other-node", WARNING, "ssh reaches another node[ ({name})]", _LIST),

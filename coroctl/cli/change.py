@@ -43,7 +43,7 @@ def configure_options(parser: argparse.ArgumentParser, action: ChangeKind) -> No
         help="override this failed check (not a safety check); repeatable",
     )
     parser.add_argument("--dry-run", action="store_true", help="run the checks and show the effects; change nothing")
-    parser.add_argument("--json", action="store_true", help="one JSON object instead of text (docs/guide/changes.md)")
+    parser.add_argument("--json", action="store_true", help="one JSON object instead of text (see coroctl help json)")
     parser.add_argument("--steps", action="store_true", help="with --json: first print each step as a line of JSON")
     parser.add_argument("--expect", metavar="STATE", help="refuse unless the cluster is as an earlier --json saw it")
     parser.add_argument("--asked-by", default="", metavar="WHO", help="the name to record in the event log")

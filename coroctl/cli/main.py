@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     import argparse
     from collections.abc import Sequence
 
+    from coroctl.cli.parser import Parser
+
 GROUPS = {
     "Monitor": {
         "console": "open the live console (the default on a terminal)",
@@ -28,6 +30,7 @@ GROUPS = {
         "metrics": "print, write or serve Prometheus metrics",
     },
     "Troubleshoot": {
+        "help": "show a page of the manual, or the options of a command",
         "why": "explain the last failure or reboot, also from log files",
         "events": "show what happened in the cluster, and who did it",
         "log": "show, search or follow the log of any node",
@@ -64,7 +67,8 @@ examples:
   $ coroctl --host root@pve1         open the console for a cluster, over ssh
   $ coroctl promote node2 --dry-run  preview a switchover to node2
   $ coroctl maintenance node1        move everything off node1, to reboot it
-  $ coroctl log --all-nodes -f       follow the logs of all nodes"""
+  $ coroctl log --all-nodes -f       follow the logs of all nodes
+  $ coroctl help                     read the manual"""
 ALIASES = {"machine": "vm", "machines": "vms"}
 """Former names of commands, which still work."""
 
@@ -104,7 +108,7 @@ def _dispatch(words: list[str]) -> int:
 
         where, words = split(words)
         if words[:1] == ["help"]:
-            words = [*(word for word in words[1:] if word != "help"), "--help"]
+            where = []  # the help is the same for every cluster
         if words[:1] == ["--all"] and words[1:2] in (["check"], ["status"]):
             words = [*words[1:], "--all"]
         name = ALIASES.get(words[0], words[0]) if words else ""
@@ -114,7 +118,7 @@ def _dispatch(words: list[str]) -> int:
             return _run_command("console", words, where)
         made = parser()
         if not words[0].startswith("-"):
-            made.error(f"unknown command {words[0]!r}{_meant(words[0])}; see coroctl help")
+            made.error(f"unknown command {words[0]!r}{_meant(words[0])}; see coroctl --help")
         options = made.parse_args([*words, *where])
         if options.all:
             return _run_command("status", ["--all"], where)
@@ -156,23 +160,33 @@ def module_of(name: str) -> Any:
     return import_module(f"coroctl.cli.commands.{name.replace('-', '_') if name in COMMANDS else 'node_actions'}")
 
 
+def parser_of(name: str, *, with_target: bool) -> Parser:
+    """Return a command's parser. `with_target`: with the options that choose a cluster, if the command takes them."""
+    from coroctl.cli import target
+    from coroctl.cli.parser import Parser
+
+    module, text = module_of(name), commands()[name]
+    made = Parser(prog=f"coroctl {name}", description=f"{text[0].upper()}{text[1:]}.")
+    made.wrong_call = getattr(module, "WRONG_CALL", EXIT_ERROR)
+    module.configure(made)
+    if with_target and getattr(module, "OVER_SSH", False):
+        target.configure(made)
+    return made
+
+
 def _run_command(name: str, words: list[str], where: list[str]) -> int:
     """Run a command. `where` has the options that choose its cluster."""
     from coroctl.cli import target
     from coroctl.cli.parser import Parser
 
-    module, text = module_of(name), commands()[name]
-    of_command = Parser(prog=f"coroctl {name}", description=f"{text[0].upper()}{text[1:]}.")
-    of_command.wrong_call = getattr(module, "WRONG_CALL", EXIT_ERROR)
+    module = module_of(name)
+    # Only for the help: --ssh would make the abbreviation --s ambiguous.
+    of_command = parser_of(name, with_target=not {"-h", "--help"}.isdisjoint(words))
     of_target = Parser(prog=of_command.prog, add_help=False)
     of_target.wrong_call = of_command.wrong_call
     target.configure(of_target)
-    module.configure(of_command)
-    if not getattr(module, "OVER_SSH", False):
-        if where:
-            raise target.local_only(name)
-    elif not {"-h", "--help"}.isdisjoint(words):  # Only then: --ssh would make the abbreviation --s ambiguous.
-        target.configure(of_command)
+    if where and not getattr(module, "OVER_SSH", False):
+        raise target.local_only(name)
     args = of_command.parse_args(words)
     try:
         args.target = target.chosen(of_target.parse_args(where), [name, *words])

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--json", action="store_true", help="as documented in docs/reference/json.md")
+    parser.add_argument("--json", action="store_true", help="print JSON (see coroctl help json)")
     parser.epilog = EXIT_CODES
 
 

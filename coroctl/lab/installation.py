@@ -217,7 +217,7 @@ def _libvirt() -> str:
 
 
 def _sources(source: Path) -> Iterator[Path]:
-    for top in ("coroctl", "widgets", "bindings", "packaging"):
+    for top in ("coroctl", "widgets", "bindings", "packaging", "docs"):
         for folder, _, names in os.walk(source / top):
             if not folder.endswith("__pycache__"):
                 yield from (Path(folder) / name for name in names)

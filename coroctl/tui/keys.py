@@ -107,7 +107,7 @@ def granted(bindings: Mapping[str, str]) -> tuple[dict[str, str], dict[str, str]
     for name, keys in bindings.items():
         split = list(dict.fromkeys(_split(keys)))
         if name not in names:
-            wrong[name] = f"there is no key named {quoted(name)}; see docs/reference/keys.md"
+            wrong[name] = f"there is no key named {quoted(name)}; see coroctl help keys"
         elif (bad := next((key for key in split if not _is_key(key)), None)) is not None:
             wrong[name] = f"{quoted(bad)} is not a key"
         elif "ctrl+c" in split and name != "quit":

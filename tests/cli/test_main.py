@@ -68,14 +68,13 @@ def test_corolistener_exits_with_78_on_request_where_it_would_wait(tmp_path):
     assert "none.conf" in ended.stderr
 
 
-@pytest.mark.parametrize("words", [[], ["status"], ["vm", "move"], ["machines"]])
+@pytest.mark.parametrize("words", [["help"], ["status"], ["vm", "move"], ["machines"], ["promote", "n2", "--dry-run"]])
 def test_help_is_a_command(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
-    printed = []
-    for call in (["help", *words], [*words, "--help"]):
-        with pytest.raises(SystemExit, match="0"):
-            main(call)
-        printed.append(capsys.readouterr().out)
-    assert printed[0] == printed[1] != ""
+    with pytest.raises(SystemExit, match="0"):
+        main([*words, "--help"])
+    options = capsys.readouterr().out
+    assert main(["help", *words]) == 0
+    assert capsys.readouterr().out == options != ""
 
 
 def test_help_fits_a_terminal_and_its_examples_are_valid() -> None:

@@ -81,7 +81,7 @@ def test_wishes_for_keys_are_judged_where_they_have_a_line(tmp_path: Path, monke
     file.write_text('[keys]\nlinks = "L"\nalarm = "j"\n')
     found = profile(user_config.load(file))
     assert found.keys == {"links": "L"}
-    assert found.problems == (f"{file}:3: there is no key named 'alarm'; see docs/reference/keys.md",)
+    assert found.problems == (f"{file}:3: there is no key named 'alarm'; see coroctl help keys",)
 
 
 CLEAN = 'name = "Zürich 1"\ncolour = "red"\nread_only = true\n[keys]\nnext-step = "X"\n'

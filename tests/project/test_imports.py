@@ -35,6 +35,7 @@ def test_the_list_imports_nothing_heavy() -> None:
 def test_one_command_does_not_load_another() -> None:
     loaded = modules_after("conf", "diff", "/dev/null", "/dev/null")
     assert not {name for name in loaded if name.startswith(("coroctl.lab", "pycorosync", "textual"))}
+    assert not {name for name in loaded if name.startswith(("coroctl.cli.manual", "markdown_it"))}
 
 
 def test_the_daemon_has_no_import_cycle() -> None:

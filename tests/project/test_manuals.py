@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -89,6 +90,13 @@ def test_everything_of_packaging_is_installed() -> None:
     there |= set((PACKAGING / "completion").iterdir())
     assert {str(path.relative_to(PACKAGING)) for path in there if path.is_file()} <= set(listed)
     assert all((PACKAGING / name).is_file() for name in listed)
+
+
+def test_bash_completes_the_topics_of_the_installed_manual() -> None:
+    script = 'source "$1"; COMP_WORDS=(coroctl help fenci); COMP_CWORD=2; _shtab_coroctl; echo "${COMPREPLY[*]}"'
+    words = ["bash", "-c", script, "bash", str(completion.FOLDER / "coroctl")]
+    path = {"PATH": f"{Path(sys.executable).parent}:/usr/bin:/bin"}
+    assert subprocess.run(words, env=path, capture_output=True, text=True, check=True).stdout == "fencing\n"
 
 
 def test_bash_completes_commands_verbs_and_options() -> None:

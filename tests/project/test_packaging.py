@@ -67,6 +67,30 @@ def test_the_recipes_are_complete_in_the_wheel(wheel: zipfile.ZipFile, tmp_path:
     assert (ran.stdout, ran.stderr) == ("True\n", "")
 
 
+def test_the_wheel_has_the_whole_manual(wheel: zipfile.ZipFile) -> None:
+    shipped = {name: wheel.read(name) for name in wheel.namelist() if name.startswith("coroctl/docs/")}
+    pages = [path for path in (TOP / "docs").rglob("*") if path.is_file()]
+    assert shipped == {f"coroctl/{page.relative_to(TOP)}": page.read_bytes() for page in pages}
+
+
+@pytest.mark.parametrize("form", ["unpacked", "coroctl.pyz"])
+def test_an_installation_shows_its_own_manual(wheel: zipfile.ZipFile, tmp_path: Path, form: str) -> None:
+    """The page that is added here shows that the checkout's is not read."""
+    program = tmp_path / form
+    file = Path(shutil.copy(str(wheel.filename), tmp_path / "coroctl.pyz"))
+    with zipfile.ZipFile(file, "a") as added:
+        added.write(TOP / "packaging/main.py", "__main__.py")
+        added.writestr("coroctl/docs/guide/added.md", "See [the keys](../reference/keys.md).")
+        added.extractall(tmp_path / "unpacked")
+
+    def shown(*topic: str) -> str:
+        words = [sys.executable, "-I", program, "help", *topic]
+        return subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=True).stdout
+
+    assert shown("added") == "See the keys (`coroctl help keys`).\n"
+    assert "`coroctl help fencing`" in shown()
+
+
 def without_progress(text: str) -> list[str]:
     return [line for line in text.splitlines() if not line.startswith(("soak, after ", "mutate, after "))]
 

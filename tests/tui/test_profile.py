@@ -82,7 +82,7 @@ def test_no_two_bindings_of_one_place_have_one_name_and_two_meanings() -> None:
         ({"quit": "q", "promote": "b", "back": "escape", "all-rows": "escape"}, {}),
         ({"nodes": "n", "events": "e", "whole-log": "O", "next": "right", "previous": "left"}, {}),
         ({"links": "ctrl+c"}, {"links": "'ctrl+c' always quits"}),
-        ({"link": "x"}, {"link": "there is no key named 'link'; see docs/reference/keys.md"}),
+        ({"link": "x"}, {"link": "there is no key named 'link'; see coroctl help keys"}),
         ({"links": "hyper+x"}, {"links": "'hyper+x' is not a key"}),
         ({"links": ""}, {"links": "'' is not a key"}),
         ({"links": "f5, ctrl+k"}, {}),

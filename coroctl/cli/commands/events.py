@@ -25,7 +25,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("-n", type=_count, default=50, metavar="N", help="without --since: the last N (default: 50)")
     parser.add_argument("--log", action="store_true", help="this node's events, as its log has them")
     parser.add_argument("-f", "--follow", action="store_true", help="as --log, and go on as they come, until Ctrl-C")
-    parser.add_argument("--json", action="store_true", help="as --log, as JSON (docs/reference/sockets.md)")
+    parser.add_argument("--json", action="store_true", help="as --log, as JSON (see coroctl help sockets)")
     parser.epilog = "Without --log: what has happened on all nodes, in sentences; without --since, in the last day."
     parser.epilog += " Without corolistener, this comes from the journal. For causes, see coroctl why."
 

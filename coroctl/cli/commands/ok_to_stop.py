@@ -30,7 +30,7 @@ _TITLES: Final = {"reasons": "why", "interruptions": "effects", "advice": "first
 
 def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("nodes", nargs="+", metavar="NODE", help="the name or ID of a node; several stop together")
-    parser.add_argument("--json", action="store_true", help="as documented in docs/guide/forecast.md")
+    parser.add_argument("--json", action="store_true", help="print JSON (see coroctl help json)")
     parser.epilog = (
         "Yes means that the cluster keeps quorum, and that everything it runs keeps running or is taken over. "
         "Exit codes: 0 yes, 2 no, 3 unknown, 1 error."

@@ -24,7 +24,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--json",
         action="store_true",
-        help="machines, recovery, notices and inventory, as in docs/reference/sockets.md",
+        help="machines, recovery, notices and inventory (see coroctl help sockets)",
     )
 
 

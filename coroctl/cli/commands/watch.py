@@ -59,7 +59,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
         "--exec",
         type=Path,
         metavar="PROGRAM",
-        help="also run that program, or all in that folder, as corolistener runs its hooks (docs/reference/hooks.md)",
+        help="also run that program, or all in that folder, as corolistener runs its hooks (see coroctl help hooks)",
     )
     parser.add_argument(
         "--webhook", type=_url, metavar="URL", help="also post each alarm, and its end, in Alertmanager's format"

@@ -32,7 +32,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--stop", **nodes, help="these nodes are shut down cleanly")
     parser.add_argument("--link", type=int, metavar="N", help="link N fails, on all nodes or on those of --lose")
-    parser.add_argument("--json", action="store_true", help="as documented in docs/guide/forecast.md")
+    parser.add_argument("--json", action="store_true", help="print JSON (see coroctl help json)")
     parser.epilog = "Nothing is changed. The exit code is 0 whatever the forecast says; for scripts, see ok-to-stop."
 
 

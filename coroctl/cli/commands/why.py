@@ -34,7 +34,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--since", type=_time, metavar="TIME", help=since)
     parser.add_argument("--until", type=_time, metavar="TIME", help="explain the last incident that began by this time")
     form = parser.add_mutually_exclusive_group()
-    form.add_argument("--json", action="store_true", help="print all incidents as JSON (docs/guide/incidents.md)")
+    form.add_argument("--json", action="store_true", help="print all incidents as JSON (see coroctl help json)")
     form.add_argument("--markdown", action="store_true", help="print the incident as Markdown")
     parser.epilog = (
         "Exit code 0 whether or not there was an incident; 1 if no log could be read. "

@@ -132,7 +132,7 @@ def _no_failover(subject: Subject) -> Iterator[Remark]:
     message = f"no failover is possible: without {names} the other nodes have no majority ({majority} votes){device}"
     if len(subject.cluster.nodes) == len(lost) == 2:
         message = f"no failover is possible: with two nodes and no witness, losing either one stops the service{device}"
-    yield warning(subject.line("nodelist.node"), message, "add a witness: see docs/guide/two-hosts.md")
+    yield warning(subject.line("nodelist.node"), message, "add a witness: see coroctl help two-hosts")
 
 
 @rule("witness")

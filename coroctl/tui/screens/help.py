@@ -35,7 +35,7 @@ SEEN = (
 
 
 def help_page(legend: Notes, keys: KeyTable) -> VerticalScroll:
-    hint = Note("to change them, see docs/reference/keys.md", Tone.DIM)
+    hint = Note("to change them, see coroctl help keys", Tone.DIM)
     return VerticalScroll(Heading("Legend"), legend, Heading("Keys", hint), keys, id="page")
 
 

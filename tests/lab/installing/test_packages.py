@@ -106,6 +106,7 @@ def test_a_package_takes_over_goes_on_and_goes(packages: dict[str, Path], lab: L
     assert master.show(DAEMON, "FragmentPath").removeprefix("/usr") == f"/lib/systemd/system/{DAEMON}"
     assert master.tell("systemctl", "is-enabled", DAEMON) == "enabled\n"
     assert master.tell("sh", "-c", "command -v coroctl") == "/usr/bin/coroctl\n"
+    assert "`coroctl help fencing`" in master.tell("/usr/bin/coroctl", "help")
     lab.until(lambda: settled(lab), 60, "the cluster to serve")
 
     before = master.pid(DAEMON)

@@ -1,0 +1,74 @@
+"""``coroctl help``: show a page of the manual, or the options of a command."""
+
+from __future__ import annotations
+
+import argparse
+import shutil
+from difflib import get_close_matches
+
+from coroctl.cli import main
+from coroctl.cli.manual import pager, pages
+from coroctl.errors import CoroctlError
+from coroctl.words import quoted
+
+_USAGE = """\
+coroctl help TOPIC     shows a page of this manual
+coroctl help COMMAND   shows the options of a command
+coroctl --help         lists the commands
+"""
+
+
+def configure(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("topic", nargs="?", metavar="TOPIC", help="a page or a command; default: the table of contents")
+    parser.add_argument("verbs", nargs=argparse.REMAINDER, metavar="VERB", help="a subcommand, as in: help vm move")
+    parser.add_argument("--list", action="store_true", help="print the names of all pages and commands")
+    parser.epilog = "On a terminal, the text is shown in $PAGER, or else in less."
+
+
+def run(args: argparse.Namespace) -> int:
+    """Show the help. Raises CoroctlError for an unknown topic."""
+    if args.list:
+        print("\n".join(_names()))
+    elif args.topic is None:
+        pager.show(f"{_USAGE}\n{_page(pages.CONTENTS)}")
+    else:
+        pager.show(_about(args.topic, args.verbs))
+    return 0
+
+
+def _about(topic: str, verbs: list[str]) -> str:
+    """Return the options of the command of that name, and the page of that name. Some names have both."""
+    command = main.ALIASES.get(topic, topic)
+    texts = [_options(command, verbs)] if command in main.commands() else []
+    if not (texts and verbs) and (path := pages.topics().get(topic)):
+        texts.append(_page(path))
+    if not texts:
+        raise CoroctlError(f"no help on {quoted(topic)}{_meant(topic)}; for a list, run: coroctl help")
+    return "\n".join(texts)
+
+
+def _options(command: str, verbs: list[str]) -> str:
+    """Return what ``--help`` prints for a command, or for its subcommand if `verbs` starts with one."""
+    parser = main.parser_of(command, with_target=True)
+    for action in parser._actions:
+        if verbs and isinstance(action.choices, dict) and not verbs[0].startswith("-"):
+            if verbs[0] not in action.choices:
+                raise CoroctlError(f"{command} has no subcommand {quoted(verbs[0])}, only {', '.join(action.choices)}")
+            return str(action.choices[verbs[0]].format_help())
+    return parser.format_help()
+
+
+def _page(path: str) -> str:
+    from coroctl.cli.manual.layout import render  # the completion calls --list, which needs no Markdown parser
+
+    return render(pages.read(path), path, shutil.get_terminal_size().columns, styled=pager.may_style())
+
+
+def _names() -> list[str]:
+    return sorted({*pages.topics(), *main.commands()})
+
+
+def _meant(topic: str) -> str:
+    word, names = topic.lower().rpartition("/")[2].removesuffix(".md"), _names()
+    near = get_close_matches(word, names, cutoff=0.7) + [name for name in names if len(word) > 2 and word in name]
+    return f" (did you mean {' or '.join(list(dict.fromkeys(near))[:3])}?)" if near else ""
