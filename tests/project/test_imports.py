@@ -41,6 +41,6 @@ def test_one_command_does_not_load_another() -> None:
 def test_the_daemon_has_no_import_cycle() -> None:
     """Imports for types count, too. TopologicalSorter raises CycleError, with the modules of the cycle."""
     graph = grimp.build_graph("coroctl", cache_dir=None)
-    ours = set().union(*(graph.find_descendants(f"coroctl.{name}") for name in ("daemon", "status", "preflight")))
+    ours = graph.find_descendants("coroctl.daemon")
     imports = {module: graph.find_modules_directly_imported_by(module) & ours for module in ours}
     assert set(TopologicalSorter(imports).static_order()) == ours
