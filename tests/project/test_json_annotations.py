@@ -19,10 +19,10 @@ NEVER_JSON = {
     "decision.state.State",
     *(f"decision.vms.actions.{name}" for name in ("Log", "StoreOperations", "StoreWhole")),
     *(f"decision.vms.events.{name}" for name in ("Batch", "DomainRead")),
-    *(f"preflight.inputs.{name}" for name in ("Draft", "Known", "Lookup", "Plan")),
-    *(f"sources.demo.story.{name}" for name in ("Act", "Episode")),
+    *(f"daemon.preflight.inputs.{name}" for name in ("Draft", "Known", "Lookup", "Plan")),
+    *(f"demo.story.{name}" for name in ("Act", "Episode")),
     "sources.feed.Update",
-    "status.facts.DaemonFacts",
+    "daemon.status.facts.DaemonFacts",
 }
 """Named tuples that a user of typed_json knows, and does not convert."""
 
