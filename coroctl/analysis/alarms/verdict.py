@@ -13,6 +13,7 @@ from coroctl.analysis.alarms.alarm import Alarm, Kind, nobody_serves, serves
 from coroctl.analysis.margin import can_lose
 from coroctl.catalogue.alarms.row import Impact
 from coroctl.model import NodeId, Snapshot, named
+from coroctl.words import and_more
 
 
 class State(Enum):
@@ -104,7 +105,7 @@ def judge(snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict:
 def _elsewhere(worst: Alarm, alarms: Sequence[Alarm]) -> str:
     """Return how many other nodes have the same problem, in words that follow the alarm's text."""
     others = {one.node for one in alarms if one.code == worst.code} - {worst.node}
-    return f" (and {len(others)} more)" if others else ""
+    return and_more(len(others))
 
 
 def _fact(snapshot: Snapshot) -> tuple[State, str]:
