@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import time
 
 import pytest
@@ -57,7 +58,10 @@ def test_with_haproxy_dead_on_the_master_and_the_next_node_the_third_serves_with
     page.wait_check(lab, "node3", 1, "node_check fails", "Connection refused")
     assert "suspended" not in lab.run("node1", "cat", CONF)
     assert "failing_ms=" in lab.run("node1", "cat", "/var/log/corolistener.log")
-    assert "node3 took over after at least" in " ".join(lab.run("node3", "coroctl", "why").split())
+    why = " ".join(lab.run("node3", "coroctl", "why").split())
+    # The two checks run at their own times. If node2's fails later, node2 is master for a moment.
+    assert re.search("node[23] took over after at least", why)
+    assert re.findall(r"(node\d) takes over from", why)[-1] == "node3"
 
 
 def test_a_master_that_hangs_stays_until_another_node_passes(lab):
