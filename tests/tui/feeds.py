@@ -16,6 +16,7 @@ from coroctl.model import NodeId
 from coroctl.sources.corolistener.client import Client
 from coroctl.sources.feed import Update
 from coroctl.sources.history.read import DAY_S, read_story
+from coroctl.sources.history.through_daemon import through_daemon
 from coroctl.sources.logs.known_logs import open_log
 from coroctl.sources.snapshot_json import from_json
 from coroctl.tui.app import Console
@@ -115,7 +116,9 @@ class FakeCluster(LocalCluster):
             self.preflight, self.carry_out = operator.preflight, operator.carry_out
         self.forecast = forecast or self.forecast
         self.vm_list = read_vms or self.vm_list
-        self.history = remember or (lambda known, period_s=DAY_S: read_story(period_s, known, Client("/nonexistent")))
+        self.history = remember or (
+            lambda known, period_s=DAY_S: read_story(through_daemon(Client("/nonexistent")), period_s, known)
+        )
 
     def logs(self, snapshot: Snapshot | None) -> list[Log]:
         """Not the logs of this host."""

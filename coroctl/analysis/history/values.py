@@ -53,13 +53,8 @@ class Past(NamedTuple):
     names: Mapping[NodeId, str]
     since: float
     until: float
-    silent: tuple[str, ...] = ()
-    """Sentences that name the nodes whose records are missing, and say why."""
-    unanswered: frozenset[NodeId] = frozenset()
-    """Those nodes."""
-    addresses: Mapping[str, str] = {}
-    """The name of the node that has an address."""
-    witnesses: frozenset[str] = frozenset()
+    unanswered: Mapping[str, str] = {}
+    """The nodes whose records are missing, each with the reason."""
 
     def name(self, node: NodeId) -> str:
         return self.names.get(node, f"node {node}")
@@ -137,6 +132,19 @@ class Story(NamedTuple):
     def missing(self) -> Mapping[str, str]:
         """The nodes whose journals could not be read, each with the reason."""
         return self.logs.missing if self.logs else {}
+
+    @property
+    def gaps(self) -> list[str]:
+        """A sentence for each node whose events, or else whose journal, could not be read."""
+        unanswered = self.past.unanswered
+        return [
+            *(f"the events of {node} are missing: {why}" for node, why in unanswered.items()),
+            *(
+                f"the journal of {node} is missing: {why}"
+                for node, why in self.missing.items()
+                if node not in unanswered
+            ),
+        ]
 
 
 class History(NamedTuple):

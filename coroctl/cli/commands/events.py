@@ -56,7 +56,7 @@ def _print_log(args: argparse.Namespace, client: Client) -> int:
 
 def _print_history(where: target.Target, since: float | None, count: int) -> None:
     story = where.cluster().history(None, times.DAY if since is None else max(time.time() - since, 0.0))
-    for missing in story.past.silent:
+    for missing in story.gaps:
         print(f"coroctl: {plain(missing)}", file=sys.stderr)
     for one in story.happenings[0 if since is not None else -count :]:
         print(f"{moment(one.at)}  {one.severity.value:<8}  {plain(one.text)}")

@@ -58,9 +58,10 @@ class LocalCluster(Watch):
         """Ask corolistener for the past of all nodes or, if it does not answer, read this node's journal."""
         from coroctl.sources.history.own_journal import read_own_story
         from coroctl.sources.history.read import read_story
+        from coroctl.sources.history.through_daemon import through_daemon
 
         try:
-            return read_story(period_s, known, self._client)
+            return read_story(through_daemon(self._client, known.past.names if known else None), period_s, known)
         except CoroctlError as refusal:
             present = latest.snapshot if (latest := self.latest()) else node_list(self._conf)
             try:
@@ -72,14 +73,15 @@ class LocalCluster(Watch):
 
     def forecast(self, snapshot: Snapshot, questions: Sequence[Question]) -> list[Forecast]:
         from coroctl.control.access.forecasts import forecasts
-        from coroctl.sources.history.read import read_past
+        from coroctl.sources.history.read import read_records
+        from coroctl.sources.history.through_daemon import through_daemon
         from coroctl.sources.qnetd import look_here
 
         return forecasts(
             self,
             snapshot,
             questions,
-            lambda period_s: read_past(period_s, None, self._client).records,
+            lambda period_s: read_records(through_daemon(self._client), period_s),
             look=partial(look_here, snapshot.local),
         )
 

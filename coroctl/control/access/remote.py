@@ -87,7 +87,8 @@ class RemoteCluster(RemoteFeed):
 
     def forecast(self, snapshot: Snapshot, questions: Sequence[Question]) -> list[Forecast]:
         from coroctl.control.access.forecasts import forecasts
-        from coroctl.sources.history.over_ssh import read_events
+        from coroctl.sources.history.over_ssh import over_ssh
+        from coroctl.sources.history.read import read_records
         from coroctl.sources.remote.node_command import output_of
 
         def ask(verb: str, arguments: Sequence[str]) -> str:
@@ -96,7 +97,7 @@ class RemoteCluster(RemoteFeed):
         def look(node: NodeId, server: str) -> str:
             return output_of(self.host(node).manager("qnetd", [server])).decode(errors="replace")
 
-        return forecasts(self, snapshot, questions, partial(read_events, snapshot, self.host), ask, look)
+        return forecasts(self, snapshot, questions, partial(read_records, over_ssh(snapshot, self.host)), ask, look)
 
     def host_reader(self, snapshot: Snapshot, node: NodeId) -> Callable[[], types.Host]:
         from coroctl.sources.host.types import units

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import time
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.history.evidence.live import EARLIER_S, Truncated, blank, read_logs
-from coroctl.analysis.history.story import story_of
-from coroctl.analysis.history.values import Past, Record, Story
+from coroctl.analysis.history.evidence.live import Truncated, blank
 from coroctl.errors import CoroctlError, without_host
 from coroctl.sources.history.journal import MATCHES, OUTPUT
-from coroctl.sources.history.read import OVERLAP_S, records_of, reusable
+from coroctl.sources.history.read import Answers, Fetcher, read_story
 from coroctl.sources.remote.logs import path_of
 from coroctl.sources.remote.node_command import ANSWER_S, output_of
 
@@ -20,6 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from coroctl.analysis.history.evidence.live import Fetched
+    from coroctl.analysis.history.values import Story
     from coroctl.model import NodeId, Snapshot
     from coroctl.sources.remote.host import Host
     from coroctl.sources.remote.reply import Reply
@@ -33,45 +31,31 @@ def read_remote_story(
     period_s: float, known: Story | None, present: Snapshot, host_of: Callable[[NodeId], Host]
 ) -> Story:
     """Return the last `period_s` seconds. Raises CoroctlError if nothing is known of any node."""
-    known, until = reusable(known, period_s), time.time()
-    frame = blank(present.nodes, until - period_s, until)
-    earlier = known.past.records if known else ()
-    begin, last = frame.since - EARLIER_S, {one.node: one.at for one in earlier}
-    events = {}
-    for node in frame.names:
-        with suppress(CoroctlError):
-            if (host := host_of(node)).answer.version and present.is_for_corolistener:
-                since = max(begin, min(last.get(node, begin), until) - OVERLAP_S, 1e9)
-                events[node] = host.coroctl(["events", "--json", f"--since={since:.6f}"])
-    logs = read_logs(frame, partial(_journals, host_of), known.logs if known else None)
-    fetched = {node: _records(node, reply) for node, reply in events.items()}
-    # If a node answers but its corolistener does not, its journal has the newer events.
-    stale = frame.names.keys() - {node for node, name in frame.names.items() if name in logs.missing}
-    stale -= {node for node, records in fetched.items() if records is not None}
-    found = {(one.node, one.id): one for one in earlier if one.node not in stale and one.at >= begin}
-    found |= {(one.node, one.id): one for records in fetched.values() for one in records or ()}
-    if len(logs.missing) == len(frame.names) and not found and not logs.clues:
-        raise CoroctlError("; ".join(f"{node}: {why}" for node, why in logs.missing.items()))
-    silent = tuple(f"the journal of {node} is missing: {why}" for node, why in logs.missing.items())
-    records = tuple(sorted(found.values(), key=lambda one: one.at))
-    return story_of(Past(records, frame.names, frame.since, until, silent), logs, present)
+    story = read_story(over_ssh(present, host_of), period_s, known)
+    if len(story.missing) == len(present.nodes) and not story.evidence.clues:
+        raise CoroctlError("; ".join(f"{node}: {why}" for node, why in story.missing.items()))
+    return story
 
 
-def read_events(present: Snapshot, host_of: Callable[[NodeId], Host], period_s: float) -> list[Record]:
-    """Return only what the corolisteners have recorded, sorted by time. Hosts that do not answer are left out."""
+def over_ssh(present: Snapshot, host_of: Callable[[NodeId], Host]) -> Fetcher:
+    fetcher = Fetcher(blank(present.nodes), partial(_journals, host_of), present=present)
+    return fetcher._replace(events=partial(_events, host_of)) if present.is_for_corolistener else fetcher
+
+
+def _events(host_of: Callable[[NodeId], Host], wanted: Mapping[NodeId, float]) -> Answers:
+    """Ask all nodes at once. One that sends no events needs no reason: its journal stands in for them."""
     asked = {}
-    for node in present.nodes:
+    for node, since in wanted.items():
         with suppress(CoroctlError):
-            if node.role is not None and (host := host_of(node.nodeid)).answer.version:
-                asked[node.nodeid] = host.coroctl(["events", "--json", f"--since={time.time() - period_s:.6f}"])
-    return sorted((one for node, reply in asked.items() for one in _records(node, reply) or ()), key=lambda one: one.at)
+            if (host := host_of(node)).answer.version:
+                asked[node] = host.coroctl(["events", "--json", f"--since={max(since, 1e9):.6f}"])
 
+    def answers() -> Answers:
+        for node, reply in asked.items():
+            with suppress(CoroctlError):
+                yield node, _lines(output_of(reply))
 
-def _records(node: NodeId, reply: Reply) -> list[Record] | None:
-    try:
-        return list(records_of(node, _lines(output_of(reply))))
-    except CoroctlError:
-        return None
+    return answers()
 
 
 def _journals(host_of: Callable[[NodeId], Host], wanted: Mapping[NodeId, float]) -> Fetched:

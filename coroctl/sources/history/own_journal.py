@@ -3,17 +3,14 @@
 from __future__ import annotations
 
 import socket
-import time
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.history.evidence.collect import short_name
-from coroctl.analysis.history.evidence.live import blank, read_logs
-from coroctl.analysis.history.story import story_of
-from coroctl.analysis.history.values import Past
+from coroctl.analysis.history.evidence.live import blank
 from coroctl.errors import CoroctlError
-from coroctl.model import Node, NodeId, NodeStatus
+from coroctl.model import Node, NodeId, NodeStatus, label
 from coroctl.sources.history.journal import local_lines
-from coroctl.sources.history.read import reusable
+from coroctl.sources.history.read import Fetcher, read_story
 from coroctl.sources.logs.known_logs import known_logs
 
 if TYPE_CHECKING:
@@ -30,19 +27,17 @@ def read_own_story(period_s: float, known: Story | None, present: Snapshot, conf
     """Return the last `period_s` seconds as this node has logged them. Raises CoroctlError if it cannot read that."""
     if not present.nodes:
         raise CoroctlError(present.reason or "this host is not a node of a cluster")
-    known, until, own = reusable(known, period_s), time.time(), own_node(present)
+    own = own_node(present)
     nodelist = present.nodes if own in present.nodes else (*present.nodes, own)
     files = [log.path for log in known_logs(conf) if log.name != "journal"]
 
     def fetch(wanted: Mapping[NodeId, float]) -> Fetched:
         return {**dict.fromkeys(wanted, NOT_ASKED), own.nodeid: local_lines(wanted[own.nodeid], files)}
 
-    logs = read_logs(blank(nodelist, until - period_s, until), fetch, known.logs if known else None)
-    if problem := logs.missing.get(logs.names[own.nodeid]):
+    story = read_story(Fetcher(blank(nodelist), fetch, present=present), period_s, known)
+    if problem := story.missing.get(label(own)):
         raise CoroctlError(f"cannot read this node's journal: {problem}")
-    names = {node: name for node, name in logs.names.items() if node}
-    records = tuple(one for one in (known.past.records if known else ()) if one.node != own.nodeid)
-    return story_of(Past(records, names, logs.since, until), logs, present)
+    return story
 
 
 def own_node(present: Snapshot) -> Node:

@@ -163,7 +163,4 @@ def missing(history: History) -> tuple[Note, ...]:
     if history.story is None:
         why = history.why or "reading the nodes' logs"
         return (Note(f"only events since this console started: {why}", Tone.WARN),)
-    story = history.story
-    named = {story.past.name(node) for node in story.past.unanswered}
-    logs = (f"the journal of {name} is missing: {why}" for name, why in story.missing.items() if name not in named)
-    return tuple(Note(one, Tone.WARN) for one in dict.fromkeys((*story.past.silent, *logs)))
+    return tuple(Note(one, Tone.WARN) for one in history.story.gaps)

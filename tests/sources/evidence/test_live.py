@@ -10,6 +10,7 @@ from coroctl.analysis.history.values import Past, PeriodState
 from coroctl.errors import CoroctlError
 from coroctl.model import Availability, Node, NodeStatus, Snapshot, Source
 from coroctl.sources.history.read import read_story
+from coroctl.sources.history.through_daemon import through_daemon
 from tests.sources.evidence.night import BOOTED, LOGS, START, Line, text
 from tests.sources.history.test_history import Nodes, Told
 
@@ -123,6 +124,6 @@ def test_a_node_of_an_earlier_release_sends_its_journal_instead(monkeypatch):
     monkeypatch.setattr("time.time", lambda: START + 1600)
     client = Mixed()
     client.heard.discard(3)
-    found = read_story(DAY, None, client)
+    found = read_story(through_daemon(client), DAY)
     assert {one.node for one in found.evidence.clues} == {"node1", "node2"}
     assert found.missing == {"node3": "it is unreachable"}

@@ -15,7 +15,8 @@ from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import Happening, History, Past, PeriodState, Record
 from coroctl.catalogue.row import Severity
 from coroctl.model import NodeId
-from coroctl.sources.history.read import read_past
+from coroctl.sources.history.read import read_story
+from coroctl.sources.history.through_daemon import through_daemon
 from coroctl.words import lasting, listed
 
 if TYPE_CHECKING:
@@ -448,7 +449,7 @@ class Nodes:
 
     @contextmanager
     def log(self, node: NodeId, wanted: dict[str, Any]) -> Iterator[Told]:
-        found = (one for one in self.records[node] if one.at >= wanted["since"])
+        found = (one for one in self.records[node] if one.at >= wanted["since"] and wanted["name"] == "events")
         with Told([[one.at, json.dumps(as_told(one))] for one in found]) as stream:
             yield stream
 
@@ -482,17 +483,17 @@ def test_a_node_that_was_cut_off_tells_later_what_happened_there(monkeypatch: py
     monkeypatch.setattr("time.time", lambda: now)
     client = cast("Client", cluster)
     cluster.records[ONE] = [record(ONE, END - 10, "incarnation")]
-    known = read_past(1000, None, client)
+    known = read_story(through_daemon(client), 1000, None)
     cluster.heard.discard(THREE)
     cluster.records[THREE] = [record(THREE, END + 10, "lease-lost", why="not renewed")]
     now = END + 300
-    known = read_past(1000, known, client)
-    assert known.silent == ("the events of node3 are missing: it is unreachable",)
+    known = read_story(through_daemon(client), 1000, known)
+    assert known.gaps == ["the events of node3 are missing: it is unreachable"]
     cluster.heard.add(THREE)
     now = END + 600
-    known = read_past(1000, known, client)
-    assert known.silent == ()
-    assert [(one.node, one.event) for one in known.records] == [(ONE, "incarnation"), (THREE, "lease-lost")]
+    known = read_story(through_daemon(client), 1000, known)
+    assert known.gaps == []
+    assert [(one.node, one.event) for one in known.past.records] == [(ONE, "incarnation"), (THREE, "lease-lost")]
 
 
 def test_a_clock_that_is_far_behind_hides_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -500,7 +501,10 @@ def test_a_clock_that_is_far_behind_hides_nothing(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr("time.time", lambda: now)
     client = cast("Client", cluster)
     cluster.records[THREE] = [record(THREE, END - 10 - behind, "incarnation")]
-    known = read_past(1000, None, client)
+    known = read_story(through_daemon(client), 1000, None)
     now = END + 60
     cluster.records[THREE].append(record(THREE, END + 50 - behind, "lease-lost", why="not renewed"))
-    assert [one.event for one in read_past(1000, known, client).records] == ["incarnation", "lease-lost"]
+    assert [one.event for one in read_story(through_daemon(client), 1000, known).past.records] == [
+        "incarnation",
+        "lease-lost",
+    ]

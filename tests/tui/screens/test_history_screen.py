@@ -112,7 +112,7 @@ def test_a_node_that_has_rejoined_is_not_called_offline_until_the_logs_are_read(
 
 def test_a_missing_journal_is_named_once():
     story = STORY._replace(
-        past=STORY.past._replace(silent=("the journal of n1 is missing: no route",)),
+        past=STORY.past._replace(unanswered={"n1": "no route"}),
         logs=STORY.evidence._replace(missing={"n1": "no route"}),
     )
     assert len(history.missing(History(story))) == 1

@@ -29,7 +29,7 @@ class Truncated(list[str]):
     """The newest lines of a log that has more than a node sends."""
 
 
-def blank(nodes: Sequence[Node], since: float, until: float) -> Evidence:
+def blank(nodes: Sequence[Node], since: float = 0.0, until: float = 0.0) -> Evidence:
     """Return evidence that has only the nodelist and the period."""
     addresses = {address: label(node) for node in nodes for address in node.addresses if address}
     names, witnesses = (
