@@ -11,8 +11,10 @@ import sys
 import time
 
 from coroctl.analysis.history.evidence.collect import short_name
+from coroctl.analysis.history.evidence.sent import NO_FILE
 from coroctl.analysis.history.incidents.markdown import escaped, markdown
-from coroctl.analysis.history.incidents.rules import analysed
+from coroctl.analysis.history.story import story_of
+from coroctl.analysis.history.values import Past
 from coroctl.cli import target
 from coroctl.cli.account import COLLECT, Account, account_of, as_json, as_text, sources
 from coroctl.cli.text import escape_unencodable
@@ -90,9 +92,10 @@ def _of_files(args: argparse.Namespace) -> Account:
         # A time without a year depends on where the logs end, so it cannot limit what is kept of them.
         is_dated = all(re.search(r"\d{4}", word) for word in (args.since, args.until) if word)
         sent = files.evidence_of_files(opened, *(_period(args, time.time()) if is_dated else ()))
-    evidence, analysis = sent.evidence, analysed(sent.evidence)
+    evidence = sent.evidence
+    analysis = story_of(Past((), evidence.names, evidence.since, evidence.until), evidence).analysis
     since, until = _period(args, evidence.until)
-    unseen = {node: files.NO_FILE for one in analysis.incidents for node in one.nodes if node not in sent.periods}
+    unseen = {node: NO_FILE for one in analysis.incidents for node in one.nodes if node not in sent.periods}
     remedy = f"To add a log, run this on its node, and pass the file, too:\n  {COLLECT}"
     period = evidence.since if args.since is None else since, evidence.until if args.until is None else until
     missing = {**unseen, **evidence.missing}

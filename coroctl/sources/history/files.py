@@ -7,16 +7,14 @@ import os
 import re
 import sys
 import time
-from collections import defaultdict
 from contextlib import ExitStack, contextmanager
 from itertools import chain, pairwise
 from pathlib import Path
 from tempfile import TemporaryFile
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
-from coroctl.analysis.history.evidence.collect import MOST_CLUES, Collector, Excerpt, Span, short_name
-from coroctl.analysis.history.evidence.merge import boots_of, clues_of
-from coroctl.analysis.history.incidents.values import Evidence
+from coroctl.analysis.history.evidence.collect import MOST_CLUES, Collector
+from coroctl.analysis.history.evidence.sent import Sent, SentLog, combined
 from coroctl.analysis.history.lines.entries import HALF_YEAR_S, EntryParser
 from coroctl.analysis.history.lines.explain import as_logged
 from coroctl.conf.cluster import read_cluster
@@ -27,7 +25,7 @@ from coroctl_widgets.logfile import times
 from coroctl_widgets.logfile.decoding import lines_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Iterator, Sequence
 
     from coroctl.conf.cluster import NodeConf
 
@@ -35,13 +33,9 @@ HEAD: Final = 1000
 """The number of lines by which a file's kind, order and year are recognised."""
 AROUND_S: Final = times.DAY
 """Lines are kept from this long around a period, so that the incidents at its edges are complete."""
-NO_FILE: Final = "not among the files"
 _NAMED: Final = re.compile(r"([\w.-]+)=(.+)", re.DOTALL)
 _DATED: Final = re.compile(r'\W{0,3}(?:\w{3} )?\d{4}-\d\d-\d\d|\d{10}\.|.*"__REALTIME_TIMESTAMP"')
 _ZONE: Final = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+(?:Z|([+-])(\d\d):?(\d\d))")
-_NOT_A_NAME: Final = re.compile(
-    r"corosync|corolistener|pacemaker|journal(?:ctl)?|syslog|messages|daemon|kern|logs?|txt|json|gz|xz|bz2|var|tmp"
-)
 
 
 class LogUnusable(CoroctlError):
@@ -70,14 +64,6 @@ class SentFile(NamedTuple):
         parse = EntryParser(self.changed).parse
         lines = (as_logged(line) for line in self.head if not with_year or _DATED.match(line))
         return [(entry.host, entry.at) for entry in map(parse, lines) if entry]
-
-
-class Sent(NamedTuple):
-    evidence: Evidence
-    periods: Mapping[str, tuple[float, float]]
-    """The nodes that have lines, each with the times of its first and its last."""
-    notes: tuple[str, ...]
-    """What the reader should know about the files."""
 
 
 @contextmanager
@@ -131,19 +117,8 @@ def evidence_of_files(files: Sequence[SentFile], since: float = 0.0, until: floa
     dated = max((at for file in logs for _, at in file.times(with_year=True)), default=None)
     collectors = [(file, _collect(file, dated, (since - AROUND_S, until + AROUND_S))) for file in logs]
     notes = _check(collectors)
-    excerpts, spans = _by_node(collectors, [node.name for node in nodelist])
-    periods = {node: (min(one.first for one in own), max(one.last for one in own)) for node, own in excerpts.items()}
-    evidence = Evidence(
-        clues=tuple(clue for node, own in excerpts.items() for clue in clues_of(node, own)),
-        names={node.nodeid: node.name for node in nodelist if node.nodeid and node.name},
-        since=max(since, min(first for first, _ in periods.values())),
-        until=min(until + AROUND_S, max(last for _, last in periods.values())),
-        boots=tuple(boot for node, own in spans.items() for boot in boots_of(node, own)),
-        missing={node.name: NO_FILE for node in nodelist if node.name and node.name not in excerpts},
-        addresses={address: node.name for node in nodelist for address in node.addresses if address and node.name},
-        witnesses=frozenset(node.name for node in nodelist if node.witness),
-    )
-    return Sent(evidence, periods, notes)
+    read = [SentLog(file.path, file.node, collector) for file, collector in collectors]
+    return combined(read, nodelist, since, until + AROUND_S)._replace(notes=notes)
 
 
 def _nodelist(file: SentFile) -> tuple[NodeConf, ...]:
@@ -192,35 +167,3 @@ def _check(collectors: Sequence[tuple[SentFile, Collector]]) -> tuple[str, ...]:
             why = f"only its last {MOST_CLUES} known messages were used; select a period with --since and --until"
             notes.append(str(LogUnusable(file.path, why)))
     return tuple(notes)
-
-
-def _by_node(
-    collectors: Sequence[tuple[SentFile, Collector]], configured: Sequence[str]
-) -> tuple[dict[str, list[Excerpt]], dict[str, list[Span]]]:
-    """Assign excerpts and spans to nodes. A node has the name that the nodelist gives it, if there is one."""
-    hosts = [one.host for _, collector in collectors for one in collector.excerpts if one.host]
-    names = {(short_name(name) or name).lower(): name for name in (*reversed(hosts), *configured)}
-    excerpts: dict[str, list[Excerpt]] = defaultdict(list)
-    spans: dict[str, list[Span]] = defaultdict(list)
-    for file, collector in collectors:
-        named = {one.host for one in collector.excerpts if one.host}
-        default = file.node or (named.pop() if len(named) == 1 else _name_in(file.path, names))
-        for host, excerpt in ((one.host or default, one) for one in collector.excerpts):
-            node = names.get((short_name(host) or host).lower(), host)
-            excerpts[node].append(excerpt)
-            spans[node] += excerpt.all_spans()
-        spans[names.get(default.lower(), default)] += collector.listed
-    return excerpts, spans
-
-
-def _name_in(path: str, known: dict[str, str]) -> str:
-    """Return the node of a file whose lines do not name it: a known one in its path, else what its name has left."""
-    for part in reversed(Path(path).parts):
-        for name in sorted(known, key=len, reverse=True):
-            if re.search(rf"(?<![a-z0-9]){re.escape(name)}(?![a-z0-9])", part.lower()):
-                return known[name]
-    for part in reversed(Path(path).parts):
-        words = re.split(r"[-_. ]+", re.sub(r"[.-]\d+(?=\.[a-z2]+$|$)(?<!-\d)(?<!-\d\d)", "", part))
-        if left := [word for word in words if word.strip("/") and not _NOT_A_NAME.fullmatch(word.lower())]:
-            return "-".join(left)
-    return next(iter(known.values())) if len(known) == 1 else "unnamed"

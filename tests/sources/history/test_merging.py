@@ -7,8 +7,8 @@ from itertools import pairwise
 from hypothesis import given
 from hypothesis import strategies as st
 
+from coroctl.analysis.history.lines.merger import Merger, NodeLine
 from coroctl.model import NodeId
-from coroctl.sources.logs.merge import Merger, NodeLine
 
 ONE, TWO = NodeId(1), NodeId(2)
 NODES = [ONE, TWO, NodeId(3)]
