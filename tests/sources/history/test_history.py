@@ -216,6 +216,28 @@ def test_nodes_that_boot_are_alone_at_first() -> None:
     assert {one.state for one in story.nodes} == {PeriodState.JOINED}
 
 
+def test_a_power_cut_of_all_nodes() -> None:
+    """Each node's records end with its last sample. The master's is the oldest, and the others still name it."""
+    records = [members(node, at, "1.8", "1 2 3", master=1) for node in NAMES for at in (5, 600 + 300 * node)]
+    for node in NAMES:
+        records += [members(node, 2000, f"{node}.d", str(node), "no"), record(node, 2000, "incarnation", uptime_s=20)]
+    records += [*everywhere(2004, "1.14", "1 2 3"), record(ONE, 2007, "master")]
+    story = story_of(past(*records))
+    assert [(round(one.at), one.text) for one in story.happenings if "corolistener" not in one.text] == [
+        (900, "node1, node2 and node3 failed; no master for at most 18 min; no quorum for at most 8 min"),
+        (900, "node1: its log ends"),
+        (900, "node1 is last heard as master"),
+        (1200, "node2: its log ends"),
+        (1500, "node3: its log ends"),
+        (1500, "quorum is lost"),
+        *((1980, f"{name} boots") for name in NAMES.values()),
+        *((2004, f"{name} rejoins the cluster") for name in NAMES.values()),
+        (2004, "quorum is back after at most 8 min"),
+        (2007, "node1 is master again, after at most 18 min of downtime"),
+    ]
+    assert [(one.end, one.state) for one in story.address if one.begin < 2007][-1] == (2007, PeriodState.SILENT)
+
+
 def test_who_shuts_a_node_down_does_not_lose_it() -> None:
     found = story_of(past(*START, record(THREE, 90, "node-leaving"), *everywhere(100, "1.c", "1 2"))).happenings
     assert [one.text for one in found[1:]] == ["node3 shuts down", "node3 leaves the membership"]

@@ -7,6 +7,7 @@ from heapq import merge
 from math import inf
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.history.incidents.cases import Timeline
 from coroctl.analysis.history.incidents.reading.facts import AT, Fact
 
 if TYPE_CHECKING:
@@ -40,6 +41,7 @@ class Masters:
         self._facts = facts
         self._master = ""
         self._gap: Gap | None = None
+        self._away = Timeline(absent)
         self._recording = {clue.node for clue in facts.evidence.clues if clue.recorded}
         events = facts.find("address-up address-down leased lease-lost master sample voted")
         away = [Fact(one.begin, "absent", one.node, one.node, {"end": one.end}) for one in absent] if events else []
@@ -82,8 +84,14 @@ class Masters:
             if not self.changes:
                 self._master = node
                 self.changes.append((sample.at, node))
-            else:
+            elif not self._is_before_crash(node, sample.at):
                 self._serves(sample._replace(node=node))
+
+    def _is_before_crash(self, node: str, at: float) -> bool:
+        """Whether the node's log has ended, and it may have run on until a failure that only its restart shows."""
+        episode = self._away.at(node, at)
+        absence = episode.absence if episode else None
+        return absence is not None and not absence.noticed and at < absence.restarted
 
     def _serves(self, fact: Fact) -> None:
         if fact.node == self._master and self._gap is None:
