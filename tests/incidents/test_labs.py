@@ -61,6 +61,11 @@ def test_each_fault_has_its_cause(lab):
 
 
 @pytest.mark.parametrize("lab", LABS)
+def test_no_step_lacks_a_field(lab):
+    assert [said for one in incidents(evidence(lab)) for said in map(text.line, one.steps) if "?" in said] == []
+
+
+@pytest.mark.parametrize("lab", LABS)
 @pytest.mark.parametrize("node", ["node1", "node3"])
 def test_a_log_from_another_time_zone_changes_nothing(lab, node):
     real = evidence(lab)
