@@ -40,7 +40,8 @@ def through_daemon(client: Client, former: Mapping[NodeId, str] | None = None) -
     def events(wanted: Mapping[NodeId, float]) -> Answers:
         lines, failed = _fetch(client, "events", {node: since for node, since in wanted.items() if node in heard})
         heard.intersection_update(lines)  # the others are not waited for again
-        return {**dict.fromkeys((row["nodeid"] for row in rows), UNREACHABLE), **failed, **lines}.items()
+        missing = dict.fromkeys((row["nodeid"] for row in rows if row["nodeid"] not in lines), UNREACHABLE) | failed
+        return [*missing.items(), *lines.items()]
 
     names = {**(former or {}), **{row["nodeid"]: str(row["name"] or f"node {row['nodeid']}") for row in rows}}
     addresses = {one: names[row["nodeid"]] for row in rows for one in row.get("addresses", ()) if one}
