@@ -110,6 +110,20 @@ def test_a_node_that_has_rejoined_is_not_called_offline_until_the_logs_are_read(
         assert history.recent(past, NOW, snapshot)[0].cells[-1].text.endswith("still offline") is is_offline
 
 
+def test_names_lose_their_domain_but_a_quoted_reason_does_not():
+    past = STORY.past._replace(names={node: f"{name}.example.org" for node, name in STORY.past.names.items()})
+    steps = (
+        Step(0, "n1.example.org", "check-failed", {"why": "db.example.org is down"}),
+        Step(1, "", "split", {"sides": [["n1.example.org"], ["n2.example.org", "n3.example.org"]]}),
+        Step(2, "n2.example.org", "took-over", {"former": "n1.example.org"}),
+    )
+    assert [(one.name, one.text) for one in incident.steps(FAILOVER._replace(steps=steps), past.short)] == [
+        ("n1", "node_check fails: db.example.org is down"),
+        ("", "the cluster splits: n1 | n2 and n3"),
+        ("n2", "takes over from n1"),
+    ]
+
+
 def test_a_missing_journal_is_named_once():
     story = STORY._replace(
         past=STORY.past._replace(unanswered={"n1": "no route"}),
@@ -249,7 +263,7 @@ async def test_many_incidents_and_nodes_with_long_names_leave_the_essentials(siz
     nodes = tuple(WELL.nodes[1]._replace(nodeid=node, name=name, hears=None) for node, name in names.items())
     incidents = [shifted(FAILOVER, -200.0 * number) for number in range(299, 0, -1)]
     story = with_incidents(*incidents, FAILOVER._replace(end=None, open=FAILOVER.steps[:1]))._replace(
-        past=STORY.past._replace(names=names, silent=tuple(f"{one} is missing" for one in names.values())),
+        past=STORY.past._replace(names=names, unanswered=dict.fromkeys(names.values(), "no route")),
         nodes=tuple(Period(NOW - 900, NOW - 800, PeriodState.LOST, node) for node in names),
     )
     async with opened(lambda *_: story, size, WELL._replace(nodes=nodes)) as pilot:
