@@ -85,7 +85,7 @@ def latencies(recorded: Recorded) -> Iterator[Latency]:
     before: dict[str, float] = {}
     for sample in recorded.of("sample"):
         if isinstance(latency := sample.fields.get("latency_us"), int):
-            yield Latency(max(before.get(sample.node, 0.0), sample.at - SAMPLE_S), sample.at, latency)
+            yield Latency(max(before.get(sample.node, -inf), sample.at - SAMPLE_S), sample.at, latency)
             before[sample.node] = sample.at
 
 

@@ -299,6 +299,12 @@ def test_slow_links() -> None:
     assert told(*slow, members(ONE, 2700, "1.8", "1 2 3", latency_us=90)) == ["link latency of up to 40 ms for 30 min"]
 
 
+def test_a_sample_whose_corrected_time_is_before_1970() -> None:
+    sample = members(ONE, 30, "1.4", "1 2", latency_us=90)
+    [latency] = story_of(past(members(TWO, 0, "1.8", "1 2"), sample, members(ONE, 5000, "1.8", "1 2"))).latencies
+    assert (latency.begin, latency.end) == (30 - 5000 - 900, 30 - 5000)
+
+
 def test_a_warning_of_a_later_release_is_shown_with_its_details() -> None:
     alarm = record(TWO, 10, "alarm", "alert", what="store", text="the state cannot be stored", detail="disk full")
     other = record(ONE, 11, "fan-failed", "alert", fan=2, text="it stands still")
