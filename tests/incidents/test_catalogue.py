@@ -9,12 +9,11 @@ from coroctl.analysis.history.incidents import text
 from coroctl.analysis.history.incidents.causes.diagnoses import RULES
 from coroctl.analysis.history.incidents.causes.troubles import TROUBLES
 from coroctl.analysis.history.incidents.reading.vocabulary import EVENTS, LINES
-from coroctl.analysis.history.incidents.rules import incidents
 from coroctl.catalogue import events
 from coroctl.catalogue.incidents.causes import CAUSES
 from coroctl.catalogue.incidents.steps import STEPS
 from coroctl.catalogue.messages import entries
-from tests.incidents.test_labs import LABS, evidence
+from tests.incidents.test_labs import LABS, evidence, incidents
 
 
 def test_the_vocabulary_names_only_known_messages_and_events():

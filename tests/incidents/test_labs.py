@@ -8,7 +8,7 @@ import pytest
 
 from coroctl.analysis.history.evidence.merge import evidence_of_lines
 from coroctl.analysis.history.incidents import text
-from coroctl.analysis.history.incidents.rules import analysed, incidents
+from coroctl.analysis.history.incidents.rules import analysed
 
 DATA = Path(__file__).parents[1] / "data/incidents"
 LABS = {
@@ -49,6 +49,10 @@ LABS = {
 def evidence(lab):
     logs = {path.stem: path.read_text().splitlines() for path in sorted((DATA / lab).iterdir())}
     return evidence_of_lines(logs, {}, 0, 2e9)
+
+
+def incidents(evidence):
+    return analysed(evidence).incidents
 
 
 def lines(found):

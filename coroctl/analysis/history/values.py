@@ -39,11 +39,6 @@ class Record(NamedTuple):
         """Return a detail as text; empty if there is none."""
         return str(self.details.get(key, ""))
 
-    def number(self, key: str) -> int | None:
-        """Return a detail that is a whole number, else None."""
-        value = self.details.get(key)
-        return value if isinstance(value, int) else None
-
 
 class Past(NamedTuple):
     """What the nodes have recorded between two moments."""

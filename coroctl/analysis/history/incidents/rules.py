@@ -78,11 +78,6 @@ def analysed(evidence: Evidence) -> Analysis:
     return Analysis(tuple(told), tuple(states), offsets, names, others, on_time.clues)
 
 
-def incidents(evidence: Evidence) -> tuple[Incident, ...]:
-    """Return the incidents, the oldest first."""
-    return analysed(evidence).incidents
-
-
 def _lasting_links(absent: Episode) -> list[Fact]:
     """Return the failures of links that outlast a node's absence. corosync does not always log that a link is up."""
     lasting = (one for one in absent.links if one.facts[0].recorded and one.end > absent.end + DETECTION_S)
