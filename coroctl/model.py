@@ -1,6 +1,6 @@
 """Define the values that every part shares: node ids, states, roles, and the immutable snapshot of a cluster.
 
-This module imports no other part of coroctl. Its values are named tuples, not dataclasses: ``coroctl -l`` pays for
+This module imports only words.py of coroctl. Its values are named tuples, not dataclasses: ``coroctl -l`` pays for
 every import. Dataclasses cost it 16 ms, and annotations as strings 4 ms, since NamedTuple compiles each of them.
 
 Each field is a key of ``status --json`` (typed_json.py explains `Annotated`). A new one needs a default, because
@@ -10,6 +10,8 @@ earlier releases do not send it.
 from collections.abc import Mapping
 from enum import Enum
 from typing import Annotated, NamedTuple, NewType
+
+from coroctl.words import THIS_NODE
 
 NodeId = NewType("NodeId", int)
 """A corosync nodeid: 1 to 4294967295. No node has the id 0."""
@@ -624,20 +626,6 @@ class Availability(Enum):
     DENIED = "access denied"
     UNUSABLE = "unusable"
     """A client library is missing, or corosync's answer could not be used."""
-
-
-THIS_NODE = "this node"
-NO_COROSYNC = "corosync is not running on {viewer} (systemctl status corosync)"
-NO_COROLISTENER = "no corolistener runs on {viewer}"
-NO_ANSWER = "coroctl does not answer on {viewer}"
-NOT_COUNTED = "votequorum does not count {viewer}"
-NAMES_VIEWER = {one.format(viewer=THIS_NODE): one for one in (NO_COROSYNC, NO_COROLISTENER, NO_ANSWER, NOT_COUNTED)}
-"""The reasons of snapshots and gaps that name the node that was asked: as a node reports them, and their templates."""
-
-
-def reason_on(reason: str, viewer: str) -> str:
-    """Return the reason of a snapshot or a gap, as seen from `viewer`. Only a known one changes, and as a whole."""
-    return NAMES_VIEWER[reason].format(viewer=viewer) if reason in NAMES_VIEWER else reason
 
 
 class MissingData(NamedTuple):

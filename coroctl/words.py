@@ -10,6 +10,14 @@ import time
 from collections.abc import Iterable
 from itertools import takewhile
 
+THIS_NODE = "this node"
+NO_COROSYNC = "corosync is not running on {viewer} (systemctl status corosync)"
+NO_COROLISTENER = "no corolistener runs on {viewer}"
+NO_ANSWER = "coroctl does not answer on {viewer}"
+NOT_COUNTED = "votequorum does not count {viewer}"
+NAMES_VIEWER = {one.format(viewer=THIS_NODE): one for one in (NO_COROSYNC, NO_COROLISTENER, NO_ANSWER, NOT_COUNTED)}
+"""The reasons of snapshots and gaps that name the node that was asked: as a node reports them, and their templates."""
+
 
 def plain(text: str) -> str:
     r"""Return the text with every unprintable character escaped, for example ``\x1b`` or ``\u202e``."""
@@ -135,3 +143,8 @@ def is_same_day(one: float, other: float) -> bool:
 
 def _local(form: str, at: float) -> str:
     return time.strftime(form, time.localtime(at))
+
+
+def reason_on(reason: str, viewer: str) -> str:
+    """Return the reason of a snapshot or a gap, as seen from `viewer`. Only a known one changes, and as a whole."""
+    return NAMES_VIEWER[reason].format(viewer=viewer) if reason in NAMES_VIEWER else reason

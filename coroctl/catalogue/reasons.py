@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from coroctl.catalogue.row import Row, Severity, fill
-from coroctl.model import THIS_NODE
+from coroctl.words import THIS_NODE
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

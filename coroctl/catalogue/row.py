@@ -12,8 +12,7 @@ import shlex
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from coroctl.model import THIS_NODE
-from coroctl.words import agreeing, lasting, listed, plural, roughly, time_of_day
+from coroctl.words import THIS_NODE, agreeing, lasting, listed, plural, roughly, time_of_day
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping

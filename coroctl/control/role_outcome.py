@@ -52,7 +52,8 @@ class RoleOutcome:
                 return self._not_yet(best.nodeid) if self._former is not None or self._preflight.may_move else ""
             return "" if self._intended is None else "no node is master yet"
         master = snapshot.node(self._master)
-        if master is None or not master.prio or master.suspended:
+        # The master may report its suspension before this node has loaded the file.
+        if master is None or not master.prio or master.suspended or master.barred == "suspended":
             return f"{named(snapshot, self._master)} is still master"
         if best is None or best is master or self._is_new_master() or not self._moves_soon():
             return ""

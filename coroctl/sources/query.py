@@ -13,7 +13,8 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from coroctl.errors import ConfigError, CoroctlError
-from coroctl.model import NO_COROSYNC, THIS_NODE, Availability, Snapshot
+from coroctl.model import Availability, Snapshot
+from coroctl.words import NO_COROSYNC, THIS_NODE
 from pycorosync.errors import (
     CorosyncBusy,
     CorosyncDenied,

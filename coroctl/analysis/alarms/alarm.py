@@ -9,7 +9,7 @@ from coroctl.analysis.alarms.advice import advised
 from coroctl.catalogue.alarms import ROWS
 from coroctl.catalogue.alarms.row import AS_ADVISED, HOST, LINK, Impact
 from coroctl.catalogue.row import Severity, fields_of, fill
-from coroctl.model import NAMES_VIEWER, reason_on
+from coroctl.words import NAMES_VIEWER, reason_on
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

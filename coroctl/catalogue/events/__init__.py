@@ -9,8 +9,7 @@ from coroctl.catalogue.events.observed import OBSERVED
 from coroctl.catalogue.events.recorded import IN_HISTORY, ONLY_IN_LOG, LogLevel
 from coroctl.catalogue.row import Row, Severity, fill
 from coroctl.changes import ChangeKind
-from coroctl.model import THIS_NODE
-from coroctl.words import plain
+from coroctl.words import THIS_NODE, plain
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -18,9 +18,9 @@ from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
 from coroctl.cli import snapshot_output
 from coroctl.cli.text import optional, table
-from coroctl.model import Availability, Lease, Mastership, Node, NodeId, Role, Snapshot, View, reason_on
+from coroctl.model import Availability, Lease, Mastership, Node, NodeId, Role, Snapshot, View
 from coroctl.sources.snapshot_json import to_json
-from coroctl.words import moment, plain, plural
+from coroctl.words import moment, plain, plural, reason_on
 
 if TYPE_CHECKING:
     from coroctl.typed_json import Json

@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from coroctl.errors import CoroctlError
-from coroctl.model import NO_COROLISTENER, THIS_NODE
+from coroctl.words import NO_COROLISTENER, THIS_NODE
 
 if TYPE_CHECKING:
     from _socket import socket as Socket  # noqa: N812

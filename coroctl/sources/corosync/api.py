@@ -11,20 +11,7 @@ from collections.abc import Mapping
 from contextlib import ExitStack
 from typing import TYPE_CHECKING, Self
 
-from coroctl.model import (
-    NOT_COUNTED,
-    THIS_NODE,
-    Availability,
-    Link,
-    MissingData,
-    Node,
-    NodeId,
-    NodeStatus,
-    Qdevice,
-    Snapshot,
-    Source,
-    Token,
-)
+from coroctl.model import Availability, Link, MissingData, Node, NodeId, NodeStatus, Qdevice, Snapshot, Source, Token
 from coroctl.model import Quorum as Vote
 from coroctl.sources.corosync.keys import (
     CONFIGURED,
@@ -42,6 +29,7 @@ from coroctl.sources.corosync.keys import (
     whole,
     with_tie_breaker,
 )
+from coroctl.words import NOT_COUNTED, THIS_NODE
 from pycorosync.cmap import Cmap, Map, Notification, TrackType, Value
 from pycorosync.corotypes import RingId, Track
 from pycorosync.errors import CorosyncBusy, CorosyncError, CorosyncLost, NoSuchKey

@@ -9,7 +9,7 @@ import re
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
-from coroctl.model import NO_ANSWER, THIS_NODE, Availability, MissingData, Snapshot
+from coroctl.model import Availability, MissingData, Snapshot
 from coroctl.sources import snapshot_json
 from coroctl.sources.config.snapshot import from_content, with_content
 from coroctl.sources.corosync import tools
@@ -21,6 +21,7 @@ from coroctl.sources.remote.manager_reports import Sections, manager_in, silent
 from coroctl.sources.remote.printable import printable_json
 from coroctl.sources.remote.transport.connection import BadAnswer
 from coroctl.typed_json import parse
+from coroctl.words import NO_ANSWER, THIS_NODE
 
 if TYPE_CHECKING:
     from coroctl.model import Manager
