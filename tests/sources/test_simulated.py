@@ -118,6 +118,12 @@ def test_a_user_can_promote_a_node_and_the_story_ends() -> None:
     assert all(link.connected for node in latest.snapshot.nodes for link in node.links)
 
 
+def is_at_rest(snapshot) -> bool:
+    """A new master raises its priority, and refuses other changes meanwhile."""
+    first = max(snapshot.nodes, key=lambda node: node.prio)
+    return snapshot.master == first.nodeid and not first.suspended and all(node.current for node in snapshot.nodes)
+
+
 def test_after_the_last_node_was_suspended_no_report_says_that_it_serves() -> None:
     feed = Simulated()
     updates: SimpleQueue[Update] = SimpleQueue()
@@ -125,6 +131,8 @@ def test_after_the_last_node_was_suspended_no_report_says_that_it_serves() -> No
     updates.get(timeout=60)
     told = []
     for number in (3, 1, 2):
+        while not is_at_rest(feed.latest().snapshot):
+            updates.get(timeout=60)
         ask = OperationRequest(ChangeKind.SUSPEND, NodeId(number))
         told.append(feed.carry_out(ask, feed.preflight(ask), lambda _: None).sentence.partition(". ")[2])
     feed.stop()
