@@ -744,6 +744,12 @@ class Snapshot(NamedTuple):
         return next((node.nodeid for node in self.nodes if node.role is Role.MASTER), None)
 
     @property
+    def qnetd_node(self) -> NodeId | None:
+        """The node whose name or address the quorum device's server has; None if there is none."""
+        host = self.qdevice.server.rpartition(":")[0] if self.qdevice else ""
+        return next((node.nodeid for node in self.nodes if host and host in (node.name, *node.addresses)), None)
+
+    @property
     def missing_copies(self) -> list[NodeId]:
         """The nodes that should have a copy of the service's data, and are unreachable or have none."""
         return [

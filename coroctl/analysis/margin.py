@@ -9,13 +9,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.catalogue.forecast import Note
-from coroctl.model import NodeStatus, ReplicaHealth, Stale
+from coroctl.model import NodeStatus, ReplicaHealth, Stale, rank
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
 
     from coroctl.analysis.forecast.values import Question
-    from coroctl.model import Mastership, NodeId, Snapshot
+    from coroctl.model import Mastership, Node, NodeId, Snapshot
 
 _FOLLOWS: Final = (ReplicaHealth.FOLLOWING, ReplicaHealth.PRIMARY)
 
@@ -35,14 +35,18 @@ class Serving(NamedTuple):
 
 
 class Margin(NamedTuple):
-    fatal: Mapping[NodeId, Note]
-    """The nodes whose failure the cluster does not survive, each with the first reason."""
+    fatal: Mapping[NodeId, list[Note]]
+    """The nodes whose failure the cluster does not survive, each with its reasons, the gravest first."""
     can_lose: int | None
     """How many more nodes may fail, in the worst case; None if that is not known."""
 
     @property
     def costs_quorum(self) -> bool:
-        return any(why.code == "no-quorum" for why in self.fatal.values())
+        return bool(self.because("no-quorum"))
+
+    def because(self, *codes: str) -> list[NodeId]:
+        """Return the nodes whose failure is fatal for one of these reasons."""
+        return [node for node, reasons in self.fatal.items() if any(why.code in codes for why in reasons)]
 
 
 def margin(snapshot: Snapshot) -> Margin:
@@ -56,12 +60,23 @@ def margin(snapshot: Snapshot) -> Margin:
         return Margin(found, 0)
     if serving is None and snapshot.daemon_gap is not None:
         return Margin(found, None)
+    if snapshot.qdevice is not None and snapshot.qdevice.casts_vote and (server := snapshot.qnetd_node) in members:
+        members[server] += snapshot.qdevice.votes
     counts = [spare(members.values(), quorum.present, quorum.needed), *(_spares(snapshot, serving) if serving else ())]
     return Margin(found, max(1, min(counts)) if members else 0)
 
 
 def can_lose(snapshot: Snapshot) -> int | None:
     return margin(snapshot).can_lose
+
+
+def fails_over(snapshot: Snapshot) -> bool:
+    """Return whether another node would take the master's place by itself, even if commits or VMs then wait."""
+    found = margin(snapshot)
+    if snapshot.master is None or not snapshot.quorate:
+        return False
+    reasons = found.fatal.get(snapshot.master, ())
+    return all(why.code in ("commits-wait", "vms-wait-for-confirmation") for why in reasons)
 
 
 def serving_now(snapshot: Snapshot) -> Serving | None:
@@ -73,16 +88,25 @@ def serving_now(snapshot: Snapshot) -> Serving | None:
     return Serving(
         master,
         {node.nodeid: node.votes or 0 for node in snapshot.nodes},
-        frozenset(node.nodeid for node in online if node.can_vote is not False),
-        frozenset({master, *(node.nodeid for node in online if node.eligible)}),
+        frozenset(node.nodeid for node in online if node.can_vote is not False or _is_starting(node)),
+        frozenset({master, *(node.nodeid for node in online if node.eligible and not _lacks_copy(node))}),
         next((mark for mark in Stale if mark in marks), Stale.OFF),
     )
 
 
+def _is_starting(node: Node) -> bool:
+    """Such a daemon votes within seconds, which a forecast assumes, too."""
+    return node.cause is not None and node.cause.code == "starting"
+
+
+def _lacks_copy(node: Node) -> bool:
+    return node.replica is not None and node.replica.state is ReplicaHealth.NO_COPY
+
+
 def fatal(
     snapshot: Snapshot, members: Iterable[NodeId], present: int, serving: Serving | None, after: Question | None = None
-) -> dict[NodeId, Note]:
-    """Return the members whose failure the cluster does not survive, each with the first reason.
+) -> dict[NodeId, list[Note]]:
+    """Return the members whose failure the cluster does not survive, each with its reasons, the gravest first.
 
     `members` have `present` votes, now or `after` what a forecast assumes.
     """
@@ -92,8 +116,10 @@ def fatal(
         reasons += _of_lease(serving)
         reasons += _of_copies(snapshot, snapshot.mastership, serving)
         reasons += _of_fencing(snapshot, snapshot.mastership, serving)
-    first = dict(reversed(reasons))
-    return {node: first[node] for node in order if node in first}
+    found: dict[NodeId, list[Note]] = {}
+    for node, why in reasons:
+        found.setdefault(node, []).append(why)
+    return {node: found[node] for node in order if node in found}
 
 
 def spare(votes: Iterable[int], present: int, needed: int) -> int:
@@ -169,16 +195,26 @@ def _of_fencing(snapshot: Snapshot, mastership: Mastership, serving: Serving) ->
     settings = mastership.settings
     if settings is None:
         return
-    warnings = (*mastership.warnings, *(one for node in snapshot.nodes for one in node.alarms))
-    has_agent = settings.fencing == "agent" and all(one.code != "FENCE_AGENT" for one in warnings)
+    told = (mastership, *(view.mastership for view in snapshot.views))  # A witness knows of no shared disk.
+    waits = settings.takeover_waits or any(one and one.settings and one.settings.shared_disk for one in told)
     has_vms = snapshot.vm_summary is not None and snapshot.vm_summary.managed > 0
+    master = snapshot.node(serving.master)
+    others = (node for node in snapshot.nodes if node.nodeid in serving.eligible and node is not master)
+    successor = max(others, key=lambda node: rank(node.prio, node.nodeid), default=None)
     for node in snapshot.nodes:
+        has_agent = settings.fencing == "agent" and _may_fence(snapshot, successor if node is master else master)
         if node.witness or has_agent or (settings.fencing == "watchdog" and node.watchdog_ms):
             continue
-        if node.nodeid == serving.master and (settings.shared_disk or settings.takeover_waits):
+        if node is master and waits:
             yield node.nodeid, Note("waits-for-confirmation", {"nodes": [node.nodeid]})
         elif has_vms:
             yield node.nodeid, Note("vms-wait-for-confirmation")
+
+
+def _may_fence(snapshot: Snapshot, node: Node | None) -> bool:
+    """Return False if the node that would call the agent warns of its fence_conf."""
+    own = snapshot.mastership.warnings if node and snapshot.mastership and node.nodeid == snapshot.local else ()
+    return all(one.code != "FENCE_AGENT" for one in (*own, *(node.alarms if node else ())))
 
 
 def _spares(snapshot: Snapshot, serving: Serving) -> Iterator[int]:

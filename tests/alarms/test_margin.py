@@ -6,9 +6,21 @@ from coroctl.analysis.alarms import State, alarms, judge
 from coroctl.analysis.forecast.simulation.engine import forecast
 from coroctl.analysis.forecast.values import Outcome, Question
 from coroctl.analysis.forecast.votes import votes_after
-from coroctl.analysis.margin import margin
-from coroctl.model import FailoverSettings, Qdevice, Replica, ReplicaHealth, Trouble, VmSummary
+from coroctl.analysis.margin import fails_over, margin
+from coroctl.model import (
+    Cause,
+    FailoverSettings,
+    NodeId,
+    Qdevice,
+    Quorum,
+    Replica,
+    ReplicaHealth,
+    Trouble,
+    View,
+    VmSummary,
+)
 from tests.alarms.build import ALL, NOW, ONE, SERVED, THREE, TWO, WELL, changed
+from tests.alarms.build import node as healthy
 
 PRIMARY, FOLLOWING = Replica(ReplicaHealth.PRIMARY, 4, 90), Replica(ReplicaHealth.FOLLOWING, 4, 90, 0)
 
@@ -40,6 +52,11 @@ CLUSTERS = {
         (ONE,),
         "margin.no-fencing",
     ),
+    "a daemon that starts": (
+        changed(THREE, with_settings(), can_vote=False, eligible=False, cause=Cause("starting")),
+        (),
+        None,
+    ),
     "three copies": (with_copies(PRIMARY, FOLLOWING, FOLLOWING), (), None),
     "two copies and a witness": (with_copies(PRIMARY, FOLLOWING, None), (ONE, TWO), "margin.copies"),
     "a standby that does not report": (
@@ -68,10 +85,39 @@ def test_vms_need_fencing(fencing, managed, fatal):
     assert [one.code for one in alarms(snapshot, NOW)] == ["margin.no-fencing"] * bool(fatal)
 
 
-def test_an_agent_that_is_not_usable_fences_nobody():
+@pytest.mark.parametrize(("nodeid", "fatal"), [(TWO, (ONE,)), (THREE, ())])
+def test_the_agent_must_be_usable_on_the_next_master(nodeid, fatal):
     snapshot = with_settings(shared_disk=True, fencing="agent")
-    broken = changed(TWO, snapshot, alarms=(Trouble("", "no such agent", code="FENCE_AGENT"),))
-    assert (tuple(margin(broken).fatal), margin(broken).can_lose) == ((ONE,), 0)
+    broken = changed(nodeid, snapshot, alarms=(Trouble("", "no such agent", code="FENCE_AGENT"),))
+    assert tuple(margin(broken).fatal) == fatal
+    assert (forecast(broken, None, Question(lost=(ONE,))).outcome is Outcome.RECOVERS) == (not fatal)
+
+
+def test_one_reason_hides_no_other():
+    two = with_copies(PRIMARY, FOLLOWING, None)
+    assert fails_over(two)
+    both = two._replace(mastership=two.mastership._replace(settings=FailoverSettings(takeover_waits=True)))
+    assert [one.code for one in alarms(both, NOW)] == ["margin.no-fencing", "margin.copies"]
+    assert not fails_over(both)
+
+
+def test_over_ssh_a_shared_disk_counts_although_the_witness_knows_of_none():
+    host = View("n1", ONE, mastership=with_settings(shared_disk=True).mastership)
+    assert tuple(margin(with_settings()._replace(local=THREE, views=(host,))).fatal) == (ONE,)
+
+
+def test_a_standby_without_a_copy_is_no_successor():
+    snapshot = with_copies(PRIMARY, Replica(ReplicaHealth.NO_COPY), None)
+    snapshot = snapshot._replace(mastership=snapshot.mastership._replace(replica_sync=0))
+    assert margin(snapshot).because("last-eligible") == [ONE]
+
+
+def test_the_votes_of_a_quorum_device_go_with_the_node_of_its_server():
+    nodes = tuple(healthy(NodeId(number))._replace(role=None, prio=None) for number in (1, 2, 3, 4))
+    device = Qdevice("Qdevice", 1, True, True, True, "n1:5403", "Connected", NOW, "ffsplit", (1, 2, 3, 4))
+    snapshot = WELL._replace(nodes=nodes, mastership=None, qdevice=device, quorum=Quorum(5, 3, 5, 5, (), ""))
+    assert not votes_after(snapshot, Question(lost=(ONE, TWO))).quorate
+    assert margin(snapshot).can_lose == 1
 
 
 @pytest.mark.parametrize(("server", "fatal"), [("10.0.0.1:5403", (ONE,)), ("10.0.0.9:5403", ())])

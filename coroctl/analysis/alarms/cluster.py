@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms.advice import is_proxmox
 from coroctl.analysis.alarms.alarm import Finding, found
-from coroctl.analysis.margin import copies, serving_now
+from coroctl.analysis.margin import Margin, copies, serving_now
 from coroctl.analysis.margin import margin as margin_of
 from coroctl.catalogue.alarms import ROWS
 from coroctl.catalogue.alarms.row import Impact
@@ -15,10 +15,8 @@ from coroctl.model import Availability, Node, NodeStatus, Qdevice, Snapshot, Sou
 from coroctl.words import time_of_day
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping, Sequence
+    from collections.abc import Iterator, Sequence
 
-    from coroctl.catalogue.forecast import Note
-    from coroctl.model import NodeId
 
 HEARD_MS: Final = 3000
 """A corolistener that was heard within this time is alive."""
@@ -98,11 +96,11 @@ def margin(snapshot: Snapshot, others: Sequence[Finding]) -> Iterator[Finding]:
     left = margin_of(snapshot)
     if _is_split(snapshot) or not (left.costs_quorum or (left.fatal and not is_said)):
         return
-    gone, codes = [node.nodeid for node in missing(snapshot)], {why.code for why in left.fatal.values()}
+    gone = [node.nodeid for node in missing(snapshot)]
     because = next((one for code in _TAKES_A_VOTE for one in others if ROWS[one.key].code == code), None)
-    if codes.isdisjoint(("no-quorum", "no-majority", "last-eligible")):
-        yield from _waits_for_operator(snapshot, left.fatal)
-    elif all("qnetd_on" in why.fields for why in left.fatal.values()):
+    if not left.because("no-quorum", "no-majority", "last-eligible"):
+        yield from _waits_for_operator(snapshot, left)
+    elif all("qnetd_on" in reasons[0].fields for reasons in left.fatal.values()):
         yield found("margin.qnetd", next(iter(left.fatal)))
     elif left.costs_quorum and len(gone) > 1:
         yield found("margin/several", count=len(gone), nodes=gone)
@@ -112,17 +110,17 @@ def margin(snapshot: Snapshot, others: Sequence[Finding]) -> Iterator[Finding]:
         yield found("margin/too-few-voters" if snapshot.is_for_corolistener else "margin/too-few")
 
 
-def _waits_for_operator(snapshot: Snapshot, fatal: Mapping[NodeId, Note]) -> Iterator[Finding]:
+def _waits_for_operator(snapshot: Snapshot, left: Margin) -> Iterator[Finding]:
     """Yield what would wait after the next failure, although there would be a majority and a successor."""
-    serving, codes = serving_now(snapshot), {why.code for why in fatal.values()}
+    serving = serving_now(snapshot)
     assert serving is not None
-    if codes & {"not-enough-copies", "commits-wait"}:
+    if left.because("not-enough-copies", "commits-wait"):
         there = copies(snapshot, serving)
         behind = [node.nodeid for node in snapshot.nodes if node.replica is not None and node.nodeid not in there]
         yield found("margin.copies/behind" if behind else "margin.copies", nodes=behind or sorted(there))
-    if "waits-for-confirmation" in codes:
+    if left.because("waits-for-confirmation"):
         yield found("margin.no-fencing", serving.master)
-    elif hosts := [node for node, why in fatal.items() if why.code == "vms-wait-for-confirmation"]:
+    elif hosts := left.because("vms-wait-for-confirmation"):
         yield found("margin.no-fencing/vms", nodes=hosts)
 
 

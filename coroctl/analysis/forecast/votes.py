@@ -151,11 +151,9 @@ def _device_votes(snapshot: Snapshot, question: Question, members: tuple[NodeId,
     device = snapshot.qdevice
     if device is None or not members:
         return _Device()
-    host = device.server.rpartition(":")[0]
-    for node in snapshot.nodes:
-        is_server = node.nodeid == question.qnetd_on or (host and host in (node.name, *node.addresses))
-        if is_server and node.nodeid in question.gone:
-            return _Device(effects=(Note("qnetd-stops", {"node": node.nodeid}),))
+    for server in (question.qnetd_on, snapshot.qnetd_node):
+        if server in question.gone:
+            return _Device(effects=(Note("qnetd-stops", {"node": server}),))
     if device.algorithm == "ffsplit" and 2 * len(members) < len(snapshot.nodes):
         return _Device(effects=(Note("ffsplit-minority"),))
     own = {view.node: view.qdevice for view in _views(snapshot)} | {snapshot.local: device}

@@ -20,7 +20,7 @@ from coroctl.decision.vms import events
 from coroctl.errors import ConfigError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Iterable, Mapping
 
     from coroctl.daemon.event_log.entries import Note
     from coroctl.decision.vms.actions import Fence
@@ -73,9 +73,17 @@ class NodeFencing:
         else:
             self._tasks.begin(self._arm(self._watchdog))
 
-    def review_agents(self, in_use: Callable[[], bool], takeover_waits: Callable[[], bool]) -> None:
-        """From now on, while `in_use`, warn of what would make a fence fail. No fence device is contacted for that."""
-        self._tasks.begin(self._review(in_use, takeover_waits))
+    def review_agents(
+        self,
+        in_use: Callable[[], bool],
+        takeover_waits: Callable[[], bool],
+        hosts: Callable[[], Iterable[NodeId]] = tuple,
+    ) -> None:
+        """From now on, while `in_use`, warn of what would make a fence fail. No fence device is contacted for that.
+
+        `hosts` are the nodes that this one may have to fence.
+        """
+        self._tasks.begin(self._review(in_use, takeover_waits, hosts))
 
     def fence(self, action: Fence) -> None:
         """Have a node switched off. Ends in Fenced."""
@@ -139,9 +147,11 @@ class NodeFencing:
         why = await refusal(node, devices, names, needs_power=action.needs_power)
         return Outcome(False, Power.UNKNOWN, why, 0) if why else await fence(node, devices[node])
 
-    async def _review(self, in_use: Callable[[], bool], takeover_waits: Callable[[], bool]) -> None:
+    async def _review(
+        self, in_use: Callable[[], bool], takeover_waits: Callable[[], bool], hosts: Callable[[], Iterable[NodeId]]
+    ) -> None:
         while True:
-            problem = await self._first_problem(takeover_waits=takeover_waits()) if in_use() else ""
+            problem = await self._first_problem(hosts(), takeover_waits=takeover_waits()) if in_use() else ""
             if not problem:
                 self.warnings.pop("FENCE_AGENT", None)
             elif problem != self.warnings.get("FENCE_AGENT"):
@@ -149,14 +159,15 @@ class NodeFencing:
                 self._note("fence-agent-unusable", why=problem)
             await asyncio.sleep(REVIEW_S)
 
-    async def _first_problem(self, *, takeover_waits: bool) -> str:
-        """Return what is wrong with fence_conf. A node without a section may be meant so: a witness runs nothing."""
+    async def _first_problem(self, hosts: Iterable[NodeId], *, takeover_waits: bool) -> str:
+        """Return what is wrong with fence_conf."""
         path, names = self._conf()
         try:
             devices = (await asyncio.to_thread(load_fences, path, names)).devices
         except ConfigError as error:
             return f"no node can be fenced: {error}"
-        return next(iter(await refusals(devices, names, takeover_waits=takeover_waits)), "")
+        missing = (f"{path} has no section for {names[node] or node}" for node in hosts if node not in devices)
+        return next(iter(await refusals(devices, names, takeover_waits=takeover_waits)), next(missing, ""))
 
     # The watchdog
 

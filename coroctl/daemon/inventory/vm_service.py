@@ -87,6 +87,7 @@ class VmService:
         self._fencing.review_agents(
             lambda: self._loaded().cluster.listener.fencing == "agent" and not self._is_witness(),
             lambda: self._loaded().cluster.listener.takeover_waits,
+            lambda: [one.nodeid for one in self._loaded().cluster.hosts if one.nodeid and one.nodeid != self._node],
         )
 
     def _is_witness(self) -> bool:

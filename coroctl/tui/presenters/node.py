@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.analysis.alarms.alarm import serves
 from coroctl.analysis.alarms.cluster import described
-from coroctl.analysis.margin import can_lose
+from coroctl.analysis.margin import fails_over
 from coroctl.analysis.standing import Standing, shown_role, standing
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.control.operations import role_name
@@ -63,8 +63,7 @@ def headline(snapshot: Snapshot, node: Node) -> Note:
     if node.eligible:
         if node.replica is not None and node.replica.lag_bytes != 0:
             return Note(f"{name} is a standby, but its replica is not known to be current", Tone.WARN)
-        # If no node can fail safely, a failure leaves no majority, and so there is no failover.
-        how = "can be promoted" if can_lose(snapshot) == 0 else "is ready to take over"
+        how = "is ready to take over" if fails_over(snapshot) else "can be promoted"
         return Note(f"{name} is a standby and {how}", Tone.STRONG)
     return Note(f"{name} is online{f', but cannot take over: {node.reason}' if node.reason else ''}", Tone.STRONG)
 

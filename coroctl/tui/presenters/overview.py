@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms import Severity
 from coroctl.analysis.alarms.cluster import current_version
-from coroctl.analysis.margin import can_lose
+from coroctl.analysis.margin import can_lose, fails_over
 from coroctl.analysis.standing import Standing, shown_role, shown_state, standing
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
@@ -211,7 +211,7 @@ def _readiness(standby: Node, snapshot: Snapshot) -> str:
         return "master once caught up"
     if standby.replica is not None and standby.replica.lag_bytes != 0:
         return "lag unknown" if standby.replica.state is ReplicaHealth.UNKNOWN else "not caught up"
-    return "can be promoted" if can_lose(snapshot) == 0 else "ready to take over"
+    return "ready to take over" if fails_over(snapshot) else "can be promoted"
 
 
 def over_ssh(own: HostView) -> str:

@@ -230,6 +230,20 @@ def test_a_shared_outlet_is_warned_of_and_never_switched(tmp_path: Path, monkeyp
 
 
 @as_root
+def test_a_host_without_a_section_is_warned_of(tmp_path):
+    async def live():
+        vm_core = FakeVmCore(tmp_path)
+        vm_core.conf.write_text("[n2]\nagent = /bin/true\n")
+        vm_core.conf.chmod(0o600)
+        vm_core.side.review_agents(lambda: True, lambda: False, lambda: [NodeId(2), NodeId(3)])
+        await turns_until(lambda: vm_core.side.warnings)
+        assert vm_core.side.warnings == {"FENCE_AGENT": f"{vm_core.conf} has no section for n3"}
+        await vm_core.side.close()
+
+    asyncio.run(live())
+
+
+@as_root
 def test_a_port_is_closed_only_where_that_counts_and_the_node_is_not_called_off(tmp_path):
     agent = tmp_path / "agent"
     agent.write_text('#!/bin/sh\ntouch "$0.called"\ngrep -q action=off && exit 0; exit 2\n')

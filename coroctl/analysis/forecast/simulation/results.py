@@ -158,4 +158,4 @@ def next_failure(world: World, question: Question, served: Service) -> NextFailu
     if served.after is None:
         return None
     found = margin.fatal(world.snapshot, world.votes.members, world.votes.present, _serving(world, served), question)
-    return NextFailure(tuple(found), next(iter(found.values()), None))
+    return NextFailure(tuple(found), next((reasons[0] for reasons in found.values()), None))
