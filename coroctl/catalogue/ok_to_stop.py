@@ -101,7 +101,10 @@ _FIRST_STEPS: Final = {
         "other-maintenance",
     ),
     "do-list-vms": ("check `virsh list` on {nodes:nodes}", "vms-unaccounted"),
-    "do-check-replicas": ("wait until the replicas have caught up, or repair them", "too-few-copies"),
+    "do-check-replicas": (
+        "wait until the replicas have caught up, or repair them; with only two, see `coroctl help two-hosts`",
+        "too-few-copies",
+    ),
     "do-maintenance": (
         f"run {_RESUME}`coroctl maintenance {{word}}`, which moves the VMs and the master role away{_COLD}",
         "master-changes vm-restarts vm-waits vm-kept vm-paused",

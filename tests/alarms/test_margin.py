@@ -75,7 +75,9 @@ def test_a_node_is_fatal_exactly_if_its_forecast_leaves_something_down(name):
     assert (tuple(margin(snapshot).fatal), margin(snapshot).can_lose) == (fatal, 0 if fatal else 1)
     found = alarms(snapshot, NOW)
     assert [one.code for one in found] == ([code] if code else [])
-    assert judge(snapshot, found).state is (State.AT_RISK if fatal else State.SERVING)
+    verdict = judge(snapshot, found)
+    assert verdict.state is (State.AT_RISK if fatal else State.SERVING)
+    assert verdict.next is None or verdict.next.opens != "links"
 
 
 @pytest.mark.parametrize(("fencing", "managed", "fatal"), [("none", 1, ALL), ("none", 0, ()), ("agent", 1, ())])

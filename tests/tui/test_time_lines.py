@@ -72,3 +72,16 @@ def test_the_band_mentions_the_failover_that_made_the_master():
     band = headline(view_of(story, served, failover.begin + 600))
     assert "failover from n1" in band.who + band.since
     assert "failover" not in str(headline(view_of(story)))
+
+
+def test_the_band_mentions_no_failover_for_a_master_that_has_begun_anew():
+    """After a power cut of all nodes, the failed one returns at about the time at which the master does."""
+    story = remembered()
+    failover = story.incidents[1]
+    back = failover.steps[-1]._replace(code="back", at=failover.begin + 3000)
+    story = story._replace(
+        analysis=story.analysis._replace(incidents=(failover._replace(steps=(*failover.steps, back)),))
+    )
+    served = changed(TWO, changed(ONE, WELL, role=WELL.nodes[1].role), role=WELL.nodes[0].role)
+    served = served._replace(mastership=served.mastership._replace(master=TWO, since=back.at + 2))
+    assert "failover" not in str(headline(view_of(story, served, back.at + 60)))

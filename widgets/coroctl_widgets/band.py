@@ -72,7 +72,8 @@ class Votes(NamedTuple):
             case None:
                 return votes
             case 0:
-                return f"{votes}{', but' if self.present == self.expected else ':'} no node can fail safely"
+                which = ", but not every" if self.present == self.expected else ": no"
+                return f"{votes}{which} node can fail safely"
             case 1:
                 return f"{votes}: one node can fail safely"
             case _:

@@ -115,7 +115,7 @@ def _votes(snapshot: Snapshot, spare: int | None) -> str:
         return ""
     text = f"{quorum.present} of {quorum.expected} expected, quorum {quorum.needed}"
     if spare is not None:
-        text += f", {plural(spare, 'node') if spare else 'no node'} can fail safely"
+        text += f", {plural(spare, 'node') if spare else 'not every node'} can fail safely"
     return f"{text}, flags {' '.join(quorum.flags)}" if quorum.flags else text
 
 

@@ -370,10 +370,9 @@ def _quorum(subject: Subject) -> Iterator[Check]:
         yield safe("quorum", "", f"the change would lose quorum: {margin(subject)}")
     elif quorum_at_risk(subject):
         yield Check("quorum", Verdict.FAIL, f"quorum is lost if {subject.name} goes offline: {margin(subject)}")
-    elif afterwards(subject).spare and (fatal := subject.looked_up.prediction.fatal):
-        yield Check("quorum", Verdict.WARN, f"{margin(subject)}, but {fatal}")
     else:
-        yield Check("quorum", Verdict.PASS if afterwards(subject).spare else Verdict.WARN, margin(subject))
+        survives = afterwards(subject).spare and not subject.looked_up.prediction.fatal
+        yield Check("quorum", Verdict.PASS if survives else Verdict.WARN, margin(subject))
 
 
 Finder = Callable[["Subject"], "Iterator[Check]"]

@@ -75,6 +75,12 @@ def quorum_at_risk(subject: Subject) -> bool:
 
 
 def margin(subject: Subject) -> str:
+    """Return what one more failure would do after the change: to quorum, and else to the service."""
+    fatal = subject.looked_up.prediction.fatal if afterwards(subject).spare else ""
+    return ", but ".join(filter(None, (_of_votes(subject), fatal)))
+
+
+def _of_votes(subject: Subject) -> str:
     before, after = now(subject), afterwards(subject)
     text = votes_in_words(subject)
     if changes_list(subject):

@@ -103,7 +103,7 @@ def _failover(view: View) -> str:
     last = next((one for one in reversed(story.incidents) if one.successor), None)
     if last is None or last.severity is Severity.INFO or last.successor != story.past.name(master):
         return ""
-    if not any(abs(step.at - since) < TAKEOVER_S for step in last.steps):
+    if not any(step.code == "took-over" and abs(step.at - since) < TAKEOVER_S for step in last.steps):
         return ""
     former = next((one.master for one in reversed(story.analysis.states) if one.at < last.begin and one.master), None)
     if former == last.successor:

@@ -146,3 +146,13 @@ def test_a_restore_that_changes_a_maintenance_must_be_forced(record: Maintenance
     found = run_checks(sim_node.state, now, DaemonFacts("c"), plan, None, LookedUp(Draft(), Fit(""), Lookup()), None)
     assert ("maintenance" in [one.name for one in found.failing(())]) == bool(record)
     assert "maintenance" not in [one.name for one in found.failing(("maintenance",))]
+
+
+def test_a_preflight_says_that_two_copies_survive_no_failure():
+    result = preflight(
+        "cluster nodes=3 lease=1000 replicas=2 sync=1 witness=1\nend 6", ChangeKind.PROMOTE, 2, following(0)
+    )
+    [check] = [one for one in result.checks if one.name == "quorum"]
+    assert check.verdict is Verdict.WARN
+    assert "quorum survives 1 more failure, but the failure of" in check.reason
+    assert check.reason in [one.text for one in result.effects]
