@@ -129,7 +129,8 @@ def priority(lab: Lab, node: str) -> int:
 @pytest.fixture
 def console(make_lab: MakeLab, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[OperatorConsole]:
     """node1 is master, node2 the next one."""
-    lab = make_lab(Wanted(listener=True, vms=getattr(request, "param", 0)))
+    vms = getattr(request, "param", 0)
+    lab = make_lab(Wanted(listener=True, vms=vms, fencing="agent") if vms else Wanted(listener=True))
     until(lambda: "M" in lab.roles(AT).values(), 60, "a master", every_s=0.2)
     if role(lab, "node1") != "M":  # on a busy host another node may have been quicker, and keeps the role
         lab.run(AT, "coroctl", "promote", "node1", "--yes")
