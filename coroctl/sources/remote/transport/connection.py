@@ -8,6 +8,7 @@ import re
 import selectors
 import signal
 import subprocess
+import threading
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -89,8 +90,10 @@ class Connection:
         if self._process.returncode is None:
             with suppress(ProcessLookupError, PermissionError):
                 os.killpg(self._process.pid, signal.SIGKILL)  # The group includes a ProxyCommand.
-            with suppress(subprocess.TimeoutExpired):
+            try:
                 self._process.wait(EXIT_S)
+            except subprocess.TimeoutExpired:  # On a busy host. The other connections must not wait for it.
+                threading.Thread(target=self._process.wait, name="waits for ssh", daemon=True).start()
 
     def _write(self, data: bytes) -> None:
         if self._input.closed:
