@@ -88,15 +88,20 @@ def serving_now(snapshot: Snapshot) -> Serving | None:
     return Serving(
         master,
         {node.nodeid: node.votes or 0 for node in snapshot.nodes},
-        frozenset(node.nodeid for node in online if node.can_vote is not False or _is_starting(node)),
+        frozenset(node.nodeid for node in online if _votes(node)),
         frozenset({master, *(node.nodeid for node in online if node.eligible and not _lacks_copy(node))}),
         next((mark for mark in Stale if mark in marks), Stale.OFF),
     )
 
 
-def _is_starting(node: Node) -> bool:
-    """Such a daemon votes within seconds, which a forecast assumes, too."""
-    return node.cause is not None and node.cause.code == "starting"
+def _votes(node: Node) -> bool:
+    """A daemon that is starting votes within seconds, and one that is stopping no longer does."""
+    is_starting = node.cause is not None and node.cause.code == "starting"
+    return (node.can_vote is not False or is_starting) and not is_stopping(node)
+
+
+def is_stopping(node: Node) -> bool:
+    return node.barred == "stopping"
 
 
 def _lacks_copy(node: Node) -> bool:

@@ -57,6 +57,7 @@ CLUSTERS = {
         (),
         None,
     ),
+    "a daemon that stops": (changed(THREE, with_settings(), eligible=False, barred="stopping"), (ONE, TWO), "margin"),
     "three copies": (with_copies(PRIMARY, FOLLOWING, FOLLOWING), (), None),
     "two copies and a witness": (with_copies(PRIMARY, FOLLOWING, None), (ONE, TWO), "margin.copies"),
     "a standby that does not report": (

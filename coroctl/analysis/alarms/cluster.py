@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms.advice import is_proxmox
 from coroctl.analysis.alarms.alarm import Finding, found
-from coroctl.analysis.margin import Margin, copies, serving_now
+from coroctl.analysis.margin import Margin, copies, is_stopping, serving_now
 from coroctl.analysis.margin import margin as margin_of
 from coroctl.catalogue.alarms import ROWS
 from coroctl.catalogue.alarms.row import Impact
@@ -106,6 +106,8 @@ def margin(snapshot: Snapshot, others: Sequence[Finding]) -> Iterator[Finding]:
         yield found("margin/several", count=len(gone), nodes=gone)
     elif because:
         yield found("margin" if left.costs_quorum else "margin/service", because=because)
+    elif stopping := next((node.nodeid for node in snapshot.nodes if is_stopping(node)), None):
+        yield found("margin/stopping", stopping)
     else:
         yield found("margin/too-few-voters" if snapshot.is_for_corolistener else "margin/too-few")
 

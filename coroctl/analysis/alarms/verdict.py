@@ -130,7 +130,7 @@ def spare_nodes(snapshot: Snapshot, alarms: Sequence[Alarm]) -> int | None:
 
 def next_step(alarm: Alarm) -> NextStep:
     opens = alarm.action or _SCREENS.get(alarm.kind) or ("node" if alarm.node is not None else "")
-    if alarm.kind is Kind.MARGIN and alarm.which:  # The links have nothing to do with it.
+    if alarm.kind is Kind.MARGIN and (alarm.which or alarm.node):  # The links have nothing to do with it.
         opens = "node" if alarm.node is not None else ""
     if "why" in alarm.finding.fields and alarm.kind in (Kind.PACEMAKER, Kind.PROXMOX):
         opens = "resources"

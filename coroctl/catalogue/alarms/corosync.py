@@ -91,6 +91,8 @@ ROWS = (
     Row("margin/service", LAST_SPARE, "{cause}; one more failure stops the service", "{advice}"),
     Row("margin/several", LAST_SPARE, "{count:int} nodes are offline; one more failure loses quorum",
         "check power and network of {nodes:nodes}", explains=_OFFLINE),
+    Row("margin/stopping", LAST_SPARE, "corolistener on {node:node} is stopping; one more failure stops the service",
+        "start it again before you stop another node"),
     Row("margin/too-few", LAST_SPARE, "the failure of one node can cost the cluster its quorum",
         "use three nodes with equal votes, or two nodes and a quorum device"),
     Row("margin/too-few-voters", LAST_SPARE, "the failure of one node can stop the service",
