@@ -129,8 +129,7 @@ def priority(lab: Lab, node: str) -> int:
 @pytest.fixture
 def console(make_lab: MakeLab, tmp_path: Path, request: pytest.FixtureRequest) -> Iterator[OperatorConsole]:
     """node1 is master, node2 the next one."""
-    vms = getattr(request, "param", 0)
-    lab = make_lab(Wanted(listener=True, vms=vms, fencing="agent") if vms else Wanted(listener=True))
+    lab = make_lab(Wanted(listener=True, **getattr(request, "param", {})))
     until(lambda: "M" in lab.roles(AT).values(), 60, "a master", every_s=0.2)
     if role(lab, "node1") != "M":  # on a busy host another node may have been quicker, and keeps the role
         lab.run(AT, "coroctl", "promote", "node1", "--yes")
@@ -338,7 +337,7 @@ def adopt(lab: Lab, name: str, node: str) -> None:
     assert adopted.returncode == 0, adopted.stdout + adopted.stderr
 
 
-@pytest.mark.parametrize("console", [3], indirect=True)
+@pytest.mark.parametrize("console", [{"vms": 3, "fencing": "agent"}], indirect=True, ids=["3"])
 def test_a_paused_vm_is_not_forgotten(console: OperatorConsole) -> None:
     adopt(console.lab, "vm2", "node2")
     console.open()
@@ -360,7 +359,7 @@ def test_a_paused_vm_is_not_forgotten(console: OperatorConsole) -> None:
     console.quit()
 
 
-@pytest.mark.parametrize("console", [3], indirect=True)
+@pytest.mark.parametrize("console", [{"vms": 3}], indirect=True, ids=["3"])
 def test_machines(console: OperatorConsole) -> None:
     lab = console.lab
     for name, node in (("vm1", "node1"), ("vm2", "node2"), ("vm3", "node3")):
@@ -369,7 +368,7 @@ def test_machines(console: OperatorConsole) -> None:
     def placed() -> dict[str, str]:
         return {one["name"]: f"node{one['node']}" for one in told(lab, "machines")["machines"]}
 
-    console.open()
+    console.open(verdict="cannot be fenced")
     console.press("v")
     console.see("machines", "vm1", "vm2", "vm3", "Move", "Forget")
     console.press("Home", "M")

@@ -58,6 +58,7 @@ PARTS = (
     Part("console", "the console, ssh and Pacemaker", ("lab/test_trial", "lab/test_over_ssh", "lab/")),
     # These keep both cores busy: beside other labs, masters would lose their leases without being killed.
     Part("inventory", "ten thousand changes of VMs while masters lose power", _daemon("vms/test_many_vm_changes"), 1),
+    Part("wall", "four clusters on one screen", ("lab/test_wall",), 1),
     Part("lab", "the lab itself, and the tests that run on a node", ("lab/test_on_node", "lab/itself/")),
     Part("debian13", "the .deb on Debian 13 with cgroup v2 alone", ("debian13/",)),
 )
