@@ -41,12 +41,14 @@ def wait_alarm(lab, words):
 
 
 def wait_healthy(lab):
-    """Wait until no node has an alarm, apart from those about restarts and load. Return master and standby."""
+    """Wait until the only alarms are about restarts, load and having two copies. Return master and standby."""
 
     def is_healthy(found):
         copies = [node["replica"] for node in found["nodes"] if node["replica"]]
         current = all(one["lag_bytes"] == 0 and one["stale"] == "off" for one in copies)
-        return current and all(re.search("flapping|token|latency", one["code"]) for one in found["alarms"])
+        return current and all(
+            re.search(r"flapping|token|latency|margin\.copies", one["code"]) for one in found["alarms"]
+        )
 
     for name in lab.names:
         master = wait_for(lab, is_healthy, f"no alarm on {name}", name)["mastership"]["master"]
