@@ -1,4 +1,4 @@
-"""The recipes by name."""
+"""List the recipes that `init --recipe` and the lab offer, by name."""
 
 from __future__ import annotations
 
