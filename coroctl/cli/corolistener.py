@@ -79,6 +79,9 @@ def _check(conf: Path) -> int:
 
 
 def _run(conf: Path, *, wait: bool) -> int:
+    from coroctl.daemon.realtime import nice_to_autogroup
+
+    nice_to_autogroup()  # before the imports, which are most of a start
     from coroctl.daemon.main import run
     from coroctl.daemon.paths import Paths
     from coroctl.daemon.startup_checks import StartRefused

@@ -104,6 +104,17 @@ class Realtime:
                 os.sched_setscheduler(thread, policy | os.SCHED_RESET_ON_FORK, os.sched_param(priority))
 
 
+def nice_to_autogroup() -> None:
+    """Make the unit's `Nice=` count against other services, so that a restart fits within the lease on a busy host.
+
+    Where the kernel schedules each session as a group, a process's nice value counts only within it (sched(7)).
+    """
+    nice = os.getpriority(os.PRIO_PROCESS, 0)
+    if nice < 0 and os.getsid(0) == os.getpid():
+        with suppress(OSError), open("/proc/self/autogroup", "w", encoding="ascii") as group:  # noqa: PTH123
+            group.write(str(nice))
+
+
 def share_nice_value(task: int) -> None:
     """Give a thread or child the nice value of the main thread, which SCHED_RESET_ON_FORK has reset to 0."""
     with suppress(OSError):

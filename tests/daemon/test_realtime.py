@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -88,3 +89,20 @@ print(refused, is_real_time(), kib("VmLck"), resource.getrlimit(resource.RLIMIT_
     )
     denied = "Operation not permitted"
     assert " ".join(said) == f"real-time priority: {denied}; locked memory: {denied} False 0 True"
+
+
+@pytest.mark.skipif(not Path("/proc/self/autogroup").exists(), reason="the kernel has no autogroups")
+@pytest.mark.parametrize(("leads", "nice", "of_the_group"), [(True, -10, -10), (True, 5, 0), (False, -10, 0)])
+def test_only_a_raised_priority_passes_to_the_autogroup_and_only_in_a_session_of_its_own(leads, nice, of_the_group):
+    script = f"""
+import os
+from coroctl.daemon import realtime
+os.setsid()
+if not {leads} and os.fork():
+    os._exit(os.wait()[1])
+os.setpriority(os.PRIO_PROCESS, 0, {nice})
+realtime.nice_to_autogroup()
+print(open("/proc/self/autogroup").read())
+"""
+    done = subprocess.run([sys.executable, "-c", script], check=True, capture_output=True, text=True, timeout=120)
+    assert done.stdout.split()[-2:] == ["nice", str(of_the_group)]
