@@ -266,7 +266,7 @@ def test_a_change_is_told_once_with_its_author() -> None:
 
 def test_a_link_that_fails_is_told_once_by_both_ends() -> None:
     down = [record(node, 100 + node, "link-down", "warning", of=3, link=1) for node in (ONE, TWO)]
-    down += [record(THREE, 104, "link-down", "warning", of=other, link=1) for other in (ONE, TWO)]
+    down += [record(THREE, 120, "link-down", "warning", of=other, link=1) for other in (ONE, TWO)]
     up = [one._replace(at=one.at + 300, event="link-up", level="notice") for one in down]
     assert told(*down) == ["link 1 of node3 went down", "node3: link 1 from node1 is down"]
     assert told(*down, *up) == [*told(*down), "node3: link 1 from node1 is up again"]

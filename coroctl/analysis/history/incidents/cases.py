@@ -167,9 +167,12 @@ def _combined(episodes: Sequence[Episode]) -> list[Case]:
     cases: list[Case] = []
     latest: dict[tuple[str, str], Case] = {}
     outage: Case | None = None
+    down_until: dict[object, tuple[float, Case]] = {}
     for episode in episodes:
-        case = latest.get(_key(episode))
-        if episode.cause.code == "watchdog/no-quorum" and outage is not None and episode.begin - outage.end < SERIES_S:
+        case, link = latest.get(_key(episode)), _link(episode)
+        if link in down_until and episode.begin < down_until[link][0]:
+            (case := down_until[link][1]).add(episode)  # the other end has noticed it later
+        elif episode.cause.code == "watchdog/no-quorum" and outage and episode.begin - outage.end < SERIES_S:
             outage.add(episode)  # the reset follows from what took the quorum
         elif case is not None and _belongs(episode, case):
             case.add(episode)
@@ -177,7 +180,17 @@ def _combined(episodes: Sequence[Episode]) -> list[Case]:
             cases.append(case := Case.of(episode))
             latest[_key(episode)] = case
             outage = case if episode.absence is not None else outage
+        if link is not None and case is not None:
+            down_until[link] = (min(episode.end, episode.begin + DETECTION_S), case)
     return cases
+
+
+def _link(episode: Episode) -> tuple[object, frozenset[str]] | None:
+    """Return the number and the two ends of the link, if the episode is its failure."""
+    if episode.cause.code != "network/link" or episode.absence is not None:
+        return None
+    first = episode.facts[0]
+    return str(first.fields.get("link")), frozenset((first.node, first.observer))
 
 
 def _belongs(episode: Episode, case: Case) -> bool:
