@@ -69,6 +69,28 @@ def test_the_other_host_has_every_commit_after_the_master_loses_power(make_lab):
 
 
 @pytest.mark.slow
+def test_the_master_is_rebooted_as_the_manual_says(make_lab):
+    lab = make_lab(Wanted(**TWO_HOSTS, service="postgresql-replicated"))
+    with Client(lab.plan) as client, Writers(lab, client) as writers:
+        first, second = wait_healthy(lab)
+        refused = lab.ask("witness", "coroctl", "maintenance", first, "--yes")
+        assert refused.returncode
+        assert "writing needs 2" in refused.stderr
+        said = lab.run("witness", "coroctl", "maintenance", first, "--force", "ok-to-stop", "--yes")
+        assert "NOT safe to switch it off" in said
+        writers.wait_rows(not_on=first)
+        lab.kill(first)
+        wait_alarm(lab, f"writes are waiting: there is no working replica on {first}")
+        lab.run("witness", "coroctl", "accept-single-copy", second, "--yes")
+        writers.wait_rows(count=20)
+        lab.start(first)
+        wait_for(lab, lambda found: all(node["role"] for node in found["nodes"]), f"{first} to be back")
+        lab.run("witness", "coroctl", "maintenance", first, "--end", "--yes")
+        assert wait_healthy(lab) == (second, first)
+    must_be_safe(lab, writers, second)
+
+
+@pytest.mark.slow
 def test_writes_wait_and_a_stale_host_is_barred(make_lab):
     lab = make_lab(Wanted(**TWO_HOSTS, service="postgresql-replicated"))
     assert lab.ask("witness", "sh", "-c", "command -v nft || ls /usr/lib/postgresql/*/bin/postgres").returncode
