@@ -791,7 +791,12 @@ def rank(prio: int | None, nodeid: NodeId) -> tuple[int, int]:
 
 def label(node: Node) -> str:
     """Return the node's name, else ``node`` and its id."""
-    return node.name or f"node {node.nodeid}"
+    return node.name or unnamed(node.nodeid)
+
+
+def unnamed(nodeid: int) -> str:
+    """Return what a node without a name is called."""
+    return f"node {nodeid}"
 
 
 def named(snapshot: Snapshot, nodeid: NodeId) -> str:

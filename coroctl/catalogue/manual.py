@@ -36,7 +36,7 @@ _ADVICE = {
     "{advice}": "fix the cause that is named, such as a node that is offline",
     "{remedy}": "follow the advice for that host, such as verifying its host key or loading your ssh key",
 }
-"""The same for advice."""
+"""What the manual says for advice that consists of one field."""
 
 
 class Article(NamedTuple):

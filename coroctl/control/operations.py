@@ -9,6 +9,7 @@ import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.errors import CoroctlError
+from coroctl.model import unnamed
 
 if TYPE_CHECKING:
     from coroctl.changes import ChangeKind
@@ -81,7 +82,7 @@ def command_line(operation: OperationRequest, name: str, host: str = "") -> str:
     if operation.words is not None:
         words += operation.words
     else:
-        words.append(name if name and not name.startswith("node ") else str(operation.node))
+        words.append(str(operation.node) if name in ("", unnamed(operation.node)) else name)
         words += [] if operation.value is None else [str(operation.value)]
     for check in sorted(operation.force):
         words += ["--force", check]

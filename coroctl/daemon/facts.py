@@ -174,9 +174,9 @@ def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:
 def _about_service(daemon: Observed) -> Iterator[Trouble]:
     resources, state = daemon.master.resources, daemon.core_loop.state
     member = state.files.settings.member(daemon.ready.node) if state is not None else None
-    is_witness = member is not None and member.prio == 0
+    never_serves = member is not None and member.prio == 0
     for fault, text in resources.service.problems() if resources.service is not None else ():
-        if fault is not Fault.NOTE and not (fault is Fault.BAD_UNIT and is_witness):
+        if fault is not Fault.NOTE and not (fault is Fault.BAD_UNIT and never_serves):
             yield warning(fault.name, text)
     if (watch := resources.service_watch) is not None:
         found = (warning(Fault.UNGUARDED.name, watch.unguarded), warning("SERVICE_CHECK", watch.problem))
@@ -185,7 +185,7 @@ def _about_service(daemon: Observed) -> Iterator[Trouble]:
         yield warning("STANDBY_SERVICE", daemon.master.standby.problem)
     if state is not None and (error := daemon.node_check.error):
         is_normal = state.environment.check is Reason.NOT_SELECTED and not state.role_change.serving
-        if not is_witness and not is_normal:
+        if not never_serves and not is_normal:
             yield warning("UNUSABLE_CHECK" if daemon.node_check.is_unusable else "NODE_CHECK", error)
     if daemon.master.keeps_former_service:
         yield warning("FORMER_SERVICE", f"the master still runs {resources.config.service}, not the configured service")

@@ -20,7 +20,7 @@ class Lead(NamedTuple):
 
     line: str
     clause: str
-    """Within another sentence."""
+    """The same beginning where the step is part of a longer sentence."""
 
 
 class StepRow(NamedTuple):

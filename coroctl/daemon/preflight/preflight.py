@@ -108,8 +108,7 @@ def _nothing(subject: Subject) -> str:
 
 
 def _is_first(subject: Subject) -> bool:
-    order = [rank(member.prio, member.node) for member in subject.ctx.files.settings.members]
-    return max(order)[1] == -subject.node
+    return max(subject.ctx.files.settings.members, key=lambda one: rank(one.prio, one.node)).node == subject.node
 
 
 def _effects(subject: Subject) -> Iterator[Effect]:

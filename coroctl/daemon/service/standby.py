@@ -116,8 +116,8 @@ class Standby:
         if self._found.refusal:
             return self._found.refusal
         if missing := next((one.unit for one in self._found.members if one.unit.LoadState != "loaded"), None):
-            is_witness = self._node is not None and self._node.prio == 0
-            return "" if is_witness else f"{missing.Id} cannot be started here: {missing.LoadState}"
+            never_serves = self._node is not None and self._node.prio == 0
+            return "" if never_serves else f"{missing.Id} cannot be started here: {missing.LoadState}"
         await systemctl.run("reset-failed", "--", *self._found.names, timeout_s=ANSWER_S)
         for name in self._found.listed:
             if (await systemctl.run("start", "--", name, timeout_s=None))[0]:

@@ -43,6 +43,8 @@ _SIGNS: Final = {
     Standing.SUSPENDED: ("‖", Tone.WARN),
     Standing.ONLINE: ("●", Tone.NORMAL),
 }
+_COUNTED: Final = {Standing.NO_HEARTBEAT: "without heartbeat", Standing.NO_QUORUM: "without quorum"}
+"""What follows a number of nodes, where that is not the state's own word."""
 ROLES: Final = {
     None: Cell("-", Tone.DIM),
     Role.MASTER: Cell("★ MASTER", Tone.HOLD),
@@ -250,9 +252,7 @@ def count(snapshot: Snapshot) -> tuple[Note, ...]:
     counts = Counter(standing(snapshot, node) for node in snapshot.nodes)
     if set(counts) == {Standing.ONLINE}:
         return (*before, Note(f"{'all ' * (len(snapshot.nodes) > 1)}{len(snapshot.nodes)} online", Tone.DIM))
-    parts = [
-        Note(f"{counts[one]} {one.value.replace('no ', 'without ')}", _SIGNS[one][1]) for one in Standing if counts[one]
-    ]
+    parts = [Note(f"{counts[one]} {_COUNTED.get(one, one.value)}", _SIGNS[one][1]) for one in Standing if counts[one]]
     return (*before, *tuple(one for part in parts for one in (Note(", ", Tone.DIM), part))[1:])
 
 
