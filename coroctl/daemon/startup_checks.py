@@ -16,6 +16,7 @@ from coroctl.conf.lint import blockers, lint
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.config_files.history import History
 from coroctl.daemon.fencing.fence_conf import load_fences, refusals
+from coroctl.daemon.inventory.storage_thread import remembered_in
 from coroctl.daemon.node_config import Loaded, master_config_of, own_node, parsed, read
 from coroctl.daemon.peers.cluster_keys import Key, load_keys
 from coroctl.daemon.programs import hooks
@@ -53,15 +54,15 @@ class Ready(NamedTuple):
     """Whether `loaded` is a file from the history, since corosync.conf cannot be used."""
 
 
-def check(conf: Path) -> Ready:
+def check(paths: Paths) -> Ready:
     """Check as `check_quickly` does, and add what the daemon finds out later about nftables, units and fencing."""
-    ready = check_quickly(conf)
+    ready = check_quickly(paths.conf)
     if ready.loaded.cluster.is_witness(ready.node):
         return ready
     listener = ready.loaded.cluster.listener
     found, problems = unit_checks.examine(listener.service or "")
     later = [problem.text for problem in problems]
-    later += _no_margin(ready.loaded, [one.name for one in found.members if one.shared_disk])
+    later += _no_margin(ready.loaded, [one.name for one in found.members if one.shared_disk], paths.state)
     later += [one.text for one in unit_checks.examine_standby(listener.standby_service or "", listener.service or "")]
     if listener.cloud_ip is not None and not any(_NO_DEAD_MAN in warning for warning in ready.warnings):
         try:
@@ -159,7 +160,7 @@ def _why_no_ipv6(device: str) -> str:
     return ""
 
 
-def _no_margin(loaded: Loaded, disks: list[str]) -> Iterator[str]:
+def _no_margin(loaded: Loaded, disks: list[str], state: Path) -> Iterator[str]:
     """Yield a warning for each setting with which `coroctl check` is never OK (analysis/margin.py)."""
     listener, replicas = loaded.cluster.listener, sum(node.replication for node in loaded.cluster.nodes)
     if disks and listener.fencing == "none":
@@ -167,6 +168,12 @@ def _no_margin(loaded: Loaded, disks: list[str]) -> Iterator[str]:
             f"{disks[0]} is a shared disk, and fencing is off: if the master fails, the failover waits for"
             " coroctl confirm-dead (alarm margin.no-fencing; see coroctl help fencing)"
         )
+    with suppress(OSError, ValueError):  # The file is missing until a VM is managed.
+        if listener.fencing == "none" and remembered_in(state).managed:
+            yield (
+                "this node has managed VMs, and fencing is off: if it fails, their recovery waits for"
+                " coroctl confirm-dead (alarm margin.no-fencing; see coroctl help fencing)"
+            )
     if listener.replica_position and 0 < listener.replica_sync == replicas - 1:
         yield f"commits need all {replicas} copies of the data: if one fails, writes wait (alarm margin.copies)"
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import socket
 from types import SimpleNamespace
@@ -46,7 +47,7 @@ def paths(tmp_path: Path) -> Paths:
 
 def test_a_quorum_device_that_cannot_start_is_only_a_warning(paths):
     paths.conf.write_bytes(with_keys("quorum", "device {", "model: net", "votes: 1", "}", data=paths.conf.read_bytes()))
-    assert any("quorum.device.net.host is missing" in warning for warning in check(paths.conf).warnings)
+    assert any("quorum.device.net.host is missing" in warning for warning in check(paths).warnings)
 
 
 @pytest.mark.parametrize(
@@ -67,7 +68,7 @@ def test_each_device_that_would_be_refused_is_a_warning(paths, cuts, waits, plug
     fences.write_text(f"[*]\nagent = {agent}\ncuts = {cuts}\n[7]\nplug = {plugs[0]}\n[9]\nplug = {plugs[1]}\n")
     keys = ("fencing: agent", f"fence_conf: {fences}", f"takeover_waits: {waits}")
     paths.conf.write_bytes(with_keys("corolistener", *keys, data=paths.conf.read_bytes()))
-    found = [warning for warning in check(paths.conf).warnings if " cannot be fenced: " in warning]
+    found = [warning for warning in check(paths).warnings if " cannot be fenced: " in warning]
     assert [refused in warning for warning in found] == ([True, True] if refused else [])
 
 
@@ -91,7 +92,7 @@ async def test_a_start_waits_and_tells_each_reason_once(
             conf.write_bytes(sound.replace(b"localhost", b"192.0.2.7"))
         if looks == 5:
             conf.write_bytes(sound)
-        return check(conf)
+        return check(Paths(conf=conf))
 
     monkeypatch.setattr(main, "check_quickly", look)
     monkeypatch.setattr(main, "AGAIN_S", 0.01)
@@ -111,7 +112,7 @@ async def test_a_start_waits_and_tells_each_reason_once(
 def test_a_name_that_is_not_known_is_told(paths: Paths) -> None:
     paths.conf.write_bytes(paths.conf.read_bytes().replace(b"localhost", b"n7..example"))
     with pytest.raises(StartRefused, match=r"names that cannot be resolved: n7\.\.example"):
-        check(paths.conf)
+        check(paths)
 
 
 @pytest.mark.parametrize("edited", [b"totem {\n", b"", b"totem {\n  version: 2\n}\n"])
@@ -121,7 +122,7 @@ def test_within_its_lease_a_master_goes_on_by_its_last_sound_file(paths: Paths, 
     history.keep(sound.replace(b"prio: 100", b"prio: no"), "somebody else")
     paths.conf.write_bytes(edited)
     with pytest.raises(StartRefused) as refused:
-        check(paths.conf)
+        check(paths)
     leased(paths, now_us() + LEASE_US)
     ready = check_within_lease(paths, refused.value)
     assert (ready.loaded.data, ready.node) == (sound, 7)
@@ -133,9 +134,9 @@ def test_within_its_lease_a_master_goes_on_by_its_last_sound_file(paths: Paths, 
 
 def test_without_ping_it_says_which_package(paths: Paths, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     paths.conf.write_bytes(paths.conf.read_bytes().replace(b"  cloud_ip:", b"  ping_target: 192.0.2.1\n  cloud_ip:"))
-    assert not any("iputils-ping" in warning for warning in check(paths.conf).warnings)
+    assert not any("iputils-ping" in warning for warning in check(paths).warnings)
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert any("iputils-ping" in warning for warning in check(paths.conf).warnings)
+    assert any("iputils-ping" in warning for warning in check(paths).warnings)
 
 
 @pytest.mark.parametrize(("fencing", "warns"), [("none", True), ("watchdog", False)])
@@ -145,4 +146,14 @@ def test_a_shared_disk_without_fencing_is_a_warning(paths, monkeypatch, fencing,
     monkeypatch.setattr("coroctl.daemon.service.unit_checks.examine_standby", lambda *_: ())
     keys = (f"fencing: {fencing}", "watchdog_device: /dev/watchdog")
     paths.conf.write_bytes(with_keys("corolistener", *keys, data=paths.conf.read_bytes()))
-    assert any("srv-data.mount is a shared disk" in one for one in check(paths.conf).warnings) is warns
+    assert any("srv-data.mount is a shared disk" in one for one in check(paths).warnings) is warns
+
+
+@pytest.mark.parametrize(
+    ("fencing", "managed", "warns"), [("none", ["web"], True), ("none", [], False), ("watchdog", ["web"], False)]
+)
+def test_vms_without_fencing_are_a_warning(paths, fencing, managed, warns):
+    (paths.state / "machines.json").write_text(json.dumps({"managed": managed, "paused": []}))
+    keys = (f"fencing: {fencing}", "watchdog_device: /dev/watchdog")
+    paths.conf.write_bytes(with_keys("corolistener", *keys, data=paths.conf.read_bytes()))
+    assert any("has managed VMs" in one for one in check(paths).warnings) is warns

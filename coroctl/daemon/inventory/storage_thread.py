@@ -158,6 +158,11 @@ class Kept(NamedTuple):
     remembered_problem: str = ""
 
 
+def remembered_in(folder: Path) -> RememberedVms:
+    """Return the notes in that state directory. Raises OSError or ValueError."""
+    return read_exact(RememberedVms, parse(read(folder / NOTES)))
+
+
 class StorageThread:
     """The storage of one node. Call `load` first, then `submit`."""
 
@@ -175,7 +180,7 @@ class StorageThread:
         except (sqlite3.Error, OSError, JsonError) as error:
             kept = kept._replace(problem=f"{self._folder / REPLICA}: {error}")
         try:
-            kept = kept._replace(remembered=read_exact(RememberedVms, parse(read(self._folder / NOTES))))
+            kept = kept._replace(remembered=remembered_in(self._folder))
         except FileNotFoundError:
             pass
         except (OSError, ValueError) as error:
