@@ -382,7 +382,7 @@ class FailoverSettings(NamedTuple):
     fencing: str = "none"
     takeover_waits: bool = False
     shared_disk: bool = False
-    """Whether the service mounts a block device."""
+    """Whether the service mounts a block device on any node."""
     recover_stopped: bool = False
 
 

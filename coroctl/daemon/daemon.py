@@ -354,7 +354,8 @@ class Daemon:
             self.reporter.note("node-check-passes", why=error)
 
     def _share_alarms(self) -> None:
-        """Include this node's alarms and warnings in the next heartbeats."""
+        """Include this node's alarms and warnings, and whether it has a shared disk, in the next heartbeats."""
+        self.peer_network.transport.shared_disks[self.ready.node] = self.master.shared_disk
         self._shared_alarms, self._share_at = dict(self.recent_history.alarms), clock.now_us() + WARNINGS_US
         alarms = ((alarm.name, detail) for alarm, (_, detail) in self._shared_alarms.items())
         # One warning of each code is enough: a heartbeat should fit into one packet.

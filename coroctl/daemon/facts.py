@@ -84,6 +84,7 @@ def facts_of(daemon: Observed) -> DaemonFacts:
         reachability=daemon.peer_network.transport.reachability(),
         alarms=daemon.peer_network.transport.alarms,
         replicas=daemon.peer_network.transport.replicas,
+        shared_disk=any(daemon.peer_network.transport.shared_disks.values()),
         vms=daemon.vm_service.core_loop.summary_json(),
         started=daemon.started,
         program=__version__,

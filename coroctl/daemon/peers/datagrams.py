@@ -23,7 +23,7 @@ from coroctl.daemon.peers.wire_format import (
     ALARMS_MAX,
     ANSWER,
     FOR_PEOPLE,
-    FOR_PEOPLE_3,
+    LAST_FORMAT,
     NAME_MAX,
     REQUEST,
     ForPeople,
@@ -82,6 +82,8 @@ class Transport:
         """The alarms that other nodes have reported. This dict is never changed, only replaced."""
         self.replicas: dict[NodeId, ReplicaReport] = {}
         """What each node has last reported about its copy of the service's data. This node's entry is sent."""
+        self.shared_disks: dict[NodeId, bool] = {}
+        """Whether each node's service mounts a block device, as last reported. This node's entry is sent."""
         self.skew_ms: dict[NodeId, int] = {}
         """By how many milliseconds each node's wall clock was ahead of ours when the node was last heard.
 
@@ -103,6 +105,7 @@ class Transport:
         self._owners = {target.host: node for node, targets in self._targets.items() for _, target in targets}
         self._reachability.keep(frozenset(others))
         self.alarms = {node: alarms for node, alarms in self.alarms.items() if node in others}
+        self.shared_disks = {node: has for node, has in self.shared_disks.items() if node in {*others, self._local}}
         self.links.configure(own, port, (at for targets in self._targets.values() for at in targets))
 
     def change_keys(self, keys: Sequence[Key]) -> None:
@@ -122,7 +125,8 @@ class Transport:
         self._spoken = heartbeat
         nodes = [node for node in self._targets if node not in left_out]
         others = [] if whole is None else [node for node in nodes if node not in whole]
-        for_people = ForPeople(self._own_alarms, self._reachability.lately(now_us()), self.replicas.get(self._local))
+        hears, has_disk = self._reachability.lately(now_us()), self.shared_disks.get(self._local, False)
+        for_people = ForPeople(self._own_alarms, hears, self.replicas.get(self._local), has_disk)
         everybody = [node for node in nodes if node not in others]
         self._send(everybody, Type.HEARTBEAT, partial(stamped, heartbeat, for_people))
         for node in others:
@@ -237,6 +241,7 @@ class Transport:
         self.skew_ms[sender] = wall_ms - _wall_ms()
         self.key_fingerprints[sender] = opened.key_id.hex()
         self._reachability.take(sender, for_people.hears, now_us())
+        self.shared_disks[sender] = for_people.shared_disk
         if for_people.replica is not None:
             self.replicas[sender] = for_people.replica
         else:
@@ -269,7 +274,7 @@ def _decoded(opened: Opened) -> tuple[Event, tuple[int, ForPeople] | None]:
             if len(opened.body) < _WALL.size:
                 raise WireError("wall clock", "there is none")
             if opened.version > OLDEST:
-                for_people, at = (FOR_PEOPLE_3 if opened.version == 3 else FOR_PEOPLE).read(opened.body, _WALL.size)
+                for_people, at = FOR_PEOPLE[min(opened.version, LAST_FORMAT)].read(opened.body, _WALL.size)
             else:
                 for_people, at = ForPeople(hears=None), _WALL.size
             heartbeat = decode_heartbeat(opened.body[at:], opened.version)
@@ -287,7 +292,7 @@ def _decoded(opened: Opened) -> tuple[Event, tuple[int, ForPeople] | None]:
 
 def stamped(heartbeat: Heartbeat, for_people: ForPeople, version: int) -> bytes:
     """Return the body of a heartbeat's datagram: wall clock, information for people, and heartbeat."""
-    header = (FOR_PEOPLE_3 if version == 3 else FOR_PEOPLE).write(for_people) if version > OLDEST else b""
+    header = FOR_PEOPLE[min(version, LAST_FORMAT)].write(for_people) if version > OLDEST else b""
     return _WALL.pack(_wall_ms()) + header + encode_heartbeat(heartbeat, version)
 
 

@@ -53,7 +53,7 @@ def status(state: State, now: int, facts: DaemonFacts) -> Json:
         "corosync": _corosync(ctx, facts),
         "mastership": {
             **{key: value for key, value in mastership.items() if key not in MASTERSHIP_ELSEWHERE},
-            "settings": plain(_settings(state)),
+            "settings": plain(_settings(state, facts)),
             "would": pre_vote or None,
             "paused": ctx.environment.paused,
         },
@@ -218,7 +218,7 @@ def _mastership(facts: DaemonFacts, holder: Holder | None) -> Mastership:
     return facts.mastership._replace(master=holder.node if holder and serving else None, since=since, lease=lease)
 
 
-def _settings(state: State) -> FailoverSettings:
+def _settings(state: State, facts: DaemonFacts) -> FailoverSettings:
     settings = state.files.settings
     return FailoverSettings(
         lease_ms=settings.lease_us // 1000,
@@ -232,7 +232,7 @@ def _settings(state: State) -> FailoverSettings:
         service_kill_ms=settings.service_kill_us // 1000,
         fencing=settings.fencing.value,
         takeover_waits=settings.takeover_waits,
-        shared_disk=state.environment.shared_disk,
+        shared_disk=state.environment.shared_disk or facts.shared_disk,
         recover_stopped=settings.recover_stopped,
     )
 

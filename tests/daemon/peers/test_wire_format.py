@@ -231,11 +231,16 @@ def test_protocol_3_carries_nothing_about_replicas() -> None:
     assert decode_heartbeat(encode_heartbeat(asking, 3), 3) == heartbeat(3)
     report = ReplicaReport(9, ReplicaHealth.FOLLOWING, DataPosition(9, 1), 0)
     for_people = wire_format.ForPeople((("STORE", "full"),), (NodeId(2),), report)
-    assert decode(wire_format.FOR_PEOPLE, wire_format.FOR_PEOPLE.write(for_people)) == for_people
-    assert (
-        wire_format.FOR_PEOPLE_3.write(for_people)
-        == wire_format.FOR_PEOPLE.write(for_people._replace(replica=None))[:-1]
-    )
+    formats = wire_format.FOR_PEOPLE
+    assert decode(formats[4], formats[4].write(for_people)) == for_people
+    assert formats[3].write(for_people) == formats[4].write(for_people._replace(replica=None))[:-1]
+
+
+def test_protocol_4_carries_nothing_about_a_shared_disk() -> None:
+    formats, for_people = wire_format.FOR_PEOPLE, wire_format.ForPeople(shared_disk=True)
+    assert decode(formats[5], formats[5].write(for_people)) == for_people
+    assert formats[4].write(for_people) == formats[5].write(for_people)[:-1]
+    assert set(formats) == set(wire_format.HEARTBEATS) - {2}
 
 
 def test_a_node_of_release_0_1_is_understood() -> None:

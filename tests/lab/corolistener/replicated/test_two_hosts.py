@@ -11,7 +11,7 @@ import pytest
 
 from coroctl.lab.lifecycle import Wanted
 from tests.checker.client import Client
-from tests.lab.corolistener.cluster import LEASE_S
+from tests.lab.corolistener.cluster import LEASE_S, edit
 from tests.lab.corolistener.replicated.faults import WAIT_S
 from tests.lab.corolistener.replicated.test_faults import must_be_safe
 from tests.lab.corolistener.replicated.writers import Writers
@@ -146,3 +146,12 @@ def test_vms_are_recovered_on_the_other_host_and_the_witness_is_not_fenced(make_
     lab.kill(master)
     lab.until(lambda: len(lab.run(standby, "virsh", "list", "--name").split()) == 2, WAIT_S, "both VMs")
     assert "witness" not in (lab.plan.folder / "power/log").read_text()
+
+
+@pytest.mark.slow
+def test_the_witness_knows_that_a_shared_disk_needs_fencing(make_lab):
+    lab = make_lab(Wanted(**TWO_HOSTS, service="postgresql"))
+    wait_for(lab, lambda found: found["mastership"]["master"] and not found["alarms"], "a master, and no alarm")
+    edit(lab, lambda text: text.replace("fencing: agent", "fencing: none"))
+    wait_for(lab, lambda found: "margin.no-fencing" in [one["code"] for one in found["alarms"]], "the alarm")
+    assert "confirm-dead" in lab.ask("witness", "coroctl", "what-if", "--lose", "node1").stdout
