@@ -8,6 +8,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, cast
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -21,8 +22,6 @@ from coroctl.words import lasting, listed
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
-
-    import pytest
 
     from coroctl.analysis.history.values import Story
     from coroctl.sources.corolistener.client import Client
@@ -273,6 +272,13 @@ def test_a_link_that_fails_is_told_once_by_both_ends() -> None:
     assert told(down[0])[0] == "link 1 between node1 and node3 went down"
     assert [one.node for one in story_of(past(*down)).nodes] == [THREE]
     assert periods(story_of(past(*down, *up)), THREE) == [(101, 401, PeriodState.TROUBLE)]
+
+
+@pytest.mark.parametrize("peers", [(ONE, TWO), (TWO, ONE)])
+def test_a_node_that_logs_its_failed_link_late_is_named_in_any_order(peers) -> None:
+    late = [record(THREE, 120, "link-down", "warning", of=other, link=1) for other in peers]
+    story = story_of(past(record(ONE, 100, "link-down", "warning", of=3, link=1), *late))
+    assert [one.nodes for one in story.incidents] == [("node3",)]
 
 
 def test_a_link_that_stays_down_after_its_node_is_back() -> None:

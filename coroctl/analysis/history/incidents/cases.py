@@ -167,12 +167,9 @@ def _combined(episodes: Sequence[Episode]) -> list[Case]:
     cases: list[Case] = []
     latest: dict[tuple[str, str], Case] = {}
     outage: Case | None = None
-    down_until: dict[object, tuple[float, Case]] = {}
     for episode in episodes:
-        case, link = latest.get(_key(episode)), _link(episode)
-        if link in down_until and episode.begin < down_until[link][0]:
-            (case := down_until[link][1]).add(episode)  # the other end has noticed it later
-        elif episode.cause.code == "watchdog/no-quorum" and outage and episode.begin - outage.end < SERIES_S:
+        case = latest.get(_key(episode))
+        if episode.cause.code == "watchdog/no-quorum" and outage is not None and episode.begin - outage.end < SERIES_S:
             outage.add(episode)  # the reset follows from what took the quorum
         elif case is not None and _belongs(episode, case):
             case.add(episode)
@@ -180,23 +177,25 @@ def _combined(episodes: Sequence[Episode]) -> list[Case]:
             cases.append(case := Case.of(episode))
             latest[_key(episode)] = case
             outage = case if episode.absence is not None else outage
-        if link is not None and case is not None:
-            down_until[link] = (min(episode.end, episode.begin + DETECTION_S), case)
     return cases
 
 
-def _link(episode: Episode) -> tuple[object, frozenset[str]] | None:
-    """Return the number and the two ends of the link, if the episode is its failure."""
+def _link_ends(episode: Episode) -> set[tuple[str, str]]:
+    """Return the link's number with each of its two nodes; nothing if the episode is not the failure of a link."""
     if episode.cause.code != "network/link" or episode.absence is not None:
-        return None
+        return set()
     first = episode.facts[0]
-    return str(first.fields.get("link")), frozenset((first.node, first.observer))
+    return {(str(first.fields.get("link")), node) for node in (first.node, first.observer)}
 
 
 def _belongs(episode: Episode, case: Case) -> bool:
     last, code = case.episodes[-1], episode.cause.code
     if episode.begin - last.begin <= (STARTING_S if code == "start" else TOGETHER_S):
         return True
+    if episode.begin - case.begin <= DETECTION_S and any(
+        one.end > episode.begin and _link_ends(one) & _link_ends(episode) for one in case.episodes
+    ):
+        return True  # the ends of a link may notice its failure at different times
     if code.startswith("network/"):  # a link that stays down explains nothing that begins later
         return min(abs(episode.begin - at) for at in (last.begin, last.end, case.end)) <= AGAIN_S
     if episode.absence is not None and last.absence is not None and episode.node not in case.nodes:
