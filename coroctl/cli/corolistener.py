@@ -80,9 +80,9 @@ def _check(conf: Path) -> int:
 
 
 def _run(conf: Path, *, wait: bool) -> int:
-    from coroctl.daemon.realtime import nice_to_autogroup
+    from coroctl.daemon.realtime import favour_session
 
-    nice_to_autogroup()  # before the imports, which are most of a start
+    favour_session(on=True)  # before the imports, which take most of the start-up time
     from coroctl.daemon.main import run
     from coroctl.daemon.paths import Paths
     from coroctl.daemon.startup_checks import StartRefused

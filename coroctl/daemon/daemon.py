@@ -33,7 +33,7 @@ from coroctl.daemon.node_config import master_config_of
 from coroctl.daemon.node_info.node_info import NodeInfo
 from coroctl.daemon.peers.peer_network import PeerNetwork
 from coroctl.daemon.peers.tcp_protocol import About, Question, Reply
-from coroctl.daemon.realtime import DAEMON_PRIORITY, Realtime
+from coroctl.daemon.realtime import DAEMON_PRIORITY, Realtime, favour_session
 from coroctl.daemon.replica.watch import ReplicaWatch
 from coroctl.daemon.reporter import Reporter
 from coroctl.daemon.service.client_probe import ClientProbe
@@ -236,6 +236,7 @@ class Daemon:
             self.reporter.note("no-group", group=group, text="only root can use its socket")
         if why := self._realtime.start():
             self.reporter.note("no-realtime", why=why)
+        favour_session(on=False)
         NFTABLES.begin(threading.get_native_id, self._realtime.add)  # That thread renews the dead-man switch.
         self._systemd.ready()
         self.vm_service.core_loop.reach()

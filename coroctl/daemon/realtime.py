@@ -104,15 +104,17 @@ class Realtime:
                 os.sched_setscheduler(thread, policy | os.SCHED_RESET_ON_FORK, os.sched_param(priority))
 
 
-def nice_to_autogroup() -> None:
-    """Make the unit's `Nice=` count against other services, so that a restart fits within the lease on a busy host.
+def favour_session(*, on: bool) -> None:
+    """Give this session the process's raised priority, or take it back. Does nothing in another program's session.
 
-    Where the kernel schedules each session as a group, a process's nice value counts only within it (sched(7)).
+    Where the kernel schedules each session as an autogroup, `Nice=` takes no effect relative to other services
+    (sched(7)), and a restart on a busy host may outlast the lease. The daemon's workers share its session, so only the
+    start is favoured.
     """
     nice = os.getpriority(os.PRIO_PROCESS, 0)
     if nice < 0 and os.getsid(0) == os.getpid():
         with suppress(OSError), open("/proc/self/autogroup", "w", encoding="ascii") as group:  # noqa: PTH123
-            group.write(str(nice))
+            group.write(str(nice if on else 0))
 
 
 def share_nice_value(task: int) -> None:

@@ -101,8 +101,9 @@ os.setsid()
 if not {leads} and os.fork():
     os._exit(os.wait()[1])
 os.setpriority(os.PRIO_PROCESS, 0, {nice})
-realtime.nice_to_autogroup()
-print(open("/proc/self/autogroup").read())
+for on in (True, False):
+    realtime.favour_session(on=on)
+    print(open("/proc/self/autogroup").read().split()[-1])
 """
     done = subprocess.run([sys.executable, "-c", script], check=True, capture_output=True, text=True, timeout=120)
-    assert done.stdout.split()[-2:] == ["nice", str(of_the_group)]
+    assert done.stdout.split() == [str(of_the_group), "0"]
