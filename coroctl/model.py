@@ -382,7 +382,7 @@ class FailoverSettings(NamedTuple):
     fencing: str = "none"
     takeover_waits: bool = False
     shared_disk: bool = False
-    """Whether the service mounts a block device on any node."""
+    """Whether the service mounts a block device. A witness has this from the hosts."""
     recover_stopped: bool = False
 
 

@@ -200,7 +200,7 @@ def _of_fencing(snapshot: Snapshot, mastership: Mastership, serving: Serving) ->
     settings = mastership.settings
     if settings is None:
         return
-    told = (mastership, *(view.mastership for view in snapshot.views))  # An earlier release knows only its own disk.
+    told = (mastership, *(view.mastership for view in snapshot.views))  # Earlier releases do not tell a witness.
     waits = settings.takeover_waits or any(one and one.settings and one.settings.shared_disk for one in told)
     has_vms = snapshot.vm_summary is not None and snapshot.vm_summary.managed > 0
     master = snapshot.node(serving.master)

@@ -84,7 +84,7 @@ def facts_of(daemon: Observed) -> DaemonFacts:
         reachability=daemon.peer_network.transport.reachability(),
         alarms=daemon.peer_network.transport.alarms,
         replicas=daemon.peer_network.transport.replicas,
-        shared_disk=any(daemon.peer_network.transport.shared_disks.values()),
+        shared_disk=_is_told_of_a_disk(daemon),
         vms=daemon.vm_service.core_loop.summary_json(),
         started=daemon.started,
         program=__version__,
@@ -92,6 +92,11 @@ def facts_of(daemon: Observed) -> DaemonFacts:
         fenced=fenced_by(daemon),
         earlier_release=daemon.peer_network.transport.speaking_before(4),
     )
+
+
+def _is_told_of_a_disk(daemon: Observed) -> bool:
+    told, online = daemon.peer_network.transport.shared_disks, daemon.view.members if daemon.view else ()
+    return daemon.file.now.cluster.is_witness(daemon.ready.node) and any(told.get(node) for node in online)
 
 
 def _nodes(daemon: Observed) -> Iterator[Node]:

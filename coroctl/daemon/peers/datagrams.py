@@ -105,7 +105,6 @@ class Transport:
         self._owners = {target.host: node for node, targets in self._targets.items() for _, target in targets}
         self._reachability.keep(frozenset(others))
         self.alarms = {node: alarms for node, alarms in self.alarms.items() if node in others}
-        self.shared_disks = {node: has for node, has in self.shared_disks.items() if node in {*others, self._local}}
         self.links.configure(own, port, (at for targets in self._targets.values() for at in targets))
 
     def change_keys(self, keys: Sequence[Key]) -> None:
@@ -125,7 +124,7 @@ class Transport:
         self._spoken = heartbeat
         nodes = [node for node in self._targets if node not in left_out]
         others = [] if whole is None else [node for node in nodes if node not in whole]
-        hears, has_disk = self._reachability.lately(now_us()), self.shared_disks.get(self._local, False)
+        hears, has_disk = self._reachability.lately(now_us()), self.shared_disks.get(self._local)
         for_people = ForPeople(self._own_alarms, hears, self.replicas.get(self._local), has_disk)
         everybody = [node for node in nodes if node not in others]
         self._send(everybody, Type.HEARTBEAT, partial(stamped, heartbeat, for_people))
@@ -241,7 +240,8 @@ class Transport:
         self.skew_ms[sender] = wall_ms - _wall_ms()
         self.key_fingerprints[sender] = opened.key_id.hex()
         self._reachability.take(sender, for_people.hears, now_us())
-        self.shared_disks[sender] = for_people.shared_disk
+        if for_people.shared_disk is not None:
+            self.shared_disks[sender] = for_people.shared_disk
         if for_people.replica is not None:
             self.replicas[sender] = for_people.replica
         else:

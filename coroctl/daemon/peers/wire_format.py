@@ -301,7 +301,7 @@ class ForPeople(NamedTuple):
     """The nodes that the sender has heard within the last second; None if the sender does not report them."""
     replica: ReplicaReport | None = None
     """Since protocol version 4. A standby measures its lag by the master's report; that can only delay a switchover."""
-    shared_disk: bool = False
+    shared_disk: bool | None = None
     """Since protocol version 5: whether the sender's service mounts a block device. A witness cannot see that."""
 
 
@@ -310,14 +310,14 @@ REPLICA_REPORT = Record(
 )
 
 
-def _for_people(replica: Codec[ReplicaReport | None], shared_disk: Codec[bool]) -> Recurring[ForPeople]:
+def _for_people(replica: Codec[ReplicaReport | None], shared_disk: Codec[bool | None]) -> Recurring[ForPeople]:
     return Recurring(Record(ForPeople, alarms=ALARMS, hears=NODES, replica=replica, shared_disk=shared_disk))
 
 
 FOR_PEOPLE = {
-    3: _for_people(Absent(None), Absent(ForPeople().shared_disk)),
-    4: _for_people(optional(REPLICA_REPORT), Absent(ForPeople().shared_disk)),
-    5: _for_people(optional(REPLICA_REPORT), FLAG),
+    3: _for_people(Absent(None), Absent(None)),
+    4: _for_people(optional(REPLICA_REPORT), Absent(None)),
+    5: _for_people(optional(REPLICA_REPORT), optional(FLAG)),
 }
 """By protocol version, as in `HEARTBEATS`."""
 

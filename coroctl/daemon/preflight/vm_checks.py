@@ -301,7 +301,7 @@ def _confirm(subject: Subject) -> Iterator[Effect]:
 
 def _dangers(subject: Subject) -> Iterator[str]:
     ctx, awaited = subject.ctx, _is_awaited(subject)
-    # A witness does not know the service's disks. But without `takeover_waits`, only a disk makes a master wait.
+    # A witness's core knows of no disks. But without `takeover_waits`, only a disk makes a master wait.
     if awaited and (ctx.environment.shared_disk or not ctx.disk.wanted.decided.takeover_waits):
         yield "two nodes may mount the service's shared disk and corrupt it"
     elif awaited:

@@ -51,7 +51,7 @@ class DaemonFacts(NamedTuple):
     replicas: Mapping[NodeId, ReplicaReport] = {}
     """What each node, this one included, has last reported about its copy of the service's data."""
     shared_disk: bool = False
-    """Whether any node has reported that its service mounts a block device."""
+    """On a witness: whether an online host reports that its service mounts a block device."""
     vms: Mapping[str, Any] | None = None
     """A summary of the VMs; None if this node has nothing to do with VMs."""
     started: float = 0.0

@@ -239,7 +239,7 @@ def test_protocol_3_carries_nothing_about_replicas() -> None:
 def test_protocol_4_carries_nothing_about_a_shared_disk() -> None:
     formats, for_people = wire_format.FOR_PEOPLE, wire_format.ForPeople(shared_disk=True)
     assert decode(formats[5], formats[5].write(for_people)) == for_people
-    assert formats[4].write(for_people) == formats[5].write(for_people)[:-1]
+    assert decode(formats[4], formats[4].write(for_people)).shared_disk is None
     assert set(formats) == set(wire_format.HEARTBEATS) - {2}
 
 
