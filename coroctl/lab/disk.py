@@ -52,6 +52,8 @@ _NOT_ON_A_WITNESS = (
     *("usr/sbin/nft", "usr/lib/*/libnftables.so*", "usr/sbin/fence_*", "usr/lib/postgresql/*/bin/postgres"),
     *("usr/sbin/libvirtd", "usr/bin/virsh", "usr/lib/*/libvirt.so*"),
 )
+_ONLY_WITH_PACEMAKER = ("usr/sbin/pcs", "usr/sbin/crm")
+"""On a node that has one of these, coroctl leaves corosync.conf to it."""
 _LAYERS = "layers"
 _PACKAGES = "packages"
 _COPY_S = 300
@@ -188,7 +190,9 @@ def write(plan: Plan, node: NodePlan, conf: bytes, *, key: bytes | None = None) 
     _write(upper / "etc/systemd/system/coroctl-lab-network.service", _network_unit(node))
     _write(upper / "etc/systemd/system/corosync.service.d/coroctl-lab.conf", _NO_REAL_TIME)
     if node.witness:
-        _strip(upper)
+        _strip(upper, _NOT_ON_A_WITNESS)
+    if not plan.pacemaker:
+        _strip(upper, _ONLY_WITH_PACEMAKER)
     _write_extras(plan, upper, witness=node.witness)
     if key is not None:
         _write_key(upper, key)
@@ -229,9 +233,9 @@ def _hide_programs(upper: Path, *patterns: str) -> None:
             _hide(upper / folder / program.name)
 
 
-def _strip(upper: Path) -> None:
-    """Hide what a witness does not need, if the host has it."""
-    for pattern in _NOT_ON_A_WITNESS:
+def _strip(upper: Path, patterns: tuple[str, ...]) -> None:
+    """Hide these files, if the host has them."""
+    for pattern in patterns:
         for path in Path("/").glob(pattern):
             _hide(upper / path.relative_to("/"))
 

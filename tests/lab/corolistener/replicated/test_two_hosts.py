@@ -94,8 +94,7 @@ def test_the_master_is_rebooted_as_the_manual_says(make_lab):
 def test_writes_wait_and_a_stale_host_is_barred(make_lab):
     lab = make_lab(Wanted(**TWO_HOSTS, service="postgresql-replicated"))
     assert lab.ask("witness", "sh", "-c", "command -v nft || ls /usr/lib/postgresql/*/bin/postgres").returncode
-    complaints = lab.ask("witness", "corolistener", "--check-config").stderr.splitlines()
-    assert [line for line in complaints if "pcs manages" not in line] == []  # This host may have pcs installed.
+    assert lab.ask("witness", "corolistener", "--check-config").stderr == ""
     with Client(lab.plan) as client, Writers(lab, client) as writers:
         first, second = wait_healthy(lab)
         lab.kill("witness")
