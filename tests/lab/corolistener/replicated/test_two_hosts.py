@@ -84,8 +84,15 @@ def test_the_master_is_rebooted_as_the_manual_says(make_lab):
         lab.run("witness", "coroctl", "accept-single-copy", second, "--yes")
         writers.wait_rows(count=20)
         lab.start(first)
-        wait_for(lab, lambda found: all(node["role"] for node in found["nodes"]), f"{first} to be back")
-        lab.run("witness", "coroctl", "maintenance", first, "--end", "--yes")
+
+        def has_caught_up(found):
+            """Until then the master changes the mark, and no other change is accepted meanwhile."""
+            return [node["replica"]["stale"] for node in found["nodes"] if node["replica"]] == ["off", "off"]
+
+        wait_for(lab, has_caught_up, f"{first} to catch up")
+        end = ("coroctl", "maintenance", first, "--end")
+        lab.until(lambda: lab.ask("witness", *end, "--dry-run").returncode == 0, WAIT_S, f"{first} to be back")
+        lab.run("witness", *end, "--yes")
         assert wait_healthy(lab) == (second, first)
     must_be_safe(lab, writers, second)
 
