@@ -312,7 +312,8 @@ def test_a_disk_lock_that_outlives_its_node_by_40_s_delays_the_recovery_and_no_m
         vm_cluster.cluster.checker.prove(f"{victim} was switched off")
         alarm = lab.until(lambda: alarms(vm_cluster, witness) or None, 40, "an alarm")
         print(alarm, lab.run(witness, "coroctl", "vms"), sep="\n")
-        assert f"disk {SHARED}/{image} is locked by another process or host -> the start is retried" in alarm
+        assert f"disk {SHARED}/{image} is locked by another process or host -> the start is " in alarm
+        lab.until(lambda: "-> the start is retried in " in alarms(vm_cluster, witness), 20, "a pause between attempts")
         vm_cluster.cluster.checker.watch(40 - (time.monotonic() - died))
         assert not vm_cluster.where("vm3")
     released = time.monotonic()
