@@ -6,6 +6,7 @@ more. So a test that allows 200 ms fails after 1.2 s on any host, and one that a
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from typing import TYPE_CHECKING
 
 from tests.checker.intervals import subtract
@@ -23,6 +24,11 @@ def most_excused_us(plain_us: int) -> int:
 
 
 def own_us(measured: Interval, starved: Sequence[Interval]) -> int:
-    """Return the length of an interval, less what is excused because the nodes waited for a processor."""
-    running = sum(part.length_us for part in subtract([measured], starved))
+    """Return the length of an interval, less what is excused because the nodes waited for a processor.
+
+    `starved` is a union in order, as `merge` returns it. A long run on a busy host has many thousands of each.
+    """
+    first = bisect_right(starved, measured.start_us, key=lambda each: each.end_us)
+    end = bisect_left(starved, measured.end_us, key=lambda each: each.start_us)
+    running = sum(part.length_us for part in subtract([measured], starved[first:end]))
     return max(running, measured.length_us - most_excused_us(measured.length_us))

@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 
 from coroctl.errors import LabError
 from tests.checker import histories, records, register, report, terms
+from tests.checker.excuse import own_us
 from tests.checker.intervals import FOREVER, Interval, Overlap, intersect, levels, merge, overlaps, runs, subtract
 from tests.checker.records import Attached, Held, Late, Open, Record, Records, ServiceProcesses, Spoken, Starved, View
 from tests.checker.register import Change, Verdict
@@ -237,3 +238,11 @@ def test_a_refused_change_that_appears_is_flagged_even_if_it_went_again() -> Non
 
 def test_nodes_that_differ_are_flagged() -> None:
     assert register.violations([], {"a": {"prio": "1"}, "b": {"prio": "2"}}) == ("P3: b and a have different files",)
+
+
+@given(st.integers(0, 40), st.integers(0, 20), SPANS)
+def test_each_moment_of_a_short_time_counts_unless_a_node_waited(
+    start: int, length: int, waits: list[Interval]
+) -> None:
+    measured = Interval(start, start + length)
+    assert own_us(measured, merge(waits)) == len(moments([measured]) - moments(waits))
