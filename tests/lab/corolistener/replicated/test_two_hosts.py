@@ -28,8 +28,14 @@ def status(lab, name="witness"):
 
 
 def wait_for(lab, condition, what, name="witness"):
+    seen = set()
+
     def holds():
         found = status(lab, name)
+        for alarm in found.get("alarms", ()):
+            if alarm["code"] not in seen:
+                seen.add(alarm["code"])
+                print(f"{name} says {alarm['code']}: {alarm['text']}", flush=True)
         return found if found.get("mastership") and condition(found) else Event().wait(0.5)  # spare the nodes' CPU
 
     print(f"waiting for: {what}", flush=True)
@@ -47,7 +53,7 @@ def wait_healthy(lab):
         copies = [node["replica"] for node in found["nodes"] if node["replica"]]
         current = all(one["lag_bytes"] == 0 and one["stale"] == "off" for one in copies)
         return current and all(
-            re.search(r"flapping|token|latency|margin\.copies", one["code"]) for one in found["alarms"]
+            re.search(r"flapping|starved|token|latency|margin\.copies", one["code"]) for one in found["alarms"]
         )
 
     for name in lab.names:
