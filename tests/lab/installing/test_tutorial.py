@@ -52,7 +52,7 @@ export DEBIAN_FRONTEND=noninteractive
 if [ -e /usr/bin/coroctl ]; then apt-get purge -qq -y coroctl; fi
 {top}/scripts/install uninstall
 rm -f /usr/sbin/policy-rc.d /etc/apt/apt.conf.d/docker-*
-apt-get purge -qq -y corosync
+apt-get purge -qq -y corosync '?installed?name(^pacemaker)'
 rm -rf /etc/corosync /var/lib/corosync /etc/apt/sources.list.d/*
 echo 'deb [trusted=yes] file:/var/local/mirror ./' > /etc/apt/sources.list
 
