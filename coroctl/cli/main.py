@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import gc
 import sys
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from coroctl.cli.node_list import EXIT_CODES, EXIT_ERROR, print_listing
@@ -88,7 +89,10 @@ def main(argv: Sequence[str] | None = None) -> int:
         return 130
     except BrokenPipeError:
         # The reader of our output has exited (`coroctl ... | head`), so nobody would see an error message.
-        sys.stderr.close()
+        # Python would flush an open stream again at its exit, and then change the exit code to 120.
+        for stream in (sys.stdout, sys.stderr):
+            with suppress(BrokenPipeError):
+                stream.close()
         return EXIT_ERROR
     except OSError as error:
         from coroctl.words import plain

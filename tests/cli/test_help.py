@@ -189,8 +189,9 @@ def test_a_pager_may_quit_early_and_has_ctrl_c_for_itself(tmp_path):
     assert on_a_terminal(tmp_path, PAGER="exec <&-; kill -INT $PPID $$; echo done") == "done\n"
 
 
-def test_a_pipe_gets_no_pager_and_may_be_closed(less):
-    words, environment = [sys.executable, "-m", "coroctl", "help", "alarms"], {"PATH": str(less), "TERM": "xterm"}
+@pytest.mark.parametrize("topic", ["alarms", "haproxy"], ids=["long", "shorter than the buffer"])
+def test_a_pipe_gets_no_pager_and_may_be_closed(less, topic):
+    words, environment = [sys.executable, "-m", "coroctl", "help", topic], {"PATH": str(less), "TERM": "xterm"}
     whole = subprocess.run(words, env=environment | {"PYTHONIOENCODING": "ascii"}, capture_output=True, check=True)
     assert not whole.stdout.startswith(b"less")
     assert b"\x1b" not in whole.stdout
