@@ -78,7 +78,10 @@ def main(argv: Sequence[str] | None = None) -> int:
     """Run one command and return its exit code. Errors outside this program are printed as one line on stderr."""
     words = list(sys.argv[1:] if argv is None else argv)
     try:
-        return _dispatch(words)
+        try:
+            return _dispatch(words)
+        finally:
+            _flush()
     except CoroctlError as error:
         print(f"coroctl: {error}", file=sys.stderr)
         return EXIT_ERROR
@@ -100,6 +103,18 @@ def main(argv: Sequence[str] | None = None) -> int:
         where = f"{error.filename}: " if error.filename else ""
         print(f"coroctl: {plain(f'{where}{error.strerror or error}')}", file=sys.stderr)
         return EXIT_ERROR
+
+
+def _flush() -> None:
+    """Write the rest of the output. If that failed at Python's exit instead, the exit code would be 120."""
+    if sys.stdout is None or sys.stdout.closed:
+        return
+    try:
+        sys.stdout.flush()
+    except OSError:
+        with suppress(OSError):
+            sys.stdout.close()
+        raise
 
 
 def _dispatch(words: list[str]) -> int:
