@@ -31,7 +31,7 @@ def _daemon(*paths: str) -> tuple[str, ...]:
 
 
 PARTS = (
-    _simulated("core", "new random schedules, the exhaustive searches, the mutations", "soak/", "sim/test_search"),
+    _simulated("core", "new random schedules, and the mutations", "soak/"),
     Part(
         "faults", "partitions, freezes, power cuts, lost state", _daemon("faults/test_freezes", "faults/test_cuts", "")
     ),
@@ -54,6 +54,7 @@ PARTS = (
         "rolling upgrades, and clusters of several releases",
         ("lab/installing/test_rolling_upgrade", *_daemon("operations/test_upgrade", "operations/test_mixed")),
     ),
+    _simulated("search", "the exhaustive searches", "sim/test_search"),
     Part("pythons", "the quick tests on the system's Python, on 3.13 and on 3.14", ("pythons/",), 1),
     Part("console", "the console, ssh and Pacemaker", ("lab/test_trial", "lab/test_over_ssh", "lab/")),
     # These keep both cores busy: beside other labs, masters would lose their leases without being killed.
