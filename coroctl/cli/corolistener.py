@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+import argparse
 import os
 import sys
 from typing import TYPE_CHECKING
 
+from coroctl.cli.failures import exit_code_of
 from coroctl.cli.node_list import EXIT_CODES, EXIT_ERROR, print_listing
 from coroctl.cli.parser import Parser
 from coroctl.errors import CoroctlError, ModuleMissing
 
 if TYPE_CHECKING:
-    import argparse
     from pathlib import Path
 
 EPILOG = f"""\
@@ -24,26 +25,33 @@ Without options it runs in the foreground, as systemd expects (systemctl start c
 def main() -> int:
     """Run the daemon, or what an option asks for instead."""
     if sys.argv[1:] in (["-l"], ["--list"]):
-        return print_listing()
-    args = parser().parse_args()
-    if args.list:
-        return print_listing()
+        return exit_code_of("corolistener", print_listing)
+    args = argparse.Namespace()
+    if failed := exit_code_of("corolistener", lambda: _parse(args)):
+        return failed
+    if args.list or args.check_config:
+        return exit_code_of("corolistener", print_listing if args.list else lambda: _check(args.config))
     try:
-        return _check(args.config) if args.check_config else _run(args.config, wait=not args.no_wait)
+        return _run(args.config, wait=not args.no_wait)
     except ModuleNotFoundError as error:
         _complain((str(ModuleMissing(error)),))
         return EXIT_ERROR
 
 
+def _parse(args: argparse.Namespace) -> int:
+    """Fill in the arguments. For --help, this prints the help and exits."""
+    parser().parse_args(namespace=args)
+    return 0
+
+
 def parser() -> argparse.ArgumentParser:
-    from argparse import RawDescriptionHelpFormatter
     from pathlib import Path
 
     made = Parser(
         prog="corolistener",
         description="The failover daemon: elects a master, which runs the virtual IP and the service.",
         epilog=EPILOG,
-        formatter_class=RawDescriptionHelpFormatter,
+        formatter_class=argparse.RawDescriptionHelpFormatter,
     )
     what = made.add_mutually_exclusive_group()
     what.add_argument("-l", "--list", action="store_true", help="print the node list and exit")

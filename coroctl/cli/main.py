@@ -8,11 +8,11 @@ from __future__ import annotations
 
 import gc
 import sys
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from coroctl.cli.failures import exit_code_of
 from coroctl.cli.node_list import EXIT_CODES, EXIT_ERROR, print_listing
-from coroctl.errors import CoroctlError, ModuleMissing
+from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
     import argparse
@@ -77,44 +77,7 @@ ALIASES = {"machine": "vm", "machines": "vms"}
 def main(argv: Sequence[str] | None = None) -> int:
     """Run one command and return its exit code. Errors outside this program are printed as one line on stderr."""
     words = list(sys.argv[1:] if argv is None else argv)
-    try:
-        try:
-            return _dispatch(words)
-        finally:
-            _flush()
-    except CoroctlError as error:
-        print(f"coroctl: {error}", file=sys.stderr)
-        return EXIT_ERROR
-    except ModuleNotFoundError as error:
-        print(f"coroctl: {ModuleMissing(error)}", file=sys.stderr)
-        return EXIT_ERROR
-    except KeyboardInterrupt:
-        return 130
-    except BrokenPipeError:
-        # The reader of our output has exited (`coroctl ... | head`), so nobody would see an error message.
-        # Python would flush an open stream again at its exit, and then change the exit code to 120.
-        for stream in (sys.stdout, sys.stderr):
-            with suppress(BrokenPipeError):
-                stream.close()
-        return EXIT_ERROR
-    except OSError as error:
-        from coroctl.words import plain
-
-        where = f"{error.filename}: " if error.filename else ""
-        print(f"coroctl: {plain(f'{where}{error.strerror or error}')}", file=sys.stderr)
-        return EXIT_ERROR
-
-
-def _flush() -> None:
-    """Write the rest of the output. If that failed at Python's exit instead, the exit code would be 120."""
-    if sys.stdout is None or sys.stdout.closed:
-        return
-    try:
-        sys.stdout.flush()
-    except OSError:
-        with suppress(OSError):
-            sys.stdout.close()
-        raise
+    return exit_code_of("coroctl", lambda: _dispatch(words))
 
 
 def _dispatch(words: list[str]) -> int:

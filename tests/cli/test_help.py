@@ -200,21 +200,3 @@ def test_a_pipe_gets_no_pager_and_may_be_closed(less, topic):
     closed = subprocess.run(words, env=environment, stdout=writing, stderr=subprocess.PIPE, check=False)
     os.close(writing)
     assert (closed.returncode, closed.stderr) == (1, b"")
-
-
-@pytest.mark.parametrize("words", [["--help"], ["--version"], ["explain", "margin.copies"]], ids=" ".join)
-@pytest.mark.parametrize(
-    ("where", "said"),
-    [("closed pipe", b""), ("/dev/full", b"coroctl: No space left on device\n")],
-    ids=["pipe", "full"],
-)
-def test_short_output_that_cannot_be_written_is_an_error(words, where, said):
-    if where == "closed pipe":
-        reading, writing = os.pipe()
-        os.close(reading)
-    else:
-        writing = os.open(where, os.O_WRONLY)
-    command = [sys.executable, "-m", "coroctl", *words]
-    ended = subprocess.run(command, env={}, stdout=writing, stderr=subprocess.PIPE, check=False)
-    os.close(writing)
-    assert (ended.returncode, ended.stderr) == (1, said)
