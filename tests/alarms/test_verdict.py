@@ -248,3 +248,11 @@ def test_pacemaker_without_fencing_is_at_risk_and_no_node_can_fail_safely():
     snapshot = BARE._replace(manager=Manager("Pacemaker", (), problems=(("no-fencing", ""),)))
     assert (judged(snapshot).state, spare_nodes(snapshot, alarms(snapshot, NOW))) == (State.AT_RISK, None)
     assert spare_nodes(BARE, ()) == 1
+
+
+@pytest.mark.parametrize("cluster", [WELL, BARE], ids=["corolistener", "corosync alone"])
+@pytest.mark.parametrize(("connected", "spare"), [((False, False), None), ((False, True), 1)])
+def test_no_failure_is_called_safe_while_a_member_is_unreachable(cluster, connected, spare):
+    links = tuple(link(number, TWO)._replace(connected=up) for number, up in enumerate(connected))
+    snapshot = changed(TWO, cluster, links=links)
+    assert spare_nodes(snapshot, alarms(snapshot, NOW)) == spare

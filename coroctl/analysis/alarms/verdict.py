@@ -124,8 +124,12 @@ def _fact(snapshot: Snapshot) -> tuple[State, str]:
 
 
 def spare_nodes(snapshot: Snapshot, alarms: Sequence[Alarm]) -> int | None:
-    """Return how many nodes can fail safely. Without fencing, Pacemaker makes no failure safe: then None."""
-    return None if any(one.code == "pacemaker.no-fencing" for one in alarms) else can_lose(snapshot)
+    """Return how many nodes can fail safely.
+
+    None if Pacemaker has no fencing, which makes no failure safe, or if a member is unreachable: it may have failed.
+    """
+    in_doubt = any(one.code == "pacemaker.no-fencing" or one.finding.key == "link/last" for one in alarms)
+    return None if in_doubt else can_lose(snapshot)
 
 
 def next_step(alarm: Alarm) -> NextStep:
