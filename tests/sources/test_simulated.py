@@ -8,11 +8,14 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from coroctl.analysis.history.story import story_of
+from coroctl.analysis.history.values import Past
 from coroctl.changes import ChangeKind
 from coroctl.control.operations import OperationRequest
 from coroctl.demo.simulated import STEP_S, Simulated, show, still
-from coroctl.demo.story import ENCORE_S, STORY, VMS, populated
+from coroctl.demo.story import ENCORE_S, STORY, VMS, populated, power_off
 from coroctl.model import NodeId, NodeStatus, Role, Source
+from coroctl.sim.clock import SECOND
 
 if TYPE_CHECKING:
     from coroctl.control.change import Step
@@ -160,3 +163,21 @@ def test_a_report_has_the_steps_of_its_own_action_and_what_every_node_has_loaded
         assert (steps[0], steps[-1]) == ("requested", f"version {version} is loaded by node1, node2, node3")
         assert all(f"version {version} " in step for step in steps[1:])
     assert any(" node3 " in line and "machine-paused machine=web3" in line for line in logged[-40:])
+
+
+@pytest.mark.parametrize("idle_s", [5, 20, 40, 600])
+def test_a_failure_is_one_incident_however_long_its_node_had_logged_nothing(idle_s: int) -> None:
+    cluster = populated()
+    cluster.start()
+    cluster.run(10 * SECOND)
+    cluster.skip_to(int(cluster.wall()) + 3600)
+    cluster.sample()
+    cluster.wall_s += idle_s
+    power_off(cluster)
+    failed = cluster.wall()
+    cluster.run(12 * SECOND)
+    names = {node: f"node{node}" for node in cluster.sim_nodes}
+    incidents = story_of(Past(tuple(cluster.records), names, 0, cluster.wall())).analysis.incidents
+    [incident] = [one for one in incidents if one.cause.code != "start"]
+    assert (incident.nodes, incident.successor) == (("node1",), "node2")
+    assert failed - 30 <= incident.begin <= failed + 1

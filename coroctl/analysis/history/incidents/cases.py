@@ -94,6 +94,8 @@ def cases_of(facts: Facts, absent: Sequence[Episode], starts: Sequence[Fact]) ->
 def _episode(facts: Facts, absence: Absence) -> Episode:
     scene, node = Scene(facts, absence), absence.node
     cause, shown = diagnosed(scene)
+    # The log of an idle node may end long before the node fails, and then says nothing about when that was.
+    shown = [one for one in shown if one.kind != "log-ends" or one.at >= scene.noticed - DETECTION_S]
     found = [*shown, *scene.logged(_ASKED, 120), *facts.find(_AWAY, node, scene.begin, absence.end)]
     found += [sign._replace(kind="unreachable", node=node) for sign in scene.signs if absence.noticed]
     if not absence.noticed and scene.restart is not None and cause.code.startswith("down/"):
