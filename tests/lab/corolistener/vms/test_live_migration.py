@@ -6,6 +6,7 @@ They are given a gigabyte of nothing, and little bandwidth to be copied over: so
 from __future__ import annotations
 
 import threading
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
@@ -120,6 +121,17 @@ def ask(vm_cluster: VmCluster, one: Case, asked: str = "") -> tuple[threading.Th
     operator.start()
     vm_cluster.cluster.wait_line(one.source, "machine-copying", f"machine={one.name}", since=marks)
     return operator, said
+
+
+@contextmanager
+def copying_held(vm_cluster: VmCluster, one: Case) -> Iterator[None]:
+    """Drop the packets that carry the VM's memory. TCP sends them again afterwards."""
+    chain = "type filter hook input priority 0; tcp dport 49152-49215 drop;"
+    vm_cluster.lab.run(one.target, "nft", f"table inet held {{ chain input {{ {chain} }}; }}")
+    try:
+        yield
+    finally:
+        vm_cluster.lab.run(one.target, "nft", "delete table inet held")
 
 
 def finish_moved(vm_cluster: VmCluster, one: Case) -> None:
@@ -278,13 +290,18 @@ def test_the_owner_is_switched_off_while_its_machine_is_copied(vm_cluster: VmClu
 
 @pytest.mark.parametrize("end", ["source", "target"])
 def test_a_daemon_is_killed_while_a_machine_is_copied(vm_cluster: VmCluster, end: str) -> None:
-    """libvirtd copies on: what the hypervisors show counts."""
+    """libvirtd copies on: what the hypervisors show counts.
+
+    The copy must outlast the restart. A target discards a copy that is complete before its daemon is back (M6 d).
+    """
     cluster, one = vm_cluster.cluster, case(vm_cluster)
     node = one.source if end == "source" else one.target
     operator, said = begin(vm_cluster, one)
-    former = cluster.main_pid(node, "corolistener")
-    cluster.lab.run(node, "systemctl", "kill", "--signal=KILL", "corolistener")
-    until(lambda: cluster.main_pid(node, "corolistener") not in (0, former), 30, f"{node}'s daemon to be another one")
+    with copying_held(vm_cluster, one):
+        marks, former = cluster.marks(), cluster.main_pid(node, "corolistener")
+        cluster.lab.run(node, "systemctl", "kill", "--signal=KILL", "corolistener")
+        until(lambda: cluster.main_pid(node, "corolistener") not in (0, former), 30, f"another daemon on {node}")
+        cluster.wait_line(node, "hypervisor", since=marks)
     cluster.checker.prove(f"corolistener of {node} was killed while {one.name} was copied")
     operator.join(120)
     print(*said)
