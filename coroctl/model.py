@@ -416,6 +416,16 @@ class VirtualIp(NamedTuple):
         return f"{self.with_prefix}@{self.device}" if self.device else self.with_prefix
 
 
+class Downtime(NamedTuple):
+    """The time from the service's last good answer to its first one on the present master."""
+
+    term: int
+    """The term of that master's lease."""
+    node: NodeId
+    ms: int | None
+    """None if no running corolistener knows of an earlier answer, as after the cluster's start."""
+
+
 class Mastership(NamedTuple):
     """What this node's corolistener reports in addition to the roles."""
 
@@ -454,6 +464,8 @@ class Mastership(NamedTuple):
     """The node that becomes master as soon as its replica has caught up."""
     virtual_ips: tuple[VirtualIp, ...] = ()
     """All virtual IPs, with this node's devices. A corolistener of an earlier release reports only `address`."""
+    downtime: Downtime | None = None
+    """None until the master's ports have answered and `service_check` has passed, and if its release does not tell."""
 
     @property
     def more_ips(self) -> str:
