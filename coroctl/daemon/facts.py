@@ -197,8 +197,8 @@ def _about_service(daemon: Observed) -> Iterator[Trouble]:
         yield warning("FORMER_SERVICE", f"the master still runs {resources.config.service}, not the configured service")
     if daemon.master.keeps_former_addresses and state is not None and state.role_change.serving:
         yield warning("FORMER_ADDRESSES", ", ".join(map(str, resources.config.virtual_ips)) or "none")
-    if daemon.client_probe.problem:
-        yield warning("UNREACHABLE", daemon.client_probe.problem)
+    if (probed := daemon.client_probe.problem).why:
+        yield warning("UNSERVED_ADDRESS" if probed.partly else "UNREACHABLE", probed.why)
 
 
 def safety_warnings(dead_man: DeadMan, *, guard: bool) -> Iterator[Trouble]:

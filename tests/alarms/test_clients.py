@@ -45,6 +45,12 @@ class TestOnEveryNode:
         verdict, _ = seen_from(local, {THREE: REFUSED})
         assert str(verdict).startswith("AT RISK, n1 serves 10.0.0.100, but n3 cannot reach")
 
+    def test_one_of_several_addresses_does_not_answer(self, local):
+        unserved = Trouble("fd00::1: port 1500 does not answer", code="UNSERVED_ADDRESS")
+        verdict, codes = seen_from(local, {TWO: unserved, THREE: unserved})
+        assert (verdict.state, codes) == (State.AT_RISK, ["manager.unserved-address"])
+        assert "n1: the service does not answer at one virtual IP: fd00::1" in str(verdict)
+
     def test_the_masters_service_has_failed(self, local):
         verdict, codes = seen_from(local, {ONE: Trouble("it has ended", code="SERVICE"), TWO: REFUSED})
         assert str(verdict) == "DOWN, no node serves 10.0.0.100: the service has failed on n1"

@@ -21,6 +21,7 @@ Reports = dict[tuple[NodeId | None, str], Finding]
 """What the daemons have raised, by node and key."""
 
 _TAKEOVER, _UNREACHABLE = "corolistener.takeover", "corolistener.unreachable"
+_UNSERVED = "manager.unserved-address"
 _NOT_FOLLOWING = ("failover.replica-not-following", "failover.replica-no-copy")
 
 
@@ -49,7 +50,7 @@ def mastership(snapshot: Snapshot) -> Iterator[Finding]:
         return
     raised = [*_reported(snapshot, mastership)]
     reports = {(one.node, one.key): one for one in raised}
-    yield from (one for one in raised if one.key not in (_TAKEOVER, _UNREACHABLE))
+    yield from (one for one in raised if one.key not in (_TAKEOVER, _UNREACHABLE, _UNSERVED))
     if (master := snapshot.node(mastership.master)) is not None:
         yield from _unserved(snapshot, mastership, master, reports)
         yield from _commits_wait(snapshot, mastership, master, reports)
@@ -98,6 +99,8 @@ def _unserved(snapshot: Snapshot, mastership: Mastership, master: Node, reports:
         detail = reports[nodes[0], _UNREACHABLE].fields["detail"]
         address = "a virtual IP" if mastership.more_ips else mastership.address.partition("/")[0]  # `detail` names it
         yield found(key, master.nodeid, nodes=nodes, address=address, detail=detail)
+    if unserved := next((one for one in reports.values() if one.key == _UNSERVED), None):
+        yield unserved._replace(node=master.nodeid)
 
 
 def _commits_wait(snapshot: Snapshot, mastership: Mastership, master: Node, reports: Reports) -> Iterator[Finding]:

@@ -12,6 +12,8 @@ from coroctl.model import Availability, Configuration, Node, NodeId, NodeStatus,
 
 GAPS = frozenset({"roles", "corolistener"})
 """What is missing in a snapshot if corolistener does not answer."""
+_RECORDED = ("UNREACHABLE", "UNSERVED_ADDRESS", "CUT_OFF")
+"""The warnings for which corolistener records an event of its own."""
 ALARMS = frozenset({"raised", "raised/warning", "resolved"})
 """The events of which an alarm in `coroctl.analysis.alarms` says the same."""
 
@@ -182,7 +184,7 @@ def _mastership(before: Snapshot, after: Snapshot) -> Found:
     yield from (("resolved", {"alarm": _alarm(after, one)}) for one in alarms if one not in new.alarms)
     for one in new.warnings:
         if one not in warnings:
-            yield "raised/warning", {"alarm": one.text, "recorded": one.code == "UNREACHABLE"}
+            yield "raised/warning", {"alarm": one.text, "recorded": one.code in _RECORDED}
 
 
 def _alarm(snapshot: Snapshot, alarm: Trouble) -> str:

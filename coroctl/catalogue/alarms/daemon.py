@@ -61,6 +61,8 @@ ROWS = (
 
     Row("manager.address-conflict", IMPAIRED, "address conflict[: {detail}]",
         "find the host with that MAC address, and remove the virtual IP from it"),
+    Row("manager.unserved-address", IMPAIRED, "the service does not answer at one virtual IP[: {detail}]",
+        "check the master's firewall, and where the service listens (ss -tln); 0.0.0.0 does not include IPv6"),
     Row("corolistener.unreachable", IMPAIRED, "the master cannot be reached from {viewer}[: {detail}]", UNREACHABLE),
     Row("failover.bad-unit", LAST_SPARE, "the service cannot run here[: {detail}]",
         "install or fix the unit, then systemctl daemon-reload; coroctl conf lint checks it"),

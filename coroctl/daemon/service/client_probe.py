@@ -41,17 +41,26 @@ class Target(NamedTuple):
     ports: tuple[int, ...]
 
 
+class Probed(NamedTuple):
+    served: bool | None = None
+    """True if all that this node can try answers; None if it can try nothing."""
+    why: str = ""
+    """What fails, and the likely cause."""
+    partly: bool = False
+    """Whether the service answers in full at other addresses."""
+
+
 class ClientProbe:
     def __init__(self, tasks: Tasks, changed: Callable[[str], None]) -> None:
-        """`changed` gets each new `problem`."""
+        """`changed` gets the text of each new `problem`."""
         self._tasks = tasks
         self._changed = changed
         self._task: asyncio.Task[None] | None = None
         self._aimed: tuple[LeaseId, tuple[Target, ...]] | None = None
         self._first: tuple[LeaseId | None, tuple[VirtualIp, ...], str] = (None, (), "")
         """The master's lease, and the addresses and the service that were configured when it began to serve."""
-        self.problem = ""
-        """What fails, and the likely cause; empty if nothing does, or if this node cannot tell."""
+        self.problem = Probed()
+        """The failure that has repeated. Its `why` is empty if nothing fails, or if this node cannot tell."""
 
     def follow(self, lease_id: LeaseId | None, loaded: Loaded, config: MasterConfig) -> None:
         """Probe the master that has this lease, or nobody. Repeated calls do no harm.
@@ -66,63 +75,82 @@ class ClientProbe:
         targets = tuple(Target(ip, dev, ports) for ip, _, dev in config.virtual_ips)
         aimed = (lease_id, targets) if lease_id is not None and targets and is_wanted else None
         if aimed != self._aimed:
-            if self._task is not None:
-                self._task.cancel()
-            self._aimed, self._task = aimed, self._tasks.begin(self._probe(targets)) if aimed else None
-            self._found("")
+            self._aimed = aimed
+            self._found(Probed())
+            self.hurry()
 
-    async def _probe(self, targets: tuple[Target, ...]) -> None:
-        failures, wait_s = 0, AGAIN_S
+    def hurry(self) -> None:
+        """Probe soon, and not only at the end of the usual interval."""
+        if self._task is not None:
+            self._task.cancel()
+        self._task = self._tasks.begin(self._repeat()) if self._aimed else None
+
+    async def now(self) -> Probed:
+        """Probe the master once. A node that probes nobody cannot tell."""
+        return await probe(self._aimed[1]) if self._aimed else Probed()
+
+    async def _repeat(self) -> None:
+        failures, wait_s = FAILURES if self.problem.why else 0, AGAIN_S
         while True:
             await asyncio.sleep(wait_s)
-            why = await first_failure(targets)
-            failures, wait_s = (failures + 1, AGAIN_S) if why else (0, EVERY_S)
-            self._found(why if failures >= FAILURES else "")
+            found = await self.now()
+            failures, wait_s = (failures + 1, AGAIN_S) if found.why else (0, EVERY_S)
+            self._found(found if failures >= FAILURES else Probed())
 
-    def _found(self, problem: str) -> None:
+    def _found(self, problem: Probed) -> None:
         if problem != self.problem:
             self.problem = problem
-            self._changed(problem)
+            self._changed(problem.why)
 
 
-async def first_failure(targets: tuple[Target, ...]) -> str:
-    """Try all targets at once, and return the first `failure`. If there are several, it begins with the address."""
-    if len(targets) > 1:
-        ports = tuple([port for port in targets[0].ports if await _fails_everywhere(targets, port)])
-        targets = tuple(target._replace(ports=ports) for target in targets)
-    for target, why in zip(targets, await asyncio.gather(*map(failure, targets)), strict=True):
-        if why:
-            return why if len(targets) == 1 or why.startswith(target.address) else f"{target.address}: {why}"
-    return ""
+async def probe(targets: tuple[Target, ...]) -> Probed:
+    """Try all targets at once, and return the first failure. With several targets, its text begins with the address.
+
+    A port may be closed at an address, if another port answers there and it is not closed at all addresses.
+    """
+    codes = await asyncio.gather(*map(_errors_at, targets))
+    ports = targets[0].ports
+    closed = {port for port in ports if all(one[port] == errno.ECONNREFUSED for one in codes)}
+    found = await asyncio.gather(*(_judged(target, one, closed) for target, one in zip(targets, codes, strict=True)))
+    some = any(one.served for one in found)
+    for target, one in zip(targets, found, strict=True):
+        if one.why:
+            is_clear = len(targets) == 1 or one.why.startswith(target.address)
+            partly = some and all(any(not at[port] for at in codes) for port in ports)
+            return Probed(False, one.why if is_clear else f"{target.address}: {one.why}", partly)
+    return Probed(some or None)
 
 
-async def _fails_everywhere(targets: tuple[Target, ...], port: int) -> bool:
-    """Return False if the port answers at one address, or may do so at one that this node cannot try."""
-    codes = set(await asyncio.gather(*(_error_of(target.address, port) for target in targets)))
-    is_blocked = bool(codes & _OF_THE_PATH - {errno.ECONNREFUSED})
-    return 0 not in codes and (is_blocked or codes <= _OF_THE_PATH)
+async def _errors_at(target: Target) -> dict[int, int]:
+    codes = await asyncio.gather(*(_error_of(target.address, port) for port in target.ports))
+    return dict(zip(target.ports, codes, strict=True))
 
 
-async def failure(target: Target) -> str:
-    """Try once. Return what fails and the likely cause; nothing if all answers, or if this node cannot tell."""
+async def _judged(target: Target, codes: dict[int, int], closed: set[int]) -> Probed:
+    """Return the result for one address. `closed`: the ports that all addresses refuse."""
+    answers = 0 in codes.values()
+    failed = [
+        (port, code)
+        for port, code in codes.items()
+        if code in _OF_THE_PATH and (code != errno.ECONNREFUSED or port in closed or not answers)
+    ]
     try:
         source = _source_for(target.address)
         if source == target.address:
-            return (
-                f"{target.address} is configured on this standby, too, so its own clients fail: ip address del it there"
-            )
+            remedy = "so its own clients fail: ip address del it there"
+            return Probed(False, f"{target.address} is configured on this standby, too, {remedy}")
         if ip_address(source).is_link_local and not ip_address(target.address).is_link_local:
-            return ""  # this node has a router, but no address with which to pass it
-        codes = await asyncio.gather(*(_error_of(target.address, port) for port in target.ports))
-        failed = [(port, code) for port, code in zip(target.ports, codes, strict=True) if code in _OF_THE_PATH]
+            return Probed()  # this node has a router, but no address with which to pass it
         if target.ports and not failed:
-            return ""
-        if await ROUTES(_is_on_link, target, source) and not await is_answered(target.address, target.device):
+            return Probed(answers or None)
+        is_on_link = await ROUTES(_is_on_link, target, source)
+        if is_on_link and not await is_answered(target.address, target.device):
             reply = "neighbour advertisement" if ":" in target.address else "ARP reply"
-            return f"no {reply} on {target.device}: check the VLAN and switch port of the master's device"
+            remedy = "check the VLAN and switch port of the master's device"
+            return Probed(False, f"no {reply} on {target.device}: {remedy}")
     except OSError:
-        return ""
-    return _cause(*failed[0]) if failed else ""
+        return Probed()
+    return Probed(False, _cause(*failed[0])) if failed else Probed(is_on_link or None)
 
 
 def _cause(port: int, code: int) -> str:
@@ -139,7 +167,7 @@ async def _error_of(address: str, port: int) -> int:
     except TimeoutError:
         return errno.ETIMEDOUT
     except OSError as error:
-        return error.errno or 0
+        return error.errno or errno.EIO
     return 0
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from coroctl.daemon.node_config import master_config_of, parsed
 from coroctl.daemon.service import client_probe
-from coroctl.daemon.service.client_probe import ClientProbe, Target, failure, first_failure
+from coroctl.daemon.service.client_probe import ClientProbe, Probed, Target
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.lease_types import LeaseId
 from coroctl.model import VirtualIp
@@ -18,11 +18,15 @@ from tests.conf.samples import GOOD, with_keys
 from tests.daemon.vip.namespaces import DEVICE, NEIGHBOUR, OWN, bench, cable, in_namespace, ip
 
 
+async def failure(target):
+    return (await client_probe.probe((target,))).why
+
+
 @in_namespace
 async def test_each_failure_has_its_likely_cause():
     client_probe.CONNECT_S = 1  # in this test's own process
     async with bench():
-        assert await failure(Target(NEIGHBOUR, DEVICE, ())) == ""
+        assert await client_probe.probe((Target(NEIGHBOUR, DEVICE, ()),)) == Probed(True)
         assert "port 80: connection refused" in await failure(Target(NEIGHBOUR, DEVICE, (80,)))
         assert f"no ARP reply on {DEVICE}" in await failure(Target("10.9.0.77", DEVICE, ()))
         assert "configured on this standby" in await failure(Target(OWN, DEVICE, (80,)))
@@ -34,32 +38,39 @@ async def test_each_failure_has_its_likely_cause():
 @in_namespace
 async def test_a_node_without_a_route_abstains():
     cable()
-    assert await failure(Target("10.9.7.7", DEVICE, (80,))) == ""
+    assert await client_probe.probe((Target("10.9.7.7", DEVICE, (80,)),)) == Probed(None)
     ip("ip route add prohibit 10.9.7.7")
     assert await failure(Target("10.9.7.7", DEVICE, (80,))) == ""
 
 
+CODES = {"+": 0, "r": errno.ECONNREFUSED, "t": errno.ETIMEDOUT, "?": errno.ENETUNREACH}
+
+
 @pytest.mark.parametrize(
-    ("codes", "fails"),
+    ("ipv4", "ipv6", "served", "why", "partly"),
     [
-        ((errno.ECONNREFUSED, 0), False),
-        ((0, errno.ETIMEDOUT), False),
-        ((errno.ECONNREFUSED, errno.ENETUNREACH), False),
-        ((errno.ETIMEDOUT, errno.ENETUNREACH), True),
-        ((errno.ECONNREFUSED, errno.ECONNREFUSED), True),
+        ("++", "++", True, "", False),
+        ("+r", "r+", True, "", False),
+        ("+r", "??", True, "", False),
+        ("??", "??", None, "", False),
+        ("++", "rr", False, "fd09::9: port 80: connection refused", True),
+        ("++", "+t", False, "fd09::9: port 81 does not answer", True),
+        ("+r", "rr", False, "10.9.9.9: port 81: connection refused", False),
+        ("+r", "tt", False, "fd09::9: port 80 does not answer", False),
+        ("tt", "??", False, "10.9.9.9: port 80 does not answer", False),
     ],
 )
-async def test_a_port_fails_only_if_it_answers_at_no_address(monkeypatch, codes, fails):
-    by_address = dict(zip(("10.9.9.9", "fd09::9"), codes, strict=True))
+async def test_each_address_and_each_port_must_answer_somewhere(monkeypatch, ipv4, ipv6, served, why, partly):
+    by_address = {"10.9.9.9": ipv4, "fd09::9": ipv6}
 
-    async def error_of(address, _port):
-        return by_address[address]
+    async def error_of(address, port):
+        return CODES[by_address[address][port - 80]]
 
     monkeypatch.setattr(client_probe, "_error_of", error_of)
     monkeypatch.setattr(client_probe, "_source_for", lambda _: OWN)
     monkeypatch.setattr(client_probe, "_is_on_link", lambda *_: False)
-    why = await first_failure(tuple(Target(address, DEVICE, (80,)) for address in by_address))
-    assert why.startswith("10.9.9.9: port 80") if fails else not why
+    found = await client_probe.probe(tuple(Target(address, DEVICE, (80, 81)) for address in by_address))
+    assert (found.served, found.why[: len(why) or None], found.partly) == (served, why, partly)
 
 
 @asynccontextmanager
@@ -69,9 +80,9 @@ async def probing(monkeypatch):
 
     async def fails(target):
         tried.append(target)
-        return "it fails"
+        return Probed(False, "it fails")
 
-    monkeypatch.setattr(client_probe, "failure", fails)
+    monkeypatch.setattr(client_probe, "probe", fails)
     monkeypatch.setattr(client_probe, "AGAIN_S", 0)
     yield ClientProbe(tasks, reports.put_nowait), reports, tried
     await tasks.close()
@@ -85,7 +96,7 @@ async def test_a_failure_counts_when_it_repeats_and_only_for_that_master(monkeyp
         assert await reports.get() == "it fails"
         assert len(tried) >= 2
         probe.follow(LeaseId(2, 13, 0, 0), loaded, config)
-        assert (reports.get_nowait(), probe.problem) == ("", "")
+        assert (reports.get_nowait(), probe.problem.why) == ("", "")
 
 
 async def test_the_key_and_a_new_address_that_the_master_has_not_taken_end_the_probes(monkeypatch):

@@ -14,7 +14,7 @@ from coroctl.daemon.clock import now_us
 from coroctl.daemon.master_resources import clear_former
 from coroctl.daemon.node_config import MasterConfig
 from coroctl.daemon.service import guard, service_watch
-from coroctl.daemon.service.client_probe import Target, first_failure
+from coroctl.daemon.service.client_probe import Probed, Target, probe
 from coroctl.daemon.state.runtime_file import GuardFacts
 from coroctl.daemon.vip.address import AddressError
 from coroctl.daemon.vip.arp import announcements
@@ -141,9 +141,9 @@ async def test_a_restart_removes_what_is_no_longer_listed_and_the_guard_removes_
 async def test_a_probe_names_the_address_and_abstains_for_a_family_without_a_route():
     cable()
     unrouted = Target("fd77::1", DEVICE, (80,))
-    assert await first_failure((unrouted, unrouted._replace(address="192.0.2.5"))) == ""
+    assert await probe((unrouted, unrouted._replace(address="192.0.2.5"))) == Probed(None)
     ip(f"ip address add fd09::1/64 dev {DEVICE} nodad")
-    assert (await first_failure((unrouted, Target("fd09::7", DEVICE, ())))).startswith("fd09::7: no neighbour adv")
+    assert (await probe((unrouted, Target("fd09::7", DEVICE, ())))).why.startswith("fd09::7: no neighbour adv")
 
 
 @in_namespace
