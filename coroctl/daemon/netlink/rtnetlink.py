@@ -51,6 +51,8 @@ _DEVCONF_PROMOTE_SECONDARIES = 20
 _METRIC = 65535
 """Of the route to the address's network: any route that the node has there itself is preferred."""
 _IFA_F_NODAD = 0x2
+_NOT_A_SOURCE = 0x20 | 0x40
+"""IFA_F_DEPRECATED and IFA_F_TENTATIVE."""
 _IFA_F_NOPREFIXROUTE = 0x200
 _RTA_DST, _RTA_OIF, _RTA_PRIORITY, _RTA_EXPIRES = 1, 4, 6, 23
 _MAIN_TABLE, _BY_KERNEL, _UNICAST = 254, 2, 1
@@ -83,8 +85,13 @@ NO_LINK = Link(0, up=False)
 
 def addresses(device: int = 0) -> list[Held]:
     """Return all IPv4 and IPv6 addresses of this node, or of one device."""
-    found = (_held(one.body) for one in dump(_RTM_GETADDR, _IFADDR.pack(socket.AF_UNSPEC, 0, 0, 0, 0)))
-    return [one for one in found if one is not None and device in {0, one.device}]
+    return [one for one in sources() if device in {0, one.device}]
+
+
+def sources(family: socket.AddressFamily = socket.AF_UNSPEC) -> dict[Held, bool]:
+    """Return for each address whether it is meant as a source: neither deprecated, like a virtual IP, nor tentative."""
+    bodies = (one.body for one in dump(_RTM_GETADDR, _IFADDR.pack(family, 0, 0, 0, 0)))
+    return {held: not _IFADDR.unpack_from(body)[2] & _NOT_A_SOURCE for body in bodies if (held := _held(body))}
 
 
 def family_of(address: str) -> socket.AddressFamily:

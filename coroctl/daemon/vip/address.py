@@ -52,6 +52,8 @@ class Address:
         self._refreshing = False
         self._ends_us = 0
         self._route = False
+        self._settled: list[tuple[Held, bool]] | None = None
+        """The device's addresses when `_give_way` last found nothing to do."""
         self._put_on = 0
         """The number of the device that last got the address. It may have another name by now."""
 
@@ -88,9 +90,30 @@ class Address:
         try:
             # Without this check, an address that was removed meanwhile would be created again.
             if self.wanted:
+                self._give_way()
                 self._put(ends_us)
         finally:
             self._refreshing = False
+
+    def _give_way(self) -> None:
+        """Remove the address if it is the source for a network in which the node has one of its own. `_put` follows.
+
+        That happens if the node's address comes second: it is then a secondary one, or its route is the wider one.
+        """
+        if self._ipv6 or self.prefix == 32:
+            return
+        listed = [one for one in rtnetlink.sources(socket.AF_INET).items() if one[0].device == self._put_on]
+        if listed == self._settled:
+            return
+        held, own = Held(self._put_on, self.address, self.prefix), [one for one, is_source in listed if is_source]
+        same = [one for one, _ in listed if _network(one) == _network(held)]  # the primary one is the first
+        route = needs_route(self.address, self.prefix, _written(own))
+        if route != self._route or (same[:1] == [held] and any(one in own for one in same[1:])):
+            rtnetlink.promote_secondaries(held.device)
+            _delete(held)
+            self._route, self._settled = route, None
+        else:
+            self._settled = listed
 
     def _not_prolonged(self, failed: Callable[[CoroctlError], None], error: BaseException) -> None:
         if isinstance(error, OSError):
@@ -126,6 +149,7 @@ class Address:
                 rtnetlink.promote_secondaries(stray.device)
             _delete(stray)
         self._route = needs_route(self.address, self.prefix, _written(rtnetlink.addresses(device)))
+        self._settled = None
         if not self._put(ends_us):
             raise AddressError(f"{self.address} was not added on {self.device}: its time had passed meanwhile")
         return tuple(f"{one.address}/{one.prefix} on {_name(one.device)}" for one in strays)
@@ -252,6 +276,10 @@ def _delete(held: Held) -> None:
     except OSError as error:
         if error.errno not in _GONE:
             raise
+
+
+def _network(held: Held) -> ipaddress.IPv4Network:
+    return ipaddress.IPv4Network((held.address, held.prefix), strict=False)
 
 
 def _written(held: Iterable[Held]) -> tuple[str, ...]:

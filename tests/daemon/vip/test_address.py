@@ -86,6 +86,21 @@ async def test_an_own_address_that_comes_later_does_not_go_with_it():
 
 
 @in_namespace
+async def test_an_own_address_that_comes_back_is_the_source_again():
+    cable()
+    addresses = [Address(one, 24, DEVICE) for one in ("10.9.0.100", "10.9.0.101")]
+    for address in addresses:
+        await address.add(60_000_000)
+    for before, after in ((24, 24), (24, 24), (24, 16), (16, 24)):
+        ip(f"ip address del {OWN}/{before} dev {DEVICE}")
+        ip(f"ip address add {OWN}/{after} dev {DEVICE}")
+        for address in addresses:
+            await refreshed(address, 60_000_000)
+        assert f"src {OWN} " in ip("ip route get 10.9.0.77")
+        assert all([await address.present() for address in addresses])
+
+
+@in_namespace
 async def test_the_node_never_speaks_from_it_by_itself() -> None:
     cable()
     await Address(ADDRESS, 32, DEVICE).add(60_000_000)
