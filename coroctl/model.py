@@ -179,6 +179,19 @@ class Maintenance(NamedTuple):
         return self.stage in (Stage.OUT, Stage.COMMAND)
 
 
+class Attachment(NamedTuple):
+    """How a node is connected to the network on one device of the virtual IPs."""
+
+    virtual_ip: str
+    """The first virtual IP on that device."""
+    address: str = ""
+    """The node's own address there, with its prefix length; empty if it has none."""
+    links: tuple[int, ...] = ()
+    """The links of corosync that use the same device."""
+    reaches: bool = False
+    """Whether another host answers the node's pings there."""
+
+
 class Node(NamedTuple):
     """One configured node, or a member that the configuration does not name."""
 
@@ -246,6 +259,8 @@ class Node(NamedTuple):
     """The memory that the node has for more VMs; None without a hypervisor, and if not known."""
     maintenance: Maintenance | None = None
     """None unless the node is in maintenance, or queued for it."""
+    attachments: tuple[Attachment, ...] = ()
+    """Empty on a witness, and if not known."""
 
 
 FROM_COROSYNC = (
@@ -384,6 +399,7 @@ class FailoverSettings(NamedTuple):
     shared_disk: bool = False
     """Whether the service mounts a block device. A witness has this from the hosts."""
     recover_stopped: bool = False
+    ping_target: str = ""
 
 
 class VirtualIp(NamedTuple):

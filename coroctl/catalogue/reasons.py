@@ -47,6 +47,7 @@ _NOT_ELIGIBLE: Final = (  # decision/lease_types.py:Reason
     Row("no-replication", INFO, "has no copy of the data (replication is off)"),
     Row("no-position", WARNING, "replica_position reports no position", _JOURNAL),
     Row("behind", INFO, "another node has newer data"),
+    Row("cut-off", WARNING, "cut off from the service network", "check that node's cable, switch port and VLAN"),
 )
 _NOT_MASTER: Final = (  # status/node_roles.py:why_not_master
     Row("witness", INFO, "only votes"),

@@ -7,6 +7,7 @@ from typing import Final
 _WHY_NO_MASTER: Final = {
     "no-majority": "the remaining corolisteners would not have a majority of the votes",
     "none-eligible": "no remaining node could be master[ ({barred})]",
+    "master-cut-off": "{node:node} would be master, but cut off from the network of {address}",
     "last-eligible": "no other node could be master",
     "waits-for-confirmation": "{nodes:nodes} cannot be fenced, so the next master would wait for `confirm-dead`",
     "waits-for-data": "the next master would wait for the data of {nodes:nodes}",
@@ -23,6 +24,7 @@ _WHY_NOT_RUNNING: Final = {
     "vm-no-room": "no node that accepts VMs has enough free memory",
 }
 _EFFECTS: Final = {
+    "link-carries": "link {link} shares its device with {address}",
     "fences": "{nodes:nodes} {nodes:verb is/are} fenced",
     "watchdog-resets": "the watchdog resets {nodes:nodes}",
     "commits-wait": "commits would block: they need {sync:count synchronous standby}",
@@ -50,6 +52,7 @@ _ASSUMPTIONS: Final = {
     "default-token": "corosync notices the failure after {seconds:seconds}, as with its default token timeout",
     "instant-shutdown": "times are counted from when the VMs have shut down and corolistener stops",
     "uplink-unaffected": "the virtual IP's interface does not fail with the link",
+    "ping-target-lost": "the route to ping_target fails with the link",
     "vms-left-out": "the recovery of {count:count VM} without an online node is left out",
     "daemon-stays-away": "corolistener on {nodes:nodes} stays unable to vote",
     "reason-passes": "{nodes:nodes} {nodes:verb has/have} finished starting or handing over by then",

@@ -134,7 +134,7 @@ class RoleOutcome:
         node = self.status.snapshot.node(self._intended)
         if node is None or (_is_fit(node) and not (node.suspended and self._is_known(node))):
             return ""
-        if node.barred == "no-systemd" and self._holds_lease(node):  # It was elected as the last resort.
+        if node.barred in ("no-systemd", "cut-off") and self._holds_lease(node):  # It was elected as the last resort.
             return ""
         if node.barred != "promotion-failed":
             return f"{label(node)} could not take over ({node.reason})"

@@ -44,6 +44,7 @@ from coroctl.daemon.state.runtime_file import read_run
 from coroctl.daemon.status import fenced_nodes
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.report import status, visible
+from coroctl.daemon.vip.service_network import ServiceNetworkWatch, Watched
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision import events
 from coroctl.decision.core import Start
@@ -133,6 +134,7 @@ class Daemon:
         config = master_config_of(ready.loaded, node)
         self.master = Master(config, post_event, paths.run_file, self.guard, note, vm_core_loop.carry_out, self._tasks)
         self.client_probe = ClientProbe(self._tasks, self._probed)
+        self.service_network = ServiceNetworkWatch(node, post_event, note, self.client_probe.hurry)
         self.node_check = NodeCheck(self._tasks, post_event, self._checked)
         self.replica = ReplicaWatch(node, paths.replication, self._tasks, post_event, note, self._replica_reports)
         self._disk: state_file.StateWriter | None = None
@@ -228,6 +230,7 @@ class Daemon:
             with contextlib.suppress(clock.TooLate):
                 await vip.add(lease_until)
         await master_resources.start(self.master.resources)
+        self._tasks.begin(self.service_network.run(self.peer_network.transport, self._watched))
         await self.master.keep_units()
         self.peer_network.serve(self._answer)
         self._tasks.begin(self.node_info.loads.ask_on())
@@ -338,6 +341,10 @@ class Daemon:
 
     def _virtual_ips(self) -> tuple[VirtualIp, ...]:
         return self.master.resources.config.virtual_ips
+
+    def _watched(self) -> Watched:
+        listener = self.file.now.cluster.listener
+        return Watched(self._virtual_ips(), listener.service_probe, listener.heartbeat_ms * 1000)
 
     def _replica_reports(self) -> dict[NodeId, ReplicaReport]:
         return self.peer_network.transport.replicas

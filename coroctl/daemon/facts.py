@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.service.supervisors import GuardLink
     from coroctl.daemon.startup_checks import Ready
     from coroctl.daemon.status.recent_history import RecentHistory
+    from coroctl.daemon.vip.service_network import ServiceNetworkWatch
 
 STRANGER_US = 5_000_000
 """How long the last heartbeat from a host that is not in the nodelist is reported."""
@@ -64,6 +65,7 @@ class Observed(Protocol):
     guard: GuardLink
     master: Master
     client_probe: ClientProbe
+    service_network: ServiceNetworkWatch
     node_check: NodeCheck
     replica: ReplicaWatch
     node_info: NodeInfo
@@ -77,6 +79,7 @@ def facts_of(daemon: Observed) -> DaemonFacts:
         mastership=_mastership(daemon),
         file=str(daemon.paths.conf),
         transport=cluster.transport,
+        ping_target=cluster.listener.ping_target or "",
         guard=daemon.guard.is_there(),
         votes=Votes(view.present, view.needed, view.expected, view.ring_id) if view and view.needed else None,
         statuses=dict.fromkeys(view.left, NodeStatus.LEFT) if view else {},
@@ -109,6 +112,7 @@ def _nodes(daemon: Observed) -> Iterator[Node]:
                 address="",
                 status=NodeStatus.UNKNOWN,
                 addresses=node.addresses,
+                attachments=daemon.peer_network.transport.attachments.get(node.nodeid, ()),
                 skew_ms=daemon.peer_network.transport.skew_ms.get(node.nodeid),
                 key=keys.get(node.nodeid, ""),
                 load=loads.get(node.nodeid),
@@ -171,6 +175,8 @@ def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:
     if resources.vip is not None and (conflicts := resources.vip.conflicts()):
         uses = "; ".join(f"{ip}: {', '.join(macs)}" for ip, macs in conflicts.items())
         found.append(warning("ADDRESS_CONFLICT", f"another host uses {uses}"))
+    if device := daemon.service_network.cut_off:
+        found.append(warning("CUT_OFF", device))
     if (state := daemon.core_loop.state) is not None and not state.environment.systemd_answers:
         found.append(warning(NO_SYSTEMD))
     found += [warning(code, text) for code, text in daemon.vm_service.fencing.warnings.items()]

@@ -40,6 +40,7 @@ from coroctl.decision.events import (
     PositionRead,
     Relayed,
     ServiceLost,
+    ServiceNetwork,
     SharedDisk,
     Silenced,
     Stop,
@@ -140,6 +141,8 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
             ctx.environment = ctx.environment._replace(gone_at=ctx.environment.gone_at or ctx.now)
         case Uplink(carrier, ping):
             ctx.environment = ctx.environment._replace(carrier=carrier, ping=ping)
+        case ServiceNetwork(cut_off):
+            ctx.environment = ctx.environment._replace(cut_off=cut_off)
         case Guard(runs):
             ctx.environment = ctx.environment._replace(guard_runs=runs)
         case Systemd(answers):

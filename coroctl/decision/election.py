@@ -16,12 +16,13 @@ from coroctl.decision.lease.survey import Survey, survey_peers
 from coroctl.decision.lease_types import (
     CANNOT_VOTE,
     CLAIMS,
-    FAILS_CHECK,
+    MAY_STAY,
     NOBODY,
     Eligibility,
     LeaseId,
     LeaseLoss,
     LeaseState,
+    Reason,
     nonce_of,
 )
 from coroctl.decision.log import log
@@ -230,27 +231,33 @@ def decide_role_change(ctx: StepContext, survey: Survey) -> None:
             promotion.promote(ctx)
         elif comparison.is_file_overdue(ctx):
             promotion.step_down(ctx, "its corosync.conf is not the cluster's, and may list other replicas")
-    elif not stays_despite_check(ctx, survey):
+    elif not stays_although_unfit(ctx, survey):
         consider_handover(ctx, survey, urgent=(has_resources and not fit) or comparison.must_yield(ctx))
         if has_resources and not fit and not ctx.role_change.demoting:
             promotion.demote(ctx, release=False)
 
 
-def stays_despite_check(ctx: StepContext, survey: Survey) -> bool:
-    """Return True if this master fails only node_check, and no node could take over, or the service could not stop."""
-    if not ctx.role_change.has_resources or ctx.environment.unfit not in FAILS_CHECK:
+def stays_although_unfit(ctx: StepContext, survey: Survey) -> bool:
+    """Return True if this master fails only node_check or lacks its network, and a demotion would help no client."""
+    if not ctx.role_change.has_resources or ctx.environment.unfit not in MAY_STAY:
         return False
-    if survey.ranks[survey.best][0] is not Eligibility.MASTER or not ctx.environment.systemd_answers:
+    able = [node for node, rank in survey.ranks.items() if rank[0] is Eligibility.MASTER]
+    note_best(ctx, survey.best if able else ctx.instance.node)
+    if not ctx.environment.systemd_answers or all(comparison.would_wait(ctx, node) for node in able):
         return True
-    able = (node for node, rank in survey.ranks.items() if rank[0] is Eligibility.MASTER)
-    return all(comparison.would_wait(ctx, node) for node in able)
+    # S4: if ping_target itself is gone, the other nodes notice that in a moment.
+    return ctx.environment.unfit is Reason.PING and not ctx.is_due(ctx.claim.better_since + BETTER_US)
+
+
+def note_best(ctx: StepContext, node: NodeId) -> None:
+    if node != ctx.claim.better:
+        ctx.claim = ctx.claim._replace(better=node, better_since=ctx.now)
 
 
 def consider_handover(ctx: StepContext, survey: Survey, *, urgent: bool) -> None:
     """Hand over to a better node that is heard, listed by corosync, and has been the best for long enough (L13)."""
+    note_best(ctx, survey.best)
     claim, settings, node = ctx.claim, ctx.files.settings, survey.best
-    if node != claim.better:
-        ctx.claim = claim = claim._replace(better=node, better_since=ctx.now)
     if node == ctx.instance.node:
         return
     forced, eligibility = claim.forced == node, survey.ranks[node][0]

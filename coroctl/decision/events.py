@@ -45,6 +45,12 @@ class Uplink(NamedTuple):
     ping: bool = True
 
 
+class ServiceNetwork(NamedTuple):
+    """This node has been cut off from the network of a virtual IP (S2), or reaches all such networks again."""
+
+    cut_off: bool
+
+
 class Guard(NamedTuple):
     """The guard has started or stopped. Until the first such event, it counts as running."""
 
@@ -247,6 +253,7 @@ Event = (
     | Guard
     | Systemd
     | NodeChecked
+    | ServiceNetwork
     | SharedDisk
     | PositionRead
     | PositionFailed

@@ -141,7 +141,7 @@ class Eligibility(IntEnum):
     NONE = 0
     COORDINATOR = 1
     LAST_RESORT = 2
-    """The node gets the role only if no other one may be master: it is unlikely to start the service in time."""
+    """The node gets the role only if no other one may be master: it is unlikely to serve any client."""
     MASTER = 3
 
 
@@ -179,16 +179,19 @@ class Reason(Enum):
     NO_REPLICATION = "no-replication"
     NO_POSITION = "no-position"
     BEHIND = "behind"
+    CUT_OFF = "cut-off"
+    """Since protocol 5."""
 
 
 FAILS_CHECK = frozenset({Reason.CHECK_FAILED, Reason.NOT_SELECTED})
+MAY_STAY = frozenset({*FAILS_CHECK, Reason.PING, Reason.CUT_OFF})
 """A master with one of these reasons keeps its role until another node may be master."""
 
 ONLY_COORDINATOR = frozenset(
     {Reason.SUSPENDED, Reason.PRIO_ZERO, Reason.UPLINK, Reason.PING, Reason.NO_GUARD, Reason.PROMOTION_FAILED}
     | {Reason.CHECK_PENDING, *FAILS_CHECK, Reason.NO_REPLICATION, Reason.NO_POSITION, Reason.BEHIND},
 )
-"""A node with one of these reasons may hold the lease, but not the address. Others, but NO_SYSTEMD, bar both."""
+"""A node with one of these reasons may hold the lease, but not the address. Most others bar both."""
 
 
 CANNOT_VOTE = frozenset({Reason.STARTING, Reason.DISK, Reason.UNTRUSTED})
@@ -203,7 +206,7 @@ def eligibility_of(reason: Reason | None) -> Eligibility:
     """Return what a node with this reason may be elected for."""
     if reason is None:
         return Eligibility.MASTER
-    if reason is Reason.NO_SYSTEMD:
+    if reason in (Reason.NO_SYSTEMD, Reason.CUT_OFF):
         return Eligibility.LAST_RESORT
     return Eligibility.COORDINATOR if reason in ONLY_COORDINATOR else Eligibility.NONE
 

@@ -62,6 +62,7 @@ class Environment(NamedTuple):
     """When the connection to corosync was lost; 0 while there is a connection."""
     carrier: bool = True
     ping: bool = True
+    cut_off: bool = False
     guard_runs: bool = True
     systemd_answers: bool = True
     shared_disk: bool = False

@@ -15,6 +15,7 @@ from coroctl.decision.events import (
     Guard,
     NodeChecked,
     ServiceLost,
+    ServiceNetwork,
     Systemd,
     Uplink,
 )
@@ -381,6 +382,20 @@ def uplink(cluster: Cluster, fault: Fault) -> None:
     later(cluster, fault, sim_node.deliver, Uplink(carrier=True))
 
 
+def ping(cluster: Cluster, fault: Fault) -> None:
+    """Let ping_target be unreachable from the node."""
+    sim_node = cluster.sim_nodes[NodeId(fault.node)]
+    sim_node.deliver(Uplink(carrier=True, ping=False))
+    later(cluster, fault, sim_node.deliver, Uplink(carrier=True))
+
+
+def cut_off(cluster: Cluster, fault: Fault) -> None:
+    """Let the node find itself cut off from the service network (S2), while its heartbeats pass."""
+    sim_node = cluster.sim_nodes[NodeId(fault.node)]
+    sim_node.deliver(ServiceNetwork(cut_off=True))
+    later(cluster, fault, sim_node.deliver, ServiceNetwork(cut_off=False))
+
+
 def guard_stops(cluster: Cluster, fault: Fault) -> None:
     """Stop the node's guard: its daemon reports that, and refuses to start the service."""
     sim_node = cluster.sim_nodes[NodeId(fault.node)]
@@ -592,6 +607,8 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.UPLINK: uplink,
     Kind.GUARD_STOPS: guard_stops,
     Kind.CHECK: check,
+    Kind.CUT_OFF: cut_off,
+    Kind.PING: ping,
     Kind.SYSTEMD_HANGS: systemd_hangs,
     Kind.ADDRESS_GONE: address_gone,
     Kind.SERVICE_ENDS: service_ends,

@@ -58,6 +58,8 @@ class Kind(Enum):
     GUARD_STOPS = "guard-stops"
     SYSTEMD_HANGS = "systemd-hangs"
     CHECK = "check"
+    CUT_OFF = "cut-off"
+    PING = "ping"
     ADDRESS_GONE = "address-gone"
     SERVICE_ENDS = "service-ends"
     MOUNT_BUSY = "mount-busy"

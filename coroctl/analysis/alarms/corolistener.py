@@ -100,7 +100,7 @@ def _unserved(snapshot: Snapshot, mastership: Mastership, master: Node, reports:
         address = "a virtual IP" if mastership.more_ips else mastership.address.partition("/")[0]  # `detail` names it
         yield found(key, master.nodeid, nodes=nodes, address=address, detail=detail)
     if unserved := next((one for one in reports.values() if one.key == _UNSERVED), None):
-        yield unserved._replace(node=master.nodeid)
+        yield found(_UNSERVED, master.nodeid, detail=unserved.fields["detail"], reported=True)
 
 
 def _commits_wait(snapshot: Snapshot, mastership: Mastership, master: Node, reports: Reports) -> Iterator[Finding]:

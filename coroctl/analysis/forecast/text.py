@@ -47,7 +47,8 @@ def headline(found: Forecast, snapshot: Snapshot) -> str:
     if found.outcome is Outcome.DOWN:
         if service is None or service.why is None:
             return "quorum is lost" if found.votes and not found.votes.quorate else "nothing runs any more"
-        return f"no node would be master: {sentence(service.why, snapshot)}"
+        outage = "clients would not be served" if service.why.code == "master-cut-off" else "no node would be master"
+        return f"{outage}: {sentence(service.why, snapshot)}"
     parts = []
     if down := [move for move in found.moves if move.target is None]:
         parts.append(f"{_counted(down)} {agreeing(len(down), 'stays', 'stay')} down")
@@ -95,6 +96,8 @@ def _votes(found: Forecast) -> Iterator[str]:
 def _service(service: Service | None, snapshot: Snapshot) -> dict[str, Iterable[str]]:
     if service is None:
         return {}
+    if service.why is not None and service.why.code == "master-cut-off":
+        return {"master": [sentence(service.why, snapshot)]}
     if service.after is None:
         return {"master": [f"none: {sentence(service.why, snapshot)}" if service.why else "none"]}
     after, mastership = named(snapshot, service.after), snapshot.mastership

@@ -66,6 +66,8 @@ ROWS = (
     Row("corolistener.unreachable", IMPAIRED, "the master cannot be reached from {viewer}[: {detail}]", UNREACHABLE),
     Row("failover.bad-unit", LAST_SPARE, "the service cannot run here[: {detail}]",
         "install or fix the unit, then systemctl daemon-reload; coroctl conf lint checks it"),
+    Row("failover.cut-off", IMPAIRED, "cut off from the service network[ on {detail}]",
+        "the other hosts reach each other there; check this one's cable, switch port and VLAN, and that it may ping"),
     Row("failover.still-mounted", LAST_SPARE, "the service's disk is not released[: {detail}]", STILL_MOUNTED),
     Row("failover.replica-not-following", LAST_SPARE, "the replica does not follow the master[: {detail}]",
         "check the journal of the standby service, and run the replica_position program with the argument status"),

@@ -54,6 +54,7 @@ IN_HISTORY: Final = {
         Row("stalled", WARNING, "corolistener on {who} did not run for {seconds:seconds}", "check the host's load"),
         Row("systemd-silent", WARNING, "systemd is not responding on {who}"),
         Row("unreachable", WARNING, "{who} cannot reach the virtual IP: {why}"),
+        Row("service-network-lost", WARNING, "{who} is cut off from the service network on {device}"),
         Row("position-failed", WARNING, "{who} cannot read its replica position: {why}"),
         Row(
             "data-abandoned", WARNING, "the failover continues without the data of {detail:node}, as an operator asked"
@@ -91,6 +92,7 @@ IN_HISTORY: Final = {
     LogLevel.NOTICE: (
         Row("incarnation", INFO, "corolistener started on {who}[, {uptime_s:seconds} after boot]"),
         Row("start/no-state", INFO, "{who} started without a state file: it is new, or the file was removed"),
+        Row("service-network-back", OK, "{who} reaches the service network on {device} again"),
         Row("systemd-back", OK, "systemd is responding again on {who}"),
         Row("node-check-fails", WARNING, "node_check fails on {who}: {why}"),
         Row("node-check-passes", OK, "node_check no longer fails on {who}"),

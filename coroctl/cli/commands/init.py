@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from coroctl.cli import service_units
 from coroctl.cli.change import EXIT_OK, refuse
 from coroctl.cli.file_manager import manager_of
-from coroctl.cli.init import from_keepalived, keepalived_steps, recipe_steps, witness_steps
+from coroctl.cli.init import from_keepalived, keepalived_steps, ping_target, recipe_steps, witness_steps
 from coroctl.cli.init.answers import ASKED, OPTIONS, SECTION, Refused, agreed, placed, prio_option, priorities, prompted
 from coroctl.cli.init.new_file import is_sound, with_devices, with_node_keys, with_section, write_file
 from coroctl.cli.init.next_steps import next_steps, own_id
@@ -141,7 +141,8 @@ def _initialize(args: argparse.Namespace, recipe: Recipe | None, proposal: Propo
     files = [*(set_up.files if set_up else ()), *scripts]
     previews = [*(set_up.preview() if set_up else ()), *keepalived_steps.preview(scripts)]
     units = service_units.described(found, fenced=keys.get("fencing") == "agent")
-    for line in (*units, *(previews if args.dry_run or not args.yes else ())):
+    advice = [ping_target.proposal(keys)] if ping_target.is_needed(cluster, keys) else []
+    for line in (*units, *(previews if args.dry_run or not args.yes else ()), *advice):
         print(line, flush=True)
     if proposal and not asks:  # Otherwise the user has just confirmed each priority.
         _insist_same_master(args, proposal, loaded.cluster)

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.status.replica_report import ReplicaReport
     from coroctl.decision.lease_types import Heartbeat
     from coroctl.decision.operator_requests import Answer, Request
-    from coroctl.model import NodeId
+    from coroctl.model import Attachment, NodeId
 
 STRANGERS_US = 20_000
 """Minimum microseconds between two answers to nodes that are not listed here."""
@@ -84,6 +84,9 @@ class Transport:
         """What each node has last reported about its copy of the service's data. This node's entry is sent."""
         self.shared_disks: dict[NodeId, bool] = {}
         """Whether each node's service mounts a block device, as last reported. This node's entry is sent."""
+        self.attachments: dict[NodeId, tuple[Attachment, ...]] = {}
+        """What each node has last reported about the service network. This node's entry is sent."""
+        self.own_addresses: tuple[str, ...] = ()
         self.skew_ms: dict[NodeId, int] = {}
         """By how many milliseconds each node's wall clock was ahead of ours when the node was last heard.
 
@@ -99,7 +102,8 @@ class Transport:
 
         Link k of this node sends to link k of the others. An own address that does not exist yet is tried again.
         """
-        self._port = port
+        self._port, self.own_addresses = port, own
+        self.attachments = {node: told for node, told in self.attachments.items() if node in (*peers, self._local)}
         others = {node: addresses for node, addresses in peers.items() if node != self._local}
         self._targets = {node: tuple(self._usable(node, found, port)) for node, found in others.items()}
         self._owners = {target.host: node for node, targets in self._targets.items() for _, target in targets}
@@ -125,7 +129,8 @@ class Transport:
         nodes = [node for node in self._targets if node not in left_out]
         others = [] if whole is None else [node for node in nodes if node not in whole]
         hears, has_disk = self._reachability.lately(now_us()), self.shared_disks.get(self._local)
-        for_people = ForPeople(self._own_alarms, hears, self.replicas.get(self._local), has_disk)
+        attachments = self.attachments.get(self._local, ())
+        for_people = ForPeople(self._own_alarms, hears, self.replicas.get(self._local), has_disk, attachments)
         everybody = [node for node in nodes if node not in others]
         self._send(everybody, Type.HEARTBEAT, partial(stamped, heartbeat, for_people))
         for node in others:
@@ -144,6 +149,9 @@ class Transport:
 
     def reachability(self) -> Mapping[NodeId, Mapping[NodeId, int]]:
         return self._reachability.rows(self._local, now_us())
+
+    def heard_within(self, us: int) -> tuple[NodeId, ...]:
+        return self._reachability.lately(now_us(), us)
 
     def _usable(self, node: NodeId, addresses: Sequence[str], port: int) -> Iterable[tuple[int, Target]]:
         for link, address in enumerate(addresses):
@@ -235,11 +243,12 @@ class Transport:
         self._post_event(event)
 
     def _record(self, opened: Opened, wall_ms: int, for_people: ForPeople) -> None:
-        """Record the sender's clock, key and alarms, and whom it hears. No decision depends on them."""
+        """Record the sender's clock, key and alarms, and whom it hears. No vote or lease depends on them."""
         sender = opened.sender
         self.skew_ms[sender] = wall_ms - _wall_ms()
         self.key_fingerprints[sender] = opened.key_id.hex()
         self._reachability.take(sender, for_people.hears, now_us())
+        self.attachments[sender] = for_people.attachments
         if for_people.shared_disk is not None:
             self.shared_disks[sender] = for_people.shared_disk
         if for_people.replica is not None:

@@ -1,6 +1,6 @@
 """Track which nodes hear each other: each daemon's heartbeats report which nodes it has heard lately.
 
-This is for people only; no decision depends on it.
+No vote or lease depends on it.
 """
 
 from __future__ import annotations
@@ -28,9 +28,9 @@ class ReachabilityTracker:
         if hears is not None:
             self._rows.setdefault(sender, {}).update(dict.fromkeys(hears, now))
 
-    def lately(self, now: int) -> tuple[NodeId, ...]:
-        """Return the nodes that this node has heard within the last second."""
-        return tuple(sorted(sender for sender, at in self._heard.items() if at >= now - LATELY_US))
+    def lately(self, now: int, within_us: int = LATELY_US) -> tuple[NodeId, ...]:
+        """Return the nodes that this node has heard within that time."""
+        return tuple(sorted(sender for sender, at in self._heard.items() if at >= now - within_us))
 
     def rows(self, me: NodeId, now: int) -> Mapping[NodeId, Mapping[NodeId, int]]:
         """Return, for each node, how many microseconds ago it heard each other node; `me` is this node.

@@ -47,7 +47,7 @@ from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request
 from coroctl.decision.release_0_1 import FormerProposal, FormerStaged, from_release_0_1, to_release_0_1
 from coroctl.decision.replicas.types import NO_STATUS, DataPosition, Reading, ReplicaStatus, Replication
 from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Seen, VmStatus, Wait, WaitsFor
-from coroctl.model import NodeId, ReplicaHealth, Stale
+from coroctl.model import Attachment, NodeId, ReplicaHealth, Stale
 
 NODES_MAX = 1024
 LISTS_MAX = 64
@@ -76,7 +76,9 @@ LEASE_STATE = Choice(
     LeaseState.VOTER, LeaseState.STORING, LeaseState.CANDIDATE, LeaseState.HOLDER, LeaseState.RELEASING
 )
 REASON = Choice(*Reason)
-REASONS_SINCE_4 = frozenset(tuple(Reason)[tuple(Reason).index(Reason.NO_SYSTEMD) + 1 :])
+_REASONS = tuple(Reason)
+REASONS_SINCE_3 = frozenset(_REASONS[_REASONS.index(Reason.NO_GUARD) :])
+REASONS_SINCE_4 = frozenset(_REASONS[_REASONS.index(Reason.CHECK_PENDING) : _REASONS.index(Reason.CUT_OFF)])
 VERB = Choice(*ChangeKind)
 VERDICT = Choice(Verdict.OK, Verdict.REFUSED, Verdict.UNKNOWN)
 
@@ -270,6 +272,8 @@ class Format4(CurrentFormat):
     _codec = _advertised(ENTRY_4, Sparse(REPLICA_STATUS, NO_STATUS))
 
     def write(self, value: AdvertisedState) -> bytes:
+        if value.reason is Reason.CUT_OFF:  # It ends within a round of pings; until then, the rank must agree.
+            value = value._replace(reason=Reason.NO_SYSTEMD)
         # Two entries that differ only in `replication` are the same there.
         staged = value.staged and value.staged._replace(replication=None)
         return super().write(value._replace(decided=value.decided._replace(replication=None), staged=staged))
@@ -303,6 +307,8 @@ class ForPeople(NamedTuple):
     """Since protocol version 4. A standby measures its lag by the master's report; that can only delay a switchover."""
     shared_disk: bool | None = None
     """Since protocol version 5: whether the sender's service mounts a block device. A witness cannot see that."""
+    attachments: tuple[Attachment, ...] = ()
+    """Since protocol version 5. They can cause a switchover (S2)."""
 
 
 REPLICA_REPORT = Record(
@@ -310,15 +316,25 @@ REPLICA_REPORT = Record(
 )
 
 
-def _for_people(replica: Codec[ReplicaReport | None], shared_disk: Codec[bool | None]) -> Recurring[ForPeople]:
-    return Recurring(Record(ForPeople, alarms=ALARMS, hears=NODES, replica=replica, shared_disk=shared_disk))
+ATTACHMENT = Record(
+    Attachment, virtual_ip=Text(ID_MAX), address=Text(ID_MAX), links=Several(Number("B", 0, 255), 256), reaches=FLAG
+)
 
 
-FOR_PEOPLE = {
-    3: _for_people(Absent(None), Absent(None)),
-    4: _for_people(optional(REPLICA_REPORT), Absent(None)),
-    5: _for_people(optional(REPLICA_REPORT), optional(FLAG)),
-}
+def _for_people(version: int) -> Recurring[ForPeople]:
+    return Recurring(
+        Record(
+            ForPeople,
+            alarms=ALARMS,
+            hears=NODES,
+            replica=optional(REPLICA_REPORT) if version >= 4 else Absent(None),
+            shared_disk=optional(FLAG) if version >= 5 else Absent(None),
+            attachments=Several(ATTACHMENT, LISTS_MAX) if version >= 5 else Absent(()),
+        )
+    )
+
+
+FOR_PEOPLE = {version: _for_people(version) for version in (3, 4, 5)}
 """By protocol version, as in `HEARTBEATS`."""
 
 
@@ -348,7 +364,7 @@ class FormerFormat:
     )
 
     def write(self, value: AdvertisedState) -> bytes:
-        if value.reason in (Reason.NO_GUARD, Reason.NO_SYSTEMD, *REASONS_SINCE_4):  # Release 0.1 does not know them.
+        if value.reason in REASONS_SINCE_3:
             value = value._replace(reason=Reason.PROMOTION_FAILED)
         *state, staged, proposal = to_release_0_1(value)
         common = value[: len(COMMON)]

@@ -128,6 +128,7 @@ def _node(ctx: StepContext, facts: DaemonFacts, node: NodeId, holder: Holder | N
         heard_ms=0 if own else (ctx.now - contact.at) // 1000 if contact else None,
         current=identity == ctx.decided.identity if identity else None,
         key=known.key if heard else "",
+        attachments=known.attachments if heard else (),
         hears=_hears(ctx, facts, node),
         fenced_at=None if heard else _fenced_at(ctx, facts, node),
         replica=replica_of(ctx, facts.replicas, node),
@@ -234,6 +235,7 @@ def _settings(state: State, facts: DaemonFacts) -> FailoverSettings:
         takeover_waits=settings.takeover_waits,
         shared_disk=state.environment.shared_disk or facts.shared_disk,
         recover_stopped=settings.recover_stopped,
+        ping_target=facts.ping_target,
     )
 
 

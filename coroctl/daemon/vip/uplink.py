@@ -12,11 +12,12 @@ from typing import TYPE_CHECKING
 
 from coroctl.daemon.realtime import share_nice_value
 from coroctl.decision import events
+from coroctl.decision.service_network import PING_SILENCE_US
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-SILENCE_S = 3.0
+SILENCE_S = PING_SILENCE_US / 1e6
 _BACK_OFF_S = (0.5, 1.0, 2.0, 5.0, 10.0)
 _ANSWER = b"bytes from "
 
@@ -25,7 +26,7 @@ class Uplink:
     """Combine carrier and ping into `events.Uplink`, sent as soon as both are known and on every change."""
 
     def __init__(self, ping_target: str, post_event: Callable[[events.Uplink], None]) -> None:
-        """`ping_target`: pinged with one packet per second; empty: there is none."""
+        """`ping_target`: pinged twice a second; empty: there is none."""
         self._target = ping_target
         self._post_event = post_event
         self._carrier: bool | None = None
@@ -77,7 +78,7 @@ class Uplink:
         """Run one ping process until it ends, as it does without a route. Return whether any answer came."""
         try:
             process = await asyncio.create_subprocess_exec(
-                "ping", "-n", "-i", "1", "--", self._target,
+                "ping", "-n", "-i", "0.5", "--", self._target,
                 stdin=asyncio.subprocess.DEVNULL,
                 stdout=asyncio.subprocess.PIPE,
                 stderr=asyncio.subprocess.DEVNULL,

@@ -74,6 +74,11 @@ def lacks_systemd(ctx: StepContext) -> bool:
     return not ctx.environment.systemd_answers and ctx.claim.lease_state not in CLAIMS
 
 
+def is_cut_off(ctx: StepContext) -> bool:
+    """Return True if clients cannot reach this node (S3). That does not keep an elected node from its promotion."""
+    return ctx.environment.cut_off and (ctx.role_change.has_resources or ctx.claim.lease_state not in CLAIMS)
+
+
 def awaits_check(ctx: StepContext) -> bool:
     """Return True if node_check has no result yet. A master keeps its role: its daemon was restarted (L15)."""
     return ctx.environment.check is Reason.CHECK_PENDING and not ctx.role_change.has_resources
@@ -110,16 +115,18 @@ ADDRESS_CHECKS: Checks = (
     (Reason.PRIO_ZERO, without_priority),
     (Reason.NO_REPLICATION, own_copy.is_missing),
     (Reason.UPLINK, lambda ctx: not ctx.environment.carrier),
-    (Reason.PING, lambda ctx: not ctx.environment.ping),
     (Reason.NO_GUARD, lacks_guard),
     (Reason.PROMOTION_FAILED, gave_up),
     (Reason.CHECK_PENDING, awaits_check),
-    # A master may stay in spite of these two, so they must not hide a reason that demotes it.
+    # A master may stay in spite of these three, so they must not hide a reason that demotes it.
+    (Reason.PING, lambda ctx: not ctx.environment.ping),
     (Reason.CHECK_FAILED, lambda ctx: ctx.environment.check is Reason.CHECK_FAILED),
     (Reason.NOT_SELECTED, lambda ctx: ctx.environment.check is Reason.NOT_SELECTED),
     (Reason.NO_POSITION, lambda ctx: ctx.replica.failed_at > 0),
     (Reason.BEHIND, own_copy.is_behind),  # It must not hide a reason that newer data would not end.
-    (Reason.NO_SYSTEMD, lacks_systemd),  # The last one: it must not hide a reason that allows less.
+    # The last resorts must not hide a reason that allows less.
+    (Reason.CUT_OFF, is_cut_off),
+    (Reason.NO_SYSTEMD, lacks_systemd),
 )
 """What bars only the address (lease_types.ONLY_COORDINATOR). Judged separately, since it binds a holder in any case."""
 

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import pytest
 
+from coroctl.cli.init import ping_target
 from coroctl.cli.main import main
 from coroctl.conf.cluster import read_cluster
 from coroctl.conf.document import Document
 from coroctl.conf.lint import lint
+from tests.daemon.vip.namespaces import NEIGHBOUR, cable, in_namespace, ip
 
 TWO = """\
 totem {
@@ -106,3 +108,19 @@ def test_the_witness_gets_the_file_if_another_program_distributes_it(conf, capsy
     target = "/etc/corosync/corosync.conf"
     copy = f"ssh root@10.9.0.1 'install -D -m 0644 /dev/stdin {target} && sync -f {target}' < {conf}"
     assert said.index(copy) < said.index("ssh root@10.9.0.1 systemctl restart corosync")
+
+
+def test_two_hosts_are_proposed_a_ping_target_unless_they_have_one(conf, monkeypatch, capsys):
+    monkeypatch.setattr(ping_target, "gateway", lambda _: "10.0.0.254")
+    init(conf, "--dry-run")
+    assert "Add --ping-target 10.0.0.254, the gateway" in capsys.readouterr().out
+    init(conf, "--dry-run", "--ping-target", "10.0.0.254")
+    assert "--ping-target" not in capsys.readouterr().out
+
+
+@in_namespace
+async def test_the_proposal_is_the_gateway_on_the_device_of_the_virtual_ip():
+    cable()
+    ip(f"ip route add default via {NEIGHBOUR}")
+    found = [ping_target.gateway({"cloud_ip": "10.9.0.100", "cloud_ip_dev": one}) for one in ("v0", "lo", "absent")]
+    assert found == [NEIGHBOUR, "", ""]

@@ -212,7 +212,7 @@ def test_a_node_of_release_0_1_can_be_told_everything_but_the_configuration(sent
         name: getattr(sent.advertised, name)
         for name in (*wire_format.COMMON, "identity", "serving", "stopping", "vm_status")
     }
-    if sent.advertised.reason in (Reason.NO_GUARD, Reason.NO_SYSTEMD, *wire_format.REASONS_SINCE_4):
+    if sent.advertised.reason in tuple(Reason)[17:]:
         unchanged["reason"] = Reason.PROMOTION_FAILED
     assert found.advertised == found.advertised._replace(**unchanged)
 
@@ -221,7 +221,8 @@ def test_a_node_of_release_0_1_can_be_told_everything_but_the_configuration(sent
 def test_protocol_3_gets_a_reason_that_it_knows_and_that_bars_the_same(reason: Reason) -> None:
     known_to_3 = tuple(Reason)[:19]
     found = decode_heartbeat(encode_heartbeat(heartbeat(3, reason=reason), 3), 3).advertised.reason
-    assert found is (reason if reason in known_to_3 else Reason.PROMOTION_FAILED)
+    instead = Reason.NO_SYSTEMD if reason is Reason.CUT_OFF else Reason.PROMOTION_FAILED
+    assert found is (reason if reason in known_to_3 else instead)
     assert eligibility_of(found) is eligibility_of(reason)
 
 

@@ -40,7 +40,7 @@ async def test_without_a_target_carrier_is_all_there_is() -> None:
 
 
 @in_namespace
-async def test_ping_is_told_with_the_first_answer_and_with_three_seconds_of_silence() -> None:
+async def test_ping_is_told_with_the_first_answer_and_after_a_silence() -> None:
     async with bench():
         received = asyncio.Queue[events.Uplink]()
         uplink = told_to(received, NEIGHBOUR)
@@ -60,7 +60,7 @@ async def test_ping_is_told_with_the_first_answer_and_with_three_seconds_of_sile
 
 
 @in_namespace
-async def test_a_target_that_never_answers_is_told_after_three_seconds() -> None:
+async def test_a_target_that_never_answers_is_told_after_a_silence() -> None:
     """There is no route to it, so ping ends at once, again and again."""
     received = asyncio.Queue[events.Uplink]()
     uplink = told_to(received, "192.0.2.1")

@@ -65,8 +65,7 @@ def assumptions(world: World, found: Forecast, vms: VmList | None) -> Iterator[N
     if snapshot.mastership.settings is None:
         yield Note("default-settings")
     yield from _about_times(world, found)
-    if service.after != service.before and question.link is not None:
-        yield Note("uplink-unaffected")
+    yield from _about_link(world, found)
     if found.moves and vms is not None and not vms.known:
         yield Note("vm-list-current", {"node": snapshot.local})
     if waiting := sum(vm.wanted == "running" and vm.node not in world.online for vm in (vms.vms if vms else ())):
@@ -84,6 +83,17 @@ def assumptions(world: World, found: Forecast, vms: VmList | None) -> Iterator[N
     for code, applies in _ABOUT_NODES:
         if nodes := [one.nodeid for one in snapshot.nodes if one.nodeid in world.votes.members and applies(one)]:
             yield Note(code, {"nodes": nodes})
+
+
+def _about_link(world: World, found: Forecast) -> Iterator[Note]:
+    if found.question.link is None or not world.template.address:
+        return
+    if not world.cut_off:  # It may be a VLAN on the same cable.
+        yield Note("uplink-unaffected")
+    elif any(
+        one.state and not one.state.environment.ping for node, one in world.nodes.items() if node in world.cut_off
+    ):
+        yield Note("ping-target-lost")
 
 
 def _about_times(world: World, found: Forecast) -> Iterator[Note]:

@@ -30,6 +30,7 @@ _TIMES = {Step.START_SERVICE: "start", Step.CHECK_PORTS: "ports", Step.STOP_SERV
 _CAUSES: dict[Reason | None, events.Event] = {
     Reason.UPLINK: events.Uplink(carrier=False),
     Reason.PING: events.Uplink(carrier=True, ping=False),
+    Reason.CUT_OFF: events.ServiceNetwork(cut_off=True),
     Reason.NO_GUARD: events.Guard(runs=False),
     Reason.NO_SYSTEMD: events.Systemd(answers=False),
     **{reason: events.NodeChecked(reason) for reason in (*FAILS_CHECK, Reason.CHECK_PENDING)},

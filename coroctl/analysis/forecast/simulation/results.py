@@ -41,18 +41,26 @@ def service(world: World) -> Service:
     eligible = tuple(
         node
         for node, state in states.items()
-        if node == after or eligibility_of(state.environment.reason) >= Eligibility.LAST_RESORT
+        if node == after
+        or (eligibility_of(state.environment.reason) >= Eligibility.LAST_RESORT and not _is_cut_off(world, state))
     )
     roles = [(at, node, log.event) for at, node, log in world.logs]
     begins = [at for at, node, event in roles if node == before and event in (LogEvent.HAND_OVER, LogEvent.LEASE_LOST)]
-    begins_us = min(begins, default=0)
+    begins_us = 0 if before in world.cut_off else min(begins, default=0)
     skipped_us = world.skipped_us if begins_us >= world.template.failback_delay_us and world.change else 0
     begins_s = _seconds(begins_us + skipped_us)
     if after is None:
         return Service(before, None, None, None, begins_s, _why_not_served(world), eligible)
+    if _is_cut_off(world, states[after]):
+        why = Note("master-cut-off", {"node": after, "address": world.cut_off.get(after, "the virtual IP")})
+        return Service(before, None, None, None, begins_s, why, eligible)
     ready_us = max((at for at, node, event in roles if node == after and event is LogEvent.MASTER), default=0)
     downtime_us = _downtime_us(world) if world.template.address else ready_us - begins_us
     return Service(before, after, _seconds(downtime_us), _seconds(ready_us + skipped_us), begins_s, None, eligible)
+
+
+def _is_cut_off(world: World, state: State) -> bool:
+    return state.environment.cut_off or state.instance.node in world.cut_off
 
 
 def _seconds(us: int) -> float:
@@ -61,7 +69,9 @@ def _seconds(us: int) -> float:
 
 def _downtime_us(world: World) -> int:
     total = since = 0
-    for at, _, answers in world.answering:
+    for at, node, answers in world.answering:
+        if node in world.cut_off:
+            continue
         total += at - since if answers else 0
         since = at
     return total
@@ -129,6 +139,8 @@ def memory(world: World, moved: Sequence[Move]) -> tuple[Memory, ...]:
 
 
 def effects(world: World, question: Question, served: Service) -> Iterator[Note]:
+    if world.cut_off:
+        yield Note("link-carries", {"link": question.link, "address": next(iter(world.cut_off.values()))})
     if fenced := [log.node for _, _, log in world.vm_logs(VmEvent.FENCED)]:
         yield Note("fences", {"nodes": sorted(fenced)})
     cut_off = world.online - question.gone - set(world.votes.members if world.votes.quorate else ())

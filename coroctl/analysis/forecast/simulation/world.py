@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.analysis.forecast.simulation import reported
+from coroctl.analysis.forecast.simulation import reported, service_network
 from coroctl.analysis.forecast.simulation.heartbeats import ROUND_US
 from coroctl.analysis.forecast.simulation.node import ReportedNode
 from coroctl.analysis.forecast.votes import broken_pairs
@@ -68,6 +68,8 @@ class World(Cluster):
         self.corosync = _Corosync(self)
         self.begun: int | None = None
         self.change: Change | None = None
+        self.cut_off: dict[NodeId, str] = {}
+        """The nodes that lose the network of a virtual IP."""
         self.busy_until = 0
         self.answering: list[tuple[int, NodeId, bool]] = []
         """When the virtual IP began or ceased to answer on a node."""
@@ -123,6 +125,10 @@ class World(Cluster):
             self.network.cut(other, one, on=True)
         if question.link is not None:
             self.corosync.changed()
+        self.cut_off = service_network.losing(self.snapshot, question)
+        for node, ip in self.cut_off.items():
+            if node in self.nodes and (news := service_network.noticed(self.snapshot, question, self.template, ip)):
+                self.nodes[node].later(self.active_until(news[0]), news[1])
         for node in question.gone & self.nodes.keys():
             self.nodes[node].power_off() if node in question.lost else self.nodes[node].shut_down()
         if question.change is not None:

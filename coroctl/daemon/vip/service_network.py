@@ -1,0 +1,192 @@
+"""Ping the other hosts on the virtual IPs' devices, and report when this node is cut off there (S1 in lease.md).
+
+The nodes learn each other's addresses from heartbeats, so the service network need not be a link of corosync.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from functools import lru_cache
+from ipaddress import ip_address, ip_interface
+from typing import TYPE_CHECKING, NamedTuple, Protocol
+
+from coroctl.daemon.clock import now_us
+from coroctl.daemon.netlink import rtnetlink
+from coroctl.daemon.netlink.kernel_threads import ROUTES
+from coroctl.daemon.vip.echo import Echo
+from coroctl.decision.events import ServiceNetwork
+from coroctl.decision.service_network import ROUNDS, Contact, round_us
+from coroctl.model import Attachment
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.daemon.event_log.entries import Note
+    from coroctl.model import NodeId, VirtualIp
+
+ASKED = 3
+"""How many hosts are pinged in a round at most, and how often each after an unanswered round."""
+LOOK_ROUNDS = 25
+"""After so many rounds, and after an unanswered one, this node's addresses are read again."""
+
+
+class Peers(Protocol):
+    """What is needed of `Transport`."""
+
+    attachments: dict[NodeId, tuple[Attachment, ...]]
+    own_addresses: tuple[str, ...]
+
+    def heard_within(self, us: int) -> tuple[NodeId, ...]: ...
+
+    def speaking_before(self, version: int) -> frozenset[NodeId]: ...
+
+
+class Watched(NamedTuple):
+    ips: tuple[VirtualIp, ...]
+    enabled: bool
+    heartbeat_us: int
+
+
+class _Place(NamedTuple):
+    """A device of the virtual IPs, by name and number, with what the other nodes are told about it."""
+
+    device: str
+    number: int
+    told: Attachment
+
+
+class _Network:
+    def __init__(self, place: _Place) -> None:
+        self.place = place
+        self.contact = Contact()
+        self.answered_at = now_us()
+        self.missed = 0
+        """How many rounds in a row were not answered."""
+        self._echo: Echo | None = None
+
+    def move(self, place: _Place) -> None:
+        if place != self.place:
+            self.place = place
+            self.close()
+
+    def turn(self, others: list[Attachment]) -> None:
+        """End a round, and begin the next."""
+        own = self.place.told
+        near = [one for one in others if one.virtual_ip == own.virtual_ip and _is_near(own.address, one.address)]
+        if not near:
+            self.contact, self.missed = Contact(), 0
+            self.close()
+            return
+        if self._echo is not None:
+            answered = self._echo.was_answered()
+            self.contact = self.contact.after(answered=answered, another_reaches=any(one.reaches for one in near))
+            self.missed, self.answered_at = (0, now_us()) if answered else (self.missed + 1, self.answered_at)
+        with suppress(OSError):  # A round without a socket does not count.
+            self._echo = self._echo or Echo(self.place.device, ipv6=":" in own.address)
+            first = self.missed * ASKED % len(near)  # in turn, or three dead hosts would hide the others
+            asked = sorted(near[first:] + near[:first], key=lambda one: not one.reaches)[:ASKED]
+            for one in asked * (ASKED if self.is_in_doubt else 1):
+                self._echo.send(one.address.partition("/")[0])
+
+    @property
+    def is_in_doubt(self) -> bool:
+        return 0 < self.missed < ROUNDS
+
+    def close(self) -> None:
+        if self._echo is not None:
+            self._echo.close()
+            self._echo = None
+
+
+class ServiceNetworkWatch:
+    def __init__(
+        self, node: NodeId, post_event: Callable[[ServiceNetwork], None], note: Note, silent: Callable[[], None]
+    ) -> None:
+        """`silent` is called when the other hosts have ceased to answer, whoever is at fault."""
+        self._node = node
+        self._post_event = post_event
+        self._note = note
+        self._silent = silent
+        self._networks: dict[str, _Network] = {}
+        self.cut_off = ""
+        """The device on which this node is cut off; empty if there is none."""
+
+    async def run(self, peers: Peers, watched: Callable[[], Watched]) -> None:
+        looked_for, rounds = None, 0
+        try:
+            while True:
+                now, rounds = watched(), rounds + 1
+                if now != looked_for or rounds >= LOOK_ROUNDS or any(n.is_in_doubt for n in self._networks.values()):
+                    with suppress(OSError):
+                        self._take(await ROUTES(_places, now.ips, peers.own_addresses))
+                        looked_for, rounds = now, 0
+                self._turn(peers, now)
+                await asyncio.sleep(round_us(now.heartbeat_us) / 1e6)
+        finally:
+            self._take([])
+
+    def _take(self, places: list[_Place]) -> None:
+        former, self._networks = self._networks, {}
+        for place in places:
+            network = self._networks[place.device] = former.pop(place.device, _Network(place))
+            network.move(place)
+        for network in former.values():
+            network.close()
+
+    def _turn(self, peers: Peers, watched: Watched) -> None:
+        heard = peers.heard_within(2 * round_us(watched.heartbeat_us))
+        is_on = watched.enabled and peers.speaking_before(5).isdisjoint(heard)
+        others = [
+            one if node in heard else one._replace(reaches=False)
+            for node, told in peers.attachments.items()
+            if is_on and node != self._node
+            for one in told
+        ]
+        networks = self._networks.values()
+        for network in networks:
+            network.turn(others)
+            if network.missed == ROUNDS:
+                self._silent()
+        peers.attachments[self._node] = tuple(one.place.told._replace(reaches=one.contact.reaches) for one in networks)
+        self._report(next((one for one in networks if one.contact.cut_off), None))
+
+    def _report(self, lost: _Network | None) -> None:
+        former, self.cut_off = self.cut_off, lost.place.device if lost else ""
+        if self.cut_off == former:
+            return
+        if lost is None:
+            self._note("service-network-back", device=former)
+        else:
+            self._note("service-network-lost", device=self.cut_off, failing_ms=(now_us() - lost.answered_at) // 1000)
+        self._post_event(ServiceNetwork(cut_off=lost is not None))
+
+
+def _places(ips: tuple[VirtualIp, ...], links: tuple[str, ...]) -> list[_Place]:
+    """Return a place for each device. `links`: this node's addresses on corosync's links."""
+    found: dict[str, _Place] = {}
+    virtual = {one.ip for one in ips}
+    held = [one for one, is_source in rtnetlink.sources().items() if is_source and one.address not in virtual]
+    for ip, _, device in ips:
+        if device not in found:
+            number = rtnetlink.link(device).device
+            own = {one.address: one.prefix for one in held if one.device == number}
+            carried = tuple(link for link, address in enumerate(links) if address.partition("%")[0] in own)
+            found[device] = _Place(device, number, Attachment(ip, _nearest(ip, own), carried))
+    return list(found.values())
+
+
+def _nearest(ip: str, own: dict[str, int]) -> str:
+    """Return the first address in the virtual IP's network, or else the first. The kernel lists link-local last."""
+    written = [f"{address}/{prefix}" for address, prefix in own.items()]
+    return max(written, key=lambda one: _is_near(one, ip), default="")
+
+
+@lru_cache(maxsize=1024)
+def _is_near(own: str, other: str) -> bool:
+    """Return whether `other` is another address in the network of `own`."""
+    try:
+        here, there = ip_interface(own), ip_address(other.partition("/")[0])
+    except ValueError:
+        return False
+    return there != here.ip and there in here.network

@@ -1,0 +1,47 @@
+"""The forecast for a link that shares its device with the virtual IP, beside a second link."""
+
+from __future__ import annotations
+
+import pytest
+
+from coroctl.analysis.forecast import text
+from coroctl.analysis.forecast.simulation.engine import forecast
+from coroctl.analysis.forecast.values import Outcome, Question
+from coroctl.model import Attachment
+from tests.forecast.clusters import report, running
+from tests.forecast.test_simulation import codes, with_nodes, with_settings
+
+ON_LINK_0 = (Attachment("10.0.0.100", "10.0.0.1/24", (0,), reaches=True),)
+ON_MASTER = Question(link=0, link_on=(1,))
+
+
+@pytest.fixture(scope="module")
+def snapshot():
+    addresses = [(f"10.0.0.{node}", f"10.0.1.{node}") for node in (1, 2, 3)]
+    return with_nodes(report(running())[0], addresses=addresses, links=[()] * 3, attachments=[ON_LINK_0] * 3)
+
+
+def test_the_master_hands_over_and_the_downtime_begins_with_the_failure(snapshot):
+    found = forecast(snapshot, None, ON_MASTER)
+    assert (found.outcome, found.service.after, found.service.eligible) == (Outcome.RECOVERS, 2, (2, 3))
+    assert 2 <= found.service.downtime_s < 3
+    assert ("also", "link 0 shares its device with 10.0.0.100") in text.lines(found, snapshot)
+
+
+@pytest.mark.parametrize("question", [Question(link=1), Question(link=0, link_on=(3,))])
+def test_the_other_link_and_a_standbys_port_interrupt_nothing(snapshot, question):
+    assert forecast(snapshot, None, question).outcome is Outcome.UNAFFECTED
+
+
+def test_the_whole_network_fails(snapshot):
+    assert text.headline(forecast(snapshot, None, Question(link=0)), snapshot) == (
+        "clients would not be served: node1 would be master, but cut off from the network of 10.0.0.100"
+    )
+
+
+def test_with_one_standby_ping_target_decides(snapshot):
+    pair = with_nodes(snapshot, attachments=[ON_LINK_0, ON_LINK_0, ()])
+    assert forecast(pair, None, ON_MASTER).outcome is Outcome.DOWN
+    found = forecast(with_settings(pair, ping_target="10.0.0.254"), None, ON_MASTER)
+    assert (found.outcome, found.service.after) == (Outcome.RECOVERS, 2)
+    assert "ping-target-lost" in codes(found.assumptions)
