@@ -73,6 +73,9 @@ class ListenerConf(NamedTuple):
     service_kill_ms: int
     service_restarts: int
     service_check: str | None
+    service_check_interval_ms: int
+    service_check_timeout_ms: int | None
+    service_check_fall: int | None
     service_probe: bool
     standby_service: str | None
     standby_stop_s: int
@@ -80,6 +83,8 @@ class ListenerConf(NamedTuple):
     node_check: str | None
     node_check_interval_ms: int
     node_check_timeout_ms: int
+    node_check_fall: int | None
+    node_check_rise: int
     node_check_passes: str
     replica_position: str | None
     replica_sync: int

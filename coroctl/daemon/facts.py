@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.paths import Paths
     from coroctl.daemon.peers.peer_network import PeerNetwork
     from coroctl.daemon.replica.watch import ReplicaWatch
+    from coroctl.daemon.reporter import Reporter
     from coroctl.daemon.service.client_probe import ClientProbe
     from coroctl.daemon.service.node_check import NodeCheck
     from coroctl.daemon.service.supervisors import GuardLink
@@ -68,6 +69,7 @@ class Observed(Protocol):
     service_network: ServiceNetworkWatch
     node_check: NodeCheck
     replica: ReplicaWatch
+    reporter: Reporter
     node_info: NodeInfo
 
 
@@ -171,6 +173,9 @@ def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:
     if NOBODY in daemon.peer_network.transport.drops.senders("stranger", STRANGER_US):
         found.append(warning("UNKNOWN_NODE"))
     found += _about_service(daemon)
+    runners = (daemon.node_check, resources.service_watch, daemon.reporter.hooks)
+    if left := [text for one in runners if one is not None for text in one.left_behind.texts]:
+        found.append(warning("LEFT_BEHIND", "; ".join(left)))
     found += [warning(code, text) for code, text in daemon.replica.warnings()]
     if resources.vip is not None and (conflicts := resources.vip.conflicts()):
         uses = "; ".join(f"{ip}: {', '.join(macs)}" for ip, macs in conflicts.items())

@@ -40,7 +40,10 @@ if TYPE_CHECKING:
     from coroctl.decision.lease_types import RuntimeState
     from coroctl.decision.state import RoleChange, State
 
-AT_ONCE = ("ports", "service_check", "service_start_s", "service_stop_s", "service_kill_ms")
+AT_ONCE = (
+    *("ports", "service_start_s", "service_stop_s", "service_kill_ms"),
+    *("service_check", "service_check_interval_ms", "service_check_timeout_ms", "service_check_fall"),
+)
 """The fields of MasterConfig that change while the service runs."""
 CONFIRMING_PER_MILLE = 600
 """The share of service_kill_ms that the guard leaves a daemon which has killed the service, to confirm that."""

@@ -78,6 +78,9 @@ class MasterConfig(NamedTuple):
     """How to check that the service works: the path of a program, or an http address. Empty: no check."""
     standby_service: str = ""
     standby_stop_s: int = 0
+    service_check_interval_ms: int = 5000
+    service_check_timeout_ms: int = 0
+    service_check_fall: int = 0
 
     @property
     def addresses(self) -> tuple[str, ...]:
@@ -160,6 +163,9 @@ def master_config_of(loaded: Loaded, node: NodeId) -> MasterConfig:
         service_stop_s=listener.service_stop_s,
         service_kill_ms=listener.service_kill_ms,
         service_check=listener.service_check or "",
+        service_check_interval_ms=listener.service_check_interval_ms,
+        service_check_timeout_ms=listener.service_check_timeout_ms or 0,
+        service_check_fall=listener.service_check_fall or 0,
         standby_service=" ".join(unit_names(listener.standby_service or "")) if listener.service else "",
         standby_stop_s=listener.standby_stop_s,
         ports=loaded.cluster.ihttpd_ports if listener.service and ips else (),

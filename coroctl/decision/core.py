@@ -179,8 +179,8 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
             promotion.failed(ctx, number, what, why)
         case Late(number):
             promotion.late(ctx, number)
-        case ServiceLost(why, shutdown):
-            promotion.service_lost(ctx, why, shutdown=shutdown)
+        case ServiceLost(why, shutdown, hung):
+            promotion.service_lost(ctx, why, shutdown=shutdown, hung=hung)
         case Silenced(node):
             former_holders.silenced(ctx, node)
         case AddressGone(which):

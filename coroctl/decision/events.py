@@ -135,6 +135,8 @@ class ServiceLost(NamedTuple):
     why: str
     shutdown: bool = False
     """Whether the node is shutting down, so that systemd has stopped the service and would refuse to start it."""
+    hung: bool = False
+    """Whether it has failed `service_check_fall` checks in a row."""
 
 
 class Killed(NamedTuple):

@@ -92,6 +92,9 @@ ROWS = (
         "check PID 1 with top; if it is busy, find what floods /run/systemd/notify; if it hangs, reset the node"),
     Row("corolistener.service-check", DEGRADED, "service_check cannot be run[: {detail}]",
         "fix that (the program must be writable by root only); until then only the units and ports are monitored"),
+    Row("corolistener.left-behind", DEGRADED, "a background process of a check or hook was killed[: {detail}]",
+        "give it a systemd unit, and list that in service or use systemctl start;"
+        " the alarm ends when you edit or touch the named program"),
     Row("failover.node-check", DEGRADED, "node_check fails[: {detail}]",
         "fix what the check tests on that node; until it passes, the node cannot become master"),
     Row("failover.unusable-check", DEGRADED, "node_check cannot be run[: {detail}]",

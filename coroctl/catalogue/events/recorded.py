@@ -78,6 +78,7 @@ IN_HISTORY: Final = {
         Row("no-group", WARNING, "{who} has no group {group}: only root can use that group's socket"),
         Row("hook/failed", WARNING, "{who}: the {hook} hook {program} failed with status {code}[: {text}]"),
         Row("hook-refused", WARNING, "{who} did not run the {hook} hook {program}: {why}"),
+        Row("hook-left-behind", WARNING, "{who} killed what the {hook} hook {program} left running: {text}"),
         Row("hook-dropped", WARNING, "{who} skipped the {hook} hooks: {text}"),
         Row("record-works/lost", WARNING, "{who} writes to its {place} again, and lost {lost:count event}"),
         Row("fence-agent-unusable", WARNING, "{who} cannot fence: {why}", "run `coroctl fence test NODE`"),

@@ -75,7 +75,7 @@ class Code(Enum):
         _DIFFERS,
         "is the same on all hosts, so failback is off; a tie goes to the lowest nodeid, not the highest address",
     )
-    RISE_FALL = _DIFFERS, "is always {}"
+    RISE_FALL = _DIFFERS, "is {} unless you set node_check_{}"
     LIMITED = _DIFFERS, "is outside the range of {}, which is set to {}"
     HOOK = (
         _DIFFERS,

@@ -83,7 +83,7 @@ def _check(reader: Reader, script: Statement) -> Command | None:
     reader.note(statement, Code.CHECK)
     for keyword, count in (("fall", 3), ("rise", 2)):
         if (given := reader.last(script, keyword)) and given.name != str(count):
-            reader.note(given, Code.RISE_FALL, count)
+            reader.note(given, Code.RISE_FALL, count, keyword)
     return Command(words, _account(user) or _default_account(reader))
 
 

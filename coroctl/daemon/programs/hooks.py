@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.daemon.event_log.entries import MOST_TEXT
 from coroctl.daemon.fencing.fence_conf import check_agent
+from coroctl.daemon.programs.left_behind import LeftBehind
 from coroctl.daemon.programs.outside_program import Said, run
 from coroctl.model import Role
 
@@ -29,6 +30,8 @@ if TYPE_CHECKING:
 FOLDER = Path("/etc/corolistener/hooks.d")
 TIMEOUT_S = 30
 """Seconds until a program is killed and the next one runs."""
+GRACE_S = 3.0
+"""Seconds for a program's children to end after it, such as one that delivers its mail."""
 WAITING_MAX = 100
 """Most events that may wait; beyond that the oldest are dropped, and a warning is logged."""
 
@@ -67,6 +70,7 @@ class Hooks:
         self._task: asyncio.Task[None] | None = None
         self._has_resources = False
         self._promoting = False
+        self.left_behind = LeftBehind(periodic=False)
 
     def fire(self, hook: Hook, **details: object) -> None:
         """Queue an event. Programs get `details` as environment variables, with their names in capitals."""
@@ -120,10 +124,14 @@ class Hooks:
             self._note("hook-refused", **what, why=problem)
             return
         environment = {"NODE": self._node, "EVENT": hook.value, **details}
-        code, text, _ = await call_program(program, environment, f"Hook {program.name}")
+        code, text, _, left = await call_program(program, environment, f"Hook {program.name}")
         ended: Value = "unknown" if code is None else code
         took = round((time.monotonic() - began) * 1000)
         self._note("hook", **what, code=ended, took_ms=took, text=text, cause="failed" if code != 0 else "ok")
+        if left:
+            self._note("hook-left-behind", **what, text=", ".join(left))
+        if left or code is not None:
+            self.left_behind.ran(f"the {hook.value} hook", program, left)
 
 
 def programs(where: Path) -> tuple[Path, ...]:
@@ -152,7 +160,7 @@ async def call_program(program: Path, details: Mapping[str, str], description: s
     environment = {
         _PREFIX + name: value if name == "VIRTUAL_IPS" else _printable(value) for name, value in details.items()
     }
-    return await run(program, TIMEOUT_S, description, environment=environment)
+    return await run(program, TIMEOUT_S, description, environment=environment, grace_s=GRACE_S)
 
 
 def _printable(value: str) -> str:

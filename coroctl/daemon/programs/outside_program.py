@@ -21,7 +21,7 @@ from coroctl.daemon.programs import run_program
 from coroctl.system_calls import memfd_create
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
 BEYOND_S = 10.0
 """Additional time for systemd to start and to end the unit."""
@@ -37,6 +37,8 @@ class Said(NamedTuple):
     """For people: what the program printed, or why it was not started."""
     begun: bool = True
     """False if the program could not be started."""
+    left: Sequence[str] = ()
+    """The names of processes that outlived the program by `grace_s`, and were killed."""
 
 
 async def run(
@@ -50,14 +52,17 @@ async def run(
     environment: Mapping[str, str] = {},
     quiet: bool = False,
     anyhow: bool = False,
+    grace_s: float = 0,
 ) -> Said:
     """Run a program to its end, with `given` on its standard input. Raises nothing.
 
     systemd refuses a second program for a `unit` until the first one has ended. With `quiet`, it does not log
     that the unit starts and ends. With `anyhow`, the program runs in the daemon's sandbox while /run has no room for
-    the unit's file.
+    the unit's file. The program's children have `grace_s` to end after it; without that they are killed unnoticed.
     """
     systemd = await asyncio.to_thread(lambda: SYSTEMD.is_dir() and not (anyhow and _is_full(SYSTEMD)))
+    if systemd and grace_s:
+        environment = {**environment, run_program.GRACE: str(grace_s)}
     try:
         with os.fdopen(memfd_create("program"), "r+b", buffering=0) as exchange:
             exchange.write(given)

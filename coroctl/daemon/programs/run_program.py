@@ -5,6 +5,9 @@ descriptor of the caller, below /proc, and holds the program's input. The script
 the program's exit code, or null if it did not end by itself in time and was killed; `text`, the end of its output; and
 `begun`, false if it could not be started.
 
+The variable `GRACE` says that the script has a unit of its own, and for how many seconds the program's children may
+outlive it. The line then has `left`, the names of those that did not end, if there are any.
+
 During an upgrade, the daemon of the former release calls this file until it has ended. It gives no FILE, and uses
 standard input and output.
 """
@@ -16,8 +19,13 @@ import os
 import signal
 import subprocess
 import sys
+import time
 
 TEXT_MAX = 2000
+GRACE = "COROLISTENER_GRACE_S"
+NAMES_MAX = 3
+_AGAIN_S = 0.01
+_HIERARCHIES = {"": ("/sys/fs/cgroup", "/sys/fs/cgroup/unified"), "name=systemd": ("/sys/fs/cgroup/systemd",)}
 
 
 def main(timeout_s: float, agent: str, file: str = "", inode: str = "", *arguments: str) -> None:
@@ -41,6 +49,7 @@ def inode_of(descriptor: int) -> str:
 
 
 def _run(timeout_s: float, agent: str, given: bytes, arguments: tuple[str, ...] = ()) -> bytes:
+    grace_s = float(os.environ.pop(GRACE, 0))
     try:
         process = subprocess.Popen(
             [agent, *arguments],
@@ -56,16 +65,48 @@ def _run(timeout_s: float, agent: str, given: bytes, arguments: tuple[str, ...] 
     try:
         output, _ = process.communicate(given, timeout_s)
         code = process.returncode if process.returncode >= 0 else None
-    except subprocess.TimeoutExpired:
-        # Kill its child processes, too: communicate would wait for them.
-        os.killpg(process.pid, signal.SIGKILL)
-        output, _ = process.communicate()
-        code, output = None, output + f"\nno end within {timeout_s:g} s".encode()
-    return _report(code, output.decode(errors="replace"))
+        left = _outlasting(grace_s) if grace_s else []
+    except subprocess.TimeoutExpired as late:
+        has_ended = process.poll() is not None  # then a child keeps its output open
+        left = _outlasting(grace_s) if grace_s and has_ended else []
+        if not (grace_s and has_ended):  # otherwise the end of the unit kills them, in whatever process group
+            os.killpg(process.pid, signal.SIGKILL)  # its children, too: communicate would wait for them
+            late.output, _ = process.communicate()
+        code, output = None, (late.output or b"") + f"\nno end within {timeout_s:g} s".encode()
+    return _report(code, output.decode(errors="replace"), left=left)
 
 
-def _report(code: int | None, text: str, *, begun: bool = True) -> bytes:
-    return json.dumps({"code": code, "text": text.strip()[-TEXT_MAX:], "begun": begun}).encode() + b"\n"
+def _outlasting(grace_s: float) -> list[str]:
+    """Return the names of this unit's other processes, unless they end within `grace_s`.
+
+    A process without a command line is exiting. A `sleep` is what remains of a shell script's own timer.
+    """
+    deadline = time.monotonic() + grace_s
+    while True:
+        names = {pid: _read(f"/proc/{pid}/comm").strip() for pid in _in_this_unit() - {str(os.getpid())}}
+        names = {pid: name for pid, name in names.items() if name != "sleep"}
+        if not names or time.monotonic() >= deadline:
+            return sorted({name for pid, name in names.items() if _read(f"/proc/{pid}/cmdline")})[:NAMES_MAX]
+        time.sleep(_AGAIN_S)
+
+
+def _in_this_unit() -> set[str]:
+    groups = (line.split(":", 2) for line in _read("/proc/self/cgroup").splitlines())
+    folders = (root + at for _, kind, at in groups if at.endswith(".service") for root in _HIERARCHIES.get(kind, ()))
+    return {pid for folder in folders for pid in _read(f"{folder}/cgroup.procs").split()}
+
+
+def _read(path: str) -> str:
+    try:
+        with open(path, "rb") as file:  # noqa: PTH123
+            return file.read().decode(errors="replace")
+    except OSError:
+        return ""
+
+
+def _report(code: int | None, text: str, *, begun: bool = True, left: list[str] | None = None) -> bytes:
+    report = {"code": code, "text": text.strip()[-TEXT_MAX:], "begun": begun}
+    return json.dumps({**report, "left": left} if left else report).encode() + b"\n"
 
 
 if __name__ == "__main__":

@@ -5,14 +5,20 @@ from __future__ import annotations
 import asyncio
 import errno
 import socket
+import time
 from enum import Enum
 from functools import partial
 from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.programs import hooks, outside_program
 from coroctl.daemon.worker_thread import on_thread
 
+if TYPE_CHECKING:
+    from coroctl.daemon.programs.left_behind import LeftBehind
+
+GRACE_S = 1.0
+"""Seconds for a program's children to end after it."""
 NO_CODE = 1
 NO_STATUS = 503
 
@@ -31,21 +37,27 @@ class Result(NamedTuple):
 
 
 class Check:
-    def __init__(self, key: str, target: str, *, anyhow: bool = False) -> None:
+    def __init__(self, key: str, target: str, left_behind: LeftBehind | None = None, *, anyhow: bool = False) -> None:
         """`anyhow`: as in `outside_program.run`, for a check that counts as failed if it cannot be run."""
         self._anyhow = anyhow
         self._key = key
+        self._left_behind = left_behind
         self._target = target
         self._blocking: asyncio.Future[Result] | None = None
         """The latest call on a thread. It cannot be interrupted, so no other one is made while it hangs."""
 
     async def run(self, timeout_s: float) -> Result:
         is_program = self._target.startswith("/")
-        if self._blocking is None or self._blocking.done():
-            self._blocking = on_thread(self._key, self._examine if is_program else partial(self._request, timeout_s))
-        if not (await asyncio.wait({self._blocking}, timeout=timeout_s))[0]:
-            return Result(Outcome.ERROR, f"{self._target}: no answer within {timeout_s:g} s")
-        result = self._blocking.result()
+        ask = self._examine if is_program else partial(self._request, timeout_s)
+        deadline = time.monotonic() + timeout_s
+        while True:
+            earlier = self._blocking
+            call = self._blocking = on_thread(self._key, ask) if earlier is None or earlier.done() else earlier
+            if not (await asyncio.wait({call}, timeout=deadline - time.monotonic()))[0]:
+                return Result(Outcome.ERROR, f"{self._target}: no answer within {timeout_s:g} s")
+            result = call.result()
+            if call is not earlier or result.outcome is not Outcome.ERROR:  # the earlier run has counted that error
+                break
         return await self._execute(timeout_s) if is_program and result.outcome is Outcome.YES else result
 
     def _examine(self) -> Result:
@@ -54,9 +66,11 @@ class Check:
 
     async def _execute(self, timeout_s: float) -> Result:
         description = f"{self._key} of corolistener"
-        code, text, begun = await outside_program.run(
-            Path(self._target), timeout_s, description, quiet=True, anyhow=self._anyhow
+        code, text, begun, left = await outside_program.run(
+            Path(self._target), timeout_s, description, quiet=True, anyhow=self._anyhow, grace_s=GRACE_S
         )
+        if self._left_behind is not None:
+            self._left_behind.ran(self._key, Path(self._target), left)
         if not begun:
             return Result(Outcome.UNUSABLE, text)
         if code == 0:

@@ -9,6 +9,7 @@ import asyncio
 import time
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.daemon.programs.left_behind import LeftBehind
 from coroctl.daemon.service.checks import Check, Outcome, Result
 from coroctl.decision.events import NodeChecked
 from coroctl.decision.lease_types import Reason
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
     from coroctl.decision.events import Event
 
 FALL = 3
-"""Failures in a row after which a node fails the check."""
+"""Failures in a row after which a node fails the check, without `node_check_fall`."""
 RISE = 2
 """Successes in a row after which it passes again. The number doubles each time that it fails within FLAPPING_S."""
 HIGHEST_RISE = 32
@@ -35,24 +36,26 @@ class Verdict(NamedTuple):
     against: int = 0
     succeeded: bool = False
     """Whether those results are successes."""
-    rise: int = 1
+    flaps: int = 0
+    """How often in a row the node has failed again within FLAPPING_S."""
     passed_at: float | None = None
     """When the node last began to pass after it had failed."""
 
-    def after(self, reason: Reason | None, now: float) -> Verdict:
+    def after(self, reason: Reason | None, now: float, fall: int = FALL, rise: int = RISE) -> Verdict:
         """Return the verdict after one more run of the check. `reason` is None for a success."""
         if reason is self.reason:
             return self._replace(against=0)
         succeeded = reason is None
         against = self.against + 1 if succeeded is self.succeeded else 1
-        if against < (self.rise if succeeded else FALL):
+        needed = 1 if self.reason is Reason.CHECK_PENDING else min(rise << self.flaps, HIGHEST_RISE)
+        if against < (needed if succeeded else fall):
             return self._replace(against=against, succeeded=succeeded)
         if succeeded:
-            return Verdict(None, rise=self.rise, passed_at=None if self.reason is Reason.CHECK_PENDING else now)
+            return Verdict(None, flaps=self.flaps, passed_at=None if self.reason is Reason.CHECK_PENDING else now)
         if self.reason not in (None, Reason.CHECK_PENDING):  # it fails in another way now
-            return Verdict(reason, rise=self.rise)
+            return Verdict(reason, flaps=self.flaps)
         flaps = self.passed_at is not None and now - self.passed_at < FLAPPING_S
-        return Verdict(reason, rise=min(2 * self.rise, HIGHEST_RISE) if flaps else RISE)
+        return Verdict(reason, flaps=self.flaps + 1 if flaps else 0)
 
 
 class Wanted(NamedTuple):
@@ -61,13 +64,22 @@ class Wanted(NamedTuple):
     timeout_s: float = 0
     selects: bool = False
     """`node_check_passes: one`: the answer "no" is normal for a standby."""
+    fall: int | None = None
+    rise: int = RISE
 
     @staticmethod
     def of(listener: ListenerConf) -> Wanted:
         if not listener.node_check:
             return Wanted()
         times = (listener.node_check_interval_ms / 1000, listener.node_check_timeout_ms / 1000)
-        return Wanted(listener.node_check, *times, listener.node_check_passes == "one")
+        counts = (listener.node_check_fall, listener.node_check_rise)
+        return Wanted(listener.node_check, *times, listener.node_check_passes == "one", *counts)
+
+    def pause_s(self, took_s: float, *, confirming: bool) -> float:
+        """Return the time until the next run. With `fall`, runs begin at a fixed rate, as keepalived's do."""
+        if self.fall:
+            return max(self.interval_s - took_s, 0)
+        return self.interval_s / 2 if confirming else self.interval_s
 
 
 class NodeCheck:
@@ -79,6 +91,7 @@ class NodeCheck:
         self._wanted = Wanted()
         self._task: asyncio.Task[None] | None = None
         self._verdict = Verdict(None)
+        self.left_behind = LeftBehind()
         self.error = ""
         """The latest error, while the node fails the check."""
         self.failing_s = 0.0
@@ -92,6 +105,8 @@ class NodeCheck:
             return
         if self._task is not None:
             self._task.cancel()
+        if wanted.check != self._wanted.check:
+            self.left_behind = LeftBehind()
         if not wanted.check or not self._wanted.check:
             self.error = ""
             self._conclude(Verdict() if wanted.check else Verdict(None))
@@ -99,14 +114,15 @@ class NodeCheck:
         self._task = self._tasks.begin(self._repeat(wanted)) if wanted.check else None
 
     async def _repeat(self, wanted: Wanted) -> None:
-        check = Check("node_check", wanted.check, anyhow=True)
+        check = Check("node_check", wanted.check, self.left_behind, anyhow=True)
         first_failure: float | None = None
         while True:
             begun = time.monotonic()
             result = await check.run(wanted.timeout_s)
             first_failure = None if result.outcome is Outcome.YES else first_failure or begun
             self.failing_s = time.monotonic() - first_failure if first_failure else 0.0
-            former, verdict = self._verdict.reason, self._verdict.after(_reason(result, wanted), time.monotonic())
+            former = self._verdict.reason
+            verdict = self._verdict.after(_reason(result, wanted), time.monotonic(), wanted.fall or FALL, wanted.rise)
             has_failed = verdict.reason not in (None, Reason.CHECK_PENDING)
             self.error = (result.text or self.error) if has_failed else ""
             if result.text:
@@ -114,7 +130,7 @@ class NodeCheck:
             if (verdict.reason is Reason.CHECK_FAILED) != (former is Reason.CHECK_FAILED):
                 self._changed("" if former is Reason.CHECK_FAILED else self.error)
             self._conclude(verdict)
-            await asyncio.sleep(wanted.interval_s / 2 if verdict.against else wanted.interval_s)
+            await asyncio.sleep(wanted.pause_s(time.monotonic() - begun, confirming=verdict.against > 0))
 
     def _conclude(self, verdict: Verdict) -> None:
         former, self._verdict = self._verdict, verdict

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from coroctl.daemon.netlink import privileged_ports
 from coroctl.daemon.programs import hooks
+from coroctl.daemon.programs.left_behind import LeftBehind
 from coroctl.daemon.service import listeners
 from coroctl.daemon.service.checks import Check, Outcome
 from coroctl.daemon.service.service_set import ServiceSet, failed
@@ -34,9 +35,9 @@ if TYPE_CHECKING:
 CONNECT_AGAIN_S = 0.03
 ATTEMPT_S = 1.0
 EVERY_S = 5.0
-"""Seconds between two checks of the ports, of `service_check`, and of a unit that names no main process."""
+"""Seconds between two checks of a unit that names no main process."""
 PATIENCE_S = 10.0
-"""Seconds for which a busy service may leave requests unanswered."""
+"""Seconds for which a busy service may leave requests unanswered, without `service_check_fall`."""
 AGAIN_S = 0.5
 OTHER_UNITS_S = 15.0
 """Seconds between two looks at members without a main process, such as mounts, beside one that has it."""
@@ -137,6 +138,7 @@ class ServiceWatch:
         self._config = config
         self._post_event = post_event
         self._tasks: tuple[asyncio.Task[None], ...] = ()
+        self.left_behind = LeftBehind()
         self.problem = ""
         """Why `service_check` could not be run the last time."""
         self.unguarded = ""
@@ -144,6 +146,8 @@ class ServiceWatch:
 
     def configure(self, config: MasterConfig) -> None:
         """Check by another configuration from now on. A check that is under way no longer counts."""
+        if config.service_check != self._config.service_check:
+            self.left_behind = LeftBehind()
         if config != self._config:
             self._config, watching = config, bool(self._tasks)
             self.watch(on=False)
@@ -159,9 +163,9 @@ class ServiceWatch:
                 task.cancel()
             self._tasks, self.problem, self.unguarded = (), "", ""
 
-    async def _report(self, why: str) -> None:
+    async def _report(self, why: str, *, hung: bool = False) -> None:
         """Ask systemd about a shutdown: it may stop the service before corolistener-leaving.service tells of one."""
-        self._post_event(ServiceLost(why, shutdown=await is_shutting_down()))
+        self._post_event(ServiceLost(why, shutdown=await is_shutting_down(), hung=hung))
 
     async def _units(self) -> None:
         while True:
@@ -188,22 +192,36 @@ class ServiceWatch:
                 self._note("manager", text=f"none of the service's ports answers at the virtual IP {address}")
 
     async def _answers(self) -> None:
-        config = self._config
-        patience_s = max(PATIENCE_S, config.service_start_s)  # the service has just been started
+        """With `service_check_fall`, count failed checks. Without it, one check lasts until the patience is used up."""
+        config, began = self._config, time.monotonic()
+        fall, interval_s = config.service_check_fall, config.service_check_interval_ms / 1000
+        ready_by, has_answered, failures = began + config.service_start_s, False, 0
         while True:
-            await asyncio.sleep(EVERY_S)
-            try:
-                await check(config.addresses, config.ports, patience_s)
-                why = await lasting_failure(config.service_check, patience_s)
-                self.problem = ""
-            except CheckUnusableError as error:
-                why, self.problem = "", str(error)
-            except (PortsError, OSError) as error:
-                why = str(error)
-            if why:
+            await asyncio.sleep(began + interval_s - time.monotonic() if fall else interval_s)
+            began = time.monotonic()
+            patience_s = PATIENCE_S if has_answered else max(PATIENCE_S, config.service_start_s)
+            why = await self._failure(0 if fall else patience_s)
+            failures = failures + 1 if why else 0
+            if not why:
+                has_answered = True
+            elif not fall:
                 await self._report(why)
-            else:
-                patience_s = PATIENCE_S
+            elif failures >= fall and (has_answered or time.monotonic() >= ready_by):
+                await self._report(why, hung=True)
+
+    async def _failure(self, patience_s: float) -> str:
+        """Try the ports and then `service_check`, each for `patience_s` or else once. Return the error, if any."""
+        config = self._config
+        timeout_s = config.service_check_timeout_ms / 1000
+        try:
+            await check(config.addresses, config.ports, patience_s or timeout_s or PATIENCE_S)
+            why = await lasting_failure(config.service_check, patience_s, timeout_s, self.left_behind)
+            self.problem = ""
+        except CheckUnusableError as error:
+            why, self.problem = "", str(error)
+        except (PortsError, OSError) as error:
+            why = str(error)
+        return why
 
 
 async def check_started(service: ServiceSet, config: MasterConfig) -> None:
@@ -262,24 +280,25 @@ async def _end_of_one(pids: list[int], timeout_s: float | None) -> None:
             os.close(handle)
 
 
-async def lasting_failure(check: str, patience_s: float) -> str:
+async def lasting_failure(check: str, patience_s: float, timeout_s: float = 0, left: LeftBehind | None = None) -> str:
     """Repeat `service_check` until it succeeds (return ""), or for `patience_s` seconds (return its last error)."""
     deadline = time.monotonic() + patience_s
-    while why := await check_failure(check):
+    while why := await check_failure(check, timeout_s, left):
         if time.monotonic() >= deadline:
             return why
         await asyncio.sleep(AGAIN_S)
     return ""
 
 
-async def check_failure(check: str) -> str:
+async def check_failure(check: str, timeout_s: float = 0, left: LeftBehind | None = None) -> str:
     """Run `service_check` once. Return its error, or "" if it succeeds or is not configured.
 
     Raises CheckUnusableError if it is a program that cannot, or must not, be run, or if no port is free to ask a URL.
     """
     if not check:
         return ""
-    result = await Check("service_check", check).run(hooks.TIMEOUT_S if check.startswith("/") else PATIENCE_S)
+    default_s = hooks.TIMEOUT_S if check.startswith("/") else PATIENCE_S
+    result = await Check("service_check", check, left).run(timeout_s or default_s)
     if result.outcome is Outcome.UNUSABLE:
         raise CheckUnusableError(result.text)
     return result.text

@@ -188,10 +188,11 @@ def restart_service(ctx: StepContext, why: str) -> None:
     )
 
 
-def service_lost(ctx: StepContext, why: str, *, shutdown: bool) -> None:
+def service_lost(ctx: StepContext, why: str, *, shutdown: bool, hung: bool) -> None:
     """Restart a master's service. If it was lost too often lately, step down: another node may do better.
 
     In a shutdown nothing has failed, so there is no alarm. The node steps down at once, since its VMs may take minutes.
+    A `hung` service is killed: the failover would otherwise wait for a stop that may never come.
     """
     role_change = ctx.role_change
     if (
@@ -207,6 +208,8 @@ def service_lost(ctx: StepContext, why: str, *, shutdown: bool) -> None:
         give_up(ctx)
     elif len(recent) >= allowed:
         step_down(ctx, f"{why}; no restart is left, so the node has stepped down", Alarm.SERVICE)
+        if hung:
+            kill_instead(ctx)
     else:
         alarm(ctx, Alarm.SERVICE, f"{why}; restart {len(recent) + 1} of {allowed}")
         ctx.role_change = role_change._replace(steps=needed(ctx, SERVICE_AGAIN), restarts=(*recent, ctx.now), starts=1)
