@@ -11,6 +11,7 @@ from coroctl.errors import LabError
 
 PARTS = {
     "contenders": "downtime after a power failure, and spurious failovers, beside keepalived and Patroni",
+    "faults": "downtime in five faults beside keepalived, with HAProxy and with a service that only the master runs",
     "console": "commands and console on a lab of 16 nodes",
     "nodes": "the console with 64 simulated nodes",
     "remote": "the console over ssh, and a wall of 50 clusters",
@@ -40,10 +41,10 @@ def parser() -> argparse.ArgumentParser:
     )
     made.add_argument("parts", nargs="*", type=_part, metavar="PART", help="what to measure (default: all parts)")
     made.add_argument(
-        "--rounds", type=_positive, metavar="N", help="power failures in contenders (5) and failover (20)"
+        "--rounds", type=_positive, metavar="N", help="runs of each row in contenders (5), faults (3) and failover (20)"
     )
     made.add_argument("--load", type=_positive, metavar="SECONDS", help="how long contenders overloads the host (45)")
-    made.add_argument("--only", metavar="WORD", default="", help="only the rows of contenders or why with this word")
+    made.add_argument("--only", metavar="WORD", default="", help="only such rows of contenders, faults or why")
     return made
 
 
@@ -66,6 +67,7 @@ def main() -> int:
     options = {
         "failover": rounds,
         "forecast_lab": rounds,
+        "faults": {**rounds, "only": args.only},
         "why": {"only": args.only},
         "contenders": {**rounds, "only": args.only, **({"load_s": args.load} if args.load else {})},
     }

@@ -86,20 +86,24 @@ def table(rounds: int = ROUNDS, load_s: int = LOAD_S, only: str = "") -> list[tu
     contenders = list(dict.fromkeys(one for pair in pairs for one in (pair.ours, pair.theirs)))
     if not pairs:
         raise LabError(f"no row contains {only!r}: {'; '.join(pair.what for pair in PAIRS)}")
-    if not shutil.which("keepalived", path="/usr/sbin"):
-        raise LabError("keepalived is not installed: scripts/debian-packages bench")
+    need_keepalived()
     with ExitStack() as stack:
-        clusters = _side_by_side(lambda numbered: _bring_up(stack, *numbered), enumerate(contenders))
+        clusters = _side_by_side(lambda numbered: bring_up(stack, *numbered), enumerate(contenders))
         for number in range(rounds):
             # A database takes long to come back, so it takes part in every second round only.
             taking_part = [one for one in clusters if not (one.contender.sql and number % 2)]
             for one in taking_part:
                 one.downtimes.append(_cut_power(one, (number + 0.5) / rounds))
-                _say(f"round {number + 1}: {one.contender.name}: {one.downtimes[-1]:.3f} s")
-            _side_by_side(_make_whole, taking_part)
+                say(f"round {number + 1}: {one.contender.name}: {one.downtimes[-1]:.3f} s")
+            _side_by_side(make_whole, taking_part)
         _overload(clusters, load_s)
     found = {one.contender: one for one in clusters}
     return [_row(pair, found[pair.ours], found[pair.theirs]) for pair in pairs]
+
+
+def need_keepalived() -> None:
+    if not shutil.which("keepalived", path="/usr/sbin"):
+        raise LabError("keepalived is not installed: scripts/debian-packages bench")
 
 
 def _side_by_side(work: Callable[..., Running], items: Iterable[object]) -> list[Running]:
@@ -107,17 +111,17 @@ def _side_by_side(work: Callable[..., Running], items: Iterable[object]) -> list
         return list(pool.map(work, items))
 
 
-def _bring_up(stack: ExitStack, number: int, contender: Contender) -> Running:
+def bring_up(stack: ExitStack, number: int, contender: Contender) -> Running:
     name = f"bench{os.getpid()}-{number}"
     stack.callback(labs.down, name)
     lab = Lab(labs.up(replace(contender.wanted, name=name), owner=this_process()))
     contender.set_up(lab)
-    running = _make_whole(Running(contender, lab, stack.enter_context(Client(lab.plan))))
-    _say(f"{contender.name}: up")
+    running = make_whole(Running(contender, lab, stack.enter_context(Client(lab.plan))))
+    say(f"{contender.name}: up")
     return running
 
 
-def _make_whole(one: Running) -> Running:
+def make_whole(one: Running) -> Running:
     for name in one.lab.names:
         if not one.lab.is_on(name):
             one.lab.start(name)
@@ -128,14 +132,14 @@ def _make_whole(one: Running) -> Running:
 def _cut_power(one: Running, phase: float) -> float:
     """Return the downtime. `phase` is the share of the time between two heartbeats that passes before the cut."""
     one.contender.is_whole(one.lab)
-    with _probing(one) as answers:
-        old = _wait_server(answers, "")
+    with probing(one) as answers:
+        old = wait_server(answers, "")
         if one.contender.beat:
             protocol, period_s = one.contender.beat
-            _wait_heartbeat(one.lab, old, protocol)
+            wait_heartbeat(one.lab, old, protocol)
             time.sleep(phase * period_s)
         one.lab.kill(old)
-        _wait_server(answers, old)
+        wait_server(answers, old)
     return downtime(answers, old)
 
 
@@ -144,15 +148,15 @@ def downtime(answers: list[Answer], old: str) -> float:
     return min(answer.at for answer in answers if answer.at > last) - last
 
 
-def _wait_server(answers: list[Answer], but: str) -> str:
+def wait_server(answers: list[Answer], but: str) -> str:
     def server() -> str | None:
         last = [answer.node for answer in answers[-STEADY:]]
         return last[0] if len(last) == STEADY and set(last) == {last[0]} - {but} else None
 
-    return until(server, 120, "a node to answer the client" + (f", after {but} lost power" if but else ""))
+    return until(server, 120, "a node to answer the client" + (f" in place of {but}" if but else ""))
 
 
-def _wait_heartbeat(lab: Lab, name: str, protocol: int) -> None:
+def wait_heartbeat(lab: Lab, name: str, protocol: int) -> None:
     """Return when the node has just sent one: a VRRP advertisement, or a datagram of corolistener."""
     with socket.socket(socket.AF_PACKET, socket.SOCK_DGRAM) as cable:
         cable.bind((lab.plan.ports(lab.plan.node(name))[0], _ALL_PROTOCOLS))
@@ -169,7 +173,7 @@ def _wait_heartbeat(lab: Lab, name: str, protocol: int) -> None:
 
 
 @contextmanager
-def _probing(one: Running) -> Iterator[list[Answer]]:
+def probing(one: Running) -> Iterator[list[Answer]]:
     """Run the client, and yield the list to which its answers are added."""
     plan, answers = one.lab.plan, []
     addresses = [plan.cloud_ip] if one.contender.virtual_ip else [node.addresses[0] for node in plan.nodes]
@@ -193,11 +197,11 @@ def _probing(one: Running) -> Iterator[list[Answer]]:
 def _overload(clusters: list[Running], seconds: int) -> None:
     with ExitStack() as stack:
         for one in clusters:
-            one.under_load = stack.enter_context(_probing(one))
-            _wait_server(one.under_load, "")
+            one.under_load = stack.enter_context(probing(one))
+            wait_server(one.under_load, "")
         for one in clusters:
             del one.under_load[:-1]
-        _say(f"{seconds} s of load")
+        say(f"{seconds} s of load")
         began = datetime.now(UTC).isoformat(timespec="milliseconds")
         keep_cores_busy(seconds, BUSY_PER_CORE)
         ended = time.monotonic()
@@ -206,7 +210,7 @@ def _overload(clusters: list[Running], seconds: int) -> None:
                 until(lambda answers=one.under_load: answers[-1].at > ended, 60, "an answer")
             except LabError:
                 one.under_load.append(Answer(time.monotonic(), one.under_load[-1].node))
-                _say(f"{one.contender.name}: no answer for a minute after the load")
+                say(f"{one.contender.name}: no answer for a minute after the load")
             _show_trouble(one, began)
 
 
@@ -214,7 +218,7 @@ def _show_trouble(one: Running, since: str) -> None:
     """Print the warnings and alerts that the daemons have logged: they say why a lease was lost."""
     lines = sorted(line for name in one.lab.names for line in one.lab.log(name) if line >= since)
     for line in [line for line in lines if " info " not in line and " notice " not in line][:20]:
-        _say(f"{one.contender.name}: {line}")
+        say(f"{one.contender.name}: {line}")
 
 
 def failovers(answers: list[Answer]) -> str:
@@ -223,21 +227,22 @@ def failovers(answers: list[Answer]) -> str:
     return f"{count} (longest gap {max(after.at - before.at for before, after in pairwise(answers)):.2f} s)"
 
 
-def _row(pair: Pair, ours: Running, theirs: Running) -> tuple[str, ...]:
-    def times(one: Running) -> str:
-        return f"{median(one.downtimes):.2f} s ({min(one.downtimes):.2f} to {max(one.downtimes):.2f})"
+def spread(times: list[float]) -> str:
+    return f"{median(times):.2f} s ({min(times):.2f} to {max(times):.2f})"
 
+
+def _row(pair: Pair, ours: Running, theirs: Running) -> tuple[str, ...]:
     ratio = median(ours.downtimes) / median(theirs.downtimes)
     rival = pair.theirs.name.partition(",")[0]
     return (
         f"{pair.what}; median of {len(ours.downtimes)}",
-        times(ours),
-        f"{pair.theirs.name}: {times(theirs)}",
+        spread(ours.downtimes),
+        f"{pair.theirs.name}: {spread(theirs.downtimes)}",
         f"{ratio:.2f}",
         f"≤ {pair.aim:.2f}" + ("" if round(ratio, 2) <= pair.aim else " (**missed**)"),
         f"coroctl {failovers(ours.under_load)}, {rival} {failovers(theirs.under_load)}",
     )
 
 
-def _say(progress: str) -> None:
+def say(progress: str) -> None:
     print(f"{time.strftime('%T')} {progress}", file=sys.stderr, flush=True)

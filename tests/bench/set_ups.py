@@ -44,11 +44,6 @@ END
 systemctl add-wants coroctl-lab.target haproxy.service keepalived.service
 systemctl restart haproxy keepalived
 """
-_SHORT_KILL = f"""\
-cd /etc/corosync
-sed -i -e 's/config_version: .*/config_version: 100/' -e 's/^corolistener {{/&\\n  service_kill_ms: {SHORT_KILL_MS}/' \\
-    corosync.conf
-"""
 _REPLICAS = (
     "SELECT count(*) = 2 AND bool_or(sync_state IN ('sync', 'quorum')) FROM pg_stat_replication"
     " WHERE state = 'streaming' AND application_name <> 'pg_basebackup'"
@@ -91,11 +86,18 @@ def coroctl(service: str, lease_ms: int = 1000) -> Contender:
     return Contender(f"coroctl, {service}, lease_ms {lease_ms}", wanted, wait_master, beat=beat)
 
 
-def _shorten_kill(lab: Lab) -> None:
+def add_keys(lab: Lab, keys: dict[str, object]) -> None:
+    """Add keys to the corolistener section of a new lab."""
+    lines = "".join(f"\\n  {key}: {value}" for key, value in keys.items())
+    edit = f"s/config_version: .*/config_version: 100/; s|^corolistener {{|&{lines}|"
     wait_master(lab)
     for name in lab.names:
-        lab.run(name, "sh", "-ec", _SHORT_KILL)
+        lab.run(name, "sed", "-i", edit, "/etc/corosync/corosync.conf")
     lab.run(lab.names[0], "corosync-cfgtool", "-R")
+
+
+def _shorten_kill(lab: Lab) -> None:
+    add_keys(lab, {"service_kill_ms": SHORT_KILL_MS})
 
 
 def _wait_replicas(lab: Lab) -> None:

@@ -2,6 +2,8 @@
 
 import pytest
 
+from coroctl.errors import LabError
+from tests.bench import faults
 from tests.bench.__main__ import parser
 from tests.bench.contenders import Answer, downtime, failovers
 
@@ -14,6 +16,19 @@ def test_downtime_lasts_from_the_old_masters_last_answer_to_the_next_one():
 
 def test_a_failover_and_its_way_back_count_twice():
     assert failovers([*ANSWERS, Answer(3.1, "node1")]) == "2 (longest gap 1.25 s)"
+
+
+def test_rows_are_chosen_by_service_and_fault():
+    found = {name: [one.name for one in rows] for name, rows in faults.chosen("HAProxy power, hung").items()}
+    assert found == {"HAProxy": ["power cut", "server hung"], "Master-only": ["server hung"]}
+    with pytest.raises(LabError, match="no row contains 'hang'"):
+        faults.chosen("power,hang")
+
+
+def test_a_slower_failure_is_marked_and_a_switchover_is_only_reported():
+    power_cut, *_, switchover = faults.FAULTS
+    ratios = [faults.row("HAProxy", fault, [1, 3, 9], [2])[-1] for fault in (power_cut, switchover)]
+    assert ratios == ["1.50 (**slower**)", "1.50"]
 
 
 @pytest.mark.parametrize(

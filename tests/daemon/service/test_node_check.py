@@ -7,8 +7,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from coroctl.daemon.node_config import parsed
 from coroctl.daemon.programs import outside_program
-from coroctl.daemon.service.checks import Check, Outcome
+from coroctl.daemon.service import checks
+from coroctl.daemon.service.checks import Check, Outcome, Result
 from coroctl.daemon.service.node_check import FLAPPING_S, HIGHEST_RISE, NodeCheck, Verdict, Wanted
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.events import NodeChecked
@@ -26,10 +28,10 @@ DEADLINE_S = 60
 LETTERS = {"+": None, "-": Reason.CHECK_FAILED, "n": Reason.NOT_SELECTED, "?": Reason.CHECK_PENDING}
 
 
-def verdicts(results: str, every_s: float = 1) -> str:
+def verdicts(results: str, every_s: float = 1, **counts: int) -> str:
     verdict, found = Verdict(), ""
     for number, letter in enumerate(results):
-        verdict = verdict.after(LETTERS[letter], number * every_s)
+        verdict = verdict.after(LETTERS[letter], number * every_s, **counts)
         found += next(letter for letter, reason in LETTERS.items() if reason is verdict.reason)
     return found
 
@@ -49,6 +51,33 @@ def verdicts(results: str, every_s: float = 1) -> str:
 )
 def test_only_repeated_results_count(results: str, expected: str) -> None:
     assert verdicts(results) == expected
+
+
+@pytest.mark.parametrize(
+    ("fall", "rise", "results", "expected"),
+    [(1, 1, "+-+-++", "+-+--+"), (5, 3, "+----+-----+++", "++++++++++---+")],
+)
+def test_the_counts_can_be_set(fall: int, rise: int, results: str, expected: str) -> None:
+    assert verdicts(results, fall=fall, rise=rise) == expected
+
+
+@pytest.mark.parametrize(
+    ("keys", "rise", "pauses"), [("", 2, [1, 0.5, 0.5]), ("node_check_fall: 2\nnode_check_rise: 4", 4, [0.75, 0.75, 0])]
+)
+def test_runs_have_a_fixed_rate_only_with_a_count(keys: str, rise: int, pauses: list[float]) -> None:
+    wanted = Wanted.of(parsed(f"corolistener {{\nnode_check: /bin/true\n{keys}\n}}\n".encode()).cluster.listener)
+    runs = ((0.25, False), (0.25, True), (2, True))
+    assert (wanted.rise, [wanted.pause_s(took, confirming=again) for took, again in runs]) == (rise, pauses)
+
+
+async def test_a_request_that_times_out_late_is_not_counted_twice(monkeypatch: pytest.MonkeyPatch) -> None:
+    late, fresh = calls = [asyncio.Future[Result](), asyncio.Future[Result]()]
+    fresh.set_result(Result(Outcome.YES))
+    monkeypatch.setattr(checks, "on_thread", lambda *_: calls.pop(0))
+    check = Check("node_check", "http://127.0.0.1/")
+    assert (await check.run(0)).outcome is Outcome.ERROR
+    asyncio.get_running_loop().call_soon(late.set_result, Result(Outcome.ERROR, "timed out"))
+    assert (await check.run(DEADLINE_S)).outcome is Outcome.YES
 
 
 def test_flapping_is_damped_up_to_a_limit_and_forgotten() -> None:

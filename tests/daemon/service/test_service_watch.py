@@ -7,13 +7,16 @@ import socket
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from types import SimpleNamespace
 from typing import TYPE_CHECKING
 
 import pytest
 
+from coroctl.daemon.node_config import MasterConfig
 from coroctl.daemon.programs import outside_program
 from coroctl.daemon.service import service_watch
 from coroctl.daemon.service.service_watch import CheckUnusableError, check_failure, lasting_failure
+from coroctl.decision.events import ServiceLost
 from tests.daemon.test_hooks import put
 from tests.daemon.vip.namespaces import in_namespace
 from tests.somebody import as_root
@@ -60,6 +63,37 @@ async def test_a_page_that_is_busy_for_a_moment(address: str, monkeypatch: pytes
     monkeypatch.setattr(service_watch, "AGAIN_S", 0)
     assert await lasting_failure(f"{address}/busy", 60) == ""
     assert "503" in await lasting_failure(f"{address}/ill", 0)
+
+
+@pytest.mark.parametrize(
+    ("fall", "start_s", "statuses"),
+    [
+        (1, 3600, [200, 503]),
+        (3, 3600, [200, 500, 500, 200, 500, 500, 503]),
+        (2, 3600, [500, 500, 500, 200, 500, 503]),  # it is still starting
+        (2, 0, [500, 503]),  # it never becomes ready
+    ],
+)
+async def test_failures_in_a_row_count(fall: int, start_s: int, statuses: list[int]) -> None:
+    answers, events = iter(statuses), asyncio.Queue()
+
+    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.readuntil(b"\r\n\r\n")
+        writer.write(f"HTTP/1.0 {next(answers, 500)} Status\r\n\r\n".encode())
+        writer.close()
+
+    async with asyncio.timeout(60), await asyncio.start_server(answer, "127.0.0.1", 0) as server:
+        url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}/"
+        config = MasterConfig((), "a", start_s, 1, 1, (), "", "", url)
+        config = config._replace(service_check_interval_ms=1, service_check_fall=fall)
+
+        def lost(event: object) -> None:
+            watch.watch(on=False)
+            events.put_nowait(event)
+
+        watch = service_watch.ServiceWatch(SimpleNamespace(states=asyncio.Future), config, lost, print)
+        watch.watch(on=True)
+        assert await events.get() == ServiceLost(f"{url}: HTTP Error 503: Status", hung=True)
 
 
 async def test_a_page_of_nobody(address: str) -> None:
