@@ -18,7 +18,8 @@ if TYPE_CHECKING:
 
     from tests.lab.lab import Lab
 
-INTERVAL_S, TIMEOUT_S, FALL, RISE = 1, 1, 3, 2
+INTERVAL_S, TIMEOUT_MS, FALL, RISE = 1, 900, 3, 2
+"""The timeout is below the interval, so that keepalived never finds the previous run still under way."""
 PRIORITIES = (160, 150, 140)
 """Close to each other, because keepalived's delay depends on the priority of the node that takes over."""
 
@@ -62,7 +63,6 @@ global_defs {{
 vrrp_script server {{
     script /etc/keepalived/check
     interval {interval}
-    timeout {timeout}
     fall {fall}
     rise {rise}
 }}
@@ -99,7 +99,7 @@ class Checked(NamedTuple):
 
 
 def _coroctl(service: str, unit: str, check: str, more: dict[str, object], repair: str) -> Checked:
-    keys = {f"{check}_interval_ms": INTERVAL_S * 1000, f"{check}_timeout_ms": TIMEOUT_S * 1000, f"{check}_fall": FALL}
+    keys = {f"{check}_interval_ms": INTERVAL_S * 1000, f"{check}_timeout_ms": TIMEOUT_MS, f"{check}_fall": FALL}
 
     def set_up(lab: Lab) -> None:
         for name in lab.names if service == "haproxy" else ():
@@ -124,8 +124,7 @@ def _keepalived(service: str, unit: str, repair: str) -> Checked:
             server, scripts = filled(recipe.lab.before, {"CLOUD_IP": "*"}) + _HAPROXY, {"skip": "", "notify": ""}
         else:
             server, scripts = _PAGE_UNIT, _ON_MASTER_ONLY
-        # curl gives up a little early: keepalived skips a run if the one before has not ended yet.
-        check = {"interval": INTERVAL_S, "timeout": TIMEOUT_S, "curl_s": TIMEOUT_S - 0.1, "fall": FALL, "rise": RISE}
+        check = {"interval": INTERVAL_S, "curl_s": TIMEOUT_MS / 1000, "fall": FALL, "rise": RISE}
         for name, priority in zip(lab.names, PRIORITIES, strict=True):
             text = _KEEPALIVED.format(page=_PAGE, address=lab.plan.cloud_ip, priority=priority, **check, **scripts)
             lab.run(name, "sh", "-ec", server + text, timeout_s=90)

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 HEAD = ("Service", "Fault", "coroctl", "keepalived", "Ratio")
 ROUNDS = 3
+_JITTER_S = 0.05
 
 
 class Fault(NamedTuple):
@@ -104,15 +105,24 @@ def _downtime(one: Running, side: Checked, fault: Fault, phase: float) -> float:
 
 
 def _wait_check(lab: Lab, name: str) -> None:
-    """Return when the node has just begun a check: it opens no other TCP connections."""
+    """Return when the node has just begun a check: a TCP connection that follows another by one interval."""
     counters = Path(f"/proc/{lab.init_pid(name)}/net/snmp")
 
     def opened() -> str:
         keys, values = (line.split() for line in counters.read_text().splitlines() if line.startswith("Tcp:"))
         return values[keys.index("ActiveOpens")]
 
-    before = opened()
-    until(lambda: opened() != before, 10, f"{name} to check its server", every_s=0.005)
+    count, times = opened(), []
+
+    def checks() -> bool:
+        nonlocal count
+        before, count = count, opened()
+        if count == before:
+            return False
+        times.append(time.monotonic())
+        return any(abs(times[-1] - earlier - INTERVAL_S) < _JITTER_S for earlier in times)
+
+    until(checks, 30, f"{name} to check its server", every_s=0.005)
 
 
 def row(service: str, fault: Fault, ours: list[float], theirs: list[float]) -> tuple[str, ...]:

@@ -62,7 +62,6 @@ def test_processes_that_are_left_behind_are_an_alarm_until_the_program_is_mended
     cluster.wait_eligible(other)
     cluster.lab.run(other, "coroctl", "promote", other, "--yes", timeout_s=90)
     wait_alarm(cluster, master, "node_check", "service_check", "the promote hook")
-    print(cluster.lab.ask(master, "sh", "-c", "coroctl status; coroctl check -v; coroctl events | tail").stdout)  # TEMP
 
     put(cluster, [other], "check", HARMLESS)
     wait_alarm(cluster, master, "the promote hook")
