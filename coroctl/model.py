@@ -261,6 +261,10 @@ class Node(NamedTuple):
     """None unless the node is in maintenance, or queued for it."""
     attachments: tuple[Attachment, ...] = ()
     """Empty on a witness, and if not known."""
+    has_served: bool | None = None
+    """Whether the service has ever answered on the node as master; None if not known."""
+    last_served: int | None = None
+    """When it last did, in seconds since 1970; None unless `has_served`."""
 
 
 FROM_COROSYNC = (

@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import Enum
 
 from coroctl.model import Node, NodeStatus, Role, Snapshot
+from coroctl.words import moment
 
 
 class Standing(Enum):
@@ -55,3 +56,12 @@ def shown_state(snapshot: Snapshot, node: Node) -> Standing:
     """Return the state for a table whose role column already shows a suspension."""
     state = standing(snapshot, node)
     return Standing.ONLINE if state is Standing.SUSPENDED else state
+
+
+def last_served(node: Node) -> str:
+    """Return when the node last served: now, a date with hour and minute, never, or unknown; ``-`` for a witness."""
+    if node.role is Role.MASTER:
+        return "now"
+    if node.last_served is not None:
+        return moment(node.last_served).rpartition(":")[0]
+    return "-" if node.witness else "never" if node.has_served is False else "unknown"

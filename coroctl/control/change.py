@@ -30,6 +30,8 @@ EXIT_REFUSED = 4
 COPIED_S = 900.0
 """How long a live migration is followed while the VM is still being copied."""
 LOOK_AGAIN_S = 0.5
+ANSWER_S = 5.0
+"""How long a completed switchover waits for the service's first answer, in order to show the downtime."""
 ATTEMPTS = 3
 """How often a preflight is requested if its forecast is late. The daemon goes on computing it meanwhile."""
 
@@ -257,4 +259,7 @@ def _settle(progress: ConfigProgress | VmProgress, look: Callable[[float], objec
         if left <= 0:
             return missing
         look(min(left, LOOK_AGAIN_S))
+    end = now() + ANSWER_S
+    while isinstance(progress, ConfigProgress) and progress.awaits_answer() and now() < end:
+        look(LOOK_AGAIN_S)
     return ""

@@ -83,6 +83,9 @@ class ConfigProgress:
         """Return why the intended master does not serve; empty if it still may, or if any other node would do."""
         return "" if self._role is None or self._preflight.removes_this_node else self._role.failure()
 
+    def awaits_answer(self) -> bool:
+        return self._role is not None and self._role.awaits_answer()
+
     def about_master(self) -> bool:
         """Whether the change was to decide who serves, or the master has changed anyway."""
         is_meant = self._operation.action is ChangeKind.PROMOTE or self._preflight.may_move

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.changes import ChangeKind
 from coroctl.model import PASSING_REASONS, label, named, rank
+from coroctl.words import lasting
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -87,6 +88,13 @@ class RoleOutcome:
             yield why
         if self._master is not None and self._is_new_master():
             yield f"{named(snapshot, self._master)} is master"
+            if (downtime := self.status.mastership.downtime) is not None and downtime.ms is not None:
+                yield f"the service answers, after {lasting(downtime.ms / 1000)} of downtime"
+
+    def awaits_answer(self) -> bool:
+        """Whether a new master's service has yet to answer. A corolistener of an earlier release never tells."""
+        tells = any(node.has_served for node in self.status.snapshot.nodes)
+        return tells and self._is_new_master() and self.status.mastership.downtime is None
 
     @property
     def has_moved(self) -> bool:

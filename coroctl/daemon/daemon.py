@@ -23,6 +23,7 @@ from coroctl.daemon.control.forecaster import Forecaster
 from coroctl.daemon.control.server import Sockets
 from coroctl.daemon.core_loop import Adapters, CoreLoop
 from coroctl.daemon.corosync_events import Corosync, CorosyncEvent, Gone, Links, Reloaded, View
+from coroctl.daemon.downtime_meter import DowntimeMeter
 from coroctl.daemon.event_log.cluster_events import ClusterEvents
 from coroctl.daemon.facts import facts_of, fenced_by, former_list, warnings_of
 from coroctl.daemon.file_in_force import FileInForce
@@ -165,6 +166,7 @@ class Daemon:
         self._sockets = Sockets(
             paths.run, self._snapshot, self._change_requests, self.node_info, event_log, vms=vm_core_loop.inventory_json
         )
+        self.downtime_meter = DowntimeMeter(self, self._tasks, note, self._sockets.snapshots.changed)
 
     async def run(self) -> None:
         """Run from start to clean end. Unexpected errors are raised: the process must end with them."""
@@ -191,6 +193,7 @@ class Daemon:
             state_file.load, self.paths.record, self.ready.node, self.peer_network.state_tags()
         )
         staged = await asyncio.to_thread(self._files.staged)
+        await self.downtime_meter.begin(known.record.vote if known.record else None, is_new=self._is_new)
         run = read_run(self.paths.run_file)
         serving = await self.master.serving()
         with contextlib.suppress(TimeoutError):
@@ -251,6 +254,7 @@ class Daemon:
         self._disk = state_file.StateWriter(
             self.paths.record, self.ready.node, self.core_loop.post_event, network.state_tag
         )
+        network.transport.service_heard = self.downtime_meter.heard
         network.keys_changed = self._disk.write_again
         vms = self.vm_service.core_loop
         return Adapters(network.transport, self._disk, self._files, self.master, self.reporter, vms, self.replica)
@@ -269,6 +273,7 @@ class Daemon:
         await master_resources.stop(self.master.resources)
         if self._disk is not None:
             await self._disk.close()
+        await self.downtime_meter.close()
         await self.reporter.hooks.close()
         await self._event_log.close()
         self.guard.close()
@@ -311,6 +316,7 @@ class Daemon:
     def _stepped(self, state: State) -> None:
         self.replica.follow(self.file.now.cluster, state.replica.master, in_force.commits(state))
         self._realtime.review()
+        self.downtime_meter.stepped(state)
         if (source := (state.files, state.disk.wanted)) != self._contacts_from:
             self._contacts_from = source
             self.peer_network.keep(contacts(state))

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.core_loop import CoreLoop
     from coroctl.daemon.corosync_events import View
+    from coroctl.daemon.downtime_meter import DowntimeMeter
     from coroctl.daemon.file_in_force import FileInForce
     from coroctl.daemon.inventory.vm_service import VmService
     from coroctl.daemon.master_resources import MasterResources
@@ -60,6 +61,7 @@ class Observed(Protocol):
     view: View | None
     core_loop: CoreLoop
     recent_history: RecentHistory
+    downtime_meter: DowntimeMeter
     file: FileInForce
     peer_network: PeerNetwork
     vm_service: VmService
@@ -108,6 +110,7 @@ def _nodes(daemon: Observed) -> Iterator[Node]:
     keys, loads = daemon.peer_network.key_fingerprints(), daemon.node_info.loads.latest(daemon.ready.node)
     for node in daemon.file.now.cluster.nodes:
         if node.nodeid is not None:
+            served = daemon.downtime_meter.record.served.get(node.nodeid)
             yield Node(
                 nodeid=node.nodeid,
                 name=node.name,
@@ -115,6 +118,8 @@ def _nodes(daemon: Observed) -> Iterator[Node]:
                 status=NodeStatus.UNKNOWN,
                 addresses=node.addresses,
                 attachments=daemon.peer_network.transport.attachments.get(node.nodeid, ()),
+                has_served=served.term > 0 if served else None,
+                last_served=served.wall_s if served and served.term else None,
                 skew_ms=daemon.peer_network.transport.skew_ms.get(node.nodeid),
                 key=keys.get(node.nodeid, ""),
                 load=loads.get(node.nodeid),
@@ -130,6 +135,7 @@ def _mastership(daemon: Observed) -> Mastership:
         address=first.with_prefix,
         device=first.device,
         virtual_ips=ips,
+        downtime=daemon.downtime_meter.record.downtime,
         service=config.service,
         dead_man=dead_man_of(daemon.master.resources).value,
         warnings=warnings_of(daemon),

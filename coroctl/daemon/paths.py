@@ -21,6 +21,10 @@ class Paths(NamedTuple):
         return self.state / "events.db"
 
     @property
+    def served(self) -> Path:
+        return self.state / "served.json"
+
+    @property
     def run_file(self) -> Path:
         """The runtime state, which is lost at reboot; the guard reads it."""
         return self.run / "run.json"

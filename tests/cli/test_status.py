@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from coroctl.analysis.standing import last_served
 from coroctl.cli.commands import links, status
 from coroctl.model import (
     Availability,
@@ -207,3 +208,8 @@ def test_nothing_that_the_daemon_tells_reaches_the_terminal_raw(text: str) -> No
     )
     printed = "\n".join(status.lines(RULED._replace(mastership=mastership, nodes=(ONE._replace(reason=text),))))
     assert not any(letter in printed for letter in "\x1b\u202e\t")
+
+
+@pytest.mark.parametrize(("has_served", "words"), [(False, "never"), (None, "unknown")])
+def test_never_served_is_said_only_where_it_is_known(has_served, words):
+    assert last_served(Node(NodeId(2), "n2", "", NodeStatus.LEFT, has_served=has_served)) == words

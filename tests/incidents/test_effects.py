@@ -59,3 +59,30 @@ def test_the_downtime_includes_the_time_in_which_the_master_was_failing(events, 
     [incident] = (one for one in cluster.analysis().incidents if one.successor)
     assert text.downtime(incident) == downtime
     assert f"takes over from node1, after {downtime} of downtime" in map(text.sentence, incident.steps)
+
+
+def test_a_measured_downtime_spans_a_failed_promotion():
+    cluster = Cluster().event(10, 1, "master").lose(101, [2, 3], [1]).boot(130, 1, [2, 3])
+    cluster.event(101.2, 2, 'step step="add address" silent_ms=1200').event(104, 2, "alarm what=promotion detail=x")
+    cluster.event(104.1, 2, "step step=disarm").event(105, 3, 'step step="add address" silent_ms=5000')
+    cluster.event(106, 3, "master").event(108.4, 3, "service-answers downtime_ms=8400")
+    incidents = cluster.analysis().incidents
+    assert text.summary(incidents[0]) == "node1 failed; node3 took over in 8.4 s"
+    assert text.downtime(*incidents) == "8.4 s"
+
+
+def test_a_restart_in_place_has_a_downtime():
+    cluster = Cluster().event(10, 1, "master").event(100, 1, "alarm what=service detail=hangs")
+    cluster.event(101, 1, "service-back").event(102, 1, "service-answers downtime_ms=9000")
+    [incident] = cluster.analysis().incidents
+    assert text.summary(incident).endswith("; down for 9.0 s")
+    assert incident.end - incident.begin == pytest.approx(9)
+
+
+def test_a_lost_service_network_is_the_cause_of_its_hand_over_and_of_the_failed_link():
+    cluster = Cluster().event(10, 1, "master").event(100, 1, "service-network-lost failing_ms=2000")
+    cluster.event(99.5, 2, "link-down of=1 link=0").event(100.1, 1, "hand-over")
+    cluster.event(100.3, 2, 'step step="add address" silent_ms=80').event(100.5, 2, "service-answers downtime_ms=2500")
+    cluster.event(150, 1, "service-network-back").event(151, 2, "link-up of=1 link=0")
+    [incident] = cluster.analysis().incidents
+    assert text.summary(incident) == "node1 was cut off from the service network; node2 took over in 2.5 s"

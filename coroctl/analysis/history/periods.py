@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from itertools import groupby, pairwise
 from math import inf
 from operator import itemgetter
@@ -27,14 +27,26 @@ ROLES: Final = frozenset({"master", "slave", "suspended", "sample"})
 _Value = TypeVar("_Value")
 
 
-def address_periods(past: Past, states: Sequence[ClusterState]) -> Iterator[Period]:
+def address_periods(past: Past, analysis: Analysis) -> Iterator[Period]:
     """Yield which node served when, and when none did."""
     ids = {name: node for node, name in past.names.items()}
-    for begin, end, master in _runs(((one.at, one.master) for one in states if one.master is not None), past.until):
+    for begin, end, master in _runs(_serving(analysis), past.until):
         if master:
             yield Period(begin, end, PeriodState.SERVES, ids.get(master))
         elif end - begin >= NOTICED_S or end == past.until:
             yield Period(begin, end, PeriodState.SILENT)
+
+
+def _serving(analysis: Analysis) -> Iterator[tuple[float, str]]:
+    """Yield the master from each moment on; none during a measured downtime, whoever had the virtual IP."""
+    masters = {one.at: one.master for one in analysis.states if one.master is not None}
+    edges = Counter(begin for begin, _ in analysis.downtimes)
+    edges.subtract(end for _, end in analysis.downtimes)
+    master, down = None, 0
+    for at in sorted({*masters, *edges}):
+        master, down = masters.get(at, master), down + edges[at]
+        if master is not None:
+            yield at, "" if down else master
 
 
 def node_periods(

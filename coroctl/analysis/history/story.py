@@ -35,7 +35,7 @@ def story_of(past: Past, logs: Evidence | None = None, present: Snapshot | None 
     return Story(
         past,
         happenings(past, analysis, recorded, measured),
-        tuple(address_periods(past, analysis.states)),
+        tuple(address_periods(past, analysis)),
         tuple(node_periods(past, analysis, members, recorded)),
         measured,
         analysis,

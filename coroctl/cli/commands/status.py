@@ -12,7 +12,7 @@ from coroctl.analysis.alarms import to_json as alarms_to_json
 from coroctl.analysis.alarms.cluster import described
 from coroctl.analysis.alarms.verdict import spare_nodes
 from coroctl.analysis.alarms.verdict import to_json as verdict_to_json
-from coroctl.analysis.standing import shown_role, shown_state
+from coroctl.analysis.standing import last_served, shown_role, shown_state
 from coroctl.catalogue.alarms.managers import why as why_not
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
@@ -145,6 +145,8 @@ def _nodes(snapshot: Snapshot) -> list[str]:
     header = ("ID", "NAME", "ADDRESS", "STATE", *(("ROLE", "PRIO") if ours else ()), "VOTES", "LINKS", "CONFIG")
     lags = any(node.replica for node in snapshot.nodes)
     header += ("LAG",) if lags else ()
+    served = any(node.has_served is not None for node in snapshot.nodes)
+    header += ("LAST SERVED",) if served else ()
     rows = [
         (
             str(node.nodeid),
@@ -156,6 +158,7 @@ def _nodes(snapshot: Snapshot) -> list[str]:
             links_up(node),
             _config(node),
             *((lag(node.replica) if node.replica else "-",) if lags else ()),
+            *((last_served(node),) if served else ()),
             *((plain(manager.state_of(node.nodeid)) or "-",) if manager else ()),
             *((plain(why_not_master(snapshot, node)) or "-",) if why else ()),
         )

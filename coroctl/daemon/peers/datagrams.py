@@ -38,6 +38,7 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.peers.cluster_keys import Key
     from coroctl.daemon.status.replica_report import ReplicaReport
+    from coroctl.daemon.status.service_record import ServiceReport
     from coroctl.decision.lease_types import Heartbeat
     from coroctl.decision.operator_requests import Answer, Request
     from coroctl.model import Attachment, NodeId
@@ -87,6 +88,9 @@ class Transport:
         self.attachments: dict[NodeId, tuple[Attachment, ...]] = {}
         """What each node has last reported about the service network. This node's entry is sent."""
         self.own_addresses: tuple[str, ...] = ()
+        self.service: ServiceReport | None = None
+        """What this node's heartbeats say about the service. `service_heard` gets what the others say."""
+        self.service_heard: Callable[[Heartbeat, ServiceReport | None], None] = lambda _heartbeat, _report: None
         self.skew_ms: dict[NodeId, int] = {}
         """By how many milliseconds each node's wall clock was ahead of ours when the node was last heard.
 
@@ -130,7 +134,9 @@ class Transport:
         others = [] if whole is None else [node for node in nodes if node not in whole]
         hears, has_disk = self._reachability.lately(now_us()), self.shared_disks.get(self._local)
         attachments = self.attachments.get(self._local, ())
-        for_people = ForPeople(self._own_alarms, hears, self.replicas.get(self._local), has_disk, attachments)
+        for_people = ForPeople(
+            self._own_alarms, hears, self.replicas.get(self._local), has_disk, attachments, self.service
+        )
         everybody = [node for node in nodes if node not in others]
         self._send(everybody, Type.HEARTBEAT, partial(stamped, heartbeat, for_people))
         for node in others:
@@ -238,8 +244,9 @@ class Transport:
         except WireError as error:
             self._drop(opened.sender, source, Rejected(Reason.MALFORMED, str(error)))
             return
-        if said is not None:
+        if said is not None and isinstance(event, Heard):
             self._record(opened, *said)
+            self.service_heard(event.heartbeat, said[1].service)
         self._post_event(event)
 
     def _record(self, opened: Opened, wall_ms: int, for_people: ForPeople) -> None:

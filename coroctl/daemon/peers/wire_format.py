@@ -29,6 +29,7 @@ from coroctl.daemon.peers.codec import (
 )
 from coroctl.daemon.peers.vm_status_format import VmStatusFormat
 from coroctl.daemon.status.replica_report import ReplicaReport
+from coroctl.daemon.status.service_record import LastAnswer, Served, ServiceReport
 from coroctl.decision.lease_types import (
     AdvertisedState,
     Ballot,
@@ -47,7 +48,7 @@ from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request
 from coroctl.decision.release_0_1 import FormerProposal, FormerStaged, from_release_0_1, to_release_0_1
 from coroctl.decision.replicas.types import NO_STATUS, DataPosition, Reading, ReplicaStatus, Replication
 from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Seen, VmStatus, Wait, WaitsFor
-from coroctl.model import Attachment, NodeId, ReplicaHealth, Stale
+from coroctl.model import Attachment, Downtime, NodeId, ReplicaHealth, Stale
 
 NODES_MAX = 1024
 LISTS_MAX = 64
@@ -309,10 +310,19 @@ class ForPeople(NamedTuple):
     """Since protocol version 5: whether the sender's service mounts a block device. A witness cannot see that."""
     attachments: tuple[Attachment, ...] = ()
     """Since protocol version 5. They can cause a switchover (S2)."""
+    service: ServiceReport | None = None
+    """Since protocol version 5."""
 
 
 REPLICA_REPORT = Record(
     ReplicaReport, term=COUNT, health=Choice(*ReplicaHealth), position=DATA_POSITION, lag_bytes=optional(COUNT)
+)
+SERVICE_REPORT = Record(
+    ServiceReport,
+    answers_in=optional(COUNT),
+    downtime=optional(Record(Downtime, term=COUNT, node=NODE, ms=optional(COUNT))),
+    last=optional(Record(LastAnswer, term=COUNT, node=NODE, at=optional(VALUE))),
+    served=Several(Numbers(Served, node=NODE, term=COUNT, wall_s=COUNT), 2),
 )
 
 
@@ -330,6 +340,7 @@ def _for_people(version: int) -> Recurring[ForPeople]:
             replica=optional(REPLICA_REPORT) if version >= 4 else Absent(None),
             shared_disk=optional(FLAG) if version >= 5 else Absent(None),
             attachments=Several(ATTACHMENT, LISTS_MAX) if version >= 5 else Absent(()),
+            service=optional(SERVICE_REPORT) if version >= 5 else Absent(None),
         )
     )
 

@@ -9,6 +9,7 @@ import asyncio
 import time
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.daemon.clock import now_us
 from coroctl.daemon.programs.left_behind import LeftBehind
 from coroctl.daemon.service.checks import Check, Outcome, Result
 from coroctl.decision.events import NodeChecked
@@ -96,6 +97,8 @@ class NodeCheck:
         """The latest error, while the node fails the check."""
         self.failing_s = 0.0
         """How long ago the first of the runs began that have failed in a row."""
+        self.failing_since = 0
+        """If the latest run has failed: when the last one passed, on the daemon's clock. Otherwise 0."""
         self.is_unusable = False
         """True if that error says nothing about the node's health: the check itself cannot be run."""
 
@@ -108,7 +111,7 @@ class NodeCheck:
         if wanted.check != self._wanted.check:
             self.left_behind = LeftBehind()
         if not wanted.check or not self._wanted.check:
-            self.error = ""
+            self.error, self.failing_since = "", 0
             self._conclude(Verdict() if wanted.check else Verdict(None))
         self._wanted = wanted
         self._task = self._tasks.begin(self._repeat(wanted)) if wanted.check else None
@@ -116,10 +119,13 @@ class NodeCheck:
     async def _repeat(self, wanted: Wanted) -> None:
         check = Check("node_check", wanted.check, self.left_behind, anyhow=True)
         first_failure: float | None = None
+        passed_at = self.failing_since or now_us()
         while True:
             begun = time.monotonic()
             result = await check.run(wanted.timeout_s)
             first_failure = None if result.outcome is Outcome.YES else first_failure or begun
+            passed_at = passed_at if first_failure else now_us()
+            self.failing_since = passed_at if first_failure else 0
             self.failing_s = time.monotonic() - first_failure if first_failure else 0.0
             former = self._verdict.reason
             verdict = self._verdict.after(_reason(result, wanted), time.monotonic(), wanted.fall or FALL, wanted.rise)

@@ -14,6 +14,7 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol
 
+from coroctl.daemon.clock import now_us
 from coroctl.daemon.netlink import privileged_ports
 from coroctl.daemon.programs import hooks
 from coroctl.daemon.programs.left_behind import LeftBehind
@@ -138,6 +139,10 @@ class ServiceWatch:
         self._config = config
         self._post_event = post_event
         self._tasks: tuple[asyncio.Task[None], ...] = ()
+        self.failing_since = 0
+        """If the latest check has failed: when the last one passed, on the daemon's clock. Otherwise 0."""
+        self.ended_at = 0
+        """Since when a member does not run; 0 if all do."""
         self.left_behind = LeftBehind()
         self.problem = ""
         """Why `service_check` could not be run the last time."""
@@ -159,6 +164,7 @@ class ServiceWatch:
             watches = (self._units(), self._answers(), self._listeners(), self._name_unserved())
             self._tasks = tuple(map(asyncio.create_task, watches))
         elif not on:
+            self.failing_since = self.ended_at = 0
             for task in self._tasks:
                 task.cancel()
             self._tasks, self.problem, self.unguarded = (), "", ""
@@ -167,9 +173,12 @@ class ServiceWatch:
         """Ask systemd about a shutdown: it may stop the service before corolistener-leaving.service tells of one."""
         self._post_event(ServiceLost(why, shutdown=await is_shutting_down(), hung=hung))
 
+    def _looked(self, at: int, all_run: bool) -> None:
+        self.ended_at = 0 if all_run else self.ended_at or at
+
     async def _units(self) -> None:
         while True:
-            await self._report(await until_failed(self._service))
+            await self._report(await until_failed(self._service, looked=self._looked))
             await asyncio.sleep(AGAIN_S)
 
     async def _listeners(self) -> None:
@@ -197,10 +206,12 @@ class ServiceWatch:
         fall, interval_s = config.service_check_fall, config.service_check_interval_ms / 1000
         ready_by, has_answered, failures = began + config.service_start_s, False, 0
         while True:
+            passed_at = self.failing_since or now_us()
             await asyncio.sleep(began + interval_s - time.monotonic() if fall else interval_s)
             began = time.monotonic()
             patience_s = PATIENCE_S if has_answered else max(PATIENCE_S, config.service_start_s)
             why = await self._failure(0 if fall else patience_s)
+            self.failing_since = passed_at if why else 0
             failures = failures + 1 if why else 0
             if not why:
                 has_answered = True
@@ -244,15 +255,21 @@ class Units(Protocol):
         """Return the members that should run, with their present state. Raises ServiceError."""
 
 
-async def until_failed(service: Units, after_s: float = 0) -> str:
-    """Wait until a member that should run does not, and return which one, and how it has ended."""
+async def until_failed(service: Units, after_s: float = 0, looked: Callable[[int, bool], None] | None = None) -> str:
+    """Wait until a member that should run does not, and return which one, and how it has ended.
+
+    `looked` gets the time of each look, and whether all members ran.
+    """
     await asyncio.sleep(after_s)
     while True:
+        at = now_us()
         try:
             members = await service.states()
         except ServiceError:  # systemd is busy, and the service may be well
             await asyncio.sleep(EVERY_S)
             continue
+        if looked is not None:
+            looked(at, not failed(members) and all(member.unit.running or member.unit.ended for member in members))
         if down := failed(members):
             return f"{down.name} has ended ({down.unit.outcome})"
         if any(not member.unit.running and not member.unit.ended for member in members):

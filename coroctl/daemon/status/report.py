@@ -216,7 +216,10 @@ def _mastership(facts: DaemonFacts, holder: Holder | None) -> Mastership:
         lease = Lease(
             holder.node, holder.lease_id.term, holder.lease_us // 1000, holder.age_us // 1000, left_us // 1000
         )
-    return facts.mastership._replace(master=holder.node if holder and serving else None, since=since, lease=lease)
+    master, downtime = holder.node if holder and serving else None, facts.mastership.downtime
+    if lease is None or (downtime is not None and (downtime.term, downtime.node) != (lease.term, master)):
+        downtime = None
+    return facts.mastership._replace(master=master, since=since, lease=lease, downtime=downtime)
 
 
 def _settings(state: State, facts: DaemonFacts) -> FailoverSettings:

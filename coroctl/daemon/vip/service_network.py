@@ -111,6 +111,8 @@ class ServiceNetworkWatch:
         self._networks: dict[str, _Network] = {}
         self.cut_off = ""
         """The device on which this node is cut off; empty if there is none."""
+        self.failing_since = 0
+        """While it is cut off: when it last had an answer there."""
 
     async def run(self, peers: Peers, watched: Callable[[], Watched]) -> None:
         looked_for, rounds = None, 0
@@ -153,6 +155,7 @@ class ServiceNetworkWatch:
 
     def _report(self, lost: _Network | None) -> None:
         former, self.cut_off = self.cut_off, lost.place.device if lost else ""
+        self.failing_since = lost.answered_at if lost else 0
         if self.cut_off == former:
             return
         if lost is None:

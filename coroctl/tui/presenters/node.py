@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from coroctl.analysis.alarms.alarm import serves
 from coroctl.analysis.alarms.cluster import described
 from coroctl.analysis.margin import fails_over
-from coroctl.analysis.standing import Standing, shown_role, standing
+from coroctl.analysis.standing import Standing, last_served, shown_role, standing
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.control.operations import role_name
 from coroctl.model import Availability, ReplicaHealth, Role, label
@@ -77,6 +77,8 @@ def facts(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:
     ]
     if node.role is Role.MASTER and snapshot.mastership is not None and snapshot.mastership.more_ips:
         found.append(line("serves", ", ".join(one.with_prefix for one in snapshot.mastership.virtual_ips)))
+    if any(one.has_served is not None for one in snapshot.nodes) and not node.witness and node.role is not Role.MASTER:
+        found.append(line("served", f"until {last_served(node)}" if node.has_served else last_served(node)))
     found += _configuration(snapshot, node)
     if (own := snapshot.view_of(node.nodeid)) and own.availability is not Availability.ANSWERED:
         found.append(line("host", over_ssh(own), Tone.WARN))

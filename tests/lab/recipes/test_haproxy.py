@@ -60,7 +60,7 @@ def test_with_haproxy_dead_on_the_master_and_the_next_node_the_third_serves_with
     assert "failing_ms=" in lab.run("node1", "cat", "/var/log/corolistener.log")
     why = " ".join(lab.run("node3", "coroctl", "why").split())
     # The two checks run at their own times. If node2's fails later, node2 is master for a moment.
-    assert re.search("node[23] took over after at least", why)
+    assert re.search("node[23] took over in [1-9]", why)
     assert re.findall(r"(node\d) takes over from", why)[-1] == "node3"
 
 

@@ -34,7 +34,12 @@ STARTING_S: Final = 120.0
 MARGIN_S: Final = 3.0
 _FAMILIES: Final = ("network", "down")
 """Causes with such a prefix are different views of one kind of fault."""
-_AFTER_UPLINK_S: Final = {"network/link": DETECTION_S, "ping": DETECTION_S, "address-unreachable": 90.0}
+_AFTER_UPLINK_S: Final = {
+    "network/link": DETECTION_S,
+    "ping": DETECTION_S,
+    "service-network": DETECTION_S,
+    "address-unreachable": 90.0,
+}
 """The troubles that follow from a lost uplink, and how long each can take to show."""
 _AWAY: Final = "fence-asked fenced fence-failed confirmed-dead stranded booted watchdog watchdog-unfed corosync-died"
 _ASKED: Final = "power-key shutdown-asked guest-shutdown"
@@ -123,6 +128,9 @@ def _unexplained(absent: Sequence[Episode], started: Sequence[Episode], troubles
     calm_from = list(accumulate((end for _, end in unrest), max))
     cited = {id(clue) for one in absent for clue in one.cause.evidence}
     uplinks = [one for one in troubles if one.cause.code == "uplink"]
+    uplinks += [
+        one for one in troubles if one.cause.code == "service-network" and not _lost_uplink(uplinks, one, [one.node])
+    ]
     kept = list(pauses)
     for one in troubles:
         if one.cause.code == "paused" or id(one.facts[0].clues[0]) in cited:
@@ -147,9 +155,12 @@ def _unexplained(absent: Sequence[Episode], started: Sequence[Episode], troubles
 
 
 def _lost_uplink(uplinks: Sequence[Episode], one: Episode, ends: Sequence[str]) -> Episode | None:
-    """Return the loss of carrier that explains a trouble which began on that node soon afterwards."""
+    """Return the loss of carrier or service network that explains a trouble which began there soon afterwards."""
     within_s = _AFTER_UPLINK_S.get(one.cause.code, -inf)
-    return next((up for up in uplinks if up.node in ends and -MARGIN_S <= one.begin - up.begin <= within_s), None)
+    others = (up for up in uplinks if up.cause.code != one.cause.code)
+    if one.cause.code == "address-unreachable":  # the other nodes notice a master that is cut off
+        ends = [*ends, *(up.node for up in uplinks if up.cause.code == "service-network" and one.begin <= up.end)]
+    return next((up for up in others if up.node in ends and -MARGIN_S <= one.begin - up.begin <= within_s), None)
 
 
 def _unrest(episode: Episode) -> list[tuple[float, float]]:

@@ -25,13 +25,17 @@ if TYPE_CHECKING:
 FOLLOWS_S: Final = 120.0
 """An effect follows its cause within this time."""
 HAND_OVER_S: Final = 0.5
-_SERVES_NOBODY: Final = ("node-check", "service")
+_SERVES_NOBODY: Final = ("node-check", "service", "service-network")
 """With these troubles, a master is of no use to its clients although it still has the virtual IP."""
+_INTERRUPTS: Final = (*_SERVES_NOBODY, "uplink", "ping", "alarm")
 END: Final = attrgetter("end")
 
 
 def _with_useless_time(effect: Fact, gap: Gap, case: Case) -> Fact:
-    """Count the downtime from when the former master was first seen to fail. It may have failed earlier."""
+    """Use the measured downtime. Without one, count from when the former master was first seen to fail."""
+    if (answer := gap.answer) is not None:
+        fields = {**effect.fields, **answer.fields}
+        return effect._replace(at=answer.at, fields=fields, clues=(*effect.clues, *answer.clues))
     own = (one for one in case.episodes if one.node == gap.former and one.cause.code in _SERVES_NOBODY)
     begin = min((one.begin for one in own if one.begin < gap.begin <= one.end), default=None)
     if begin is None or gap.successor is None:
@@ -45,7 +49,7 @@ class Effects:
     def __init__(self, facts: Facts, cases: Sequence[Case], away: Timeline) -> None:
         self.unexplained: list[Case] = []
         self.first_masters: list[Fact] = []
-        """Those that follow from no case."""
+        """Those that follow from no case, and likewise the ends of downtimes."""
         self._facts, self._away = facts, away
         self._case = {episode: case for case in cases for episode in case.episodes}
         self._begins = sorted(self._case, key=BEGIN)
@@ -75,6 +79,20 @@ class Effects:
             if case.episodes[0].cause.code != "start" and gap.former and gap.measured:
                 case.begin = min(case.begin, gap.begin)
             case.end = max(case.end, effect.at if new else inf)
+            if gap.answer is not None and gap.former:
+                case.begin = min(case.begin, gap.answer.at - gap.answer.number("seconds"))
+
+    def add_answer(self, answer: Fact) -> None:
+        """Add a downtime that has ended on the master where it began."""
+        begin, effect = answer.at - answer.number("seconds"), answer._replace(kind="answers-again")
+        near = self._begun(self._begins, begin - FOLLOWS_S, answer.at)
+        own = (one for one in near if one.node == answer.node and one.end >= begin)
+        if cause := next((one for one in own if one.cause.code in _INTERRUPTS or one.absence is not None), None):
+            case = self._case[cause]
+            case.effects.append(effect)
+            case.begin = min(case.begin, begin)
+        else:
+            self.first_masters.append(effect)
 
     def _cause_of(self, gap: Gap) -> Case | None:
         at, successor = gap.begin, gap.successor.node if gap.successor else ""

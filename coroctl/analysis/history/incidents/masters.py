@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from heapq import merge
 from math import inf
 from typing import TYPE_CHECKING, Final
@@ -30,6 +30,12 @@ class Gap:
     measured: bool = True
     """False if the former master may have stopped long before `begin`."""
     successor: Fact | None = None
+    answer: Fact | None = None
+    """The first good answer after it, with the downtime in `seconds`. Earlier releases do not record that."""
+
+
+def _ends_after(gap: Gap, at: float) -> bool:
+    return gap.answer is None and gap.successor is not None and gap.successor.at >= at
 
 
 class Masters:
@@ -38,12 +44,16 @@ class Masters:
     def __init__(self, facts: Facts, absent: Sequence[Episode]) -> None:
         self.gaps: list[Gap] = []
         self.changes: list[tuple[float, str]] = []
+        self.in_place: list[Fact] = []
+        """The answers that have ended a downtime without a change of master."""
+        self.downtimes: list[tuple[float, float]] = []
+        """The begin and end of each downtime that a master has measured."""
         self._facts = facts
         self._master = ""
         self._gap: Gap | None = None
         self._away = Timeline(absent)
         self._recording = {clue.node for clue in facts.evidence.clues if clue.recorded}
-        events = facts.find("address-up address-down leased lease-lost master sample voted")
+        events = facts.find("address-up address-down leased lease-lost master sample voted service-answers")
         away = [Fact(one.begin, "absent", one.node, one.node, {"end": one.end}) for one in absent] if events else []
         for fact in merge(events, away, key=AT):
             self._take(fact)
@@ -51,6 +61,8 @@ class Masters:
     def _take(self, fact: Fact) -> None:
         if fact.kind in ("address-up", "master"):
             self._serves(fact)
+        elif fact.kind == "service-answers":
+            self._answers(fact)
         elif fact.kind == "sample":
             self._sampled(fact)
         elif fact.kind == "voted":  # a lease is written as TERM/NODE
@@ -61,6 +73,19 @@ class Masters:
                 self._stops(fact.at, measured=False)
         elif fact.node == self._master and (fact.kind != "absent" or self._ends_service(fact)):
             self._stops(fact.at)
+
+    def _answers(self, fact: Fact) -> None:
+        """Join the gaps within a measured downtime: a node whose service never answered has not taken over."""
+        seconds = min(max(fact.number("downtime_ms") / 1000, 0), fact.at)
+        answer, begin = fact._replace(fields={"seconds": seconds}), fact.at - seconds
+        self.downtimes.append((begin, fact.at))
+        within: list[Gap] = []
+        while self.gaps and fact.node == self._master and _ends_after(self.gaps[-1], begin):
+            within.append(self.gaps.pop())
+        if within:
+            self.gaps.append(replace(within[-1], successor=within[0].successor, answer=answer))
+        else:
+            self.in_place.append(answer)
 
     def _stops(self, at: float, *, measured: bool = True) -> None:
         if self._master and self._gap is None:

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 LONG_DOWNTIME_S: Final = 30.0
 _OUT_OF_SERVICE: Final = (Stage.OUT.value, Stage.COMMAND.value)
 _SAME_S: Final = 0.001
-_SERVES: Final = ("took-over", "master-again")
+_SERVES: Final = ("took-over", "master-again", "answers-again")
 _RESTARTS: Final = ("vm-restarted", "resource-restarted")
 _SUBJECTS: Final = ("machine", "resource", "link", "unit")
 _CHANGES: Final = frozenset({
@@ -66,6 +66,8 @@ def analysed(evidence: Evidence) -> Analysis:
     effects = Effects(facts, cases, away)
     for gap in masters.gaps:
         effects.add_gap(gap)
+    for answer in masters.in_place:
+        effects.add_answer(answer)
     effects.add_quorum(states)
     effects.add_restarts()
     for case in cases:
@@ -75,7 +77,7 @@ def analysed(evidence: Evidence) -> Analysis:
     told = (_incident(case) for case in sorted([*cases, *effects.unexplained], key=BEGIN) if case.end >= since)
     told = (one._replace(of_witness=bool(one.nodes) and evidence.witnesses.issuperset(one.nodes)) for one in told)
     others = (*_steps(effects.first_masters), *(step for one in absent for step in _steps(_lasting_links(one))))
-    return Analysis(tuple(told), tuple(states), offsets, names, others, on_time.clues)
+    return Analysis(tuple(told), tuple(states), offsets, names, others, on_time.clues, tuple(masters.downtimes))
 
 
 def _lasting_links(absent: Episode) -> list[Fact]:

@@ -106,9 +106,9 @@ def _step(lead: str, step: Step, shortest_s: float = NOTICED_S) -> str:
     }
     if step.code in ("paused", "stalled") and "seconds" not in fields:
         fields["seconds"] = _seconds(step.fields.get("time"))
-    if step.code in ("took-over", "master-again") and (step.fields.get("seconds") or 0) < shortest_s:
+    if step.code in ("took-over", "master-again", "answers-again") and (step.fields.get("seconds") or 0) < shortest_s:
         fields["seconds"] = None
-    if step.code in ("took-over", "master-again", "quorum-back") and fields.get("seconds") is not None:
+    if step.code in ("took-over", "master-again", "answers-again", "quorum-back") and fields.get("seconds") is not None:
         fields["duration"] = _duration(step)
     return _filled(f"{lead}{STEPS[step.code].sentence}[ ({{times}} times)]", fields)
 
@@ -183,6 +183,8 @@ def _outage(incident: Incident, steps: Mapping[str, Step], still: set[str]) -> I
         )
     elif "master-again" in steps and (incident.downtime_s or 0) >= NOTICED_S:
         yield f"no master for {downtime(incident)}"
+    elif "answers-again" in steps and (incident.downtime_s or 0) >= NOTICED_S:
+        yield f"down for {downtime(incident)}"
     if step := steps.get("no-quorum"):
         lasted = _duration(*(one for one in incident.steps if one.code == "quorum-back"))
         where = plain(f" on {step.node}") if step.node else ""

@@ -144,3 +144,5 @@ class Analysis(NamedTuple):
     steps: tuple[Step, ...] = ()
     """Those of no incident: the first master, and links that stayed down after their node was back."""
     clues: tuple[Clue, ...] = ()
+    downtimes: tuple[tuple[float, float], ...] = ()
+    """The begin and end of each downtime that corolistener has measured."""

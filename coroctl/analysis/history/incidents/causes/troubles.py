@@ -153,6 +153,7 @@ TROUBLES: Final = (
     Trouble("node-check", "check-failed", "check-passed", symptom=True),
     Trouble("uplink", "uplink-down", "eligible master", symptom=True),
     Trouble("ping", "ping-failed", "eligible master", symptom=True),
+    Trouble("service-network", "service-network-lost", "service-network-back daemon-started", symptom=True),
     Trouble("address-unreachable", "address-unreachable", symptom=True),
     Trouble("address-conflict", "address-conflict"),
     Trouble("config-differs", "config-differs", "config-loaded", counts=_is_not_fetched),
