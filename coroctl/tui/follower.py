@@ -16,6 +16,7 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.history.values import Story
     from coroctl.control.access.interface import ClusterAccess
+    from coroctl.model import Downtime
     from coroctl.sources.feed import Update
     from coroctl.tui.terminal_app import TerminalApp
     from coroctl.tui.view import Current, View
@@ -108,9 +109,10 @@ class Follower:
         return view._replace(age=time.monotonic() - latest.at, now=self.current.clock())
 
     def _take(self, update: Update) -> View:
+        before = self.current.view
         seen, self._taken = self.current.history, update
         view = self.current.take(update, time.monotonic() - update.at)
-        if view.history is not seen:
+        if view.history is not seen or (before is not None and _downtime(before) != _downtime(view)):
             self._changed.set()
         if self._bell.due(view.alarms, time.monotonic()) and self._app.profile.bell:
             self._app.bell()
@@ -138,3 +140,8 @@ class Follower:
         self.current.recall(story, why)
         if self.current.view is not None and self._show is not None:
             self._show(self.current.view)
+
+
+def _downtime(view: View) -> Downtime | None:
+    """The service may answer long after the last change that the history has seen."""
+    return view.snapshot.mastership.downtime if view.snapshot.mastership else None
