@@ -167,6 +167,7 @@ class Daemon:
             paths.run, self._snapshot, self._change_requests, self.node_info, event_log, vms=vm_core_loop.inventory_json
         )
         self.downtime_meter = DowntimeMeter(self, self._tasks, note, self._sockets.snapshots.changed)
+        self.service_record = self.downtime_meter.record
 
     async def run(self) -> None:
         """Run from start to clean end. Unexpected errors are raised: the process must end with them."""

@@ -21,7 +21,6 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.core_loop import CoreLoop
     from coroctl.daemon.corosync_events import View
-    from coroctl.daemon.downtime_meter import DowntimeMeter
     from coroctl.daemon.file_in_force import FileInForce
     from coroctl.daemon.inventory.vm_service import VmService
     from coroctl.daemon.master_resources import MasterResources
@@ -36,6 +35,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.service.supervisors import GuardLink
     from coroctl.daemon.startup_checks import Ready
     from coroctl.daemon.status.recent_history import RecentHistory
+    from coroctl.daemon.status.service_record import ServiceRecord
     from coroctl.daemon.vip.service_network import ServiceNetworkWatch
 
 STRANGER_US = 5_000_000
@@ -61,7 +61,7 @@ class Observed(Protocol):
     view: View | None
     core_loop: CoreLoop
     recent_history: RecentHistory
-    downtime_meter: DowntimeMeter
+    service_record: ServiceRecord
     file: FileInForce
     peer_network: PeerNetwork
     vm_service: VmService
@@ -110,7 +110,7 @@ def _nodes(daemon: Observed) -> Iterator[Node]:
     keys, loads = daemon.peer_network.key_fingerprints(), daemon.node_info.loads.latest(daemon.ready.node)
     for node in daemon.file.now.cluster.nodes:
         if node.nodeid is not None:
-            served = daemon.downtime_meter.record.served.get(node.nodeid)
+            served = daemon.service_record.served.get(node.nodeid)
             yield Node(
                 nodeid=node.nodeid,
                 name=node.name,
@@ -135,7 +135,7 @@ def _mastership(daemon: Observed) -> Mastership:
         address=first.with_prefix,
         device=first.device,
         virtual_ips=ips,
-        downtime=daemon.downtime_meter.record.downtime,
+        downtime=daemon.service_record.downtime,
         service=config.service,
         dead_man=dead_man_of(daemon.master.resources).value,
         warnings=warnings_of(daemon),
