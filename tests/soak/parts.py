@@ -49,6 +49,7 @@ PARTS = (
     Part("install", "packages, the tutorial, the recording of a release", ("lab/test_recording", "lab/installing/")),
     _simulated("sim-mixed", "schedules that mix all features", "sim/test_mixed"),
     Part("services", "systemd units, and databases on a shared disk", _daemon("services/")),
+    Part("readiness", "quiet faults of a standby", ("lab/readiness/test_quiet_faults_vms", "lab/readiness/")),
     Part(
         "upgrades",
         "rolling upgrades, and clusters of several releases",

@@ -1,0 +1,58 @@
+"""The healthy clusters on which the quiet faults are made. Each has two hosts and a witness."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import NamedTuple
+
+from coroctl.lab.lifecycle import Wanted
+
+SCRIPT = "/etc/coroctl-lab/vmmgr.py"
+HAPROXY_CFG = "/etc/haproxy/haproxy.cfg"
+BRIDGE = "ip link add guests up type bridge"
+
+
+class SetUp(NamedTuple):
+    wanted: Wanted
+    prepare: str = ""
+    """A shell script for both hosts, which adds what a real site has and the lab lacks."""
+
+
+_OWN_ACCOUNT_AND_IPV6 = f"""
+useradd --system labpage
+sed -i 's/("", PORT)/&, family=socket.AF_INET6, dualstack_ipv6=True/' {SCRIPT}
+printf '[Service]\\nUser=labpage\\nExecStart=/usr/bin/python3 -IS {SCRIPT}\\n' > /etc/systemd/system/vmmgr.service
+systemctl daemon-reload
+systemctl try-restart vmmgr
+"""
+
+_BACKEND = f"""
+sed -i '/http-request return/i\\
+    default_backend app\\
+\\
+backend app\\
+    server app 127.0.0.1:8080 check\\
+\\
+frontend application\\
+    bind 127.0.0.1:8080\\
+    no log' {HAPROXY_CFG}
+systemctl restart haproxy
+"""
+
+_BRIDGED_GUEST = f"""
+echo 'ExecStartPre=-{BRIDGE}' >> /etc/systemd/system/libvirtd.service
+systemctl daemon-reload
+{BRIDGE}
+for vm in $(virsh -q list --name); do
+    virsh attach-device --config $vm /dev/stdin <<END
+<interface type='bridge'><source bridge='guests'/><model type='e1000'/><rom enabled='no'/></interface>
+END
+done
+"""
+
+_PAIR = Wanted(nodes=2, witness=True, listener=True, token_ms=3000, lease_ms=3000, heartbeat_ms=300)
+
+UNIT = SetUp(replace(_PAIR, extra_ips=("ipv6",)), _OWN_ACCOUNT_AND_IPV6)
+DATABASE = SetUp(replace(_PAIR, service="postgresql", fencing="agent"))
+HAPROXY = SetUp(replace(_PAIR, service="haproxy"), _BACKEND)
+VMS = SetUp(replace(_PAIR, vms=1, disks=True, adopt=True, fencing="agent"), _BRIDGED_GUEST)
