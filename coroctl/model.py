@@ -188,8 +188,8 @@ class Attachment(NamedTuple):
     """The node's own address there, with its prefix length; empty if it has none."""
     links: tuple[int, ...] = ()
     """The links of corosync that use the same device."""
-    reaches: bool = False
-    """Whether another host answers the node's pings there."""
+    reaches: tuple[NodeId, ...] = ()
+    """The hosts that steadily answer the node's pings there. It asks three at most."""
 
 
 class Node(NamedTuple):

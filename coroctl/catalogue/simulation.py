@@ -36,6 +36,7 @@ _UNKNOWNS: Final = {
     "selection-unknown": "node_check decides which node becomes master, and has not selected one yet",
     "position-missing": "{nodes:nodes} {nodes:verb has/have} not reported a position of the data",
     "change-refused": "the simulated cluster has refused the change: {why}",
+    "link-unknown": "{node:node} does not report which link shares a device with the virtual IP",
     "not-settled": "the simulated cluster has not settled after 15 minutes",
     "vms-unknown": "the list of VMs is not available",
     "placement-unknown": "corolistener does not report the nodes' free memory",

@@ -186,12 +186,19 @@ def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:
     if resources.vip is not None and (conflicts := resources.vip.conflicts()):
         uses = "; ".join(f"{ip}: {', '.join(macs)}" for ip, macs in conflicts.items())
         found.append(warning("ADDRESS_CONFLICT", f"another host uses {uses}"))
-    if device := daemon.service_network.cut_off:
-        found.append(warning("CUT_OFF", device))
+    found += _about_service_network(daemon)
     if (state := daemon.core_loop.state) is not None and not state.environment.systemd_answers:
         found.append(warning(NO_SYSTEMD))
     found += [warning(code, text) for code, text in daemon.vm_service.fencing.warnings.items()]
     return (*found, *safety_warnings(dead_man_of(resources), guard=daemon.guard.is_there()))
+
+
+def _about_service_network(daemon: Observed) -> Iterator[Trouble]:
+    watch, is_master = daemon.service_network, daemon.recent_history.master() == daemon.ready.node
+    if watch.cut_off:
+        yield warning("CUT_OFF", watch.cut_off)
+    elif watch.unwatched and is_master and not daemon.master.resources.config.ping_target:
+        yield warning("UNWATCHED_NETWORK", watch.unwatched)
 
 
 def _about_service(daemon: Observed) -> Iterator[Trouble]:

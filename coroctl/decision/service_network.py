@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.settings import MS
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterable
+
+    from coroctl.model import Attachment, NodeId
 
 ROUNDS = 4
 PING_SILENCE_US = 1600 * MS
@@ -16,20 +21,22 @@ def round_us(heartbeat_us: int) -> int:
     return max(400 * MS, heartbeat_us)
 
 
+def works_without(nodes: Collection[NodeId], others: Iterable[Attachment]) -> bool:
+    """Return True if one of the other hosts reaches a host that is not among `nodes`."""
+    return any(node not in nodes for one in others for node in one.reaches)
+
+
 class Contact(NamedTuple):
-    answered: int = 0
-    """How many rounds in a row were answered, up to ROUNDS."""
+    answers: tuple[frozenset[NodeId], ...] = (frozenset(),) * ROUNDS
+    """The hosts that have answered in each of the latest rounds."""
     outdone: int = 0
-    """How many rounds in a row were not, while another node reached the network."""
+    """How many rounds in a row were not answered, while the network worked for other hosts."""
     cut_off: bool = False
 
     @property
-    def reaches(self) -> bool:
-        return self.answered == ROUNDS
+    def reaches(self) -> tuple[NodeId, ...]:
+        return tuple(sorted(frozenset.intersection(*self.answers)))
 
-    def after(self, *, answered: bool, another_reaches: bool) -> Contact:
-        if answered:
-            count = min(self.answered + 1, ROUNDS)
-            return Contact(count, 0, self.cut_off and count < ROUNDS)
-        count = self.outdone + 1 if another_reaches else 0
-        return Contact(0, count, self.cut_off or count >= ROUNDS)
+    def after(self, answered: frozenset[NodeId], *, works: bool) -> Contact:
+        answers, outdone = (*self.answers[1:], answered), self.outdone + 1 if works and not answered else 0
+        return Contact(answers, outdone, outdone >= ROUNDS or (self.cut_off and not all(answers)))

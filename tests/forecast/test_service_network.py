@@ -11,14 +11,17 @@ from coroctl.model import Attachment
 from tests.forecast.clusters import report, running
 from tests.forecast.test_simulation import codes, with_nodes, with_settings
 
-ON_LINK_0 = (Attachment("10.0.0.100", "10.0.0.1/24", (0,), reaches=True),)
 ON_MASTER = Question(link=0, link_on=(1,))
+
+
+def on_link_0(*hosts):
+    return [(Attachment("10.0.0.100", f"10.0.0.{one}/24", (0,), tuple({*hosts} - {one})),) for one in hosts]
 
 
 @pytest.fixture(scope="module")
 def snapshot():
     addresses = [(f"10.0.0.{node}", f"10.0.1.{node}") for node in (1, 2, 3)]
-    return with_nodes(report(running())[0], addresses=addresses, links=[()] * 3, attachments=[ON_LINK_0] * 3)
+    return with_nodes(report(running())[0], addresses=addresses, links=[()] * 3, attachments=on_link_0(1, 2, 3))
 
 
 def test_the_master_hands_over_and_the_downtime_begins_with_the_failure(snapshot):
@@ -40,7 +43,7 @@ def test_the_whole_network_fails(snapshot):
 
 
 def test_with_one_standby_ping_target_decides(snapshot):
-    pair = with_nodes(snapshot, attachments=[ON_LINK_0, ON_LINK_0, ()])
+    pair = with_nodes(snapshot, attachments=[*on_link_0(1, 2), ()])
     assert forecast(pair, None, ON_MASTER).outcome is Outcome.DOWN
     found = forecast(with_settings(pair, ping_target="10.0.0.254"), None, ON_MASTER)
     assert (found.outcome, found.service.after) == (Outcome.RECOVERS, 2)

@@ -21,7 +21,7 @@ from coroctl.decision.events import NodeChecked
 from coroctl.decision.lease_types import Reason
 from coroctl.decision.settings import Fencing, Member
 from coroctl.errors import CoroctlError
-from coroctl.model import NodeStatus, Replica, ReplicaHealth
+from coroctl.model import Attachment, NodeStatus, Replica, ReplicaHealth
 from coroctl.sim.clock import SECOND
 from tests.forecast.clusters import FENCED, ask, report, running
 
@@ -172,6 +172,8 @@ def test_a_node_that_loses_its_only_link_is_fenced(state):
 
 def test_a_second_link_hides_the_loss_of_the_first(state):
     snapshot = with_nodes(state[0], addresses=[("a", "b")] * 3, links=[()] * 3)
+    assert codes(forecast(snapshot, state[1], Question(link=0)).unknowns) == ["link-unknown"]
+    snapshot = with_nodes(snapshot, attachments=[(Attachment("10.0.0.100"),)] * 3)
     assert forecast(snapshot, state[1], Question(link=0)).outcome is Outcome.UNAFFECTED
 
 

@@ -327,7 +327,7 @@ SERVICE_REPORT = Record(
 
 
 ATTACHMENT = Record(
-    Attachment, virtual_ip=Text(ID_MAX), address=Text(ID_MAX), links=Several(Number("B", 0, 255), 256), reaches=FLAG
+    Attachment, virtual_ip=Text(ID_MAX), address=Text(ID_MAX), links=Several(Number("B", 0, 255), 256), reaches=NODES
 )
 
 

@@ -47,7 +47,7 @@ class Probed(NamedTuple):
     why: str = ""
     """What fails, and the likely cause."""
     partly: bool = False
-    """Whether the service answers in full at other addresses."""
+    """Whether each port still answers at one of several addresses."""
 
 
 class ClientProbe:
@@ -116,8 +116,8 @@ async def probe(targets: tuple[Target, ...]) -> Probed:
     for target, one in zip(targets, found, strict=True):
         if one.why:
             is_clear = len(targets) == 1 or one.why.startswith(target.address)
-            partly = some and all(any(not at[port] for at in codes) for port in ports)
-            return Probed(False, one.why if is_clear else f"{target.address}: {one.why}", partly)
+            partly = all(any(not at[port] for at in codes) for port in ports) if ports else some
+            return Probed(False, one.why if is_clear else f"{target.address}: {one.why}", partly and len(targets) > 1)
     return Probed(some or None)
 
 

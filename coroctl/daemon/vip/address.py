@@ -108,7 +108,8 @@ class Address:
         held, own = Held(self._put_on, self.address, self.prefix), [one for one, is_source in listed if is_source]
         same = [one for one, _ in listed if _network(one) == _network(held)]  # the primary one is the first
         route = needs_route(self.address, self.prefix, _written(own))
-        if route != self._route or (same[:1] == [held] and any(one in own for one in same[1:])):
+        # The device's last address would take all routes with it.
+        if (own and route != self._route) or (same[:1] == [held] and any(one in own for one in same[1:])):
             rtnetlink.promote_secondaries(held.device)
             _delete(held)
             self._route, self._settled = route, None

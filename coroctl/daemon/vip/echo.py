@@ -34,14 +34,13 @@ class Echo:
         with suppress(OSError):  # Without a route, or against the firewall, there is no reply either.
             self._socket.sendto(self._request, (address, 0, *self._scope))
 
-    def was_answered(self) -> bool:
-        """Return whether a reply has come since the last call."""
-        for count in range(_MOST):
-            try:
-                self._socket.recv(1)
-            except OSError:
-                return count > 0
-        return True
+    def replies(self) -> set[str]:
+        """Return the addresses that have replied since the last call."""
+        found = set()
+        with suppress(OSError):
+            for _ in range(_MOST):
+                found.add(self._socket.recvfrom(1)[1][0].partition("%")[0])
+        return found
 
     def close(self) -> None:
         self._socket.close()

@@ -16,7 +16,7 @@ from coroctl.daemon.netlink import rtnetlink
 from coroctl.daemon.netlink.kernel_threads import ROUTES
 from coroctl.daemon.vip.echo import Echo
 from coroctl.decision.events import ServiceNetwork
-from coroctl.decision.service_network import ROUNDS, Contact, round_us
+from coroctl.decision.service_network import ROUNDS, Contact, round_us, works_without
 from coroctl.model import Attachment
 
 if TYPE_CHECKING:
@@ -63,6 +63,8 @@ class _Network:
         self.answered_at = now_us()
         self.missed = 0
         """How many rounds in a row were not answered."""
+        self.blind = self.unwatched = 0
+        """In how many rounds in a row S2 could not have applied, and in how many of the latest that mattered."""
         self._echo: Echo | None = None
 
     def move(self, place: _Place) -> None:
@@ -70,24 +72,27 @@ class _Network:
             self.place = place
             self.close()
 
-    def turn(self, others: list[Attachment]) -> None:
-        """End a round, and begin the next."""
-        own = self.place.told
-        near = [one for one in others if one.virtual_ip == own.virtual_ip and _is_near(own.address, one.address)]
+    def turn(self, node: NodeId, others: dict[NodeId, Attachment]) -> None:
+        """End a round of `node`, and begin the next. Having nobody near to ask does not end a cut."""
+        own, works = self.place.told.address, works_without((node,), others.values())
+        near = {peer: one.address.partition("/")[0] for peer, one in others.items() if _is_near(own, one.address)}
+        self.blind = 0 if (near and works) or not others else self.blind + 1
         if not near:
-            self.contact, self.missed = Contact(), 0
+            self.contact, self.missed = Contact(cut_off=self.contact.cut_off and bool(others)), 0
             self.close()
             return
         if self._echo is not None:
-            answered = self._echo.was_answered()
-            self.contact = self.contact.after(answered=answered, another_reaches=any(one.reaches for one in near))
+            replies = self._echo.replies()
+            answered = frozenset(peer for peer, address in near.items() if address in replies)
+            self.contact = self.contact.after(answered, works=works)
             self.missed, self.answered_at = (0, now_us()) if answered else (self.missed + 1, self.answered_at)
         with suppress(OSError):  # A round without a socket does not count.
-            self._echo = self._echo or Echo(self.place.device, ipv6=":" in own.address)
-            first = self.missed * ASKED % len(near)  # in turn, or three dead hosts would hide the others
-            asked = sorted(near[first:] + near[:first], key=lambda one: not one.reaches)[:ASKED]
-            for one in asked * (ASKED if self.is_in_doubt else 1):
-                self._echo.send(one.address.partition("/")[0])
+            self._echo = self._echo or Echo(self.place.device, ipv6=":" in own)
+            alive = self.contact.answers[-1].union(*(one.reaches for one in others.values()))
+            order, first = sorted(near), self.blind * ASKED % len(near)  # in turn, or dead hosts would hide the others
+            asked = sorted(order[first:] + order[:first], key=lambda peer: peer not in alive)[:ASKED]
+            for peer in asked * (ASKED if self.is_in_doubt else 1):
+                self._echo.send(near[peer])
 
     @property
     def is_in_doubt(self) -> bool:
@@ -114,6 +119,11 @@ class ServiceNetworkWatch:
         self.failing_since = 0
         """While it is cut off: when it last had an answer there."""
 
+    @property
+    def unwatched(self) -> str:
+        """A device whose network could fail for this node without its noticing; empty if there is none."""
+        return next((device for device, one in self._networks.items() if one.unwatched >= LOOK_ROUNDS), "")
+
     async def run(self, peers: Peers, watched: Callable[[], Watched]) -> None:
         looked_for, rounds = None, 0
         try:
@@ -139,15 +149,21 @@ class ServiceNetworkWatch:
     def _turn(self, peers: Peers, watched: Watched) -> None:
         heard = peers.heard_within(2 * round_us(watched.heartbeat_us))
         is_on = watched.enabled and peers.speaking_before(5).isdisjoint(heard)
-        others = [
-            one if node in heard else one._replace(reaches=False)
-            for node, told in peers.attachments.items()
-            if is_on and node != self._node
-            for one in told
-        ]
+        reports = {node: told for node, told in peers.attachments.items() if is_on and told and node != self._node}
         networks = self._networks.values()
         for network in networks:
-            network.turn(others)
+            others = {
+                node: one if node in heard else one._replace(reaches=())
+                for node, told in reports.items()
+                for one in told
+                if one.virtual_ip == network.place.told.virtual_ip
+            }
+            network.turn(self._node, others)
+            has_one_way = len(network.place.told.links) == sum(map(bool, peers.own_addresses))
+            if has_one_way or reports.keys() - heard:  # The lease would end, or a missing host has its own alarm.
+                network.unwatched = 0
+            else:
+                network.unwatched = min(network.unwatched + 1, network.blind)
             if network.missed == ROUNDS:
                 self._silent()
         peers.attachments[self._node] = tuple(one.place.told._replace(reaches=one.contact.reaches) for one in networks)

@@ -183,8 +183,9 @@ def would_wait(ctx: StepContext, node: NodeId) -> bool:
     if now is None or not ctx.instance.mutation_flags.stays_for_stale_copy:
         return False
     can_tell = ctx.replica.caught_up == own_term(ctx)
-    can_catch_up = ctx.environment.unfit not in (Reason.PING, Reason.CUT_OFF)
-    is_behind = can_catch_up and lags(ctx, node) and (can_tell or node in ctx.replica.had_lagged)
+    able = sum(one.replica.able for other, one in ctx.heard.items() if other in now.copies)
+    is_spared = ctx.environment.unfit in (Reason.PING, Reason.CUT_OFF) and able >= len(now.copies) - now.sync
+    is_behind = not is_spared and lags(ctx, node) and (can_tell or node in ctx.replica.had_lagged)
     return now.sync > 0 and (is_behind or bool(last_masters(ctx, now)))
 
 

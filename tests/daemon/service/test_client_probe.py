@@ -55,6 +55,7 @@ CODES = {"+": 0, "r": errno.ECONNREFUSED, "t": errno.ETIMEDOUT, "?": errno.ENETU
         ("??", "??", None, "", False),
         ("++", "rr", False, "fd09::9: port 80: connection refused", True),
         ("++", "+t", False, "fd09::9: port 81 does not answer", True),
+        ("+t", "t+", False, "10.9.9.9: port 81 does not answer", True),
         ("+r", "rr", False, "10.9.9.9: port 81: connection refused", False),
         ("+r", "tt", False, "fd09::9: port 80 does not answer", False),
         ("tt", "??", False, "10.9.9.9: port 80 does not answer", False),

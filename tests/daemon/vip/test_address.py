@@ -101,6 +101,17 @@ async def test_an_own_address_that_comes_back_is_the_source_again():
 
 
 @in_namespace
+async def test_the_default_route_outlasts_the_nodes_own_address():
+    cable()
+    ip("ip route add default via 10.9.0.254")
+    address = Address("10.9.0.100", 28, DEVICE)
+    await address.add(60_000_000)
+    ip(f"ip address del {OWN}/24 dev {DEVICE}")
+    await refreshed(address, 60_000_000)
+    assert "via 10.9.0.254" in ip("ip route show default")
+
+
+@in_namespace
 async def test_the_node_never_speaks_from_it_by_itself() -> None:
     cable()
     await Address(ADDRESS, 32, DEVICE).add(60_000_000)

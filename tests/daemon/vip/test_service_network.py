@@ -33,8 +33,8 @@ def test_rounds(rounds, reaches, cut_off):
     """+ is answered; - is not, while another node reaches the network; . is not, and no other does."""
     contact = Contact()
     for one in rounds:
-        contact = contact.after(answered=one == "+", another_reaches=one != ".")
-    assert (contact.reaches, contact.cut_off) == (reaches, cut_off)
+        contact = contact.after(frozenset({2} if one == "+" else ()), works=one != ".")
+    assert (bool(contact.reaches), contact.cut_off) == (reaches, cut_off)
 
 
 @in_namespace
@@ -42,7 +42,7 @@ async def test_a_reply_counts_once_and_only_for_the_socket_that_has_asked():
     for address in ("127.0.0.1", "::1"):
         one, other = (Echo("lo", ipv6=":" in address) for _ in range(2))
         one.send(address)
-        assert (other.was_answered(), one.was_answered(), one.was_answered()) == (False, True, False)
+        assert (other.replies(), one.replies(), one.replies()) == (set(), {address}, set())
         one.close()
         other.close()
 
@@ -51,7 +51,7 @@ class Peers:
     own_addresses = ("192.0.2.1", OWN)
 
     def __init__(self):
-        self.attachments = {2: (Attachment(ADDRESS, f"{NEIGHBOUR}/24", reaches=True),)}
+        self.attachments = {2: (Attachment(ADDRESS, f"{NEIGHBOUR}/24", reaches=(3,)),)}
         self.heard, self.older, self.watched = (2,), frozenset(), Watched(ONE, True, 0)
         self.turned = asyncio.Event()
 
@@ -75,15 +75,20 @@ async def test_a_node_is_cut_off_only_on_the_word_of_one_that_it_hears():
         peers, posted, silences = Peers(), asyncio.Queue(), []
         watch = ServiceNetworkWatch(1, posted.put_nowait, lambda *_, **__: None, lambda: silences.append(True))
         task = asyncio.create_task(watch.run(peers, lambda: peers.watched))
-        while peers.attachments.get(1) != (Attachment(ADDRESS, f"{OWN}/24", (1,), reaches=True),):
+        while peers.attachments.get(1) != (Attachment(ADDRESS, f"{OWN}/24", (1,), reaches=(2,)),):
             await peers.rounds(1)
 
         peers.heard = ()
         ip(f"ip route add blackhole {NEIGHBOUR}/32")
         await peers.rounds()
-        assert (posted.empty(), silences, peers.attachments[1][0].reaches) == (True, [True], False)
+        assert (posted.empty(), silences, peers.attachments[1][0].reaches) == (True, [True], ())
 
-        peers.heard = (2,)
+        (told,) = peers.attachments[2]
+        peers.heard, peers.attachments[2] = (2,), (told._replace(reaches=(1,)),)  # It may only be ignoring pings.
+        await peers.rounds(30)
+        assert (posted.empty(), watch.unwatched) == (True, DEVICE)
+
+        peers.attachments[2] = (told,)
         assert (await posted.get(), watch.cut_off) == (ServiceNetwork(True), DEVICE)
         for name, off in (("older", frozenset({2})), ("watched", peers.watched._replace(enabled=False))):
             on = getattr(peers, name)
@@ -92,6 +97,10 @@ async def test_a_node_is_cut_off_only_on_the_word_of_one_that_it_hears():
             setattr(peers, name, on)
             assert await posted.get() == ServiceNetwork(True)
 
+        ip(f"ip address del {OWN}/24 dev {DEVICE}")
+        await peers.rounds(30)
+        assert posted.empty()
+        ip(f"ip address add {OWN}/24 dev {DEVICE}")
         ip(f"ip route del blackhole {NEIGHBOUR}/32")
         assert await posted.get() == ServiceNetwork(False)
         task.cancel()

@@ -45,6 +45,10 @@ def unknowns(world: World, found: Forecast, vms: VmList | None) -> Iterator[Note
         if why is not None and why.code in ("selection-unknown", "placement-unknown"):
             yield why
             break
+    question, stays = found.question, snapshot.node(service.after)
+    is_hit = question.link is not None and service.after in (question.link_on or (service.after,))
+    if is_hit and stays and world.template.address and not stays.attachments:
+        yield Note("link-unknown", {"node": stays.nodeid})
     unplaced = [one.nodeid for one in snapshot.nodes if one.nodeid in world.votes.members and _lacks_position(one)]
     if unplaced and service.after != service.before:
         yield Note("position-missing", {"nodes": unplaced})

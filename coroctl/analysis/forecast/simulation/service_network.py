@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision import events
-from coroctl.decision.service_network import PING_SILENCE_US, ROUNDS, round_us
+from coroctl.decision.service_network import PING_SILENCE_US, ROUNDS, round_us, works_without
 
 if TYPE_CHECKING:
     from coroctl.analysis.forecast.values import Question
@@ -27,7 +27,7 @@ def noticed(snapshot: Snapshot, question: Question, settings: Settings, ip: str)
     """Return when and how a node notices that it has lost the network of a virtual IP; None if it does not."""
     away = {*losing(snapshot, question), *question.gone}
     left = [one for node in snapshot.nodes if node.nodeid not in away for one in node.attachments]
-    if sum(one.reaches and one.virtual_ip == ip for one in left) >= 2:
+    if works_without(away, (one for one in left if one.virtual_ip == ip)):
         return (ROUNDS + 1) * round_us(settings.heartbeat_us), events.ServiceNetwork(cut_off=True)
     told = snapshot.mastership.settings if snapshot.mastership else None
     return (PING_SILENCE_US, events.Uplink(carrier=True, ping=False)) if told and told.ping_target else None

@@ -33,7 +33,7 @@ def wait_check(cluster, name, words):
 def settled(cluster):
     def all_reach():
         nodes = cluster.lab.snapshot(cluster.lab.names[0])["nodes"]
-        return all(node["attachments"] and node["attachments"][0]["reaches"] for node in nodes)
+        return all(node["attachments"] and len(node["attachments"][0]["reaches"]) == 2 for node in nodes)
 
     master = cluster.settle()
     cluster.lab.until(all_reach, 60, "the nodes to reach each other")
