@@ -1,0 +1,225 @@
+"""Finds what the service's units would lack if they were started now. Blocks, on a hung file system for ever."""
+
+from __future__ import annotations
+
+import grp
+import os
+import pwd
+import re
+import shutil
+import stat
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from coroctl.daemon.readiness import conditions, files
+from coroctl.daemon.readiness.arguments import Use, named
+from coroctl.daemon.readiness.files import ROOT, Account
+from coroctl.daemon.readiness.unit_settings import words
+from coroctl.daemon.service import guard
+from coroctl.daemon.service.systemctl import names
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Mapping, Sequence
+
+    from coroctl.daemon.readiness.unit_settings import Command, Settings
+
+_PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_INSTALLED = ("/etc/", "/usr/", "/opt/", "/bin/", "/sbin/", "/lib/")
+"""An earlier command is taken to create something here only if it names it."""
+_NEED_HELPERS = frozenset({"nfs", "nfs4", "glusterfs"})
+_REMEDIES = {"not-found": "is not installed: install it", "masked": "is masked: systemctl unmask it"}
+
+
+class Start:
+    """Walks through a start in its order, and keeps track of the paths that earlier steps would provide."""
+
+    def __init__(self, units: Mapping[str, Settings], members: Sequence[str], listed: Sequence[str]) -> None:
+        self._units, self._members, self._listed = units, members, listed
+        self._seen: set[str] = set()
+        self._mounted = [Path(one.Where) for one in units.values() if one.Where and one.ActiveState != "active"]
+        self._made = [Path(guard.FOLDER)]
+        self._has_run = False
+        """Whether a command would have run by now, which may create anything."""
+
+    def lacks(self) -> Iterator[str]:
+        """Yield each finding with its remedy."""
+        for name in self._members:
+            yield from self._visit(name)
+
+    def _visit(self, name: str) -> Iterator[str]:
+        unit = self._units.get(name)
+        if unit is None or unit.Id in self._seen or (unit.ActiveState == "active" and name not in self._members):
+            return
+        self._seen.add(unit.Id)
+        title = name if name in self._members else f"the required unit {name}"
+        if unit.LoadState != "loaded":
+            yield f"{title} {_REMEDIES.get(unit.LoadState, 'cannot be loaded: see systemctl status')}"
+            return
+        if unit.NeedDaemonReload == "yes":
+            yield f"{title} was changed or deleted on disk: review it, then systemctl daemon-reload"
+        if unit.ActiveState == "failed" and name not in self._members:
+            yield f"{title} has failed: repair it, then systemctl reset-failed"
+        for other in unit.required:
+            yield from self._visit(other)
+        yield from (f"{name}: {text}" for text in self._of_unit(unit))
+
+    def _comes_later(self, path: Path) -> bool:
+        forms = (path, Path(os.path.realpath(path)))
+        if any(one.is_relative_to(top) for one in forms for top in (*self._mounted, *self._made)):
+            return True
+        is_lock = path.name.startswith(".lock.vmmgr.")
+        return is_lock or (self._has_run and not str(path).startswith(_INSTALLED) and not files.exists(path))
+
+    def _need(self, what: str, path: Path, test: Callable[..., str], *how: object) -> Iterator[str]:
+        is_plain = path.is_absolute() and not re.search(r"[%*?]", str(path))
+        if is_plain and not self._comes_later(path) and (why := test(path, *how)):
+            yield f"{what} {path} {why}"
+
+    def _of_unit(self, unit: Settings) -> Iterator[str]:
+        written = unit.written()
+        skipped = list(conditions.unmet("Condition", written, self._comes_later))
+        if skipped and unit.Id not in self._listed:  # That is no failure to the unit that requires it.
+            return
+        for setting in (*skipped, *conditions.unmet("Assert", written, self._comes_later)):
+            yield f"{setting} is not met: meet or remove it"
+        if unit.RefuseManualStart == "yes" and unit.Id in self._listed:
+            yield "RefuseManualStart=yes forbids its start: remove that setting"
+        for name in names(unit.Requisite):
+            if name in self._units and name not in self._members and self._units[name].ActiveState != "active":
+                yield f"its requisite {name} is not running: start it"
+        if unit.Id.endswith(".mount"):
+            yield from self._of_mount(unit)
+        elif unit.Id.endswith(".service"):
+            yield from self._of_service(unit, written)
+
+    def _of_mount(self, unit: Settings) -> Iterator[str]:
+        if not unit.What.startswith("//"):
+            yield from self._need("the disk", Path(unit.What), _no_disk, unit.Options.split(","))
+        if unit.Type in _NEED_HELPERS and not shutil.which(f"mount.{unit.Type}", path=_PATH):
+            yield f"mount.{unit.Type} is missing: install it"
+        where = Path(unit.Where)
+        if where.is_symlink() or (where.is_file() and "bind" not in unit.Options):
+            yield f"the mount point {where} is not a directory: replace it with one"
+
+    def _of_service(self, unit: Settings, written: Sequence[tuple[str, str]]) -> Iterator[str]:
+        try:
+            account = _account(unit)
+        except LookupError as error:
+            yield f"{error} does not exist: create it"
+            return
+        yield from self._of_systemd(unit, written, account)
+        if unit.RootDirectory or unit.RootImage:  # All other paths are inside it.
+            yield from self._need("the root", Path(unit.RootDirectory or unit.RootImage), files.unusable)
+            self._has_run = True
+            return
+        directory = Path(unit.WorkingDirectory)
+        yield from self._need("the working directory", directory, _no_working_directory, account)
+        for path in words(unit.ReadOnlyPaths) + words(unit.ReadWritePaths):
+            yield from self._need("the path", Path(path), files.unusable)
+        for path in words(unit.ReadWritePaths):
+            yield from self._need("the path", Path(path), _no_space, account)
+        for command in unit.commands():
+            as_root = command.is_privileged or "PermissionsStartOnly" in dict(written)
+            if not command.is_optional:
+                yield from self._of_command(unit, command, ROOT if as_root else account)
+            self._made += [path for path, use in named(command.program, command.arguments) if use is Use.OTHER]
+            self._has_run |= Path(command.program).name not in ("test", "true", "sleep", "echo", "systemd-fsck")
+
+    def _of_systemd(self, unit: Settings, written: Sequence[tuple[str, str]], account: Account) -> Iterator[str]:
+        """Yield what systemd itself would fail to read or create."""
+        for path, is_optional in unit.environment_files:
+            if not is_optional:
+                yield from self._need("the environment file", path, files.unusable)
+        for key in ("StandardOutput", "StandardError"):
+            yield from self._need("the log", Path(dict(written).get(key, "").partition(":")[2]), files.no_output)
+        for key, value in written:
+            if key.startswith("LoadCredential") and "SetCredential" not in dict(written):
+                yield from self._need("the credential", Path(value.partition(":")[2]), files.unusable)
+        for path in unit.made_directories:
+            yield from self._need("the directory", path, files.no_directory if path.is_file() else files.no_room, account)
+        self._made += unit.made_directories
+        for bind in words(unit.BindPaths) + words(unit.BindReadOnlyPaths):
+            source, *rest = bind.split(":")
+            yield from self._need("the path", Path(source), files.unusable)
+            self._made += map(Path, rest[:1])
+
+    def _of_command(self, unit: Settings, command: Command, account: Account) -> Iterator[str]:
+        yield from self._of_program("the program", command.program, unit, account)
+        for path, use in named(command.program, command.arguments):
+            if use is Use.RUN:
+                yield from self._of_program("the program", str(path), unit, account)
+            elif use is Use.READ and not _has_blanks(path, command):
+                yield from self._need("the file", path, _no_input, account)
+            elif use is Use.WRITE and not self._has_run:
+                yield from self._need("the file", path, files.no_output, account)
+
+    def _of_program(self, what: str, name: str, unit: Settings, account: Account) -> Iterator[str]:
+        folders = [one for one in f"{unit.ExecSearchPath}:{_PATH}".replace(" ", ":").split(":") if one]
+        folders += filter(None, unit.environment().get("PATH", "").split(":"))
+        found = name if "/" in name else shutil.which(name, path=":".join(folders))
+        if found is None:
+            if not any(Path(folder).is_relative_to(top) for folder in folders for top in self._mounted):
+                yield f"{what} {name} is missing: install it"
+            return
+        yield from self._need(what, Path(found), files.no_program, account)
+        if what == "the program" and not self._comes_later(Path(found)):
+            line = re.match(r"#![ \t]*([^ \t\n]+)[ \t]*(\w[^ \t\n=]*$)?", files.text_of(Path(found), 256), re.MULTILINE)
+            if line:
+                interpreter = line[2] if line[2] and line[1].endswith("/env") else line[1]
+                yield from self._of_program(f"{found}'s interpreter", interpreter, unit, account)
+
+
+def _has_blanks(path: Path, command: Command) -> bool:
+    """Return True if the path is only the first word of one that exists."""
+    rest = " ".join(command.arguments).partition(f"{path} ")[2].split()[:4]
+    return any(files.exists(Path(" ".join((str(path), *rest[: count + 1])))) for count in range(len(rest)))
+
+
+def _no_input(path: Path, account: Account) -> str:
+    return files.unusable(path, account, os.X_OK if files.exists(path) and path.is_dir() else os.R_OK)
+
+
+def _no_space(path: Path, account: Account) -> str:
+    return files.no_room(path, account, may_be_read_only=str(path).startswith(("/proc", "/sys")))
+
+
+def _no_working_directory(path: Path, account: Account) -> str:
+    return files.no_directory(path, account) or files.no_room(path, account, may_be_read_only=True)
+
+
+def _no_disk(path: Path, options: Sequence[str]) -> str:
+    """The sandbox forbids opening a device, so this goes by sysfs."""
+    if "bind" in options or "rbind" in options:  # systemd creates a missing source.
+        return ""
+    if not files.exists(path):
+        return "is missing: attach it to this node"
+    status = path.stat()
+    if not stat.S_ISBLK(status.st_mode):
+        return "" if status.st_size else "is not a block device: attach the disk to this node"
+    device = Path(f"/sys/dev/block/{os.major(status.st_rdev)}:{os.minor(status.st_rdev)}")
+    if device.resolve().name.startswith("drbd"):  # A secondary looks unusable until the mount promotes it.
+        return ""
+    size, read_only, state = (files.text_of(device / name).strip() for name in ("size", "ro", "device/state"))
+    if size == "0" or "offline" in state or (device.parent.exists() and not size):
+        return "is offline or empty: attach it to this node"
+    return "is read-only: make it writable for this node" if read_only == "1" and "ro" not in options else ""
+
+
+def _account(unit: Settings) -> Account:
+    """Return whose permissions count for the unit. Raises LookupError with the user or group that is missing."""
+    if unit.DynamicUser == "yes":
+        return ROOT
+    groups = set()
+    for name in names(unit.Group, unit.SupplementaryGroups):
+        try:
+            groups.add(int(name) if name.isdecimal() else grp.getgrnam(name).gr_gid)
+        except KeyError:
+            raise LookupError(f"the group {name}") from None
+    if not unit.User or unit.User.isdecimal():
+        return ROOT
+    try:
+        user = pwd.getpwnam(unit.User)
+    except KeyError:
+        raise LookupError(f"the user {unit.User}") from None
+    groups.update(os.getgrouplist(unit.User, user.pw_gid))
+    return ROOT if "cap_dac" in unit.AmbientCapabilities else Account(unit.User, user.pw_uid, frozenset(groups))

@@ -1,0 +1,107 @@
+"""Repeats the local checks while this node is a standby, and keeps their result as warnings."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from functools import partial
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.daemon.readiness import firewall, host, unit_settings
+from coroctl.daemon.readiness.units import Start
+from coroctl.daemon.worker_thread import on_thread
+from coroctl.words import and_more, plain
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from coroctl.daemon.node_config import MasterConfig
+    from coroctl.daemon.service.members import Members
+
+LOOK_S = 1.0
+EVERY_S = 30.0
+AGAIN_S = 5.0
+"""Seconds between checks while there is a finding, so that a repair soon shows."""
+FIRST_S, PATIENCE_S = 2.0, 10.0
+"""Seconds that the first check and a later one may take before the node counts as unchecked."""
+_HANGS = "the check has not finished; a file system or the user database may hang"
+
+
+class Needs(NamedTuple):
+    """What to check. Any change of it causes a check."""
+
+    config: MasterConfig
+    ports: tuple[int, ...]
+    """Unlike those of `config`, also the ports of a server that runs on every node."""
+    service: Members
+    reloads: int = 0
+
+
+async def lacks(needs: Needs) -> list[str]:
+    """Return all findings. A member that was already found not to be loaded has the warning BAD_UNIT."""
+    members = [one.name for one in needs.service.members if one.started and one.unit.LoadState == "loaded"]
+    return await on_thread("readiness", partial(_lacks, needs, members, await unit_settings.read(members)))
+
+
+def _lacks(needs: Needs, members: list[str], units: dict[str, unit_settings.Settings]) -> list[str]:
+    return [
+        *dict.fromkeys(Start(units, members, needs.service.listed).lacks()),
+        *host.lacks(needs.config, units.values()),
+        *firewall.lacks(needs.config.virtual_ips, needs.ports),
+    ]
+
+
+class Readiness:
+    def __init__(self, changed: Callable[[str, str], None]) -> None:
+        """`changed` gets the code and the text of a warning; no text when it ends."""
+        self.warnings: dict[str, str] = {}
+        self._changed = changed
+
+    async def watch(
+        self, needs: Callable[[], Needs | None], check: Callable[[Needs], Awaitable[list[str]]] = lacks
+    ) -> None:
+        """Check for ever, except while `needs` returns None. No check begins while another one hangs.
+
+        A finding counts when it is made twice in a row: for a moment, the daemon's own work can look like one.
+        """
+        loop = asyncio.get_running_loop()
+        known, due, is_suspect, patience_s = None, 0.0, False, FIRST_S
+        while True:
+            if (wanted := needs()) is None:
+                is_suspect = False
+                self._set(NOT_READY="", UNCHECKED="")
+            elif wanted != known or loop.time() >= due:
+                timer = loop.call_later(patience_s, partial(self._set, UNCHECKED=_HANGS))
+                try:
+                    found, failure = await check(wanted), ""
+                except Exception as error:  # noqa: BLE001 - it becomes a warning; no odd unit may end the daemon
+                    found, failure = [], str(error) or repr(error)
+                finally:
+                    timer.cancel()
+                was_suspect, is_suspect = is_suspect, bool(found or failure)
+                if was_suspect or not is_suspect:
+                    self._set(NOT_READY=found[0] + and_more(len(found) - 1) if found else "", UNCHECKED=failure)
+                due = loop.time() + (EVERY_S if not is_suspect else AGAIN_S if was_suspect else 0)
+            known, patience_s = wanted, PATIENCE_S
+            await asyncio.sleep(LOOK_S)
+
+    async def watch_hypervisor(self, is_missed: Callable[[], bool]) -> None:
+        """Warn while there are VMs and libvirt does not answer. A node without libvirt is not meant to run any."""
+        was_missed = False
+        while True:
+            await asyncio.sleep(LOOK_S if "NO_HYPERVISOR" in self.warnings else PATIENCE_S)
+            missed = is_missed() and await on_thread("readiness", _has_libvirt)
+            self._set(NO_HYPERVISOR="libvirt is not responding" if missed and was_missed else "")
+            was_missed = missed
+
+    def _set(self, **texts: str) -> None:
+        for code, text in zip(texts, map(plain, texts.values()), strict=True):
+            before = self.warnings.pop(code, "")
+            if text:
+                self.warnings[code] = text
+            if text != before:
+                self._changed(code, text)
+
+
+def _has_libvirt() -> bool:
+    return any(map(shutil.which, ("libvirtd", "virtqemud")))
