@@ -538,6 +538,13 @@ class VmNotice(NamedTuple):
     """When the next start is tried, in seconds since 1970; None: as soon as a node can take the VM."""
 
 
+class Stranded(NamedTuple):
+    """A VM that no other node could start if its node failed."""
+
+    node: NodeId
+    machine: str
+
+
 class VmSummary(NamedTuple):
     """A summary of what this node's corolistener reports about VMs."""
 
@@ -551,6 +558,11 @@ class VmSummary(NamedTuple):
     notices: tuple[VmNotice, ...] = ()
     position: str = ""
     """The position of the inventory, which every change of a VM advances; empty if it is not reported."""
+    stranded: tuple[Stranded, ...] = ()
+    can_lose: int | None = None
+    """How many nodes may fail before the VMs no longer fit into the memory; None without running VMs."""
+    lacking: tuple[NodeId, ...] = ()
+    """The nodes that lack something that a VM needs."""
 
 
 class ManagedNode(NamedTuple):

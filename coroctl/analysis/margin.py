@@ -6,6 +6,7 @@ The cluster survives if it keeps quorum, and if its service, commits and VMs go 
 
 from __future__ import annotations
 
+from itertools import takewhile
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.catalogue.forecast import Note
@@ -18,6 +19,9 @@ if TYPE_CHECKING:
     from coroctl.model import Mastership, Node, NodeId, Snapshot
 
 _FOLLOWS: Final = (ReplicaHealth.FOLLOWING, ReplicaHealth.PRIMARY)
+_CANNOT_SERVE: Final = frozenset({"NOT_READY", "UNCHECKED", "BAD_UNIT", "STILL_MOUNTED", "REPLICA_ENVIRONMENT"})
+"""The warnings of a node that may be elected, and would probably not serve."""
+_NOT_READY: Final = _CANNOT_SERVE | {"NO_HYPERVISOR", "FENCE_AGENT"}
 
 
 class Serving(NamedTuple):
@@ -76,7 +80,19 @@ def fails_over(snapshot: Snapshot) -> bool:
     if snapshot.master is None or not snapshot.quorate:
         return False
     reasons = found.fatal.get(snapshot.master, ())
-    return all(why.code in ("commits-wait", "vms-wait-for-confirmation") for why in reasons)
+    return all(why.code in ("commits-wait", "vms-wait-for-confirmation", "vms-stranded") for why in reasons)
+
+
+def is_ready(snapshot: Snapshot, node: Node) -> bool:
+    """Return False if the node lacks something that it would need in the master's place, or could not check that."""
+    lacks_for_vm = snapshot.vm_summary is not None and node.nodeid in snapshot.vm_summary.lacking
+    fences = snapshot.master is None or may_fence(snapshot, node, snapshot.master)
+    return fences and not lacks_for_vm and _NOT_READY.isdisjoint(_warnings(snapshot, node))
+
+
+def _warnings(snapshot: Snapshot, node: Node) -> dict[str, str]:
+    own = snapshot.mastership.warnings if snapshot.mastership and node.nodeid == snapshot.local else ()
+    return {one.code: one.about for one in (*own, *node.alarms)}
 
 
 def serving_now(snapshot: Snapshot) -> Serving | None:
@@ -119,8 +135,11 @@ def fatal(
     reasons = [*_of_quorum(snapshot, order, present, after)]
     if serving is not None and snapshot.mastership is not None:
         reasons += _of_lease(serving)
+        reasons += _of_successor(snapshot, serving)
         reasons += _of_copies(snapshot, snapshot.mastership, serving)
         reasons += _of_fencing(snapshot, snapshot.mastership, serving)
+        if after is None and snapshot.vm_summary is not None:  # After a forecast, the VMs are on other nodes.
+            reasons += ((one.node, Note("vms-stranded", {"vm": one.machine})) for one in snapshot.vm_summary.stranded)
     found: dict[NodeId, list[Note]] = {}
     for node, why in reasons:
         found.setdefault(node, []).append(why)
@@ -177,6 +196,23 @@ def _of_lease(serving: Serving) -> Iterator[tuple[NodeId, Note]]:
         yield serving.master, Note("last-eligible")
 
 
+def _of_successor(snapshot: Snapshot, serving: Serving) -> Iterator[tuple[NodeId, Note]]:
+    """The election does not ask whether a node is ready, so one that is does not make up for a better one."""
+    for node in _successors(snapshot, serving)[:1]:
+        if not would_serve(snapshot, node):
+            yield serving.master, Note("not-ready", {"node": node.nodeid})
+
+
+def _successors(snapshot: Snapshot, serving: Serving) -> list[Node]:
+    """Return the standbys in the order in which they would be elected."""
+    others = (node for node in snapshot.nodes if node.nodeid in serving.eligible and node.nodeid != serving.master)
+    return sorted(others, key=lambda node: rank(node.prio, node.nodeid), reverse=True)
+
+
+def would_serve(snapshot: Snapshot, node: Node) -> bool:
+    return _CANNOT_SERVE.isdisjoint(_warnings(snapshot, node))
+
+
 def _lease_votes(serving: Serving) -> tuple[dict[NodeId, int], int]:
     """Return the voters' votes, and how many a lease needs."""
     return {node: serving.weights.get(node, 0) for node in serving.voters}, sum(serving.weights.values()) // 2 + 1
@@ -204,10 +240,10 @@ def _of_fencing(snapshot: Snapshot, mastership: Mastership, serving: Serving) ->
     waits = settings.takeover_waits or any(one and one.settings and one.settings.shared_disk for one in told)
     has_vms = snapshot.vm_summary is not None and snapshot.vm_summary.managed > 0
     master = snapshot.node(serving.master)
-    others = (node for node in snapshot.nodes if node.nodeid in serving.eligible and node is not master)
-    successor = max(others, key=lambda node: rank(node.prio, node.nodeid), default=None)
+    successor = next(iter(_successors(snapshot, serving)), None)
     for node in snapshot.nodes:
-        has_agent = settings.fencing == "agent" and _may_fence(snapshot, successor if node is master else master)
+        caller = successor if node is master else master
+        has_agent = settings.fencing == "agent" and may_fence(snapshot, caller, node.nodeid)
         if node.witness or has_agent or (settings.fencing == "watchdog" and node.watchdog_ms):
             continue
         if node is master and waits:
@@ -216,10 +252,10 @@ def _of_fencing(snapshot: Snapshot, mastership: Mastership, serving: Serving) ->
             yield node.nodeid, Note("vms-wait-for-confirmation")
 
 
-def _may_fence(snapshot: Snapshot, node: Node | None) -> bool:
-    """Return False if the node that would call the agent warns of its fence_conf."""
-    own = snapshot.mastership.warnings if node and snapshot.mastership and node.nodeid == snapshot.local else ()
-    return all(one.code != "FENCE_AGENT" for one in (*own, *(node.alarms if node else ())))
+def may_fence(snapshot: Snapshot, caller: Node | None, target: NodeId) -> bool:
+    """Return False if the node that would call the agent warns of its fence_conf, or of the target's device."""
+    found = _warnings(snapshot, caller) if caller else {}
+    return "FENCE_AGENT" not in found and str(target) not in found.get("CANNOT_FENCE", "").split()
 
 
 def _spares(snapshot: Snapshot, serving: Serving) -> Iterator[int]:
@@ -227,6 +263,8 @@ def _spares(snapshot: Snapshot, serving: Serving) -> Iterator[int]:
     assert snapshot.mastership is not None
     votes, majority = _lease_votes(serving)
     yield spare(votes.values(), sum(votes.values()), majority)
-    yield len(serving.eligible) - 1
+    yield len(list(takewhile(lambda node: would_serve(snapshot, node), _successors(snapshot, serving))))
+    if snapshot.vm_summary is not None and snapshot.vm_summary.can_lose is not None:
+        yield snapshot.vm_summary.can_lose
     if sync := snapshot.mastership.replica_sync:
         yield len(copies(snapshot, serving)) - max(_replicas(snapshot) - sync, sync + 1)

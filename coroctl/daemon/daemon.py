@@ -34,6 +34,8 @@ from coroctl.daemon.node_config import master_config_of
 from coroctl.daemon.node_info.node_info import NodeInfo
 from coroctl.daemon.peers.peer_network import PeerNetwork
 from coroctl.daemon.peers.tcp_protocol import About, Question, Reply
+from coroctl.daemon.readiness.watch import Readiness
+from coroctl.daemon.readiness.wiring import begin_checks
 from coroctl.daemon.realtime import DAEMON_PRIORITY, Realtime, favour_session
 from coroctl.daemon.replica.watch import ReplicaWatch
 from coroctl.daemon.reporter import Reporter
@@ -138,6 +140,7 @@ class Daemon:
         self.service_network = ServiceNetworkWatch(node, post_event, note, self.client_probe.hurry)
         self.node_check = NodeCheck(self._tasks, post_event, self._checked)
         self.replica = ReplicaWatch(node, paths.replication, self._tasks, post_event, note, self._replica_reports)
+        self.readiness = Readiness(self._found_need)
         self._disk: state_file.StateWriter | None = None
 
         # Operators
@@ -236,6 +239,7 @@ class Daemon:
         await master_resources.start(self.master.resources)
         self._tasks.begin(self.service_network.run(self.peer_network.transport, self._watched))
         await self.master.keep_units()
+        begin_checks(self, self._tasks)
         self.peer_network.serve(self._answer)
         self._tasks.begin(self.node_info.loads.ask_on())
         await self._sockets.start()
@@ -367,6 +371,11 @@ class Daemon:
             self.reporter.note("node-check-fails", why=error, failing_ms=round(self.node_check.failing_s * 1000))
         else:
             self.reporter.note("node-check-passes", why=error)
+
+    def _found_need(self, code: str, text: str) -> None:
+        self._share_at = 0
+        if text and code != "UNCHECKED":
+            self.reporter.note("not-ready", why=text)
 
     def _share_alarms(self) -> None:
         """Include this node's alarms and warnings, and whether it has a shared disk, in the next heartbeats."""

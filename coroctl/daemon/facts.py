@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.node_info.node_info import NodeInfo
     from coroctl.daemon.paths import Paths
     from coroctl.daemon.peers.peer_network import PeerNetwork
+    from coroctl.daemon.readiness.watch import Readiness
     from coroctl.daemon.replica.watch import ReplicaWatch
     from coroctl.daemon.reporter import Reporter
     from coroctl.daemon.service.client_probe import ClientProbe
@@ -72,6 +73,7 @@ class Observed(Protocol):
     node_check: NodeCheck
     replica: ReplicaWatch
     reporter: Reporter
+    readiness: Readiness
     node_info: NodeInfo
 
 
@@ -190,6 +192,8 @@ def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:
     if (state := daemon.core_loop.state) is not None and not state.environment.systemd_answers:
         found.append(warning(NO_SYSTEMD))
     found += [warning(code, text) for code, text in daemon.vm_service.fencing.warnings.items()]
+    found += [warning(code, text) for code, text in daemon.vm_service.fencing.device_warnings().items()]
+    found += [warning(code, text) for code, text in daemon.readiness.warnings.items()]
     return (*found, *safety_warnings(dead_man_of(resources), guard=daemon.guard.is_there()))
 
 

@@ -35,6 +35,11 @@ class Paths(NamedTuple):
         return self.run / "replication.env"
 
     @property
+    def fence_test(self) -> Path:
+        """`coroctl fence test` touches this file, and the daemon then asks the fence devices, too."""
+        return self.run / "fence-test"
+
+    @property
     def lock(self) -> Path:
         return self.run / "daemon.lock"
 

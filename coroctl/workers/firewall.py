@@ -13,6 +13,7 @@ import sys
 from pathlib import Path
 
 from coroctl.daemon.netlink.libnftables import DeadManError, Nft
+from coroctl.daemon.readiness.firewall import foreign_tables
 from coroctl.daemon.readiness.iptables import translated
 from coroctl.daemon.readiness.ruleset import Json, Ruleset
 from coroctl.model import VirtualIp
@@ -21,7 +22,9 @@ from coroctl.model import VirtualIp
 def _objects() -> list[Json]:
     try:
         found: list[Json] = json.loads(Nft().ruleset())["nftables"]
-    except DeadManError:  # nftables is not usable here, which has its own warning.
+    except DeadManError:
+        if foreign_tables():
+            raise
         found = []
     for family in ("ip", "ip6"):
         if any(one.get("table", {}).get("family") == family for one in found):

@@ -6,7 +6,7 @@ from coroctl.analysis.alarms import State, alarms, judge
 from coroctl.analysis.forecast.simulation.engine import forecast
 from coroctl.analysis.forecast.values import Outcome, Question
 from coroctl.analysis.forecast.votes import votes_after
-from coroctl.analysis.margin import fails_over, margin
+from coroctl.analysis.margin import fails_over, is_ready, margin
 from coroctl.model import (
     Cause,
     FailoverSettings,
@@ -15,6 +15,7 @@ from coroctl.model import (
     Quorum,
     Replica,
     ReplicaHealth,
+    Stranded,
     Trouble,
     View,
     VmSummary,
@@ -135,3 +136,34 @@ def test_a_quorum_device_fails_with_the_node_that_runs_its_server(server, fatal)
 
 def test_without_a_master_no_node_is_to_spare():
     assert margin(WELL._replace(mastership=SERVED._replace(master=None))).can_lose == 0
+
+
+@pytest.mark.parametrize("code", ["NOT_READY", "UNCHECKED", "BAD_UNIT"])
+@pytest.mark.parametrize(("nodeid", "fatal"), [(TWO, (ONE,)), (THREE, ())])
+def test_a_standby_that_is_not_ready_warns_and_does_not_count(code, nodeid, fatal):
+    snapshot = changed(nodeid, with_settings(), alarms=(Trouble("", "no user", code=code),))
+    assert tuple(margin(snapshot).fatal) == fatal
+    assert [node.nodeid for node in snapshot.nodes if not is_ready(snapshot, node)] == [nodeid]
+    (alarm,) = alarms(snapshot, NOW)
+    assert (alarm.node, judge(snapshot, [alarm]).state) == (nodeid, State.AT_RISK)
+    assert (forecast(snapshot, None, Question(lost=(ONE,))).outcome is Outcome.RECOVERS) == (not fatal)
+
+
+@pytest.mark.parametrize(("target", "fatal"), [(ONE, (ONE,)), (THREE, ())])
+def test_only_the_masters_fence_device_holds_up_a_failover(target, fatal):
+    told = Trouble("", "no answer", code="FENCE_DEVICE"), Trouble("", str(target), code="CANNOT_FENCE")
+    snapshot = changed(TWO, with_settings(shared_disk=True, fencing="agent"), alarms=told)
+    assert tuple(margin(snapshot).fatal) == fatal
+    assert [one.code for one in alarms(snapshot, NOW)] == ["failover.fence-device"]
+
+
+def test_a_vm_that_fits_nowhere_else_makes_its_node_fatal():
+    summary = VmSummary(1, (), (), (), stranded=(Stranded(THREE, "big"),))
+    snapshot = with_settings(fencing="agent")._replace(vm_summary=summary)
+    assert tuple(margin(snapshot).fatal) == (THREE,)
+    assert [one.code for one in alarms(snapshot, NOW)] == ["margin.vms"]
+
+
+def test_a_standby_without_the_device_is_named_although_another_could_take_over():
+    snapshot = changed(THREE, with_settings(), eligible=False, barred="uplink", cause=Cause("uplink"))
+    assert [(one.code, one.node) for one in alarms(snapshot, NOW)] == [("failover.no-uplink", THREE)]

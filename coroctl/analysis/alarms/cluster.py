@@ -124,6 +124,8 @@ def _waits_for_operator(snapshot: Snapshot, left: Margin) -> Iterator[Finding]:
         yield found("margin.no-fencing", serving.master)
     elif hosts := left.because("vms-wait-for-confirmation"):
         yield found("margin.no-fencing/vms", nodes=hosts)
+    for node, reasons in left.fatal.items():
+        yield from (found("margin.vms", node, **why.fields) for why in reasons if why.code == "vms-stranded")
 
 
 def votes(snapshot: Snapshot) -> Iterator[Finding]:

@@ -22,6 +22,7 @@ Reports = dict[tuple[NodeId | None, str], Finding]
 
 _TAKEOVER, _UNREACHABLE = "corolistener.takeover", "corolistener.unreachable"
 _UNSERVED = "manager.unserved-address"
+_NO_UPLINK = ("uplink", "ping")
 _NOT_FOLLOWING = ("failover.replica-not-following", "failover.replica-no-copy")
 
 
@@ -182,6 +183,9 @@ def _failover(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
     others = [node for node in snapshot.nodes if node.nodeid != mastership.master and not node.witness]
     if others and not any(node.eligible for node in others):
         yield found("failover.no-successor", reasons=_reasons(snapshot, others))
+    else:
+        cut_off = (node for node in others if node.status is NodeStatus.JOINED and node.barred in _NO_UPLINK)
+        yield from (found("failover.no-uplink", one.nodeid, reason=why_not_master(snapshot, one)) for one in cut_off)
     for node in snapshot.nodes:
         if node.maintenance is not None and node.maintenance.stage is not Stage.QUEUED:
             yield found("node.suspended/maintenance" if node.suspended else "node.suspended/unfinished", node.nodeid)

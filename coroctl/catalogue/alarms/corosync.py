@@ -105,6 +105,8 @@ ROWS = (
     Row("margin.no-fencing/vms", LAST_SPARE,
         "{nodes:nodes} cannot be fenced: after a failure, VMs stay down until coroctl confirm-dead",
         "set up a fence agent or a watchdog on each host; see coroctl help fencing"),
+    Row("margin.vms", LAST_SPARE, "if {node:node} fails, no other node can start {vm}",
+        "free or add memory on another node, start libvirt there, or provide what a warning about {vm} names"),
     Row("margin.copies", LAST_SPARE, "commits need the copies on {nodes:nodes}: if one fails, writes wait",
         "keep a copy on another node, too; or accept this, as coroctl help two-hosts describes"),
     Row("margin.copies/behind", LAST_SPARE,

@@ -92,6 +92,8 @@ ROWS = (
     Row("failover.no-successor", LAST_SPARE, "no other node can take over ({reasons})",
         "fix one of these causes; coroctl resume ends a suspension, coroctl priority changes a priority of 0",
         command="priority", on=ANY_NODE),
+    Row("failover.no-uplink", DEGRADED, "{node:node} cannot take over: {reason}",
+        "check the virtual IP's device on {node:node}, its cable and switch port, and the route to ping_target"),
     Row("failover.too-few-copies", LAST_SPARE, "a failover would have to wait: no usable copy on {nodes:nodes}",
         "bring those nodes back, or wait until their copies are rebuilt"),
     Row("lease", DEGRADED, "{node:node} last renewed its lease {age_ms:int} ms ago; it lasts {lease_ms:int} ms",

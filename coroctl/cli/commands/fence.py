@@ -7,6 +7,7 @@ import asyncio
 import sys
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.cli import target
@@ -52,6 +53,7 @@ def run(args: argparse.Namespace) -> int:
     from coroctl.conf.cluster import read_cluster
     from coroctl.conf.files import load_document
     from coroctl.daemon.fencing.fence_conf import load_fences
+    from coroctl.daemon.paths import Paths
     from coroctl.decision.vms.actions import TAKEOVER_WAITS
     from coroctl.words import plain
 
@@ -68,6 +70,9 @@ def run(args: argparse.Namespace) -> int:
     needs_power = TAKEOVER_WAITS if cluster.listener.takeover_waits else ""
     answers = asyncio.run(_ask_all([node for node in wanted if node in devices], devices, names, needs_power))
     answers = _checked_against_members(answers, devices, args.conf, cluster.cluster_name)
+    if args.conf == str(Paths().conf):
+        with suppress(OSError):  # corolistener has not run here.
+            Paths().fence_test.touch()
     for answer in answers:
         print(plain(f"{names[answer.node] or answer.node}: {answer.text}" + (answer.fault and f": {answer.fault}")))
     for node in missing:

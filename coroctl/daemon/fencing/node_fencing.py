@@ -12,12 +12,14 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.fencing.fence_conf import Outcome, Power, fence, load_fences, refusal, refusals
+from coroctl.daemon.fencing.device_watch import DeviceWatch
+from coroctl.daemon.fencing.fence_conf import Device, Outcome, Power, fence, load_fences, refusal, refusals
 from coroctl.daemon.fencing.watchdog import Watchdog, WatchdogError
 from coroctl.daemon.status.fenced_nodes import FencedAt
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.vms import events
 from coroctl.errors import ConfigError
+from coroctl.words import and_more
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -50,6 +52,9 @@ class NodeFencing:
         self.fenced: dict[NodeId, FencedAt] = {}
         """When this daemon last switched each node off."""
         self._conf = conf
+        self._devices: Mapping[NodeId, Device] = {}
+        """Those of fence_conf, if the last review has found nothing wrong with it."""
+        self._device_watch: DeviceWatch | None = None
         self._post_event = post_event
         self._may_feed = may_feed
         self._note = note
@@ -84,6 +89,25 @@ class NodeFencing:
         `hosts` are the nodes that this one may have to fence.
         """
         self._tasks.begin(self._review(in_use, takeover_waits, hosts))
+
+    def watch_devices(self, running: Callable[[], Iterable[NodeId]], occasion: Callable[[], object]) -> None:
+        """From now on, ask the devices of the `running` nodes: hourly, and whenever `occasion` changes."""
+        self._device_watch = DeviceWatch(
+            lambda: {node: self._devices[node] for node in running() if node in self._devices} if self._devices else {},
+            lambda node, why: self._note("fence-agent-unusable", why=f"{self._name(node)}: {why}"),
+        )
+        self._tasks.begin(self._device_watch.watch(occasion))
+
+    def device_warnings(self) -> dict[str, str]:
+        """Return the first reason, and the nodes for the margin. A warning has only one field, so these are two."""
+        faults = self._device_watch.faults() if self._device_watch else {}
+        if not faults:
+            return {}
+        first = f"{self._name(min(faults))}{and_more(len(faults) - 1)}: {faults[min(faults)]}"
+        return {"FENCE_DEVICE": first, "CANNOT_FENCE": " ".join(map(str, faults))}
+
+    def _name(self, node: NodeId) -> str:
+        return self._conf()[1].get(node) or str(node)
 
     def fence(self, action: Fence) -> None:
         """Have a node switched off. Ends in Fenced."""
@@ -151,7 +175,8 @@ class NodeFencing:
         self, in_use: Callable[[], bool], takeover_waits: Callable[[], bool], hosts: Callable[[], Iterable[NodeId]]
     ) -> None:
         while True:
-            problem = await self._first_problem(hosts(), takeover_waits=takeover_waits()) if in_use() else ""
+            devices, problem = await self._read(hosts(), takeover_waits=takeover_waits()) if in_use() else ({}, "")
+            self._devices = {} if problem else devices
             if not problem:
                 self.warnings.pop("FENCE_AGENT", None)
             elif problem != self.warnings.get("FENCE_AGENT"):
@@ -159,15 +184,15 @@ class NodeFencing:
                 self._note("fence-agent-unusable", why=problem)
             await asyncio.sleep(REVIEW_S)
 
-    async def _first_problem(self, hosts: Iterable[NodeId], *, takeover_waits: bool) -> str:
-        """Return what is wrong with fence_conf."""
+    async def _read(self, hosts: Iterable[NodeId], *, takeover_waits: bool) -> tuple[Mapping[NodeId, Device], str]:
+        """Return the devices of fence_conf, and the first thing that is wrong with it."""
         path, names = self._conf()
         try:
             devices = (await asyncio.to_thread(load_fences, path, names)).devices
         except ConfigError as error:
-            return f"no node can be fenced: {error}"
+            return {}, f"no node can be fenced: {error}"
         missing = (f"{path} has no section for {names[node] or node}" for node in hosts if node not in devices)
-        return next(iter(await refusals(devices, names, takeover_waits=takeover_waits)), next(missing, ""))
+        return devices, next(iter(await refusals(devices, names, takeover_waits=takeover_waits)), next(missing, ""))
 
     # The watchdog
 

@@ -16,7 +16,7 @@ from coroctl.daemon.hypervisor import libvirt_metadata, state_files
 from coroctl.daemon.hypervisor.definition import xml_of
 from coroctl.daemon.hypervisor.definition_store import FileCalls
 from coroctl.daemon.hypervisor.interface import HypervisorError, HypervisorUnknown
-from coroctl.daemon.hypervisor.requirements import IN_LIBVIRT, missing_on_host, requirements_of
+from coroctl.daemon.hypervisor.requirements import IN_LIBVIRT, LACKS, missing_on_host, requirements_of
 from coroctl.daemon.worker_thread import Tasks, WorkerThread
 from coroctl.decision.vms.types import Notice
 
@@ -111,11 +111,7 @@ class VmWatch:
         if objects := {one for one in wanted if one.lookup in IN_LIBVIRT}:
             missing |= await self._driver.look("look up networks and pools", partial(libvirt_metadata.missing, objects))
         lacking = {name: [one.what for one in found if one in missing] for name, found in required.items()}
-        return {
-            name: (f"it would not start there, because these are missing: {', '.join(what)}",)
-            for name, what in lacking.items()
-            if what
-        }
+        return {name: (LACKS + ", ".join(what),) for name, what in lacking.items() if what}
 
     async def _follow_own(self) -> None:
         loop = asyncio.get_running_loop()

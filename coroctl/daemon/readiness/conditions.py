@@ -43,7 +43,9 @@ def _fails(test: str, value: str, comes_later: Callable[[Path], bool]) -> bool:
         return False
     if test in _OF_THE_HOST:
         command = ("systemd-analyze", "condition", f"Condition{test}={value}")
-        return b"Conditions failed" in subprocess.run(command, capture_output=True, timeout=ANSWER_S, check=False).stderr
+        return (
+            b"Conditions failed" in subprocess.run(command, capture_output=True, timeout=ANSWER_S, check=False).stderr
+        )
     path = Path(value.lstrip("! "))
     if test not in _OF_A_PATH or not path.is_absolute() or "{" in value or comes_later(path):
         return False

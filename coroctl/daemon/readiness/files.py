@@ -9,10 +9,12 @@ from __future__ import annotations
 import os
 import stat
 from contextlib import suppress
-from pathlib import Path
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.service import mounts
+
+if TYPE_CHECKING:
+    from pathlib import Path
 
 _VERBS = ((os.W_OK, "writable"), (os.R_OK, "readable"), (os.X_OK, "executable"))
 

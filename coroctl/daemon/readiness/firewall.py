@@ -6,7 +6,6 @@ import json
 import re
 import shutil
 import subprocess
-from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -38,12 +37,17 @@ def lacks(ips: tuple[VirtualIp, ...], ports: tuple[int, ...]) -> tuple[str, ...]
         raise CoroctlError("the firewall's rules cannot be read; try nft --json list ruleset") from None
 
 
+def foreign_tables() -> list[bytes]:
+    """Return the kernel's description of each table of nftables but the dead-man switch's."""
+    try:
+        tables = [one.body for one in rtnetlink.dump(_GET_TABLES, bytes(_HEADER), NETLINK_NETFILTER)]
+    except OSError:  # The kernel has no nftables.
+        return []
+    return [one for one in tables if rtnetlink.attributes(one, _HEADER)[_TABLE_NAME].rstrip(b"\0") != TABLE.encode()]
+
+
 def _stamp() -> tuple[bytes, ...]:
-    found = []
-    with suppress(OSError):  # The kernel has no nftables.
-        for table in rtnetlink.dump(_GET_TABLES, bytes(_HEADER), NETLINK_NETFILTER):
-            if rtnetlink.attributes(table.body, _HEADER)[_TABLE_NAME].rstrip(b"\0") != TABLE.encode():
-                found.append(table.body)
+    found = foreign_tables()
     for family in ("ip", "ip6"):
         if text_of(Path(f"/proc/net/{family}_tables_names")) and (save := shutil.which(f"{family}tables-legacy-save")):
             found.append(_VOLATILE.sub(b"", _output([save])))

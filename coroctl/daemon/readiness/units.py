@@ -136,7 +136,9 @@ class Start:
             if key.startswith("LoadCredential") and "SetCredential" not in dict(written):
                 yield from self._need("the credential", Path(value.partition(":")[2]), files.unusable)
         for path in unit.made_directories:
-            yield from self._need("the directory", path, files.no_directory if path.is_file() else files.no_room, account)
+            yield from self._need(
+                "the directory", path, files.no_directory if path.is_file() else files.no_room, account
+            )
         self._made += unit.made_directories
         for bind in words(unit.BindPaths) + words(unit.BindReadOnlyPaths):
             source, *rest = bind.split(":")

@@ -34,7 +34,6 @@ class Needs(NamedTuple):
     ports: tuple[int, ...]
     """Unlike those of `config`, also the ports of a server that runs on every node."""
     service: Members
-    reloads: int = 0
 
 
 async def lacks(needs: Needs) -> list[str]:

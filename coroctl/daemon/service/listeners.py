@@ -72,7 +72,7 @@ def outsiders(found: Members, ips: Sequence[str], ports: Collection[int], *, ans
 
     `answering`: the ports are known to answer, so one without a listener is forwarded.
     """
-    root = next((path for path in _ROOTS if (path / "cgroup.controllers").exists()), None)
+    root = _root()
     try:
         listening = listeners()
     except OSError:
@@ -83,7 +83,7 @@ def outsiders(found: Members, ips: Sequence[str], ports: Collection[int], *, ans
     activated = any(member.unit.TriggeredBy for member in found.members)
     result = []
     for port in ports:
-        groups = {one.group for one in listening if one.port == port and _serves(one.address, ips)}
+        groups = {one.group for one in listening if one.port == port and serves(one.address, ips)}
         if groups and groups.isdisjoint(ours):
             outsider = Outsider(port, _path_of(min(groups), root))
             # systemd makes the sockets of a service that it activates. A group that is gone proves nothing.
@@ -111,7 +111,17 @@ async def started_by(found: Members, served: Collection[Outsider]) -> list[str]:
     ]
 
 
-def _serves(bound: str, ips: Sequence[str]) -> bool:
+def unit_of(listener: Listener) -> str | None:
+    """Return the unit whose process made the socket; "" if it has none, and None where the kernel cannot tell."""
+    root = _root()
+    return Outsider(listener.port, _path_of(listener.group, root)).unit if root and listener.group else None
+
+
+def _root() -> Path | None:
+    return next((path for path in _ROOTS if (path / "cgroup.controllers").exists()), None)
+
+
+def serves(bound: str, ips: Sequence[str]) -> bool:
     has_ipv4 = not ips or any(":" not in ip for ip in ips)
     return bound.removeprefix("::ffff:") in {"0.0.0.0" if has_ipv4 else "::", "::", *ips}
 

@@ -1,4 +1,4 @@
-"""Finds out whether a shared disk is still mounted anywhere on this node.
+"""Finds out whether a shared disk is still mounted anywhere on this node, and how a path is mounted.
 
 The end of its mount unit does not prove that: a bind mount, or a copy in another mount namespace, keeps the file system
 in use. The functions block.
@@ -27,6 +27,7 @@ class Mount(NamedTuple):
     root: PurePosixPath
     """The directory of the file system that is mounted. Other subvolumes of a btrfs are not part of it."""
     where: str = ""
+    options: tuple[str, ...] = ()
 
 
 def of_unit(unit: Unit) -> Mount | None:
@@ -49,11 +50,23 @@ def still_mounted(disks: Collection[Mount]) -> str:
     return ""
 
 
+def options_at(path: Path) -> tuple[str, ...]:
+    """Return the options of the mount that has the path, as they are outside the daemon's sandbox."""
+    real = f"{os.path.realpath(path)}/"
+    above = [mount for mount in _mounts("1") if real.startswith(f"{mount.where.rstrip('/')}/")]
+    return max(reversed(above), key=lambda mount: len(mount.where)).options if above else ()
+
+
+def is_mount_point(path: Path) -> bool:
+    return os.path.realpath(path) in {mount.where for mount in _mounts("1")}
+
+
 def _mounts(pid: str) -> Iterator[Mount]:
     try:
         text = (_PROC / pid / "mountinfo").read_text(errors="replace")
     except OSError:  # the process has ended
         return
     for line in text.splitlines():
-        device, root, where = line.split(" ", 5)[2:5]
-        yield Mount(device, PurePosixPath(root), re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), where))
+        device, root, where, own, *_, shared = line.split(" ")[2:]
+        where = re.sub(r"\\([0-7]{3})", lambda code: chr(int(code[1], 8)), where)
+        yield Mount(device, PurePosixPath(root), where, tuple(f"{own},{shared}".split(",")))

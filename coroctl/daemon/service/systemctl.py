@@ -106,24 +106,29 @@ def names(*values: str) -> list[str]:
 
 async def show(units: Sequence[str]) -> list[Unit]:
     """Return the properties of each unit, also of one that does not exist. Raises ServiceError without an answer."""
+    return [Unit(**values) for values in await properties(units, Unit._fields)]
+
+
+async def properties(units: Sequence[str], keys: Sequence[str]) -> list[dict[str, str]]:
+    """Do the same for any properties."""
     if not units:
         return []
-    code, text = await run("show", "-p", ",".join(Unit._fields), "--", *units, timeout_s=ANSWER_S)
+    code, text = await run("show", "-p", ",".join(keys), "--", *units, timeout_s=ANSWER_S)
     text = _COMMAND.sub(lambda command: command[0].replace("\n", " "), text)  # its arguments may have line breaks
-    found = [_unit(block) for block in text.split("\n\n")]
+    found = [_values(block, keys) for block in text.split("\n\n")]
     if code or len(found) != len(units):
         last = text.rpartition("\n")[2]
         raise ServiceError(f"systemd does not report the state of {', '.join(units)}: {last or code}")
     return found
 
 
-def _unit(block: str) -> Unit:
+def _values(block: str, keys: Sequence[str]) -> dict[str, str]:
     values: dict[str, str] = {}
     for line in block.splitlines():
         key, _, value = line.partition("=")
-        if key in Unit._fields:
+        if key in keys:
             values[key] = f"{values[key]}\n{value}" if key in values else value
-    return Unit(**values)
+    return values
 
 
 async def is_shutting_down() -> bool:

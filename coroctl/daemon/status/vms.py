@@ -7,12 +7,14 @@ from typing import TYPE_CHECKING, Any
 
 from coroctl.catalogue import reasons
 from coroctl.catalogue.alarms import reported
+from coroctl.daemon.hypervisor.requirements import LACKS
+from coroctl.daemon.status import vm_room
 from coroctl.daemon.status.vm_homes import homes
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.vms.actions import Alarm
 from coroctl.decision.vms.inventory import MOVED, MOVED_LIVE, START_FAILED
 from coroctl.decision.vms.node import reports
-from coroctl.decision.vms.types import BY_ITSELF, LOST, NOTHING, NOTICES_MAX, REPORTS_MAX, Seen
+from coroctl.decision.vms.types import BY_ITSELF, LOST, NOTHING, NOTICES_MAX, REPORTS_MAX, Seen, Wanted
 
 if TYPE_CHECKING:
     from coroctl.decision.vms.facts import Facts
@@ -61,6 +63,22 @@ def summary_json(vm_state: VmState, facts: Facts) -> dict[str, Any]:
         "paused": paused(vm_state, facts),
         "notices": notices(vm_state, facts, NOTICES_MAX),
         "alarms": alarms(vm_state),
+        **room(vm_state, facts),
+    }
+
+
+def room(vm_state: VmState, facts: Facts) -> dict[str, Any]:
+    """Return what the next failure would mean for the running VMs."""
+    out = {node for node, fact in facts.nodes.items() if fact.suspended}
+    out |= {vm_state.instance.node} if facts.suspended else set()
+    said = {node: _status(vm_state, facts, node) for node in facts.members - out if not facts.is_closed(node)}
+    free = {node: one.free_mib for node, one in said.items() if one is not None and one.free_mib >= 0}
+    lacking = {(one["machine"], one["node"]) for one in notices(vm_state, facts) if one["text"].startswith(LACKS)}
+    vms = [vm for vm in vm_state.replica.inventory.vms.values() if vm.wanted is Wanted.RUNNING and vm.node in said]
+    return {
+        "stranded": [{"node": node, "machine": name} for node, name in vm_room.stranded(vms, free, lacking).items()],
+        "can_lose": vm_room.spare(vms, free) if vms else None,
+        "lacking": sorted({node for _, node in lacking}),
     }
 
 

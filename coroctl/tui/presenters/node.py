@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.analysis.alarms.alarm import serves
 from coroctl.analysis.alarms.cluster import described
-from coroctl.analysis.margin import fails_over
+from coroctl.analysis.margin import fails_over, is_ready
 from coroctl.analysis.standing import Standing, last_served, shown_role, standing
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.control.operations import role_name
@@ -61,6 +61,8 @@ def headline(snapshot: Snapshot, node: Node) -> Note:
     if snapshot.mastership is not None and snapshot.mastership.switchover_waits_for == node.nodeid:
         return Note(f"{name} becomes master as soon as its replica has caught up", Tone.WARN)
     if node.eligible:
+        if not is_ready(snapshot, node):
+            return Note(f"{name} is a standby, but is not ready for a failover", Tone.WARN)
         if node.replica is not None and node.replica.lag_bytes != 0:
             return Note(f"{name} is a standby, but its replica is not known to be current", Tone.WARN)
         how = "is ready to take over" if fails_over(snapshot) else "can be promoted"

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms import Severity
 from coroctl.analysis.alarms.cluster import current_version
-from coroctl.analysis.margin import can_lose, fails_over
+from coroctl.analysis.margin import can_lose, fails_over, is_ready
 from coroctl.analysis.standing import Standing, shown_role, shown_state, standing
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
@@ -211,6 +211,8 @@ def _details(node: Node, view: View) -> str:
 def _readiness(standby: Node, snapshot: Snapshot) -> str:
     if snapshot.mastership is not None and snapshot.mastership.switchover_waits_for == standby.nodeid:
         return "master once caught up"
+    if not is_ready(snapshot, standby):
+        return "not ready"
     if standby.replica is not None and standby.replica.lag_bytes != 0:
         return "lag unknown" if standby.replica.state is ReplicaHealth.UNKNOWN else "not caught up"
     return "ready to take over" if fails_over(snapshot) else "can be promoted"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.forecast.simulation import reported
+from coroctl.analysis.margin import may_fence, would_serve
 from coroctl.catalogue.forecast import Note
 from coroctl.decision.lease_types import PASSING, Reason
 from coroctl.decision.vms.actions import LogEvent as VmEvent
@@ -52,9 +53,11 @@ def unknowns(world: World, found: Forecast, vms: VmList | None) -> Iterator[Note
     unplaced = [one.nodeid for one in snapshot.nodes if one.nodeid in world.votes.members and _lacks_position(one)]
     if unplaced and service.after != service.before:
         yield Note("position-missing", {"nodes": unplaced})
-    own = snapshot.mastership.warnings if service.after == snapshot.local else ()
     master = snapshot.node(service.after)
-    if world.vm_logs(VmEvent.FENCED) and master and any(one.code == "FENCE_AGENT" for one in (*own, *master.alarms)):
+    if master and service.after != service.before and not would_serve(snapshot, master):
+        yield Note("not-ready", {"node": master.nodeid})
+    gone = [one.nodeid for one in snapshot.nodes if one.nodeid not in world.votes.members] or world.online
+    if world.vm_logs(VmEvent.FENCED) and master and not all(may_fence(snapshot, master, node) for node in gone):
         yield Note("fence-agent-unusable", {"node": master.nodeid})
 
 

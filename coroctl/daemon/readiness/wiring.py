@@ -1,0 +1,55 @@
+"""Tells the readiness checks what applies to this node at the moment, from the other parts of the daemon."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from coroctl.daemon.readiness.watch import Needs
+from coroctl.daemon.service.members import Members
+
+if TYPE_CHECKING:
+    from coroctl.daemon.facts import Observed
+    from coroctl.daemon.worker_thread import Tasks
+    from coroctl.model import NodeId
+
+
+def begin_checks(daemon: Observed, tasks: Tasks) -> None:
+    tasks.begin(daemon.readiness.watch(partial(_needs, daemon)))
+    tasks.begin(daemon.readiness.watch_hypervisor(partial(_misses_hypervisor, daemon)))
+    daemon.vm_service.fencing.watch_devices(partial(_other_hosts, daemon), partial(_fence_occasion, daemon))
+
+
+def _priority(daemon: Observed) -> int | None:
+    """Return None on a witness or a suspended node, which is not expected to take anything over."""
+    state = daemon.core_loop.state
+    member = state.files.settings.member(daemon.ready.node) if state and not state.instance.stopping else None
+    return None if member is None or member.witness or member.suspended else member.prio
+
+
+def _needs(daemon: Observed) -> Needs | None:
+    state, resources = daemon.core_loop.state, daemon.master.resources
+    if state is None or not _priority(daemon) or state.role_change.has_resources:
+        return None
+    members = resources.service.found if resources.service else Members()
+    return Needs(resources.config, daemon.file.now.cluster.ihttpd_ports, members)
+
+
+def _misses_hypervisor(daemon: Observed) -> bool:
+    state = daemon.vm_service.core_loop.state
+    return bool(state and state.replica.inventory.vms and state.local.free_mib < 0 and _priority(daemon) is not None)
+
+
+def _other_hosts(daemon: Observed) -> list[NodeId]:
+    online = daemon.view.members if daemon.view and _priority(daemon) != 0 else ()
+    return [node for node in online if node != daemon.ready.node and not daemon.file.now.cluster.is_witness(node)]
+
+
+def _fence_occasion(daemon: Observed) -> object:
+    """Return a value that changes with `coroctl fence test` here, and when another node finds a fault or a repair."""
+    told = daemon.peer_network.transport.alarms
+    faults = {node: nodes for node, alarms in told.items() for code, nodes in alarms if code == "CANNOT_FENCE"}
+    try:
+        return faults, daemon.paths.fence_test.stat().st_mtime_ns
+    except OSError:
+        return faults, 0

@@ -1,0 +1,37 @@
+"""Tells whether the other nodes could take the VMs of a node that fails, by memory and by what they lack. Pure."""
+
+from __future__ import annotations
+
+from itertools import accumulate
+from typing import TYPE_CHECKING
+
+from coroctl.decision.vms.master.placement import preference
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping, Sequence
+
+    from coroctl.decision.vms.types import ManagedVm
+    from coroctl.model import NodeId
+
+
+def stranded(
+    vms: Sequence[ManagedVm], free_mib: Mapping[NodeId, int], lacking: Collection[tuple[str, NodeId]]
+) -> dict[NodeId, str]:
+    """Return, for each node that has one, the first VM that a recovery could not place."""
+    found: dict[NodeId, str] = {}
+    left = {lost: {node: mib for node, mib in free_mib.items() if node != lost} for lost in {vm.node for vm in vms}}
+    for vm in sorted(vms, key=lambda one: one.name):
+        free = left[vm.node]
+        if able := [one for one in free.items() if one[1] >= vm.memory_mib and (vm.name, one[0]) not in lacking]:
+            free[max(able, key=lambda one: preference(*one))[0]] -= vm.memory_mib
+        else:
+            found.setdefault(vm.node, vm.name)
+    return found
+
+
+def spare(vms: Sequence[ManagedVm], free_mib: Mapping[NodeId, int]) -> int:
+    """Return how many nodes may fail, the largest first, before the sum of the memory no longer suffices."""
+    sizes = dict(free_mib)
+    for vm in vms:
+        sizes[vm.node] = sizes.get(vm.node, 0) + vm.memory_mib
+    return sum(lost <= sum(free_mib.values()) for lost in accumulate(sorted(sizes.values(), reverse=True)))

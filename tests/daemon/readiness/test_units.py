@@ -1,0 +1,82 @@
+"""What a start would lack, on real files. tests/lab/corolistener/services/test_readiness.py asks a real systemd."""
+
+import pytest
+
+from coroctl.daemon.readiness.unit_settings import Settings
+from coroctl.daemon.readiness.units import Start
+
+
+def command(line, flags=""):
+    return f"{{ path={line.split()[0]} ; argv[]={line} ; flags={flags} ; pid=0 ; status=0/0 }}"
+
+
+@pytest.fixture
+def lacks(tmp_path):
+    """Return the findings for a service with a disk at @/disk, where @ is a private directory."""
+    for name, text in (("script", "#!/no/shell\n"), ("by-env", "#!/usr/bin/env nothing\n"), ("empty", ""), ("a b", "")):
+        (tmp_path / name).write_text(text)
+        (tmp_path / name).chmod(0o755)
+    (tmp_path / "link.conf").symlink_to("disk/real.conf")
+
+    def find(start="/bin/true", text="", **settings):
+        (tmp_path / "unit").write_text(text.replace("@", str(tmp_path)))
+        settings |= {"ExecStartEx": command(start), "FragmentPath": "@/unit"}
+        filled = {key: value.replace("@", str(tmp_path)) for key, value in settings.items()}
+        units = (
+            Settings("disk.mount", "loaded", What="tmpfs", Where=f"{tmp_path}/disk"),
+            Settings("a.service", "loaded", **filled),
+            Settings("masked.service", "masked"),
+        )
+        found = Start({one.Id: one for one in units}, ["disk.mount", "a.service"], ["a.service"]).lacks()
+        return [one.replace(str(tmp_path), "@") for one in found]
+
+    return find
+
+
+@pytest.mark.parametrize(
+    ("unit", "words"),
+    [
+        ({"start": "@/none"}, "the program @/none is missing"),
+        ({"start": "nothing"}, "the program nothing is missing"),
+        ({"start": "@/unit"}, "not executable"),
+        ({"start": "@/empty"}, "is empty"),
+        ({"start": "@/script"}, "interpreter /no/shell is missing"),
+        ({"start": "@/by-env"}, "interpreter nothing is missing"),
+        ({"start": "/bin/sh -c exec @/none"}, "@/none is missing"),
+        ({"start": "/bin/cat $FILE", "Environment": "FILE=@/a.conf"}, "@/a.conf is missing"),
+        ({"start": "/bin/cat --log=@/logs/a.log"}, "@/logs is missing"),
+        ({"start": "/bin/cat /etc/none", "ExecStartPreEx": command("/bin/ls")}, "/etc/none is missing"),
+        ({"User": "no-user"}, "the user no-user"),
+        ({"SupplementaryGroups": "no-group"}, "the group no-group"),
+        ({"User": "nobody", "WorkingDirectory": "@"}, "nobody may not enter"),
+        ({"EnvironmentFiles": "@/none (ignore_errors=no)"}, "environment file"),
+        ({"Requires": "masked.service"}, "masked.service is masked"),
+        ({"NeedDaemonReload": "yes"}, "daemon-reload"),
+        ({"text": "AssertPathExists=@/%p"}, "AssertPathExists=@/a is not met"),
+        ({"text": "ConditionPathExists=!@"}, "is not met"),
+        ({"text": "StandardOutput=append:@/logs/out"}, "@/logs is missing"),
+    ],
+)
+def test_a_missing_need_is_named(lacks, unit, words):
+    (finding,) = lacks(**unit)
+    assert words in finding
+
+
+@pytest.mark.parametrize(
+    "unit",
+    [
+        {"start": "@/disk/program @/link.conf", "WorkingDirectory": "@/disk/data"},
+        {"start": "/bin/cat --path=/metrics --pid @/a.pid --config @/a b"},
+        {"start": "/bin/cat /run/none/a.pid", "RuntimeDirectory": "none"},
+        {"start": "/bin/cat /etc/none", "ExecStartPreEx": command("/bin/sh -c echo >/etc/none")},
+        {"start": "/bin/cat @/made.conf", "ExecStartPreEx": command("/bin/ls")},
+        {"start": "/inside", "RootDirectory": "@"},
+        {"ExecStartPreEx": command("@/none", "ignore-failure")},
+        {"EnvironmentFiles": "@/none (ignore_errors=yes)", "WorkingDirectory": "!@/none"},
+        {"User": "no-user", "DynamicUser": "yes"},
+        {"text": "ConditionPathExists=|@/none\nConditionPathExists=|@"},
+        {"text": "ConditionPathExists=@/none\nConditionPathExists=\nAssertPathIsMountPoint=@/disk"},
+    ],
+)
+def test_what_is_optional_or_comes_with_the_start_is_no_finding(lacks, unit):
+    assert lacks(**unit) == []

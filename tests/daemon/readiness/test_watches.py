@@ -1,0 +1,63 @@
+"""When the checks run, and what their results become. The time is virtual."""
+
+import asyncio
+from pathlib import Path
+from types import SimpleNamespace
+
+from coroctl.daemon.fencing.device_watch import DeviceWatch
+from coroctl.daemon.fencing.fence_conf import Device, Power
+from coroctl.daemon.readiness.watch import Readiness
+from coroctl.daemon.status import vm_room
+from tests.daemon.virtual_time import virtual_time  # noqa: F401
+
+
+def test_a_finding_must_recur_and_a_check_that_fails_or_hangs_is_a_warning():
+    results, told = [["passing"], [], ["a"], ["a"], [], OSError("broken"), OSError("broken"), []], []
+
+    async def check(_needs):
+        result = results.pop(0) if results else await asyncio.Event().wait()
+        if isinstance(result, OSError):
+            raise result
+        return result
+
+    async def live():
+        readiness = Readiness(lambda code, text: told.append(f"{code} {text.partition(';')[0]}".strip()))
+        await asyncio.wait({asyncio.create_task(readiness.watch(lambda: "needs", check))}, timeout=200)
+
+    asyncio.run(live())
+    assert told == ["NOT_READY a", "NOT_READY", "UNCHECKED broken", "UNCHECKED", "UNCHECKED the check has not finished"]
+
+
+def test_fence_devices_are_asked_hourly_and_on_request_while_their_nodes_run():
+    devices, asked = {2: Device(Path("fence_x"), 60, ())}, []
+    now = SimpleNamespace(power=Power.ON, requests=0)
+
+    async def ask(node, _device):
+        asked.append(node)
+        return now.power, "no answer"
+
+    async def live():
+        watch = DeviceWatch(lambda: devices, lambda *_: None, ask)
+        task = asyncio.create_task(watch.watch(lambda: now.requests))
+
+        async def after(seconds, power, requests):
+            now.power, now.requests = power, requests
+            await asyncio.wait({task}, timeout=seconds)
+            return watch.faults()
+
+        assert (await after(3590, Power.ON, 0), asked) == ({}, [2])
+        assert await after(30, Power.UNKNOWN, 0) == {2: "no answer"}
+        assert await after(3, Power.ON, 1) == {}
+        assert "reported off" in (await after(10, Power.OFF, 2))[2]
+        devices.clear()
+        assert watch.faults() == {}
+
+    asyncio.run(live())
+
+
+def test_the_vms_of_a_node_must_fit_together_where_they_lack_nothing():
+    vms = [SimpleNamespace(name=name, node=1, memory_mib=600) for name in "ab"]
+    assert vm_room.stranded(vms, {1: 9000, 2: 1000, 3: 500}, ()) == {1: "b"}
+    assert vm_room.stranded(vms, {2: 1000, 3: 600}, ()) == {}
+    assert vm_room.stranded(vms, {2: 2000, 3: 500}, {("a", 2)}) == {1: "a"}
+    assert [vm_room.spare(vms, {1: 0, 2: free, 3: free}) for free in (500, 600, 1200)] == [0, 1, 2]
