@@ -70,13 +70,13 @@ class Ruleset:
 
 
 def _packet(ip: VirtualIp, port: int, *, is_reply: bool) -> Json:
-    """The client is any host of the virtual IP's network."""
+    """The client is any neighbour of the virtual IP. The address often has a host's prefix, which says nothing."""
     header, other, family = ("ip6", "ip", "ipv6") if ":" in ip.ip else ("ip", "ip6", "ipv4")
     own, clients, way = ("s", "d", "o") if is_reply else ("d", "s", "i")
     return {
         **dict.fromkeys((other, *_OTHER_PROTOCOLS), _ABSENT),
         f"{header} {own}addr": ip_network(ip.ip),
-        f"{header} {clients}addr": ip_network(ip.with_prefix, strict=False),
+        f"{header} {clients}addr": ip_network((ip.ip, 64 if ":" in ip.ip else 24), strict=False),
         **dict.fromkeys((f"tcp {own}port", f"th {own}port"), port),
         **dict.fromkeys((f"tcp {clients}port", f"th {clients}port"), 49152),
         **dict.fromkeys(("ip protocol", "ip6 nexthdr", "meta l4proto"), "tcp"),

@@ -11,7 +11,7 @@ from coroctl.daemon.readiness.ruleset import Ruleset
 from coroctl.interpreter import command
 from coroctl.model import VirtualIp
 
-V4, V6 = VirtualIp("192.0.2.9", 24, "eth0"), VirtualIp("2001:db8::9", 64, "eth0")
+V4, V6 = VirtualIp("192.0.2.9", 32, "eth0"), VirtualIp("2001:db8::9", 128, "eth0")
 USUAL = "policy drop; iif lo accept; ct state established,related accept; ip protocol icmp accept; udp dport 80 accept;"
 
 
