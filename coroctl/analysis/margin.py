@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 _FOLLOWS: Final = (ReplicaHealth.FOLLOWING, ReplicaHealth.PRIMARY)
 _CANNOT_SERVE: Final = frozenset({"NOT_READY", "UNCHECKED", "BAD_UNIT", "STILL_MOUNTED", "REPLICA_ENVIRONMENT"})
 """The warnings of a node that may be elected, and would probably not serve."""
-_NOT_READY: Final = _CANNOT_SERVE | {"NO_HYPERVISOR", "FENCE_AGENT"}
+_NOT_READY: Final = _CANNOT_SERVE | {"NO_HYPERVISOR", "FENCE_AGENT", "CUT_OFF"}
 
 
 class Serving(NamedTuple):

@@ -157,7 +157,8 @@ class _Walk:
             case {"concat": parts}:
                 values = [self._value(part) for part in parts]
                 return _ABSENT if _ABSENT in values else values
-        return None
+            case _:
+                return None
 
 
 def _equals(value: Any, wanted: Any) -> bool | None:

@@ -75,7 +75,7 @@ def facts(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:
     found = [
         _status(snapshot, node),
         line("address", " ".join(node.addresses or (node.address,)) or "unknown"),
-        _votes(node),
+        _votes(snapshot, node),
     ]
     if node.role is Role.MASTER and snapshot.mastership is not None and snapshot.mastership.more_ips:
         found.append(line("serves", ", ".join(one.with_prefix for one in snapshot.mastership.virtual_ips)))
@@ -135,14 +135,16 @@ def _status(snapshot: Snapshot, node: Node) -> Note:
     )
 
 
-def _votes(node: Node) -> Note:
+def _votes(snapshot: Snapshot, node: Node) -> Note:
     votes = "unknown" if node.votes is None else str(node.votes)
     if node.prio is None and node.eligible is None:  # no corolistener elects anybody
         return line("votes", f"{votes}, node ID {node.nodeid}")
     if node.witness:
         return line("election", f"never master: votes {votes}, node ID {node.nodeid}")
     priority = "none" if node.prio is None else str(node.prio)
+    is_standby = node.eligible and node.role is not Role.MASTER
     may = {None: "", True: "can take over: ", False: "cannot take over: "}[node.eligible]
+    may = "would try to take over: " if is_standby and not is_ready(snapshot, node) else may
     return line("election", f"{may}priority {priority}, votes {votes}, node ID {node.nodeid}")
 
 

@@ -51,7 +51,7 @@ def test_each_fault_is_shown_until_it_is_repaired(make_lab):
     lab.run("node2", "sh", "-ec", repair)
     wait_check(lab, "node3", 0)
 
-    lab.treat("node1", Mode.FAIL)
+    lab.treat("node1", Mode.LIE)
     assert lab.ask("node2", "coroctl", "fence", "test").returncode == 1
     wait_check(lab, "node1", 1, *(f"{name}: a fence device fails its test: node1" for name in ("node2", "node3")))
     lab.treat("node1", Mode.OK)

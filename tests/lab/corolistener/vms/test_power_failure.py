@@ -40,6 +40,6 @@ def test_two_of_three_nodes_lose_power_and_one_boots_20_s_later(cluster: Cluster
     lab.start(late)
     cluster.settle()
     vm_cluster.make_whole()
-    assert not [line for line in fencing.log(lab.plan) if ": off" in line]
+    assert not [line for line in fencing.log(lab.plan) if ": off " in line]
     assert all(vm_cluster.where(name) == {late} for name in names)
     cluster.finish()

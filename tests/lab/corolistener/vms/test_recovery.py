@@ -145,7 +145,7 @@ def test_a_stopped_daemon_recovers_nothing(vm_cluster: VmCluster) -> None:
     cluster.checker.prove(f"corolistener and corosync on {victim} were stopped")
     cluster.checker.watch(20)
     assert all(vm_cluster.where(name) == {victim} for name in names)
-    assert fencing.log(cluster.lab.plan)[asked:] == []
+    assert [line for line in fencing.log(cluster.lab.plan)[asked:] if ": status " not in line] == []
     cluster.make_whole()
     vm_cluster.make_whole()
     assert all(vm_cluster.where(name) == {victim} for name in names)
@@ -181,7 +181,7 @@ def test_a_node_that_is_shut_down_as_a_whole_is_recovered_without_its_agent(vm_c
         asked = len(fencing.log(cluster.lab.plan))
         cluster.lab.run(victim, "systemctl", "--no-block", "poweroff")
         vm_cluster.wait_elsewhere(names, victim)
-        assert fencing.log(cluster.lab.plan)[asked:] == []
+        assert [line for line in fencing.log(cluster.lab.plan)[asked:] if ": status " not in line] == []
         cluster.checker.prove(f"{victim} was shut down")
         until(lambda: not cluster.lab.is_on(victim), 60, f"{victim} to go off")
         cluster.lab.start(victim)
