@@ -21,6 +21,7 @@ _READ = re.compile(r"/(etc|usr(?!/local/var))/.*(?<!\.d)|.*\.(conf|cfg|cnf|ini|y
 _READ_OPTION = re.compile(r"--?(conf(ig)?([-_.]?file)?|defaults-file|cert|directory|chdir|(doc|web)-?root)")
 _WRITTEN = re.compile(r".*\.(log|pid)")
 _PLAIN_PATH = re.compile(r"/[\w./@+-]+")
+_LAST_PROGRAM = re.compile(rf"(?:^|;|&&)\s*(?:exec\s+)?({_PLAIN_PATH.pattern})(?:\s(?:[^;&|]|(?<=>)&)*)?$")
 
 
 class Use(Enum):
@@ -40,7 +41,7 @@ def named(program: str, arguments: Sequence[str]) -> Iterator[tuple[Path, Use]]:
             yield Path(inner[0]), Use.RUN
             yield from named(inner[0], inner[1:])
         else:
-            yield from ((Path(path), Use.OTHER) for path in _PLAIN_PATH.findall(" ".join(inner)))
+            yield from _of_script(" ".join(arguments[is_script:]))
         return
     for before, word in zip(("", *arguments), arguments, strict=False):
         option, value = word.split("=", 1) if "=" in word else (before, word)
@@ -52,6 +53,13 @@ def named(program: str, arguments: Sequence[str]) -> Iterator[tuple[Path, Use]]:
             yield Path(value), _use(name, option, value, arguments)
         elif is_volume or option in ("--env-file", "--rootfs"):  # Other paths are not this host's.
             yield Path(value), Use.READ
+
+
+def _of_script(script: str) -> Iterator[tuple[Path, Use]]:
+    """Of several shell commands, only the last one's program counts, unless the others test for it or create it."""
+    paths, last = _PLAIN_PATH.findall(script), _LAST_PROGRAM.search(script)
+    for path in paths:
+        yield Path(path), Use.RUN if last and last[1] == path and paths.count(path) == 1 else Use.OTHER
 
 
 def _use(program: str, option: str, path: str, arguments: Sequence[str]) -> Use:
