@@ -79,6 +79,8 @@ class ChangeKind(Enum):
                        "return a node to service, and move its VMs back")
     SINGLE_COPY = ("accept-single-copy", "accept-single-copy", "accept-single-copy", {"node"}, "Y", Risk.ONE_COPY,
                    "let the master commit without its only standby")
+    DRILL = ("drill", "drill", "drill", {"node"}, "R", Risk.MOVES,
+             "test standbys by switching over to them, and back")
     # fmt: on
 
     def __new__(cls, value: str, *columns: Any) -> Self:
@@ -95,8 +97,8 @@ class ChangeKind(Enum):
         return self.command.split()[-1].replace("-", " ").capitalize()
 
 
-PROCEDURES = frozenset({ChangeKind.MAINTENANCE, ChangeKind.MAINTENANCE_END})
-"""The sequences of other changes, which a client carries out (maintenance/). No daemon takes their verbs."""
+PROCEDURES = frozenset({ChangeKind.MAINTENANCE, ChangeKind.MAINTENANCE_END, ChangeKind.DRILL})
+"""The sequences of other changes, which a client carries out (maintenance/, drill/). No daemon takes their verbs."""
 ENDS_A_WAIT = frozenset({ChangeKind.CONFIRM_DEAD, ChangeKind.ACCEPT_DATA_LOSS})
 """These may also name a node that is no longer in the nodelist, by its ID."""
 ABOUT_VMS = frozenset(kind for kind in ChangeKind if "machine" in kind.arguments) | {ChangeKind.CONFIRM_DEAD}

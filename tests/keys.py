@@ -60,6 +60,7 @@ DOES = {
     "confirm-dead": "Confirm that it is powered off.",
     "accept-data-loss": "Give up the commits that only it has.",
     "maintenance": "Begin its maintenance.",
+    "drill": "Switch over to it and back, as a test. On the master: test all standbys.",
     "maintenance-end": "End its maintenance.",
     "accept-single-copy": "Let it commit without its only standby.",
     "ssh": "Open a shell on it with ssh, as the user who runs the console.",

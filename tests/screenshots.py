@@ -58,7 +58,13 @@ SCREENS = {
 
 def main() -> int:
     """Take the groups of pictures that the command line names; without any, all."""
-    groups = {"demo": lambda _name: asyncio.run(_demo()), "console": own, "foreign": foreign, "wall": wall}
+    groups = {
+        "demo": lambda _name: asyncio.run(_demo()),
+        "console": own,
+        "foreign": foreign,
+        "wall": wall,
+        "drill": drill,
+    }
     if unknown := set(sys.argv[1:]) - groups.keys():
         print(f"no pictures are called {', '.join(unknown)} (there are {', '.join(groups)})", file=sys.stderr)
         return 1
@@ -78,6 +84,28 @@ def own(name: str) -> None:
         _list(lab)
     finally:
         down(name)
+
+
+def drill(name: str) -> None:
+    """Take the result of a drill that passes, and of one that finds a broken standby."""
+    try:
+        lab = Lab(up(Wanted(name=name, listener=True, lease_ms=3000), owner=this_process()))
+        _drill(lab, "drill", (120, 36, "dark"))
+        unit = "/run/systemd/system/vmmgr.service.d"
+        broken = f"mkdir -p {unit}; printf '[Service]\\nExecStartPre=/bin/false\\n' > {unit}/broken.conf"
+        lab.run("node3", "sh", "-c", f"{broken}; systemctl daemon-reload")
+        _drill(lab, "drill-80x24", CONSOLES["console-80x24"])
+    finally:
+        down(name)
+
+
+def _drill(lab: Lab, picture: str, look: tuple[int, int, str]) -> None:
+    until(_master(lab, 1), 60, "node1 to be master", every_s=0.5)
+    with _shooting(lab, WATCHER, look, "SERVING") as shooting:
+        for words in ("g R", "until To confirm", "a l l enter", "until Esc Close"):
+            _line(shooting)
+            _tell(shooting, words)
+        save(picture, json.loads(_line(shooting)))
 
 
 def wall(name: str) -> None:

@@ -3,6 +3,7 @@
 ``shoot.py WIDTH HEIGHT THEME VERDICT`` prints a line once the console shows that verdict. Then each line on stdin is
 ``film``, which keeps a picture of every change from now on; ``cut``, which prints them as JSON, each with its second;
 or keys, separated by blanks, after which it prints one picture. An empty line presses nothing.
+``until WORDS`` prints one as soon as the screen has these words.
 """
 
 from __future__ import annotations
@@ -67,6 +68,12 @@ async def serve(console: Console, pilot: Pilot[None]) -> None:
             case "cut":
                 tell(film.frames if film is not None else [])
                 film = None
+            case awaited if awaited.startswith("until "):
+                words = awaited.removeprefix("until ")
+                while not any(words in strip.text for strip in console.screen._compositor.render_strips()):
+                    await pilot.pause(LOOK_S)
+                await pilot.pause(SETTLE_S)
+                tell(console.export_screenshot(title=TITLE))
             case keys:
                 await pilot.press(*keys.split())
                 await pilot.pause(SETTLE_S)

@@ -19,7 +19,9 @@ if TYPE_CHECKING:
     from coroctl.model import Mastership, Node, NodeId, Snapshot
 
 _FOLLOWS: Final = (ReplicaHealth.FOLLOWING, ReplicaHealth.PRIMARY)
-_CANNOT_SERVE: Final = frozenset({"NOT_READY", "UNCHECKED", "BAD_UNIT", "STILL_MOUNTED", "REPLICA_ENVIRONMENT"})
+_CANNOT_SERVE: Final = frozenset(
+    {"NOT_READY", "UNCHECKED", "BAD_UNIT", "STILL_MOUNTED", "REPLICA_ENVIRONMENT", "DRILL_FAILED"}
+)
 """The warnings of a node that may be elected, and would probably not serve."""
 _NOT_READY: Final = _CANNOT_SERVE | {"NO_HYPERVISOR", "FENCE_AGENT", "CUT_OFF"}
 

@@ -11,6 +11,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
+from coroctl import typed_json
 from coroctl.changes import LARGEST_PRIO, ChangeKind, Check, Verdict
 from coroctl.cli import target
 from coroctl.cli.text import table
@@ -196,7 +197,11 @@ def preflight_lines(operation: OperationRequest, preflight_result: PreflightResu
 
 
 def report_lines(report: Report) -> list[str]:
-    """Return what each node has loaded and, if the change is done, its result."""
+    """Return what each node has loaded, or the table of a drill, and, if the change is done, its result."""
+    if report.trials:
+        trials = [(plain(one.title), one.result.text, one.downtime, plain(one.why)) for one in report.trials]
+        lines = table(("Node", "Result", "Downtime", "Detail"), trials, right=(2,))
+        return ["", *lines, "", *([plain(report.sentence)] if report.done else [])]
     rows = [
         (
             plain(node.name),
@@ -249,6 +254,7 @@ def _as_json(preflight_result: PreflightResult, report: Report | None) -> Json:
             "missing": report.missing,
             "took_ms": round(report.took_s * 1000),
             "nodes": [node._asdict() for node in report.nodes],
+            **({"trials": typed_json.plain(report.trials)} if report.trials else {}),
         },
     }
 

@@ -44,6 +44,7 @@ GROUPS = {
         "ok-to-stop": "say whether nodes may be shut down now, and why",
         "what-if": "forecast what the failure of a node or a link would do",
         "maintenance": "take a node out of service, and move its VMs away",
+        "drill": "test standbys by switching over to them, and back",
         "vm": "adopt, forget or move a VM",
         "node": "add or remove a node",
         "conf": "check, compare or restore corosync.conf",

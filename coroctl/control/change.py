@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from coroctl.changes import ABOUT_VMS
 from coroctl.control.config_progress import ConfigProgress, NodeReport
+from coroctl.control.drill.values import Trial  # noqa: TC001 - typed_json reads the annotations of `Report`
 from coroctl.control.operations import OperationRequest, check_force
 from coroctl.control.preflight import FORECAST, FORECAST_S, PreflightResult, from_json
 from coroctl.control.vm_progress import VmProgress
@@ -56,6 +57,8 @@ class Report(NamedTuple):
     took_s: float
     about_master: bool
     """Whether the change was to decide who serves."""
+    trials: tuple[Trial, ...] = ()
+    """The table of a drill."""
 
     @property
     def done(self) -> bool:

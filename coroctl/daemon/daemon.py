@@ -31,6 +31,7 @@ from coroctl.daemon.inventory.vm_service import VmService
 from coroctl.daemon.master_steps import Master
 from coroctl.daemon.netlink.kernel_threads import NFTABLES
 from coroctl.daemon.node_config import master_config_of
+from coroctl.daemon.node_info.drills import Drills
 from coroctl.daemon.node_info.node_info import NodeInfo
 from coroctl.daemon.peers.peer_network import PeerNetwork
 from coroctl.daemon.peers.tcp_protocol import About, Question, Reply
@@ -152,6 +153,7 @@ class Daemon:
             lambda: bool(self._sockets.snapshots.watchers),
             event_log,
             lambda: self.master.resources.service,
+            Drills(node, self.peer_network.pull, paths.failed_drill, self.client_probe.now, self._drilled),
         )
         self._change_requests = ChangeRequests(
             DaemonParts(
@@ -364,6 +366,13 @@ class Daemon:
         self._share_at = 0
         if problem:
             self.reporter.note("unreachable", why=problem)
+
+    def _drilled(self, failure: str) -> None:
+        self._share_at = 0
+        if failure:
+            self.reporter.note("drill-failed", why=failure)
+        else:
+            self.reporter.note("drill-cleared")
 
     def _checked(self, error: str) -> None:
         self._share_at = 0

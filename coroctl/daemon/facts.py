@@ -184,6 +184,8 @@ def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:
     runners = (daemon.node_check, resources.service_watch, daemon.reporter.hooks)
     if left := [text for one in runners if one is not None for text in one.left_behind.texts]:
         found.append(warning("LEFT_BEHIND", "; ".join(left)))
+    if daemon.node_info.drills.failure:
+        found.append(warning("DRILL_FAILED", daemon.node_info.drills.failure))
     found += [warning(code, text) for code, text in daemon.replica.warnings()]
     if resources.vip is not None and (conflicts := resources.vip.conflicts()):
         uses = "; ".join(f"{ip}: {', '.join(macs)}" for ip, macs in conflicts.items())

@@ -25,6 +25,10 @@ class Paths(NamedTuple):
         return self.state / "served.json"
 
     @property
+    def failed_drill(self) -> Path:
+        return self.state / "failed-drill"
+
+    @property
     def run_file(self) -> Path:
         """The runtime state, which is lost at reboot; the guard reads it."""
         return self.run / "run.json"

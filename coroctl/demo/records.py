@@ -10,7 +10,8 @@ from coroctl.analysis.history.values import Record
 from coroctl.catalogue import events
 from coroctl.daemon.status.event_details import describe
 from coroctl.decision.actions import Log, LogEvent, Step
-from coroctl.sim.clock import SECOND
+from coroctl.model import Downtime
+from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import Cluster
 from coroctl.sim.world.corosync import Corosync
 
@@ -41,6 +42,9 @@ class RecordingCluster(Cluster):
         self.wall: Callable[[], float] = lambda: self.wall_s + self.timeline.now / SECOND
         """Returns the time of day, in seconds since 1970."""
         self._silent_since: int | None = None
+        self._handed_over_at: int | None = None
+        self.downtime: Downtime | None = None
+        """What the latest master has ended. Only that of a switchover is measured."""
         self.booted: dict[NodeId, int] = {}
         self._edits: dict[Identity, Edit] = {}
         self._requests: set[str] = set()
@@ -86,9 +90,17 @@ class RecordingCluster(Cluster):
             self._term = max(self._term, action.term)
             if action.detail is Step.ADD_ADDRESS and self._silent_since is not None:
                 details["silent_ms"] = round((self.timeline.now - self._silent_since) / 1000, 1)
+            self._measure(node, action)
             if action.event is LogEvent.INCARNATION:
                 details["uptime_s"] = round((self.timeline.now - self.booted.get(node, 0)) / SECOND, 1)
         self.write(node, event, details)
+
+    def _measure(self, node: NodeId, action: Log) -> None:
+        if action.event is LogEvent.HAND_OVER:
+            self._handed_over_at = self.timeline.now
+        elif action.event is LogEvent.MASTER:
+            since, self._handed_over_at = self._handed_over_at, None
+            self.downtime = Downtime(action.term, node, None if since is None else (self.timeline.now - since) // MS)
 
     def alarm_raised(self, sim_node: SimNode, action: RaiseAlarm) -> None:
         super().alarm_raised(sim_node, action)
@@ -104,7 +116,7 @@ class RecordingCluster(Cluster):
         self._requests.add(ident)
         details: Details = {"request": ident, "verb": edit.verb.value, "node": edit.node, "value": edit.value}
         self.write(sim_node.node, "asked", details | ({"text": edit.text} if edit.text else {}), OPERATOR)
-        return super().request(sim_node, edit, ident)
+        return super().request(sim_node, edit, ident)._replace(despite_failback=True)  # The preflight has asked.
 
     def edit(self, sim_node: SimNode, action: EditFile) -> None:
         known = set(self.files)

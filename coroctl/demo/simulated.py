@@ -17,6 +17,8 @@ from coroctl.analysis.vms import VmList
 from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
 from coroctl.control.change import Report, Step, follow
+from coroctl.control.drill.values import Probe
+from coroctl.control.maintenance.claim import Slot, Standing, bid_of
 from coroctl.daemon.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
 from coroctl.daemon.preflight.observed import surveyed
 from coroctl.daemon.preflight.preflight import run_checks
@@ -28,7 +30,7 @@ from coroctl.daemon.status.report import status
 from coroctl.daemon.status.vms import inventory_json, summary_json
 from coroctl.decision.operator_requests import COLD, ChangeKind, Edit
 from coroctl.decision.vms.facts import facts_of
-from coroctl.demo.records import SAMPLE_S
+from coroctl.demo.records import SAMPLE_S, RecordingCluster
 from coroctl.demo.story import ENCORE_S, NIGHT, PRIOS, STORY, Act, populated
 from coroctl.model import Link, Mastership, Node, NodeId, NodeStatus, Snapshot, Source
 from coroctl.sim.clock import MS, SECOND
@@ -37,11 +39,11 @@ from coroctl.sources.corolistener.client import Outcome
 from coroctl.sources.corolistener.snapshot import DaemonStatus, snapshot_of, status_of
 from coroctl.sources.corolistener.vms import from_json
 from coroctl.sources.feed import Update
+from coroctl.typed_json import plain
 
 if TYPE_CHECKING:
     from coroctl.control.operations import OperationRequest
     from coroctl.control.preflight import PreflightResult
-    from coroctl.demo.records import RecordingCluster
     from coroctl.demo.story import Episode
     from coroctl.sim.world.node import SimNode
     from coroctl.typed_json import Json
@@ -72,6 +74,7 @@ class Simulated:
         self._is_told = True
         """Whether the story goes on; it ends with the user's first change."""
         self._vms: Known | None = None
+        self._slot = Slot()
         self._publish: Callable[[Update], object] = lambda _update: None
         self._latest: Update | None = None
         self._begun, self._stopping = threading.Event(), threading.Event()
@@ -131,6 +134,21 @@ class Simulated:
         """Request the change from the simulated daemons, and follow it. From now on no story disturbs the user."""
         self._is_told = False
         return follow(_Daemon(self._cluster, self._lock, self._stopping, operation), operation, preflight, tell)
+
+    def claim(self, bid: Json) -> Json:
+        found: Json = plain(Standing(self._slot.answer(bid_of(bid), time.monotonic()), majority=True))
+        return found
+
+    def probe(self) -> Json:
+        """A node is served if the simulated network connects it with a master."""
+        with self._lock:
+            states = {node: one.state for node, one in self._cluster.sim_nodes.items() if one.state is not None}
+            masters, hears = [node for node in states if states[node].role_change.serving], self._cluster.network.hears
+            served = {node: any(hears(node, one) for one in masters) for node in states if node not in masters}
+        return {"probes": [Probe(node, ok, "" if ok else "no answer")._asdict() for node, ok in served.items()]}
+
+    def record_drill(self, node: NodeId, failure: str) -> None:
+        """The story ends with the first change, so no simulated node fails a drill."""
 
     def _run(self) -> None:
         due = time.monotonic()
@@ -306,7 +324,7 @@ def _facts(node: SimNode, past: RecentHistory | None = None) -> DaemonFacts:
     return DaemonFacts(
         "VMmanager",
         {one.node: numbered(one.node) for one in members},
-        MASTERSHIP,
+        MASTERSHIP._replace(downtime=node.cluster.downtime if isinstance(node.cluster, RecordingCluster) else None),
         transport="simulated",
         votes=Votes(present, total // 2 + 1, total),
         vms=None if known is None else summary_json(*known),

@@ -15,7 +15,7 @@ from textual.screen import ModalScreen
 from coroctl.analysis.history.snapshot_diff import Observation
 from coroctl.analysis.standing import standing
 from coroctl.catalogue.row import Severity
-from coroctl.changes import IN_CONSOLE, ON_VMS, PROCEDURES
+from coroctl.changes import IN_CONSOLE, ON_VMS, PROCEDURES, ChangeKind
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, NodeStatus, label, named
 from coroctl.tui.follower import Follower
@@ -24,6 +24,7 @@ from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import Choice, ChoiceScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import ActingScreen, NodeActing, Page, key_of, name_of
+from coroctl.tui.terminal import unfinished
 from coroctl.tui.terminal_app import PLAIN, TerminalApp
 from coroctl.tui.view import Current
 from coroctl_widgets import Note, Tone
@@ -32,7 +33,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
     from coroctl.analysis.alarms import NextStep
-    from coroctl.changes import ChangeKind
     from coroctl.control.access.interface import ClusterAccess
     from coroctl.model import Node
     from coroctl.tui.profile import Profile
@@ -249,6 +249,10 @@ class ClusterApp(TerminalApp):
             choices = [Choice(label(node), standing(snapshot, node).value) for node in targets]
             requests = [replace(wanted, node=node.nodeid) for node in targets]
             self._ask(f"{action.label} {wanted.label} to", choices, wanted, lambda at: self._act(requests[at], action))
+        elif action is ChangeKind.DRILL:
+            from coroctl.tui.screens.drill_dialog import DrillScreen
+
+            self.push_screen(DrillScreen(self.cluster, wanted, snapshot))
         else:
             from coroctl.control.maintenance.procedure import Procedure
 
@@ -313,5 +317,6 @@ class Console(ClusterApp):
         self.follower.open(self.show_view)
 
     def on_unmount(self) -> None:
+        unfinished.wind_up()
         self.follower.close()
         self.cluster.stop()

@@ -20,7 +20,7 @@ from textual.message import Message
 
 from coroctl.tui import screenshot
 from coroctl.tui.profile import Profile, look
-from coroctl.tui.terminal import clipboard, query, tty
+from coroctl.tui.terminal import clipboard, query, tty, unfinished
 from coroctl.tui.terminal.driver import BackpressureDriver
 from coroctl_widgets import Ground, Note, Tone
 from coroctl_widgets.text import neutral
@@ -94,6 +94,11 @@ class TerminalApp(App[None]):
         held, self._held = self._held, None
         for event in held or ():
             await self.on_event(event)
+
+    async def action_quit(self) -> None:
+        """During a drill, only stop that: the user has to see whether the service has come back."""
+        if not unfinished.stop():
+            self.exit()
 
     def on_resize(self, event: events.Resize) -> None:
         if isinstance(self._driver, BackpressureDriver):

@@ -50,8 +50,8 @@ function _shtab_coroctl_using
   test "$_shtab_coroctl_cmdpath" = "$argv"
 end
 
-set -g _shtab_coroctl_commands accept-data-loss accept-single-copy check conf 'conf lint' 'conf diff' 'conf history' 'conf show' 'conf restore' 'conf adopt' confirm-dead console demo events explain fence 'fence test' fetch help init inventory 'inventory status' 'inventory export' keygen lab 'lab up' 'lab down' 'lab status' 'lab kill' 'lab start' 'lab gc' 'lab exec' 'lab shell' 'lab console' 'lab boot-log' 'lab wait' 'lab freeze' 'lab thaw' 'lab kill-process' 'lab power-switch' 'lab cut' 'lab loss' 'lab heal' links log maintenance metrics node 'node add' 'node remove' 'node mark' 'node claim' ok-to-stop postgresql 'postgresql setup' 'postgresql status' 'postgresql rebuild' 'postgresql position' 'postgresql primary' 'postgresql standby' priority promote report resume status suspend vm 'vm adopt' 'vm forget' 'vm move' vms watch what-if why
-set -g _shtab_coroctl_opts_with_value --asked-by --cloud-ip --cloud-ip-dev --cloud-mask --cluster --conf --context --exec --expect --expect-off --extra-ips --failback --failback-delay-s --fencing --file --force --from --from-keepalived --grep --heartbeat --heartbeat-ms --host --ignore --ihttpd-port --keepalived-instance --lease --lease-ms --link --listen --logs --lose --machines --manager-conf --name --network --networks --node --node-check --node-check-interval-ms --node-check-passes --node-check-timeout-ms --nodeid --nodes --notice --one-way --output --ping-target --port --prio --recipe --run --seconds --service --settings --since --standby-service --start-order --stop --textfile --timeout --token --transport --until --webhook --who --without --witness -C -n -o
+set -g _shtab_coroctl_commands accept-data-loss accept-single-copy check conf 'conf lint' 'conf diff' 'conf history' 'conf show' 'conf restore' 'conf adopt' confirm-dead console demo drill events explain fence 'fence test' fetch help init inventory 'inventory status' 'inventory export' keygen lab 'lab up' 'lab down' 'lab status' 'lab kill' 'lab start' 'lab gc' 'lab exec' 'lab shell' 'lab console' 'lab boot-log' 'lab wait' 'lab freeze' 'lab thaw' 'lab kill-process' 'lab power-switch' 'lab cut' 'lab loss' 'lab heal' links log maintenance metrics node 'node add' 'node remove' 'node mark' 'node claim' 'node probe' 'node drilled' ok-to-stop postgresql 'postgresql setup' 'postgresql status' 'postgresql rebuild' 'postgresql position' 'postgresql primary' 'postgresql standby' priority promote report resume status suspend vm 'vm adopt' 'vm forget' 'vm move' vms watch what-if why
+set -g _shtab_coroctl_opts_with_value --asked-by --cloud-ip --cloud-ip-dev --cloud-mask --cluster --conf --context --exec --expect --expect-off --extra-ips --failback --failback-delay-s --failure --fencing --file --force --from --from-keepalived --grep --heartbeat --heartbeat-ms --host --ignore --ihttpd-port --keepalived-instance --lease --lease-ms --link --listen --logs --lose --machines --manager-conf --name --network --networks --node --node-check --node-check-interval-ms --node-check-passes --node-check-timeout-ms --nodeid --nodes --notice --one-way --output --ping-target --port --prio --recipe --run --seconds --service --settings --since --standby-service --start-order --stop --textfile --timeout --token --transport --until --webhook --who --without --witness -C -n -o
 
 complete -c coroctl -e
 complete -c coroctl -f
@@ -162,6 +162,20 @@ complete -c coroctl -n '_shtab_coroctl_using demo' -s h -l help -d 'show this he
 complete -c coroctl -n '_shtab_coroctl_using demo' -l simulated -d 'show a simulated cluster; needs neither root nor corosync'
 complete -c coroctl -n '_shtab_coroctl_using demo' -l all -d 'show a wall of several simulated clusters'
 complete -c coroctl -n '_shtab_coroctl_using demo' -l seconds -x -d 'without a terminal: exit after S seconds'
+complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a drill -d 'test standbys by switching over to them, and back'
+complete -c coroctl -n '_shtab_coroctl_using drill' -s h -l help -d 'show this help message and exit'
+complete -c coroctl -n '_shtab_coroctl_using drill' -l timeout -x -d 'how long to wait for a service or a replica; default 120'
+complete -c coroctl -n '_shtab_coroctl_using drill' -l yes -d 'do not ask for confirmation'
+complete -c coroctl -n '_shtab_coroctl_using drill' -l force -x -d 'override this failed check (not a safety check); repeatable'
+complete -c coroctl -n '_shtab_coroctl_using drill' -l dry-run -d 'run the checks and show the effects; change nothing'
+complete -c coroctl -n '_shtab_coroctl_using drill' -l json -d 'one JSON object instead of text (see coroctl help json)'
+complete -c coroctl -n '_shtab_coroctl_using drill' -l steps -d 'with --json: first print each step as a line of JSON'
+complete -c coroctl -n '_shtab_coroctl_using drill' -l expect -x -d 'refuse unless the cluster is as an earlier --json saw it'
+complete -c coroctl -n '_shtab_coroctl_using drill' -l asked-by -x -d 'the name to record in the event log'
+complete -c coroctl -n '_shtab_coroctl_using drill' -l host -x -d 'use the cluster of that host; repeat to name several of its nodes'
+complete -c coroctl -n '_shtab_coroctl_using drill' -l cluster -x -d 'use the cluster of that name in config.toml'
+complete -c coroctl -n '_shtab_coroctl_using drill' -l ssh -d 'on a node: also read the other nodes'
+complete -c coroctl -n '_shtab_coroctl_using drill; and test $_shtab_coroctl_npos -eq 0' -ka "(sed -n 's/^[[:space:]]*name:[[:space:]]*//p' /etc/corosync/corosync.conf 2>/dev/null)" -d 'name or node ID of a standby; default: each in turn'
 complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a events -d 'show what happened in the cluster, and who did it'
 complete -c coroctl -n '_shtab_coroctl_using events' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using events' -l since -x -d 'only events after the one with that id (--json shows ids), or from a time on: 12:30, 2026-11-22, 2026-11-22 12:30:00, Nov 22 12:30, 15m, 2h, 3d'
@@ -419,11 +433,17 @@ complete -c coroctl -n '_shtab_coroctl_using node mark' -l steps -d 'with --json
 complete -c coroctl -n '_shtab_coroctl_using node mark' -l expect -x -d 'refuse unless the cluster is as an earlier --json saw it'
 complete -c coroctl -n '_shtab_coroctl_using node mark' -l asked-by -x -d 'the name to record in the event log'
 complete -c coroctl -n '_shtab_coroctl_using node mark; and test $_shtab_coroctl_npos -eq 0' -ka "(sed -n 's/^[[:space:]]*name:[[:space:]]*//p' /etc/corosync/corosync.conf 2>/dev/null)" -d 'name or node ID'
-complete -c coroctl -n '_shtab_coroctl_using node; and test $_shtab_coroctl_npos -eq 0' -a claim -d 'show the claim of maintenance --all, as JSON'
+complete -c coroctl -n '_shtab_coroctl_using node; and test $_shtab_coroctl_npos -eq 0' -a claim -d 'show the claim of maintenance --all or drill, as JSON'
 complete -c coroctl -n '_shtab_coroctl_using node claim' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using node claim' -l run -x -d 'take or renew the claim for this run'
 complete -c coroctl -n '_shtab_coroctl_using node claim' -l who -x -d 'with --run: where an operator finds the run'
 complete -c coroctl -n '_shtab_coroctl_using node claim' -l release -d 'with --run: give up the claim'
+complete -c coroctl -n '_shtab_coroctl_using node; and test $_shtab_coroctl_npos -eq 0' -a probe -d 'have each node try the service as a client; prints JSON'
+complete -c coroctl -n '_shtab_coroctl_using node probe' -s h -l help -d 'show this help message and exit'
+complete -c coroctl -n '_shtab_coroctl_using node; and test $_shtab_coroctl_npos -eq 0' -a drilled -d 'end a node'"'"'s alarm about a failed drill'
+complete -c coroctl -n '_shtab_coroctl_using node drilled' -s h -l help -d 'show this help message and exit'
+complete -c coroctl -n '_shtab_coroctl_using node drilled' -l failure -x -d 'raise the alarm instead, with this cause'
+complete -c coroctl -n '_shtab_coroctl_using node drilled; and test $_shtab_coroctl_npos -eq 0' -ka "(sed -n 's/^[[:space:]]*name:[[:space:]]*//p' /etc/corosync/corosync.conf 2>/dev/null)" -d 'name or node ID'
 complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a ok-to-stop -d 'say whether nodes may be shut down now, and why'
 complete -c coroctl -n '_shtab_coroctl_using ok-to-stop' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using ok-to-stop' -l json -d 'print JSON (see coroctl help json)'

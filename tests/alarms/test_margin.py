@@ -138,7 +138,7 @@ def test_without_a_master_no_node_is_to_spare():
     assert margin(WELL._replace(mastership=SERVED._replace(master=None))).can_lose == 0
 
 
-@pytest.mark.parametrize("code", ["NOT_READY", "UNCHECKED", "BAD_UNIT"])
+@pytest.mark.parametrize("code", ["NOT_READY", "UNCHECKED", "BAD_UNIT", "DRILL_FAILED"])
 @pytest.mark.parametrize(("nodeid", "fatal"), [(TWO, (ONE,)), (THREE, ())])
 def test_a_standby_that_is_not_ready_warns_and_does_not_count(code, nodeid, fatal):
     snapshot = changed(nodeid, with_settings(), alarms=(Trouble("", "no user", code=code),))

@@ -83,6 +83,7 @@ async def paired(folder: Path) -> AsyncIterator[Pair]:
             lambda: watched[0],
             event_log,
             lambda: None,
+            None,
         )
         for node, event_log in zip((HERE, THERE), journals, strict=True)
         for client in [PullClient([KEY], "cluster", loaded.identity)]

@@ -13,6 +13,10 @@ from coroctl import typed_json
 from coroctl.decision.settings import Member
 
 NEVER_JSON = {
+    "analysis.history.incidents.values.Incident",
+    "analysis.history.values.Happening",
+    "control.access.interface.Log",
+    "control.drill.plan.Plan",
     "control.operations.OperationRequest",
     "decision.actions.Log",
     "decision.lease_types.AdvertisedState",
@@ -21,6 +25,7 @@ NEVER_JSON = {
     *(f"decision.vms.events.{name}" for name in ("Batch", "DomainRead")),
     *(f"daemon.preflight.inputs.{name}" for name in ("Draft", "Known", "Lookup", "Plan")),
     *(f"demo.story.{name}" for name in ("Act", "Episode")),
+    "sources.config.values.Reading",
     "sources.feed.Update",
     "daemon.status.facts.DaemonFacts",
 }

@@ -516,7 +516,13 @@ async def test_the_menu_offers_what_makes_sense_for_the_node(stand: Stand) -> No
         await stand.show(pilot)  # node2 stands by
         screen = pilot.app.screen
         assert isinstance(screen, ActingScreen)
-        assert screen.offers() == (ChangeKind.PRIORITY, ChangeKind.PROMOTE, ChangeKind.SUSPEND, ChangeKind.MAINTENANCE)
+        assert screen.offers() == (
+            ChangeKind.PRIORITY,
+            ChangeKind.PROMOTE,
+            ChangeKind.SUSPEND,
+            ChangeKind.MAINTENANCE,
+            ChangeKind.DRILL,
+        )
         stand.feed.say(
             changed(WELL.nodes[1].nodeid, WELL, role=Role.SUSPENDED, status=NodeStatus.LEFT, cause=Cause("suspended"))
         )

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+import pytest
+
 from coroctl.demo.cluster import SimulatedCluster
 from coroctl.demo.simulated import show
 from coroctl.tui.app import Console
@@ -11,8 +13,6 @@ from tests.tui.feeds import shows
 
 if TYPE_CHECKING:
     from pathlib import Path
-
-    import pytest
 
 
 async def test_every_screen_of_the_simulated_demo(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -37,3 +37,23 @@ async def test_every_screen_of_the_simulated_demo(tmp_path: Path, monkeypatch: p
                 await pilot.press(*keys)
                 await shows(pilot, words)
             assert not {"1", "2", "3", "w"} & set(console.screen.active_bindings)
+
+
+@pytest.mark.parametrize("key", [pytest.param("escape", marks=pytest.mark.slow), "ctrl+c"])
+@pytest.mark.thorough
+async def test_a_drill_that_is_stopped_stays_on_the_screen_until_the_service_is_back(tmp_path, monkeypatch, key):
+    monkeypatch.setattr("coroctl.demo.simulated.STEP_S", 0.25)
+    monkeypatch.setattr("coroctl.demo.simulated.show", lambda cluster, *_: show(cluster, lambda: False))
+    walk = (
+        ((), "MASTER"),
+        (("R",), "To confirm"),
+        ((*"all", "enter"), "node2 is master"),
+        ((key,), "node1 (back)"),
+        ((), "interrupted"),
+    )
+    with (tmp_path / "simulated.log").open("w") as log:
+        async with Console(cluster := SimulatedCluster(log)).run_test(size=(80, 24)) as pilot:
+            for keys, words in walk:
+                await pilot.press(*keys)
+                await shows(pilot, words)
+            assert cluster.latest().snapshot.master == 1

@@ -55,6 +55,7 @@ IN_HISTORY: Final = {
         Row("systemd-silent", WARNING, "systemd is not responding on {who}"),
         Row("unreachable", WARNING, "{who} cannot reach the virtual IP: {why}"),
         Row("service-network-lost", WARNING, "{who} is cut off from the service network on {device}"),
+        Row("drill-failed", WARNING, "a drill failed on {who}: {why}"),
         Row("position-failed", WARNING, "{who} cannot read its replica position: {why}"),
         Row(
             "data-abandoned", WARNING, "the failover continues without the data of {detail:node}, as an operator asked"
@@ -97,6 +98,7 @@ IN_HISTORY: Final = {
         Row("service-network-back", OK, "{who} reaches the service network on {device} again"),
         Row("systemd-back", OK, "systemd is responding again on {who}"),
         Row("node-check-fails", WARNING, "node_check fails on {who}: {why}"),
+        Row("drill-cleared", INFO, "the alarm about a failed drill has ended on {who}"),
         Row("node-check-passes", OK, "node_check no longer fails on {who}"),
         Row("service-back", OK, "the service is running again on {who}"),
         Row("changed", INFO, f"corosync.conf was changed to version {{version}}{_BY}"),

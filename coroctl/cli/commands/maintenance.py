@@ -6,25 +6,22 @@ import argparse
 import json
 import os
 import sys
-import threading
 from typing import TYPE_CHECKING
 
 from coroctl.changes import ChangeKind
-from coroctl.cli import change, target
-from coroctl.control.change import ChangeClient
+from coroctl.cli import change, procedures, target
 from coroctl.control.maintenance import steps
-from coroctl.control.maintenance.claimant import Claimant
+from coroctl.control.maintenance.claimant import Claimant, this_run
 from coroctl.control.maintenance.plan import RESTART
 from coroctl.control.maintenance.procedure import TIMEOUT_S, Procedure
 from coroctl.control.maintenance.rolling import EndOfAll, Job, Rolling
 from coroctl.control.operations import OperationRequest, find_node
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, Role, Snapshot, label
-from coroctl.sources.corolistener.client import Client
 from coroctl.words import plain
 
 if TYPE_CHECKING:
-    from coroctl.control.access.interface import Changes, ClusterAccess
+    from coroctl.control.access.interface import ClusterAccess
 
 OVER_SSH = True
 _INSTEAD = {
@@ -42,14 +39,8 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--run", metavar="CMD", help="a shell command that reboots the node $COROCTL_NODE")
     parser.add_argument("--no-reboot", action="store_true", help="CMD does not reboot: go on when it has succeeded")
     text = f"how long to wait for a node to come back; default {TIMEOUT_S:g}"
-    parser.add_argument("--timeout", type=_seconds, default=TIMEOUT_S, metavar="SECONDS", help=text)
+    parser.add_argument("--timeout", type=procedures.seconds, default=TIMEOUT_S, metavar="SECONDS", help=text)
     change.configure_options(parser, ChangeKind.MAINTENANCE)
-
-
-def _seconds(word: str) -> float:
-    if not word.isdecimal() or not 0 < int(word) < 10**9:
-        raise argparse.ArgumentTypeError("must be a positive number of seconds")
-    return float(word)
 
 
 def _check_usage(args: argparse.Namespace) -> None:
@@ -70,20 +61,14 @@ def _check_usage(args: argparse.Namespace) -> None:
 
 def run(args: argparse.Namespace) -> int:
     _check_usage(args)
-    cluster, answered = target.of(args).cluster(), threading.Event()
-    cluster.start(lambda update: answered.set() if update.snapshot.mastership else None)
-    try:
-        snapshot = target.of(args).snapshot()
-        if snapshot.nodes and snapshot.quorate is not None and not snapshot.is_for_corolistener:
+    with procedures.followed(args) as (cluster, snapshot):
+        if procedures.is_foreign(snapshot):
             instead = _INSTEAD.get(snapshot.manager.name if snapshot.manager else "", "see coroctl ok-to-stop NODE")
             return change.refuse(f"this cluster does not run corolistener: {instead}")
-        answered.wait(target.TIMEOUT_S if snapshot.mastership else 1)
         if args.node is None and not args.all:
             return _show(Procedure(cluster), as_json=args.json)
         args.force += [RESTART] * args.cold
         return change.perform(args, lambda now: _operation(args, now), way=lambda: _way(args, cluster))
-    finally:
-        cluster.stop()
 
 
 def _operation(args: argparse.Namespace, snapshot: Snapshot) -> OperationRequest:
@@ -96,29 +81,16 @@ def _operation(args: argparse.Namespace, snapshot: Snapshot) -> OperationRequest
 
 
 def _way(args: argparse.Namespace, cluster: ClusterAccess) -> tuple[Procedure, Snapshot]:
-    chosen = target.of(args)
-    changes: Changes = ChangeClient(Client(), args.asked_by)
-    if chosen.hosts:
-        from coroctl.control.access.remote_changes import RemoteChanges
-
-        change.insist_writable(args)
-        changes = RemoteChanges(chosen.remote.main_host, args.asked_by)
+    chosen, changes = target.of(args), procedures.changes(args)
     kind = EndOfAll if args.all else Procedure
     procedure = kind(cluster, changes, args.timeout, with_vms=not args.leave_vms)
     snapshot = procedure.look().snapshot
     if args.run:
         own = _node_of_this_host(snapshot) if chosen.hosts else snapshot.local
         job = Job(args.run, not args.no_reboot, own, sys.stderr.fileno() if args.json else None)
-        procedure = Rolling(cluster, changes, args.timeout, job, _claimant(args))
+        procedure = Rolling(cluster, changes, args.timeout, job, Claimant(cluster.claim, this_run()))
         procedure.tell = lambda text: print(f"coroctl: {plain(text)}", file=sys.stderr)  # until the run begins
     return procedure, snapshot
-
-
-def _claimant(args: argparse.Namespace) -> Claimant:
-    from coroctl.control.access.remote_changes import claim, operator
-
-    chosen, who = target.of(args), f"process {os.getpid()} of {operator()}"
-    return Claimant((lambda bid: claim(chosen.remote.main_host(), bid)) if chosen.hosts else Client().claim, who)
 
 
 def _node_of_this_host(snapshot: Snapshot) -> NodeId | None:

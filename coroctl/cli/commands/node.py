@@ -16,6 +16,7 @@ from coroctl.conf.files import DEFAULT_FILE
 from coroctl.control.operations import OperationRequest, find_node
 from coroctl.model import NodeId, Snapshot
 from coroctl.sources.corolistener.client import Client, Rejected
+from coroctl.sources.corolistener.snapshot import snapshot_of
 from coroctl.words import plain
 
 OVER_SSH = True
@@ -40,10 +41,14 @@ def configure(parser: argparse.ArgumentParser) -> None:
     mark = verbs.add_parser("mark", help=ChangeKind.MARK.help)
     mark.add_argument("node", metavar="NODE", help="name or node ID")
     mark.add_argument("record", metavar="RECORD", help="as coroctl maintenance writes it; off removes the record")
-    claim = verbs.add_parser("claim", help="show the claim of maintenance --all, as JSON")
+    claim = verbs.add_parser("claim", help="show the claim of maintenance --all or drill, as JSON")
     claim.add_argument("--run", dest="run_id", default="", metavar="ID", help="take or renew the claim for this run")
     claim.add_argument("--who", default="", help="with --run: where an operator finds the run")
     claim.add_argument("--release", action="store_true", help="with --run: give up the claim")
+    verbs.add_parser("probe", help="have each node try the service as a client; prints JSON")
+    drilled = verbs.add_parser("drilled", help="end a node's alarm about a failed drill")
+    drilled.add_argument("node", metavar="NODE", help="name or node ID")
+    drilled.add_argument("--failure", default="", metavar="TEXT", help="raise the alarm instead, with this cause")
     change.configure_options(mark, ChangeKind.MARK)
     change.configure_options(add, ChangeKind.NODE_ADD)
     change.configure_options(remove, ChangeKind.NODE_REMOVE)
@@ -55,8 +60,8 @@ def run(args: argparse.Namespace) -> int:
             raise target.local_only("node add")
         addresses = tuple(args.addresses.split(","))
         return change.perform(args, partial(_newcomer, args, addresses), lambda: _next_steps(args.name, addresses[0]))
-    if args.verb == "claim":
-        return _claim(args)
+    if args.verb in ("claim", "probe", "drilled"):
+        return _pass_on(args)
     if args.verb == "mark":
         mark = OperationRequest(ChangeKind.MARK, NodeId(0), words=(args.node, args.record), record=args.record)
         return change.perform(args, lambda snapshot: mark._replace(node=find_node(snapshot, args.node)))
@@ -71,16 +76,23 @@ def run(args: argparse.Namespace) -> int:
     )
 
 
-def _claim(args: argparse.Namespace) -> int:
-    """Pass a bid to the daemon. This is how a run over ssh keeps its claim."""
+def _pass_on(args: argparse.Namespace) -> int:
+    """Pass a request to the daemon, and print its answer. A maintenance or a drill over ssh uses this."""
     if target.of(args).hosts:
-        raise target.local_only("node claim")
+        raise target.local_only(f"node {args.verb}")
+    client = Client()
     try:
-        print(json.dumps(Client().claim({"run": args.run_id, "who": args.who, "release": args.release})))
+        if args.verb == "claim":
+            answer = client.claim({"run": args.run_id, "who": args.who, "release": args.release})
+        elif args.verb == "probe":
+            answer = client.probe()
+        else:
+            answer = client.record_drill(find_node(snapshot_of(client.snapshot()), args.node), args.failure)
+        print(json.dumps(answer))
     except Rejected as error:
         if error.code != "verb":
             raise
-        print("coroctl: the running corolistener is of an earlier release, and knows no claims", file=sys.stderr)
+        print("coroctl: the running corolistener is of an earlier release, and cannot do this", file=sys.stderr)
         return EXIT_USAGE
     return change.EXIT_OK
 

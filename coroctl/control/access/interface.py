@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from coroctl.model import Node, NodeId, Snapshot
     from coroctl.sources.config.values import LoadedFile, Reading
     from coroctl.sources.host.types import Host
+    from coroctl.typed_json import Json
     from coroctl_widgets.logfile.file import LogFile
 
 
@@ -65,6 +66,15 @@ class ClusterAccess(Feed, Changes, Protocol):
 
     def forecast(self, snapshot: Snapshot, questions: Sequence[Question]) -> list[Forecast]:
         """Return a forecast for each question. What cannot be known is in the result."""
+
+    def claim(self, bid: Json) -> Json:
+        """Pass a bid for the claim to all daemons (maintenance/claim.py)."""
+
+    def probe(self) -> Json:
+        """Have each reachable node try the service as a client does, now (docs/reference/sockets.md)."""
+
+    def record_drill(self, node: NodeId, failure: str) -> None:
+        """Raise the node's alarm about a failed drill or, if `failure` is empty, end it."""
 
     def host_reader(self, snapshot: Snapshot, node: NodeId) -> Callable[[], Host] | None:
         """Return a blocking function that measures the node's host; None if that is not possible."""

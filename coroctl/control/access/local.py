@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from coroctl.model import Node, NodeId, Snapshot
     from coroctl.sources.config.values import LoadedFile, Reading
     from coroctl.sources.host.types import Host
+    from coroctl.typed_json import Json
     from coroctl_widgets.logfile.file import LogFile
 
 PATIENCE_S: Final = 1.5
@@ -43,6 +44,15 @@ class LocalCluster(Watch):
 
     def vm_list(self) -> VmList:
         return vm_list(self._client)
+
+    def claim(self, bid: Json) -> Json:
+        return self._client.claim(bid)
+
+    def probe(self) -> Json:
+        return self._client.probe()
+
+    def record_drill(self, node: NodeId, failure: str) -> None:
+        self._client.record_drill(node, failure)
 
     def configuration(self, file: str) -> Reading:
         from coroctl.sources.config.shown_files import read

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from coroctl.model import Node, NodeId, Snapshot
     from coroctl.sources.host import types
     from coroctl.sources.remote.host import Host
+    from coroctl.typed_json import Json
     from coroctl_widgets.logfile.file import LogFile
 
 _LOOK_S: Final = 0.1
@@ -168,6 +169,15 @@ class RemoteCluster(RemoteFeed):
         self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object], /
     ) -> Report:
         return self._changes.carry_out(operation, preflight, on_step)
+
+    def claim(self, bid: Json) -> Json:
+        return self._changes.ask("claim", f"--run={bid['run']}", f"--who={bid['who']}", *["--release"] * bid["release"])
+
+    def probe(self) -> Json:
+        return self._changes.ask("probe")
+
+    def record_drill(self, node: NodeId, failure: str) -> None:
+        self._changes.ask("drilled", f"--failure={failure}", str(node))
 
     @cached_property
     def _changes(self) -> RemoteChanges:

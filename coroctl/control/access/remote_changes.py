@@ -77,20 +77,20 @@ class RemoteChanges:
             return ended("refused", _refusal(command))
         return ended("unknown", f"{host.answer.host} sent no report ({command.reason}); {_CHECK}")
 
+    def ask(self, *arguments: str) -> Json:
+        """Return the daemon's answer that ``coroctl node`` prints. Rejected has the code ``verb`` if it is too old."""
+        host = self._choose()
+        with NodeCommand(host, ["node", *arguments], change=True) as command:
+            told = as_object(b"".join(command.output()))
+        if told is None:
+            is_unknown = command.code == _EXIT_USAGE or "invalid choice" in command.reason
+            raise Rejected("verb" if is_unknown else "failed", f"{host.answer.host}: {command.reason}")
+        return told
+
 
 def _unforced(operation: OperationRequest) -> OperationRequest:
     """A maintenance learns only from the preflight which checks of a step it has to force."""
     return operation._replace(force=frozenset())
-
-
-def claim(host: Host, bid: Json) -> Json:
-    """Like `Client.claim`, through the host's coroctl."""
-    options = [f"--run={bid['run']}", f"--who={bid['who']}", *["--release"] * bid["release"]]
-    with NodeCommand(host, ["node", "claim", *options], change=True) as command:
-        told = as_object(b"".join(command.output()))
-    if told is None:  # An earlier release does not have the command.
-        raise Rejected("verb" if command.code == _EXIT_USAGE else "failed", f"{host.answer.host}: {command.reason}")
-    return told
 
 
 def operator() -> str:

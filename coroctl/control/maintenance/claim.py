@@ -1,4 +1,4 @@
-"""Define the claim that lets one run of ``maintenance --all`` work at a time, and the rule for granting it. Pure.
+"""Define the claim that lets one ``maintenance --all`` or ``drill`` run at a time, and the rule for it. Pure.
 
 Each daemon remembers one run, in memory, until CLAIM_S after that run's last bid. A run has the claim if a majority of
 the daemons has answered its bid, and none of them remembers another run. Two majorities share a daemon, so two runs

@@ -1,4 +1,4 @@
-"""Take, renew and release the claim of one run of ``maintenance --all`` (claim.py). Blocks, and prints nothing."""
+"""Take, renew and release the claim of one run of ``maintenance --all`` or ``drill`` (claim.py). Blocks."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
 from coroctl.changes import Check, Verdict
+from coroctl.control.access.remote_changes import operator
 from coroctl.control.maintenance.claim import CLAIM_S, RENEW_S, WHO_CHARS, Bid, Rival, Standing
 from coroctl.control.maintenance.steps import Stopped
 from coroctl.errors import CoroctlError
@@ -24,7 +25,7 @@ CLAIM: Final = "claim"
 ATTEMPTS: Final = 4
 """Two runs that bid at the same moment may each get some of the daemons. Both then withdraw, and bid again."""
 LOOK_S: Final = 1.0
-NO_MAJORITY: Final = "too few corolisteners answer to exclude another run of maintenance --all"
+NO_MAJORITY: Final = "too few corolisteners answer to exclude another run of maintenance --all or drill"
 
 
 class Claimant:
@@ -107,8 +108,13 @@ class Claimant:
             raise ProtocolError("corolistener sent a claim in a format that this coroctl does not support") from None
 
 
+def this_run() -> str:
+    """Return where an operator finds this process."""
+    return f"process {os.getpid()} of {operator()}"
+
+
 def _run(rival: Rival) -> str:
-    return f"another run of maintenance --all ({rival.who})"
+    return f"another run of maintenance --all or drill ({rival.who})"
 
 
 def _objection(found: Standing) -> str:

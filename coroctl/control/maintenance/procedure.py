@@ -30,13 +30,25 @@ if TYPE_CHECKING:
 
     from coroctl.control.access.interface import Changes, ClusterAccess
     from coroctl.control.preflight import PreflightResult
-    from coroctl.model import NodeId
+    from coroctl.model import NodeId, Snapshot
 
 LOOK_S: Final = 0.5
 TIMEOUT_S: Final = 900.0
 """How long a node may take to come back, and its replica to catch up."""
 REFUSED_S: Final = 60.0
 """How long a step is retried. That outlasts a failover, and another operator's change."""
+
+
+def present(cluster: ClusterAccess) -> Snapshot:
+    """Return the latest snapshot. Raises CoroctlError with the reason if corolistener has no part in it."""
+    update = cluster.latest()
+    if update is None:
+        raise CoroctlError("the cluster has not answered")
+    snapshot = update.snapshot
+    if snapshot.mastership is None:
+        gap = snapshot.daemon_gap
+        raise CoroctlError(snapshot.reason or (gap.reason if gap else "corolistener does not answer"))
+    return snapshot
 
 
 class Procedure:
@@ -63,13 +75,7 @@ class Procedure:
 
     def look(self) -> Situation:
         """Return the cluster's present state. Raises CoroctlError with the reason if corolistener does not tell it."""
-        update = self.cluster.latest()
-        if update is None:
-            raise CoroctlError("the cluster has not answered")
-        snapshot = update.snapshot
-        if snapshot.mastership is None:
-            gap = snapshot.daemon_gap
-            raise CoroctlError(snapshot.reason or (gap.reason if gap else "corolistener does not answer"))
+        snapshot = present(self.cluster)
         vms = self.cluster.vm_list() if snapshot.vm_summary else VmList((), known=False)
         return Situation(snapshot, vms, retries=plan.RESTART not in self._force)
 

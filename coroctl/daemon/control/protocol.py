@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
 from coroctl.changes import LARGEST_PRIO, PROCEDURES, ChangeKind, Seen
 from coroctl.conf.maintenance_record import OFF, record_of
+from coroctl.control.drill.values import FAILURE_CHARS
 from coroctl.control.maintenance import claim
 from coroctl.daemon.event_log.log_query import ArgumentError, LogWanted, flag, log_wanted, whole_number
 from coroctl.decision.lease_types import NOBODY, Identity
@@ -48,6 +49,9 @@ class Verb(Enum):
     PREFLIGHT = "preflight"
     CLAIM = "claim"
     """With a run, only control.sock takes it."""
+    PROBE = "probe"
+    DRILLED = "drilled"
+    """Only control.sock takes these two."""
 
 
 CHANGES = {one.verb: one for one in ChangeKind if one not in PROCEDURES}
@@ -152,6 +156,13 @@ def bid_of(call: Call) -> claim.Bid:
         return claim.bid_of(call.arguments)
     except ValueError as error:
         raise ArgumentError(str(error)) from None
+
+
+def failure_of(call: Call) -> str:
+    said = call.arguments.get("failure")
+    if not isinstance(said, str) or len(said) > FAILURE_CHARS or not said.isprintable():
+        raise ArgumentError(f"failure must be a text of at most {FAILURE_CHARS} printable characters")
+    return said
 
 
 def forced_of(call: Call) -> frozenset[str]:

@@ -205,6 +205,8 @@ class Sockets:
                 self._answer(connection, call, lambda: self._change_requests.preflight(edit, seen))
             case Verb.CLAIM:
                 self._claim(connection, call)
+            case Verb.PROBE | Verb.DRILLED:
+                self._drill(connection, call)
             case kind:
                 self._change(connection, call, kind)
 
@@ -249,6 +251,15 @@ class Sockets:
         if bid.run and not connection.control:
             raise Refused("denied", f"claim with a run is accepted only at {CONTROL}")
         self._answer(connection, call, lambda: self._node_info.claims.bid(bid))
+
+    def _drill(self, connection: Connection, call: Call) -> None:
+        if not connection.control:
+            raise Refused("denied", f"{call.verb.value} is accepted only at {CONTROL}")
+        if call.verb is Verb.PROBE:
+            self._answer(connection, call, self._node_info.probes)
+        else:
+            node, failure = protocol.node_of(call), protocol.failure_of(call)
+            self._answer(connection, call, lambda: self._node_info.drills.record(node, failure))
 
     def _change(self, connection: Connection, call: Call, kind: ChangeKind) -> None:
         actor = connection.actor._replace(stated=protocol.stated_origin_of(call))

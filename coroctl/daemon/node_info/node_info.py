@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Callable, Collection
     from pathlib import Path
 
+    from coroctl.daemon.node_info.drills import Drills
     from coroctl.daemon.peers.peer_network import PeerNetwork
     from coroctl.daemon.service.service_set import ServiceSet
     from coroctl.decision.lease_types import Identity
@@ -56,6 +57,7 @@ class NodeInfo:
         watched: Callable[[], bool],
         event_log: EventLog,
         service: Callable[[], ServiceSet | None],
+        drills: Drills,
     ) -> None:
         """`log`: corolistener's log. `watched`: whether a client sees loads."""
         self._event_log = event_log
@@ -64,6 +66,8 @@ class NodeInfo:
         self._loaded = loaded
         self._pull = others.pull
         self._service = service
+        self._network = others
+        self.drills = drills
         self._host_meter = HostMeter(self._subject)
         self.loads = Loads(others.pull, lambda: others.heard() if watched() else ())
         self.claims = RunClaims(node, others.pull, lambda: [one.nodeid for one in loaded().cluster.nodes if one.nodeid])
@@ -111,6 +115,10 @@ class NodeInfo:
         except PullError as error:
             return Fit("", str(error))
 
+    async def probes(self) -> dict[str, Any]:
+        """Have each reachable node probe the service, in bounded time."""
+        return await self.drills.probes(self._network.heard())
+
     async def answer(self, question: Question) -> Reply:
         match question.about:
             case About.LOG if question.log is not None:
@@ -123,6 +131,10 @@ class NodeInfo:
                 return await fit_of(self._service())
             case About.CLAIM if question.bid is not None:
                 return self.claims.answer(question.bid)
+            case About.PROBE:
+                return await self.drills.own_probe()
+            case About.DRILLED:
+                return await self.drills.record(None, question.failure)
             case _:
                 return None
 

@@ -121,7 +121,7 @@ class PullClient:
         return await self._ask(source, Question(None, self.own, "", About.FIT), within_s, tcp_protocol.fit)
 
     async def look(self, source: NodeId, about: About, within_s: float) -> dict[str, Any]:
-        """Return what `source` reports about its host: LOAD or HOST. Raises PullError within `within_s`."""
+        """Return what `source` reports for LOAD, HOST or PROBE. Raises PullError within `within_s`."""
         return await self._ask(source, Question(None, self.own, "", about), within_s, tcp_protocol.looked)
 
     async def bid(self, source: NodeId, bid: Bid, within_s: float) -> dict[str, Any]:
@@ -129,6 +129,11 @@ class PullClient:
         return await self._ask(
             source, Question(None, self.own, "", About.CLAIM, bid=bid), within_s, tcp_protocol.looked
         )
+
+    async def record_drill(self, source: NodeId, failure: str, within_s: float) -> dict[str, Any]:
+        """Tell `source` how a drill has ended there. Raises PullError within `within_s`."""
+        question = Question(None, self.own, "", About.DRILLED, failure=failure)
+        return await self._ask(source, question, within_s, tcp_protocol.looked)
 
     async def link(self, source: NodeId) -> int:
         """Return the number of the link over which `source` answers now. If none does: the one that did last, or 0."""

@@ -14,6 +14,7 @@ from struct import Struct
 from typing import Any, NamedTuple
 
 from coroctl.conf.files import SIZE_MAX
+from coroctl.control.drill.values import FAILURE_CHARS
 from coroctl.control.maintenance.claim import Bid, bid_of
 from coroctl.daemon.event_log.log_query import ArgumentError, LogWanted, as_row, log_wanted
 from coroctl.daemon.peers.change_author import TEXT_MAX
@@ -73,6 +74,8 @@ class About(Enum):
     VM = "machine"
     KEYS = "keys"
     CLAIM = "claim"
+    PROBE = "probe"
+    DRILLED = "drilled"
 
 
 class NewKeys(NamedTuple):
@@ -101,12 +104,14 @@ class Question(NamedTuple):
     """Only for KEYS; None asks only for the fingerprints."""
     bid: Bid | None = None
     """A CLAIM question carries the bid of a run of `maintenance --all`."""
+    failure: str = ""
+    """Only for DRILLED: why the drill has failed on the answering node; empty if it has passed."""
 
 
 Flow = AsyncGenerator[bytes, None]
 """The answer to LOG, INVENTORY and MACHINE: any number of pieces, each at most DATA_MAX bytes."""
 Json = dict[str, Any]
-"""The answer to LOAD, HOST, KEYS or CLAIM: plain values, not checked."""
+"""The answer to LOAD, HOST, KEYS, CLAIM, PROBE or DRILLED: plain values, not checked."""
 Reply = Pulled | LoadedFile | Fit | Json | Flow | None
 
 
@@ -147,6 +152,8 @@ def question_bytes(question: Question) -> bytes:
         row["keys"] = question.keys
     if question.bid is not None:
         row["bid"] = question.bid._asdict()
+    if question.about is About.DRILLED:
+        row["failure"] = question.failure
     return json.dumps(row).encode()
 
 
@@ -161,7 +168,9 @@ def question(data: bytes) -> Question:
         vm = _text(row["machine"], NAME_MAX) if about is About.VM else ""
         keys = _new_keys(row["keys"]) if about is About.KEYS and "keys" in row else None
         bid = bid_of(row["bid"]) if about is About.CLAIM else None
-        return Question(wanted, _identity(row["own"]), _text(row["nonce"], 64), about, log, position, vm, keys, bid)
+        failure = _text(row["failure"], FAILURE_CHARS) if about is About.DRILLED else ""
+        own, nonce = _identity(row["own"]), _text(row["nonce"], 64)
+        return Question(wanted, own, nonce, about, log, position, vm, keys, bid, failure)
     except KeyError as error:
         raise PullError(f"a request without {error}") from error
     except (ValueError, AttributeError, ArgumentError) as error:

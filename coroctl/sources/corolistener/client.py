@@ -137,6 +137,14 @@ class Client:
         """Take, renew, release or look at the claim of ``maintenance --all`` (docs/reference/sockets.md)."""
         return self._once(CONTROL if bid.get("run") else STATUS, {"verb": "claim", **bid}, timeout_s)
 
+    def probe(self, timeout_s: float = HOST_S) -> Json:
+        """Have each reachable node try the service as a client does (docs/reference/sockets.md)."""
+        return self._once(CONTROL, {"verb": "probe"}, timeout_s)
+
+    def record_drill(self, node: int, failure: str, timeout_s: float = HOST_S) -> Json:
+        """Raise the node's alarm about a failed drill or, if `failure` is empty, end it."""
+        return self._once(CONTROL, {"verb": "drilled", "node": node, "failure": failure}, timeout_s)
+
     def change(
         self,
         verb: str,

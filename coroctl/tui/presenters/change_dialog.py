@@ -5,12 +5,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from coroctl.changes import PROCEDURES, ChangeKind, Verdict
+from coroctl.control.drill.values import Result, Trial
 from coroctl.control.operations import command_line, role_name, to_type, topic
 from coroctl.model import NodeId
 from coroctl_widgets import ConfirmContent, Entry, Note, Remark, Tone
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
+    from collections.abc import Iterable, Iterator, Mapping, Sequence
 
     from coroctl.changes import Check
     from coroctl.control.change import Report, Step
@@ -18,6 +19,7 @@ if TYPE_CHECKING:
     from coroctl.control.preflight import PreflightResult
 
 _MARKS = {Verdict.PASS: ("ok", Tone.NORMAL), Verdict.WARN: ("WARNING", Tone.WARN), Verdict.FAIL: ("FAIL", Tone.BAD)}
+_RESULTS = {Result.PASSED: Tone.GOOD, Result.FAILED: Tone.BAD, Result.SKIPPED: Tone.NORMAL}
 _NONE: Final = NodeId(0)
 _NOBODY: Final[Mapping[NodeId, str]] = {}
 HOPELESS = "Refused: a safety check failed, and cannot be overridden"
@@ -115,6 +117,21 @@ def running_dialog(operation: OperationRequest, name: str, steps: Iterable[Step]
     return ConfirmContent(title_of(operation, name), remarks, dismiss="Close", at_end=True)
 
 
+def drill_dialog(operation: OperationRequest, name: str, steps: Iterable[Step], *, stopping: bool) -> ConfirmContent:
+    """Show the steps of a drill so far."""
+    remarks = (Remark("In progress. The service returns to its node at the end.", strong=True), *_steps(steps))
+    key = "Stopping: wait until the service is back" if stopping else "Stop, and switch back"
+    return ConfirmContent(title_of(operation, name), remarks, dismiss=key, at_end=True)
+
+
+def _trials(trials: Sequence[Trial]) -> Iterator[Remark]:
+    if trials:
+        yield Remark("Downtime", title=True)
+    for one in trials:
+        downtime = "" if one.downtime == "-" else f"{one.downtime}, "
+        yield Remark(f"{downtime}{one.result.text}: {one.why}", one.title, _RESULTS.get(one.result, Tone.WARN))
+
+
 def report_dialog(
     operation: OperationRequest, preflight: PreflightResult, steps: Iterable[Step], report: Report
 ) -> ConfirmContent:
@@ -129,7 +146,7 @@ def report_dialog(
     word, _, text = report.parts
     tone = _tone(report)
     end = Remark(text, word, tone, strong=True)
-    remarks = (end, *_steps(steps), *heading, *rows)
+    remarks = (end, *_trials(report.trials), *_steps(steps), *heading, *rows)
     corner = f"took {report.took_s:.1f} s"
     return ConfirmContent(
         title_of(operation, preflight.name), remarks, corner, dismiss="Close", failed=tone is Tone.BAD

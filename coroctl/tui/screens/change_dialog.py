@@ -69,6 +69,9 @@ class ActionScreen(ModalPage[None]):
 
     @on(ConfirmDialog.Dismissed)
     def leave(self) -> None:
+        self._close_dialog()
+
+    def _close_dialog(self) -> None:
         """Close the dialog, and show the action's state. A change in progress continues."""
         if self._note is not None:
             self.app.post_message(ActionEnded(self._note))
@@ -89,7 +92,10 @@ class ActionScreen(ModalPage[None]):
 
     def _show_step(self, step: Step) -> None:
         self._steps.append(step)
-        self._dialog.show(change_dialog.running_dialog(self._operation, self._of, self._steps))
+        self._dialog.show(self._progress())
+
+    def _progress(self) -> ConfirmContent:
+        return change_dialog.running_dialog(self._operation, self._of, self._steps)
 
     def _show_report(self, report: Report) -> None:
         assert self._preflight is not None
@@ -126,18 +132,22 @@ class ActionScreen(ModalPage[None]):
         _on_thread(work)
 
     def _carry_out(self, operation: OperationRequest, preflight: PreflightResult) -> None:
-        self._dialog.show(change_dialog.running_dialog(operation, self._of, ()))
+        self._dialog.show(self._progress())
         self._note = Note(f"{change_dialog.title_of(operation, self._of)}: in progress; the result will appear here")
         app = self.app
 
         def work() -> None:
-            report = self._cluster.carry_out(operation, preflight, lambda step: self.call_later(self._show_step, step))
+            report = self._report_of(operation, preflight)
             self.call_later(self._show_report, report)
             # The application shows the result, since this dialog may be closed by now.
             self._note = None
             app.post_message(ActionEnded(change_dialog.end_note(operation, self._of, report)))
 
         _on_thread(work)
+
+    def _report_of(self, operation: OperationRequest, preflight: PreflightResult) -> Report:
+        """Make the change. Blocks."""
+        return self._cluster.carry_out(operation, preflight, lambda step: self.call_later(self._show_step, step))
 
 
 def _on_thread(work: Callable[[], None]) -> None:

@@ -289,7 +289,7 @@ class NodeActing(ActingScreen):
 
 def _makes_sense(action: ChangeKind, node: Node, *, commits_wait: bool) -> bool:
     match action:
-        case ChangeKind.PROMOTE | ChangeKind.PRIORITY | ChangeKind.CONFIRM_DEAD if node.witness:
+        case ChangeKind.PROMOTE | ChangeKind.PRIORITY | ChangeKind.CONFIRM_DEAD | ChangeKind.DRILL if node.witness:
             return False
         case ChangeKind.PROMOTE:
             return node.role is not Role.MASTER
@@ -297,7 +297,7 @@ def _makes_sense(action: ChangeKind, node: Node, *, commits_wait: bool) -> bool:
             return node.role is not Role.SUSPENDED
         case ChangeKind.RESUME:
             return node.role is Role.SUSPENDED or node.role is None
-        case ChangeKind.MAINTENANCE:
+        case ChangeKind.MAINTENANCE | ChangeKind.DRILL:
             return node.status is NodeStatus.JOINED
         case ChangeKind.MAINTENANCE_END:
             return node.maintenance is not None

@@ -16,7 +16,7 @@ import termios
 import threading
 from typing import TYPE_CHECKING, Final
 
-from coroctl.tui.terminal import query
+from coroctl.tui.terminal import query, unfinished
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -83,6 +83,7 @@ def _end_at_once(code: int, before: list[object] | None) -> None:
         os.set_blocking(1, True)
         if before is not None:
             termios.tcsetattr(0, termios.TCSANOW, before)  # type: ignore[arg-type]
+    unfinished.wind_up()
     os._exit(code)
 
 
@@ -95,4 +96,5 @@ def _await_hang_up() -> None:
     poll = select.poll()
     poll.register(0, 0)  # poll always reports hang-up and error
     poll.poll()
+    unfinished.wind_up()
     os._exit(128 + signal.SIGHUP)

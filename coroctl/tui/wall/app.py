@@ -13,6 +13,7 @@ from coroctl.analysis.alarms import Severity
 from coroctl.errors import CoroctlError
 from coroctl.tui.app import ClusterApp
 from coroctl.tui.follower import Follower
+from coroctl.tui.terminal import unfinished
 from coroctl.tui.terminal_app import PLAIN
 from coroctl.tui.view import Current
 from coroctl.tui.wall import cards
@@ -69,6 +70,7 @@ class WallApp(ClusterApp):
             one.cluster.start(one.publish)
 
     def on_unmount(self) -> None:
+        unfinished.wind_up()
         for one in self._followers:
             one.close()
             one.cluster.stop()

@@ -46,7 +46,7 @@ class Pair:
         self.server = PullServer([KEY], "cluster", self._serve)
         nothing = cast("Any", None)
         self.here = NodeInfo(
-            HERE, folder / "log", lambda: parsed(GOOD), cast("Any", self), lambda: False, nothing, lambda: None
+            HERE, folder / "log", lambda: parsed(GOOD), cast("Any", self), lambda: False, nothing, lambda: None, nothing
         )
 
     async def _serve(self, question: Question) -> Fit | None:

@@ -104,6 +104,18 @@ def test_the_master_is_rebooted_as_the_manual_says(make_lab):
 
 
 @pytest.mark.slow
+def test_a_drill_under_load_loses_no_commit(make_lab):
+    lab = make_lab(Wanted(**TWO_HOSTS, service="postgresql-replicated"))
+    with Client(lab.plan) as client, Writers(lab, client) as writers:
+        first, second = wait_healthy(lab)
+        print(said := lab.run("witness", "coroctl", "drill", "--yes", timeout_s=600))
+        assert re.search(rf"{second} +passed .* reached from {first}\n{first} \(back\) +passed .*\nwitness +skip", said)
+        assert second in {row.node for row in writers.rows}
+        assert wait_healthy(lab) == (first, second)
+    must_be_safe(lab, writers, first)
+
+
+@pytest.mark.slow
 def test_writes_wait_and_a_stale_host_is_barred(make_lab):
     lab = make_lab(Wanted(**TWO_HOSTS, service="postgresql-replicated"))
     assert lab.ask("witness", "sh", "-c", "command -v nft || ls /usr/lib/postgresql/*/bin/postgres").returncode

@@ -1,0 +1,78 @@
+"""``coroctl drill``: prove that the standbys can serve, by switching over to each of them and back."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import signal
+import sys
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from coroctl.changes import ChangeKind
+from coroctl.cli import change, procedures
+from coroctl.control.drill.procedure import TIMEOUT_S, Drill
+from coroctl.control.maintenance.procedure import present
+from coroctl.control.operations import OperationRequest, find_node
+from coroctl.model import NodeId, Snapshot
+from coroctl.words import plain
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.control.access.interface import ClusterAccess
+    from coroctl.control.change import Report, Step
+    from coroctl.control.preflight import PreflightResult
+
+OVER_SSH = True
+_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+
+
+def configure(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("node", metavar="NODE", nargs="?", help="name or node ID of a standby; default: each in turn")
+    text = f"how long to wait for a service or a replica; default {TIMEOUT_S:g}"
+    parser.add_argument("--timeout", type=procedures.seconds, default=TIMEOUT_S, metavar="SECONDS", help=text)
+    change.configure_options(parser, ChangeKind.DRILL)
+    parser.epilog = (
+        "Each switchover interrupts the service. Requires root or the group coroctl-admin. "
+        "exit codes: 0 passed, 1 failed, 4 refused (nothing was tested), 5 incomplete or not confirmed."
+    )
+
+
+def run(args: argparse.Namespace) -> int:
+    with procedures.followed(args) as (cluster, snapshot):
+        if procedures.is_foreign(snapshot):
+            return change.refuse("this cluster does not run corolistener; coroctl what-if forecasts a failure")
+        return change.perform(args, lambda now: _operation(args, now), way=lambda: _way(args, cluster))
+
+
+def _operation(args: argparse.Namespace, snapshot: Snapshot) -> OperationRequest:
+    node, words = (NodeId(0), []) if args.node is None else (find_node(snapshot, args.node), [args.node])
+    words += ["--timeout", f"{args.timeout:.0f}"] if args.timeout != TIMEOUT_S else []
+    return OperationRequest(ChangeKind.DRILL, node, words=tuple(words))
+
+
+def _way(args: argparse.Namespace, cluster: ClusterAccess) -> tuple[Drill, Snapshot]:
+    drill = _StoppedBySignals(cluster, procedures.changes(args), args.timeout)
+    drill.tell = lambda text: print(f"coroctl: {plain(text)}", file=sys.stderr)  # until the run begins
+    return drill, present(cluster)
+
+
+class _StoppedBySignals(Drill):
+    """While it runs, a signal does not end the process, but makes the drill put the service back."""
+
+    def carry_out(
+        self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object], /
+    ) -> Report:
+        heeded = (one for one in _SIGNALS if signal.getsignal(one) is not signal.SIG_IGN)  # nohup ignores one
+        before = {one: signal.signal(one, self._signalled) for one in heeded}
+        try:
+            return super().carry_out(operation, preflight, on_step)
+        finally:
+            for number, handler in before.items():
+                signal.signal(number, handler)
+
+    def _signalled(self, *_: object) -> None:
+        self.stop()
+        with suppress(OSError):  # `print` is not reentrant
+            os.write(2, b"\ncoroctl: stopping; wait until the service and the priorities are back\n")

@@ -1,0 +1,130 @@
+"""Decide which nodes a drill tries, and word that as a preflight, so that it is shown like any other change. Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from coroctl.catalogue.reasons import sentence, why_not_master
+from coroctl.changes import Check, Effect, Verdict
+from coroctl.control.drill import evidence
+from coroctl.control.drill.values import Result, Trial
+from coroctl.control.operations import ALL_NODES
+from coroctl.model import PASSING_REASONS, NodeStatus, label, named, rank
+from coroctl.words import plural
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from coroctl.control.drill.values import Probe
+    from coroctl.control.preflight import PreflightResult
+    from coroctl.model import Node, NodeId, Snapshot
+
+_INTENDED: Final = frozenset({"suspended", "prio-zero", "no-replication", "not-selected"})
+"""The values of `Node.barred` that are no fault."""
+
+
+class Plan(NamedTuple):
+    snapshot: Snapshot
+    """The cluster before the drill."""
+    home: NodeId
+    """Its master."""
+    standbys: tuple[NodeId, ...]
+    """In the order in which a failover would choose them."""
+    left_out: tuple[Trial, ...]
+    probes: tuple[Probe, ...]
+    """What the nodes say of that master."""
+
+    def name(self, nodeid: NodeId) -> str:
+        return named(self.snapshot, nodeid)
+
+    def trusted(self, probes: Sequence[Probe]) -> list[Probe]:
+        """Leave out the nodes that did not reach the first master either: the fault is their own."""
+        blind = {one.node for one in self.probes if one.served is False}
+        return [one for one in probes if one.node not in blind]
+
+
+def plan_of(snapshot: Snapshot, home: NodeId, only: NodeId, probes: tuple[Probe, ...]) -> Plan:
+    """Plan the drill of one node or, if `only` is 0, of all standbys."""
+    nodes = [node for node in snapshot.nodes if (node.nodeid == only if only else node.nodeid != home)]
+    nodes.sort(key=lambda node: rank(node.prio, node.nodeid), reverse=True)
+    excuses = {node.nodeid: excuse(snapshot, node) for node in nodes}
+    standbys = tuple(nodeid for nodeid, found in excuses.items() if found is None)
+    return Plan(snapshot, home, standbys, tuple(filter(None, excuses.values())), probes)
+
+
+def excuse(snapshot: Snapshot, node: Node) -> Trial | None:
+    """Return why the node is left out; None if it may become master."""
+    reasons = (
+        (node.nodeid == snapshot.master, Result.SKIPPED, "is master; name a standby, or no node to try all"),
+        (node.witness, Result.SKIPPED, "a witness only votes"),
+        (node.maintenance and node.maintenance.is_closed, Result.SKIPPED, "in maintenance"),
+        (node.suspended, Result.SKIPPED, sentence("suspended")),
+        (node.prio == 0, Result.SKIPPED, sentence("prio-zero")),
+        (node.barred in _INTENDED, Result.SKIPPED, sentence(node.barred or "")),
+        (node.status is not NodeStatus.JOINED, Result.NOT_TESTED, "offline"),
+        (not node.eligible and node.barred not in PASSING_REASONS, Result.NOT_TESTED, why_not_master(snapshot, node)),
+    )
+    return next((Trial(node.nodeid, label(node), result, why) for applies, result, why in reasons if applies), None)
+
+
+def priorities(snapshot: Snapshot) -> dict[NodeId, int]:
+    return {node.nodeid: 1 if node.prio is None else node.prio for node in snapshot.nodes if not node.witness}
+
+
+def to_restore(plan: Plan, now: Snapshot) -> list[tuple[NodeId, int]]:
+    """Return the priorities to set, in an order in which the first master keeps its lead.
+
+    A promotion beyond the largest priority lowers all of them. Only an operator sets one to 0, and that stays.
+    """
+    before, present = priorities(plan.snapshot), priorities(now)
+    changed = [(node, prio) for node, prio in before.items() if prio and present.get(node) not in (prio, 0, None)]
+    return sorted(changed, key=lambda one: 0 if one[0] != plan.home else present[plan.home] - one[1])
+
+
+def as_preflight(plan: Plan, only: NodeId, promotion: PreflightResult, claim: Check) -> PreflightResult:
+    """Extend the preflight of the first promotion. Its checks of the node itself are part of that node's trial."""
+    checks = (claim, *(one for one in promotion.checks if one.safety), _standbys(plan), _way_back(plan), _clients(plan))
+    name = plan.name(only) if only else ALL_NODES
+    return promotion._replace(
+        name=name, checks=checks, effects=tuple(_effects(plan)), nothing="", loses=None, gains=None
+    )
+
+
+def _standbys(plan: Plan) -> Check:
+    if not plan.standbys:
+        why = "; ".join(f"{one.name}: {one.why}" for one in plan.left_out) or "there is no other node"
+        return Check("standbys", Verdict.FAIL, f"no standby can be tested ({why})", safety=True)
+    if faulty := [f"{one.name}: {one.why}" for one in plan.left_out if one.result is Result.NOT_TESTED]:
+        return Check("standbys", Verdict.WARN, f"the drill will be incomplete ({'; '.join(faulty)})", safety=True)
+    return Check("standbys", Verdict.PASS, f"{plural(len(plan.standbys), 'standby')} can be tested", safety=True)
+
+
+def _way_back(plan: Plan) -> Check:
+    node, name = plan.snapshot.node(plan.home), plan.name(plan.home)
+    barred = sentence(node.barred) if node and node.barred and node.barred not in PASSING_REASONS else ""
+    if why := barred or evidence.failure(plan.snapshot, plan.home):
+        return Check("return", Verdict.FAIL, f"the service might not return to {name}: {why}", safety=True)
+    return Check("return", Verdict.PASS, f"{name} may be master again", safety=True)
+
+
+def _clients(plan: Plan) -> Check:
+    result, why = evidence.of_probes(plan.snapshot, plan.home, plan.probes)
+    verdict, text = Verdict.PASS, f"{plan.name(plan.home)} is {why}"
+    if result is Result.NOT_CONFIRMED:
+        verdict, text = Verdict.WARN, f"the drill may not be able to confirm that clients are served: {why}"
+    elif result is Result.FAILED:
+        verdict = Verdict.WARN if any(one.served for one in plan.probes) else Verdict.FAIL
+        text = f"even the present master is {why}"
+    return Check("clients", verdict, text, safety=True)
+
+
+def _effects(plan: Plan) -> Iterator[Effect]:
+    if not plan.standbys:
+        yield Effect("role", f"stays on {plan.name(plan.home)}")
+        return
+    route = ", then to ".join(map(plan.name, plan.standbys))
+    yield Effect("role", f"moves to {route}, and back to {plan.name(plan.home)}; after a failure, back at once")
+    yield Effect("manager", f"is interrupted {len(plan.standbys) + 1} times, and clients lose their connections")
+    yield from (Effect("role", f"{one.name} is skipped: {one.why}") for one in plan.left_out)
+    now = ", ".join(f"{plan.name(node)} {prio}" for node, prio in priorities(plan.snapshot).items())
+    yield Effect("configuration", f"priorities change, and are restored at the end: {now}")

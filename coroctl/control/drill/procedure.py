@@ -1,0 +1,203 @@
+"""Carry out a drill: try each standby, and put the master role and the priorities back. Blocks, and prints nothing.
+
+`Drill` has the two methods of a change, so the command line and the console's dialog treat it as one. It only promotes
+nodes and sets priorities, so the daemons guard the service as always, even if this process is killed.
+"""
+
+from __future__ import annotations
+
+import time
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from coroctl.changes import ChangeKind
+from coroctl.control.change import Report, Step
+from coroctl.control.drill.plan import Plan, as_preflight, excuse, plan_of, priorities, to_restore
+from coroctl.control.drill.switchovers import Ended, Switchovers, probes_of
+from coroctl.control.drill.values import FAILURE_CHARS, Result, Trial
+from coroctl.control.maintenance.claimant import Claimant, this_run
+from coroctl.control.maintenance.procedure import present
+from coroctl.control.maintenance.steps import Stopped
+from coroctl.control.operations import OperationRequest, check_force, command_line
+from coroctl.errors import CoroctlError
+from coroctl.sources.corolistener.client import Rejected
+from coroctl.words import listed, plain
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Hashable, Sequence
+
+    from coroctl.control.access.interface import Changes, ClusterAccess
+    from coroctl.control.preflight import PreflightResult
+    from coroctl.model import NodeId
+
+TIMEOUT_S: Final = 120.0
+"""How long each stage of a switchover may take."""
+INTERRUPTED: Final = "the drill was interrupted"
+
+
+class Drill:
+    """One drill on a cluster whose feed has been started."""
+
+    clock: Callable[[], float] = staticmethod(time.monotonic)
+    pause: Callable[[float], object] = staticmethod(time.sleep)
+    _plan: Plan
+
+    def __init__(
+        self,
+        cluster: ClusterAccess,
+        changes: Changes | None = None,
+        timeout_s: float = TIMEOUT_S,
+        claimant: Claimant | None = None,
+    ) -> None:
+        """`changes` makes the changes instead of `cluster`."""
+        self.cluster, self.changes, self.timeout_s = cluster, changes or cluster, timeout_s
+        self.tell: Callable[[str], object] = lambda _text: None
+        self.is_stopping = False
+        self._claimant = claimant or Claimant(cluster.claim, this_run())
+        self._told: set[Hashable] = set()
+        self._trials: list[Trial] = []
+        self._undone: list[str] = []
+        """What the drill has failed to record or to put back."""
+
+    def stop(self) -> None:
+        """Make `carry_out` put the service back, and return. Any thread or signal handler may call this."""
+        self.is_stopping = True
+
+    def tell_once(self, text: str, subject: Hashable) -> None:
+        if subject not in self._told:
+            self._told.add(subject)
+            self.tell(text)
+
+    def preflight(self, operation: OperationRequest) -> PreflightResult:
+        claim = self._claimant.check(self.pause, self.tell)  # First, because it may wait.
+        snapshot = present(self.cluster)
+        if snapshot.master is None:
+            raise Rejected("refused", "no node is master: see coroctl status")
+        self._plan = plan = plan_of(snapshot, snapshot.master, operation.node, probes_of(self.cluster, snapshot))
+        promotion = self.changes.preflight(OperationRequest(ChangeKind.PROMOTE, (*plan.standbys, plan.home)[0]))
+        found = as_preflight(plan, operation.node, promotion, claim)
+        check_force(found, operation.force)
+        return found
+
+    def carry_out(
+        self, _operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object], /
+    ) -> Report:
+        begun = self.clock()
+
+        def tell(text: str) -> None:
+            try:
+                on_step(Step(self.clock() - begun, text))
+            except OSError:  # The terminal or the pipe has gone.
+                self.stop()
+
+        self.tell = tell
+        try:
+            with self._claimant.held(self.pause):
+                self._insist_unchanged()
+                self._run(preflight.host)
+        except Stopped as error:
+            return Report("refused", str(error), "", (), self.clock() - begun, about_master=False)
+        trials = (*self._trials, *self._plan.left_out)
+        verdict, why = _conclusion(trials)
+        why = ". ".join((why, *(self._undone or [f"Now {self._plan.name(self._plan.home)} is master"])))
+        verdict = "failed" if self._undone else verdict
+        return Report(verdict, why, "", (), self.clock() - begun, about_master=False, trials=trials)
+
+    def _insist_unchanged(self) -> None:
+        try:
+            now = present(self.cluster)
+        except CoroctlError as error:
+            raise Stopped(str(error)) from None
+        if (now.master, priorities(now)) != (self._plan.home, priorities(self._plan.snapshot)):
+            raise Stopped("the master or a priority has changed since the preflight")
+
+    def _run(self, host: str) -> None:
+        way, why = Switchovers(self, self._plan, lambda: INTERRUPTED * self.is_stopping), ""
+        try:
+            for node in self._plan.standbys:
+                why = why or way.objection() or self._claimant.renew()
+                trial = Trial(node, self._plan.name(node), Result.NOT_TESTED, why) if why else self._try(way, node)
+                self._trials.append(trial)
+                if trial.result is Result.FAILED:
+                    why = f"the drill stopped at {trial.name}"
+        finally:
+            way.objection = str
+            if way.has_changed:
+                self._put_back(way, host)
+        for trial in self._trials:
+            self._record(trial)
+
+    def _try(self, way: Switchovers, nodeid: NodeId) -> Trial:
+        with suppress(Ended):  # An operator may have taken the node out meanwhile.
+            now = way.look()
+            if nodeid != now.master and (node := now.node(nodeid)) and (found := excuse(now, node)):
+                return found._replace(result=Result.NOT_TESTED)
+        self.tell(f"switching over to {self._plan.name(nodeid)}")
+        return self._told_of(way.trial(nodeid))
+
+    def _told_of(self, trial: Trial) -> Trial:
+        detail = f"downtime {trial.downtime}" if trial.result is Result.PASSED else trial.why
+        self.tell(f"{trial.name} {trial.result.text}: {detail}")
+        return trial
+
+    def _put_back(self, way: Switchovers, host: str) -> None:
+        plan = self._plan
+        try:
+            self._insist_alone()
+            self.tell(f"switching back to {plan.name(plan.home)}")
+            self._trials.append(self._told_of(self._return(way))._replace(is_return=True))
+            self._restore(way)
+            now = way.look()
+        except Ended as ended:
+            self._advise(f"The drill could not clean up: {ended}", list(priorities(plan.snapshot).items()), host)
+            return
+        if now.master != plan.home:
+            who = "no node" if now.master is None else plan.name(now.master)
+            self._advise(f"The service is NOT back: {who} is master", to_restore(plan, now), host)
+
+    def _return(self, way: Switchovers) -> Trial:
+        """After a failure, a third node may take over meanwhile, and outbid the promotion with its own priority."""
+        home = self._plan.home
+        trial, now = way.trial(home), way.look()
+        node = now.node(home)
+        return way.trial(home) if trial.result is Result.FAILED and node and not excuse(now, node) else trial
+
+    def _insist_alone(self) -> None:
+        with suppress(CoroctlError):
+            if self._claimant.has_rival():
+                raise Ended(Result.NOT_TESTED, "another run has taken the claim")
+
+    def _restore(self, way: Switchovers) -> None:
+        """Restore the priorities. If the role could not return, a master that works keeps its lead."""
+        now, failed = way.look(), {one.node for one in self._trials if one.result is Result.FAILED}
+        self.tell("restoring the priorities")
+        for node, prio in to_restore(self._plan, now):
+            if node != now.master or node in (self._plan.home, *failed):
+                way.change(OperationRequest(ChangeKind.PRIORITY, node, prio), frozenset({"forecast"}))
+
+    def _advise(self, what: str, prios: Sequence[tuple[NodeId, int]], host: str) -> None:
+        requests = (OperationRequest(ChangeKind.PRIORITY, node, prio) for node, prio in prios)
+        commands = "; ".join(command_line(one, self._plan.name(one.node), host) for one in requests)
+        self._undone.append(f"{what}{commands and f'. To restore the priorities later: {commands}'}")
+
+    def _record(self, trial: Trial) -> None:
+        """Raise or end the node's alarm. Where no node can probe at all, a switchover is all the proof there is."""
+        is_blind = not any(one.served for one in self._plan.probes) and trial.downtime_ms is not None
+        if trial.result in (Result.PASSED, Result.FAILED) or is_blind:
+            failure = plain(trial.why)[:FAILURE_CHARS] if trial.result is Result.FAILED else ""
+            try:
+                self.cluster.record_drill(trial.node, failure)
+            except CoroctlError as error:
+                if failure:
+                    self.tell(f"{trial.name} cannot raise an alarm for this failure: {error}")
+
+
+def _conclusion(trials: Sequence[Trial]) -> tuple[str, str]:
+    """Return the verdict, and its reason."""
+    for result in (Result.FAILED, Result.NOT_CONFIRMED, Result.NOT_TESTED):
+        if found := [one for one in trials if one.result is result]:
+            if result is Result.FAILED:
+                return "failed", "; ".join(f"{one.name}: {one.why}" for one in found)
+            alike = listed(one.name for one in found if one.why == found[0].why)
+            return "unknown", f"{alike} {result.text}: {found[0].why}"
+    return "ok", f"{listed(one.name for one in trials if one.result is Result.PASSED and not one.is_return)} passed"

@@ -1,0 +1,196 @@
+"""Make a node master with an ordinary change, and find out whether it serves. Blocks, and prints nothing."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from coroctl.changes import ChangeKind
+from coroctl.control.drill import evidence
+from coroctl.control.drill.values import Probe, Result, Trial
+from coroctl.control.maintenance.procedure import present
+from coroctl.control.operations import OperationRequest
+from coroctl.errors import CoroctlError
+from coroctl.sources.corolistener.client import Rejected
+from coroctl.typed_json import JsonError, read
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from coroctl.control.access.interface import ClusterAccess
+    from coroctl.control.change import Report
+    from coroctl.control.drill.plan import Plan
+    from coroctl.control.drill.procedure import Drill
+    from coroctl.model import NodeId, Snapshot
+
+LOOK_S: Final = 0.25
+PROBE_S: Final = 5.0
+"""How long probes may fail once the service has answered on its own node."""
+STEADY_S: Final = 2.0
+"""How long a master must go on serving: a server may open its port, and then fail on its data."""
+_BROKEN: Final = frozenset({"manager", "device"})
+"""The checks of a promotion that show, without a switchover, that the node cannot serve."""
+
+
+class Ended(Exception):
+    """A trial, or a change, cannot go on."""
+
+    def __init__(self, result: Result, why: str) -> None:
+        super().__init__(why)
+        self.result = result
+
+
+def probes_of(cluster: ClusterAccess, snapshot: Snapshot) -> tuple[Probe, ...]:
+    """Have all nodes probe the service now."""
+    try:
+        return read(tuple[Probe, ...], cluster.probe().get("probes"))
+    except (CoroctlError, JsonError) as error:
+        is_earlier = isinstance(error, Rejected) and error.code == "verb"
+        why = "corolistener is of an earlier release" if is_earlier else str(error)
+        return tuple(Probe(node.nodeid, None, why, is_earlier) for node in snapshot.nodes)
+
+
+class Switchovers:
+    """The changes of one run."""
+
+    def __init__(self, drill: Drill, plan: Plan, objection: Callable[[], str]) -> None:
+        self._drill, self._plan = drill, plan
+        self.objection = objection
+        """Returns why the run must not go on; empty if it may."""
+        self.has_changed = False
+        self._version = 0
+        """Snapshots of an older configuration do not show the last change yet."""
+
+    def trial(self, node: NodeId) -> Trial:
+        """Make the node master, unless it is, and confirm that it serves."""
+        name = self._plan.name(node)
+        try:
+            self._promote(node)
+            return self._confirm(node)
+        except Ended as ended:
+            return Trial(node, name, ended.result, str(ended))
+
+    def change(self, operation: OperationRequest, force: frozenset[str]) -> Report | None:
+        """Make a change as soon as its checks allow it. Return None if there is nothing to do. Raises Ended."""
+        changes, why = self._drill.changes, ""
+        for waited_s in self._attempts(Result.NOT_TESTED, 4 * LOOK_S):
+            try:
+                found = changes.preflight(operation)
+            except CoroctlError as error:
+                why = str(error)
+                continue
+            self._version = found.seen.version
+            if found.nothing:
+                return None
+            failing = found.failing(force)
+            if broken := [one.reason for one in failing if one.name in _BROKEN]:
+                raise Ended(Result.FAILED, broken[0])
+            if failing:
+                why = "; ".join(one.reason for one in failing)
+                if waited_s:
+                    self._drill.tell_once(f"waiting: {why}", (operation, failing[0].name))
+            elif not self.objection():
+                forced = operation._replace(force=force & {one.name for one in found.checks if not one.safety})
+                had_changed, self.has_changed = self.has_changed, True
+                report = changes.carry_out(forced, found, lambda _step: None)
+                if report.verdict in ("ok", "failed"):
+                    self._version += 1
+                    return report
+                self.has_changed, why = had_changed or report.verdict != "refused", report.why
+        raise Ended(Result.NOT_TESTED, f"gave up after {self._drill.timeout_s:.0f} s: {why}")
+
+    def look(self) -> Snapshot:
+        """Return the cluster with the last change in it. Raises Ended."""
+        for _ in self._attempts(Result.NOT_CONFIRMED):
+            with suppress(CoroctlError):
+                snapshot = present(self._drill.cluster)
+                own = snapshot.node(snapshot.local)
+                if own is not None and (own.config_version or 0) >= self._version:
+                    return snapshot
+        raise Ended(Result.NOT_CONFIRMED, "corolistener does not report the cluster's state")
+
+    def _attempts(self, if_stopped: Result, every_s: float = LOOK_S) -> Iterator[float]:
+        """Yield the seconds since the first attempt, until the time is up. Raises Ended if the run must stop."""
+        begun, waited_s = self._drill.clock(), 0.0
+        while waited_s <= self._drill.timeout_s:
+            if why := self.objection():
+                raise Ended(if_stopped, why)
+            yield waited_s
+            self._drill.pause(every_s)
+            waited_s = self._drill.clock() - begun
+
+    def _promote(self, node: NodeId) -> None:
+        report = self.change(OperationRequest(ChangeKind.PROMOTE, node), frozenset({"failback", "forecast"}))
+        if report is not None and report.verdict == "failed":
+            why = report.why.removeprefix(f"{self._plan.name(node)} ")
+            with suppress(CoroctlError):
+                why = self._new_alarm(present(self._drill.cluster), node) or why
+            raise Ended(Result.FAILED, why)
+        for waited_s in self._attempts(Result.NOT_CONFIRMED):
+            snapshot = self.look()
+            if snapshot.master == node:
+                return
+            found, was_master = snapshot.node(node), report is None or report.done
+            if (found and found.barred == "promotion-failed") or (was_master and waited_s > 2 * PROBE_S):
+                raise Ended(Result.FAILED, self._why_lost(snapshot, node))
+        raise Ended(Result.FAILED, (report and report.missing) or "did not become master")
+
+    def _confirm(self, node: NodeId) -> Trial:
+        term = evidence.term(self.look())
+        self._drill.tell(f"{self._plan.name(node)} is master")
+        self._await_service(node, term)
+        result, why = self._probe(node, term)
+        if result is not Result.FAILED:
+            self._drill.pause(STEADY_S)
+            result, why = self._probe(node, term)
+        downtime = None if result is Result.FAILED else evidence.downtime(self._serving(node, term))
+        return Trial(node, self._plan.name(node), result, why, downtime.ms if downtime else None)
+
+    def _await_service(self, node: NodeId, term: int) -> None:
+        """Wait until the master has seen its service answer, and until a database can commit."""
+        why = ""
+        for waited_s in self._attempts(Result.NOT_CONFIRMED):
+            snapshot = self._serving(node, term)
+            if evidence.downtime(snapshot) is None and not self._is_unreported(snapshot, node):
+                why = "the service has not passed its service_check"
+            elif evidence.commits_wait(snapshot):
+                why = "too few replicas follow the new master, so commits wait"
+            elif not (why := evidence.failure(snapshot, node)):
+                return
+            if waited_s > PROBE_S:
+                self._drill.tell_once(f"waiting: {why}", (node, why))
+        raise Ended(Result.FAILED, f"after {self._drill.timeout_s:.0f} s, {why}")
+
+    def _is_unreported(self, snapshot: Snapshot, node: NodeId) -> bool:
+        """Whether the node, or the one that is asked, is of an earlier release. Over ssh, the latter may change."""
+        is_mixed = any(one.earlier_release for one in self._plan.probes)
+        probes = probes_of(self._drill.cluster, snapshot) if is_mixed else ()
+        return any(one.earlier_release for one in probes if one.node == node)
+
+    def _probe(self, node: NodeId, term: int) -> tuple[Result, str]:
+        end = self._drill.clock() + PROBE_S * any(one.served for one in self._plan.probes)
+        while True:
+            snapshot = self._serving(node, term)
+            probes = self._plan.trusted(probes_of(self._drill.cluster, snapshot))
+            result, why = evidence.of_probes(snapshot, node, probes)
+            if result is Result.PASSED or self._drill.clock() >= end:
+                return result, why
+            self._drill.pause(2 * LOOK_S)
+
+    def _serving(self, node: NodeId, term: int) -> Snapshot:
+        """Return the cluster. Raises Ended if the node has lost the role, or has a new alarm about its service."""
+        snapshot = self.look()
+        if (snapshot.master, evidence.term(snapshot)) != (node, term):
+            raise Ended(Result.FAILED, self._why_lost(snapshot, node))
+        if why := self._new_alarm(snapshot, node):
+            raise Ended(Result.FAILED, why)
+        return snapshot
+
+    def _new_alarm(self, snapshot: Snapshot, node: NodeId) -> str:
+        why = evidence.failure(snapshot, node)
+        return "" if why == evidence.failure(self._plan.snapshot, node) else why
+
+    def _why_lost(self, snapshot: Snapshot, node: NodeId) -> str:
+        found = snapshot.node(node)
+        why = evidence.failure(snapshot, node) or (found and found.reason) or "see coroctl why"
+        return f"did not stay master ({why})"

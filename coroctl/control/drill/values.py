@@ -1,0 +1,59 @@
+"""Define what a drill learns from the daemons, and what it reports for each node. This module only holds data."""
+
+from __future__ import annotations
+
+from enum import Enum
+from typing import Final, NamedTuple
+
+from coroctl.model import NodeId
+
+FAILURE_CHARS: Final = 250
+"""The longest cause of a failure that a daemon stores."""
+
+
+class Probe(NamedTuple):
+    """One node's attempt to reach the service as a client does."""
+
+    node: NodeId
+    served: bool | None
+    """None if the node cannot tell."""
+    why: str = ""
+    earlier_release: bool = False
+    """Whether its corolistener neither probes on request nor reports downtimes."""
+
+
+class Result(Enum):
+    PASSED = "passed"
+    FAILED = "failed"
+    NOT_CONFIRMED = "not-confirmed"
+    """The node has taken over, but it is not known whether clients were served."""
+    NOT_TESTED = "not-tested"
+    """The node is meant to take over, but could not be tried."""
+    SKIPPED = "skipped"
+    """The node is not meant to take over."""
+
+    @property
+    def text(self) -> str:
+        return "FAILED" if self is Result.FAILED else self.value.replace("-", " ")
+
+
+class Trial(NamedTuple):
+    """A row of the drill's table."""
+
+    node: NodeId
+    name: str
+    result: Result
+    why: str
+    downtime_ms: int | None = None
+    is_return: bool = False
+    """Whether this is the switch back to the master from before the drill."""
+
+    @property
+    def title(self) -> str:
+        return f"{self.name} (back)" if self.is_return else self.name
+
+    @property
+    def downtime(self) -> str:
+        if self.downtime_ms is not None:
+            return f"{self.downtime_ms / 1000:.2f} s"
+        return "unknown" if self.result in (Result.PASSED, Result.NOT_CONFIRMED) else "-"

@@ -1,0 +1,154 @@
+"""Drills of a real cluster: healthy, with standbys that are quietly broken, and interrupted."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import signal
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from coroctl.interpreter import command
+from coroctl.lab import ssh
+from coroctl.lab.lifecycle import Wanted
+from tests.lab.corolistener.operations.test_upgrade import install, unpack
+from tests.lab.recipes.page import wait_check
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
+
+CHECK = "/usr/local/sbin/drill-check"
+
+
+@pytest.fixture(scope="module")
+def wanted():
+    return Wanted(lease_ms=3000, heartbeat_ms=300, ssh=True)
+
+
+@pytest.fixture(autouse=True)
+def _as_it_was_found(cluster):
+    before = cluster.settle(), cluster.priorities()
+    yield
+    assert (cluster.settle(), cluster.priorities()) == before
+
+
+def drill(lab, at, *words):
+    """Return the exit code, and the rows of the table by node."""
+    ended = lab.ask(at, "coroctl", "drill", *words, "--yes", "--json", timeout_s=400)
+    print(ended.stderr)
+    return ended.returncode, {one["name"]: one for one in json.loads(ended.stdout)["outcome"]["trials"]}
+
+
+def results(rows):
+    return [(name, one["result"]) for name, one in rows.items()]
+
+
+def configure(cluster, key, value):
+    line = f"\n  {key}: {value}" if value else ""
+    cluster.edit(lambda text: re.sub(r"cloud_ip: .*", rf"\g<0>{line}", re.sub(rf" *{key}: .*\n", "", text)))
+    cluster.lab.until(lambda: not cluster.lab.ask("node1", "coroctl", "drill", "--dry-run").returncode, 60, "the file")
+
+
+@pytest.mark.parametrize("failback", ["on", "off"])
+def test_each_standby_serves_in_turn(cluster, failback):
+    configure(cluster, "failback", failback)
+    assert cluster.lab.snapshot("node1")["configuration"]["failback"] is (failback == "on")
+    code, rows = drill(cluster.lab, "node2")
+    assert (code, results(rows)) == (0, [("node2", "passed"), ("node3", "passed"), ("node1", "passed")])
+    assert all(one["downtime_ms"] > 0 for one in rows.values())
+    assert cluster.checker.report().answered == ("node1", "node2", "node3", "node1")
+
+
+def test_a_firewall_fails_the_drill_and_check_warns_until_one_passes(cluster):
+    lab = cluster.lab
+    rule = "type filter hook input priority 0; iifname eth0 tcp dport 1500 drop;"
+    lab.run("node2", "nft", f"table inet quiet {{ chain input {{ {rule} }}; }}")
+    code, rows = drill(lab, "node3")
+    assert (code, results(rows)) == (1, [("node2", "failed"), ("node3", "not-tested"), ("node1", "passed")])
+    lab.run("node2", "nft", "delete table inet quiet")
+    lab.run("node2", "systemctl", "restart", "corolistener", timeout_s=60)
+    cluster.wait_eligible("node2")
+    wait_check(lab, "node1", 1, "the last drill failed")
+    assert drill(lab, "node1", "node2")[0] == 0
+    wait_check(lab, "node1", 0)
+
+
+def test_a_service_that_does_not_start_fails_the_drill(cluster):
+    folder = "/run/systemd/system/vmmgr.service.d"
+    broken = f"mkdir -p {folder}; printf '[Service]\\nExecStartPre=/bin/false\\n' > {folder}/broken.conf"
+    cluster.shell("node3", f"{broken}; systemctl daemon-reload")
+    code, rows = drill(cluster.lab, "node1")
+    assert (code, results(rows)) == (1, [("node2", "passed"), ("node3", "failed"), ("node1", "passed")])
+    assert "vmmgr.service" in rows["node3"]["why"]
+    cluster.shell("node3", f"rm {folder}/broken.conf; systemctl daemon-reload; coroctl node drilled node3")
+    cluster.forget_failures()
+
+
+def test_a_service_check_that_never_passes_fails_the_drill(cluster):
+    for name in cluster.lab.names:
+        cluster.shell(name, f"printf '#!/bin/sh\\ntest {name} != node2\\n' > {CHECK}; chmod 755 {CHECK}")
+    configure(cluster, "service_check", CHECK)
+    code, rows = drill(cluster.lab, "node1", "node2", "--timeout", "15")
+    assert (code, results(rows)) == (1, [("node2", "failed"), ("node1", "passed")])
+    assert "service_check" in rows["node2"]["why"]
+    configure(cluster, "service_check", "")
+    cluster.lab.run("node1", "coroctl", "node", "drilled", "node2")
+
+
+def test_the_manuals_units_work_and_a_stop_puts_the_service_back(cluster):
+    page = (Path(__file__).parents[4] / "docs/guide/drill.md").read_text()
+    for path, unit in re.findall(r"(/etc/systemd/\S+):\n((?:\n|    .*\n)+)", page):
+        cluster.shell("node3", f"cat > {path} <<'END'\n{unit}END")
+    cluster.shell("node3", "systemctl start coroctl-drill.timer && systemctl start --no-block coroctl-drill")
+    cluster.wait_role("node2", "M")
+    cluster.lab.run("node3", "systemctl", "stop", "coroctl-drill.timer", "coroctl-drill", timeout_s=200)
+    assert cluster.shell("node3", "systemctl show --value -p ExecMainStatus coroctl-drill").strip() == "5"
+
+
+def over_ssh(cluster, *words, **streams):
+    environment = os.environ | {"COROCTL_SSH": ssh.command(cluster.lab.plan), "TERM": "xterm"}
+    words = ["env", "--default-signal", *command("coroctl", "--host", "node3", *words)]
+    return subprocess.Popen(words, env=environment, text=True, start_new_session=True, **streams)
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP], ids=lambda one: one.name)
+def test_a_signal_to_a_drill_over_ssh_puts_the_service_back(cluster, number):
+    with over_ssh(cluster, "drill", "--yes", stdout=subprocess.PIPE) as run:
+        cluster.wait_role("node2", "M")
+        os.killpg(run.pid, number)
+        if number is signal.SIGHUP:
+            run.stdout.close()
+        else:
+            print(said := run.stdout.read())
+            assert re.search(r"node3 +not tested +- +the drill was interrupted\nnode1 \(back\) +passed", said)
+        assert run.wait() == (1 if number is signal.SIGHUP else 5)
+    assert cluster.checker.report().answered == ("node1", "node2", "node1")
+
+
+def test_a_console_whose_terminal_hangs_up_puts_the_service_back(cluster):
+    outer, inner = os.openpty()
+    with over_ssh(cluster, stdin=inner, stdout=inner, stderr=inner) as console:
+        os.close(inner)
+        with os.fdopen(outer, "r+b", buffering=0) as terminal:
+            for awaited, keys in ((b"MASTER", b"R"), (b"confirm", b"all\r"), (b"switching", b"")):
+                seen = b""
+                while awaited not in seen:
+                    seen += terminal.read(65536)
+                terminal.write(keys)
+            cluster.wait_role("node2", "M")
+        console.send_signal(signal.SIGHUP)
+    assert cluster.checker.report().answered == ("node1", "node2", "node1")
+
+
+def test_a_standby_of_an_earlier_release_passes_with_an_unknown_downtime(cluster, tmp_path):
+    cluster.lab.run("node3", "systemctl", "stop", "corolistener", "corolistener-guard", timeout_s=60)
+    install(cluster, "node3", unpack("75a06356", tmp_path))
+    cluster.lab.run("node3", "systemctl", "start", "corolistener", timeout_s=60)
+    cluster.wait_eligible("node3")
+    code, rows = drill(cluster.lab, "node1")
+    assert (code, rows["node3"]["downtime_ms"], rows["node2"]["why"]) == (0, None, "reached from node1")
+    with over_ssh(cluster, "drill", "node2", "--yes", stdout=subprocess.PIPE) as run:
+        # The drill may go on through a newer node, which can probe.
+        assert re.search(r"node2 +(not confirmed .* earlier release|passed .* reached from node1)", run.stdout.read())

@@ -1,0 +1,172 @@
+"""Drills of a simulated cluster."""
+
+from __future__ import annotations
+
+import pytest
+
+from coroctl.changes import LARGEST_PRIO, ChangeKind
+from coroctl.cli.change import report_lines
+from coroctl.control.drill.plan import priorities
+from coroctl.control.drill.procedure import Drill
+from coroctl.control.drill.values import Probe
+from coroctl.control.operations import OperationRequest
+from coroctl.decision.lease_types import Identity
+from coroctl.decision.settings import Member, Settings
+from coroctl.demo.records import RecordingCluster
+from tests.maintenance.stepped import Stepped
+
+THREE = (Member(1, 30), Member(2, 20), Member(3, 10))
+
+
+class Drilled(Stepped):
+    def __init__(self):
+        super().__init__()
+        self.failures = {}
+        self.record_drill = self.failures.__setitem__
+        self.drill = self.timed(Drill(self, timeout_s=15, claimant=self.claimant()))
+        self.before = self.state()
+
+    def state(self):
+        return self.latest().snapshot.master, priorities(self.latest().snapshot)
+
+    def refusals(self, node=0):
+        self.found = self.drill.preflight(OperationRequest(ChangeKind.DRILL, node))
+        return {one.name: one.reason for one in self.found.failing(())}
+
+    def run(self, node=0, at=None, then=None):
+        """Return the verdict, and the table in brief. `then` is called at the step that begins with `at`."""
+        assert self.refusals(node) == {}
+        self.report = self.drill.carry_out(None, self.found, lambda step: at and step.text.startswith(at) and then())
+        return self.report.verdict, ", ".join(f"{one.node} {one.result.value}" for one in self.report.trials)
+
+    def probes_say(self, served, **more):
+        """`served` gets the master and the node that probes."""
+
+        def probes(master):
+            return [Probe(one, None if one == master else served(master, one), "dropped", **more) for one in (1, 2, 3)]
+
+        self.probe = lambda: {"probes": [one._asdict() for one in probes(self.state()[0])]}
+
+
+@pytest.fixture
+def make(monkeypatch):
+    def made(members=THREE, **more):
+        settings = Settings(Identity(1, "f0"), members, **more)
+        monkeypatch.setattr("coroctl.demo.simulated.populated", lambda seed: RecordingCluster(seed, settings))
+        return Drilled()
+
+    return made
+
+
+@pytest.mark.parametrize(
+    ("prios", "failback"), [((30, 20, 10), False), ((1, 1, 1), True), ((LARGEST_PRIO, 500, 400), False)]
+)
+def test_it_takes_one_switchover_for_each_row_and_leaves_the_cluster_as_it_was(make, prios, failback):
+    cluster = make(tuple(Member(*one) for one in enumerate(prios, 1)), failback=failback, failback_delay_us=0)
+    assert cluster.run() == ("ok", "2 passed, 3 passed, 1 passed")
+    cluster.pass_time(10)
+    assert cluster.state() == cluster.before
+    assert [one.node for one in cluster.world.records if one.event == "master"] == [1, 2, 3, 1]
+    assert all(one.downtime_ms for one in cluster.report.trials)
+    assert cluster.failures == {1: "", 2: "", 3: ""}
+
+
+def test_a_witness_is_skipped_and_a_drill_of_nothing_is_refused(make):
+    cluster = make((*THREE[:2], Member(3, 0, witness=True)))
+    assert "witness" in cluster.refusals(3)["standbys"]
+    assert "is master" in cluster.refusals(1)["standbys"]
+    assert cluster.run() == ("ok", "2 passed, 1 passed, 3 skipped")
+
+
+def test_an_offline_standby_makes_it_incomplete(make):
+    cluster = make()
+    cluster.power(2, on=False)
+    cluster.pass_time(10)
+    assert cluster.run() == ("unknown", "3 passed, 1 passed, 2 not-tested")
+
+
+def test_it_stops_at_a_master_that_one_node_cannot_reach(make):
+    cluster = make()
+    cluster.probes_say(lambda master, node: (master, node) != (2, 3))
+    assert cluster.run() == ("failed", "2 failed, 3 not-tested, 1 passed")
+    assert cluster.failures == {1: "", 2: "not reached from node3: dropped"}
+    assert cluster.state() == cluster.before
+
+
+def test_a_standby_is_not_blamed_for_probes_that_failed_before(make):
+    cluster = make()
+    cluster.probes_say(lambda _master, _node: False)
+    assert set(cluster.refusals()) == {"clients"}
+    cluster.probes_say(lambda _master, node: node != 3)
+    assert cluster.run(2) == ("ok", "2 passed, 1 passed")
+
+
+def test_without_probes_nothing_passes(make):
+    cluster = make()
+    cluster.probes_say(lambda _master, _node: None)
+    assert cluster.run(2) == ("unknown", "2 not-confirmed, 1 not-confirmed")
+
+
+@pytest.mark.parametrize(("earlier", "result"), [(True, "passed unknown"), (False, "FAILED -")])
+def test_only_an_earlier_release_need_not_report_that_its_service_answers(make, earlier, result):
+    cluster = make()
+    cluster.probes_say(lambda _master, _node: True, earlier_release=earlier)
+    cluster.world._measure = lambda *_: None
+    cluster.run(2)
+    assert report_lines(cluster.report)[2].split()[:3] == ["node2", *result.split()]
+
+
+@pytest.mark.parametrize(
+    ("at", "rows"),
+    [
+        ("switching over to node2", "2 not-tested, 3 not-tested"),
+        ("node2 is master", "2 not-confirmed, 3 not-tested, 1 passed"),
+        ("restoring", "2 passed, 3 passed, 1 passed"),
+    ],
+)
+def test_a_lost_terminal_puts_everything_back(make, at, rows):
+    def hang_up():
+        raise BrokenPipeError
+
+    cluster = make()
+    assert cluster.run(at=at, then=hang_up)[1] == rows
+    assert cluster.state() == cluster.before
+    assert not any(cluster.failures.values())
+
+
+def test_a_standby_that_loses_power_as_master_fails(make):
+    cluster = make()
+    ended = cluster.run(at="node2 is master", then=lambda: cluster.power(2, on=False))
+    assert ended == ("failed", "2 failed, 3 not-tested, 1 passed")
+    assert cluster.state() == cluster.before
+
+
+def test_a_switch_back_that_is_outbid_is_repeated(make):
+    cluster = make()
+
+    def outbid():
+        if cluster.state()[1][1] > 31:
+            cluster.meanwhile = lambda: None
+            cluster.world.ask(2, ChangeKind.PRIORITY, 2, 99)
+
+    cluster.meanwhile = outbid
+    assert cluster.run(2) == ("ok", "2 passed, 1 passed")
+    asked = [one.details["verb"] for one in cluster.world.records if one.event == "asked"]
+    assert (asked.count("promote"), cluster.state()) == (3, cluster.before)
+
+
+def test_if_the_first_master_is_lost_the_service_stays_and_the_report_says_so(make):
+    cluster = make()
+    assert cluster.run(2, at="node2 passed", then=lambda: cluster.power(1, on=False))[0] == "failed"
+    assert "NOT back: node2 is master" in cluster.report.why
+    assert cluster.report.why.endswith("coroctl priority node2 20")
+
+
+def test_it_holds_the_claim_and_heeds_that_of_another_run(make):
+    cluster, objections = make(), []
+    rival = cluster.claimant("a maintenance")
+    cluster.run(2, at="node2 is master", then=lambda: objections.append(rival.renew()))
+    assert "(a test) is under way" in objections[0]
+    cluster.meanwhile = rival.renew
+    assert rival.renew() == ""
+    assert "a maintenance" in cluster.refusals()["claim"]
