@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, assert_never
 
 from coroctl.decision.actions import LogEvent, Step
 from coroctl.decision.config import rollout
-from coroctl.decision.lease import former_holders, holder, peers, promotion, voter
+from coroctl.decision.lease import former_holders, holder, promotion, voter
 from coroctl.decision.lease.cleanup import begin, holds_back_release
 from coroctl.decision.lease.survey import Survey, survey_peers
 from coroctl.decision.lease_types import (
@@ -232,8 +232,8 @@ def decide_role_change(ctx: StepContext, survey: Survey) -> None:
         elif comparison.is_file_overdue(ctx):
             promotion.step_down(ctx, "its corosync.conf is not the cluster's, and may list other replicas")
     elif not stays_although_unfit(ctx, survey):
-        has_failed = ctx.environment.unfit is Reason.PROMOTION_FAILED and peers.another_may_serve(ctx)
-        consider_handover(ctx, survey, urgent=(has_resources and not fit) or has_failed or comparison.must_yield(ctx))
+        urgent = (has_resources and not fit) or promotion.gave_service_up(ctx) or comparison.must_yield(ctx)
+        consider_handover(ctx, survey, urgent=urgent)
         if has_resources and not fit and not ctx.role_change.demoting:
             promotion.demote(ctx, release=False)
 

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.errors import LabError
 from coroctl.lab.host import network
-from coroctl.lab.host.run import until
+from coroctl.lab.host.run import run, until
 from tests.bench import contenders
 from tests.bench.checked_set_ups import INTERVAL_S, SERVICES
 
@@ -87,6 +87,7 @@ def _downtime(one: Running, side: Checked, fault: Fault, phase: float) -> float:
     assert side.contender.beat is not None
     lab, (protocol, beat_s) = one.lab, side.contender.beat
     contenders.make_whole(one)
+    run(one.client.there("ip", "neighbour", "flush", "all"))  # a healed keepalived cluster can leave a wrong entry
     with contenders.probing(one) as answers:
         old = contenders.wait_server(answers, "")
         if fault.of_server:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.actions import Alarm, LogEvent, Step
 from coroctl.decision.lease import cleanup, former_holders, peers
 from coroctl.decision.lease.holder import holds, stop_counting, unguard
-from coroctl.decision.lease_types import LeaseState
+from coroctl.decision.lease_types import LeaseState, Reason
 from coroctl.decision.log import alarm, alarm_each_time, log, over
 from coroctl.decision.settings import SECOND
 from coroctl.decision.state import RoleChange
@@ -224,6 +224,12 @@ def give_up(ctx: StepContext) -> None:
     """Step down, and do not claim the address for a while (eligibility.gave_up). A better node gets the lease (L13)."""
     ctx.role_change = ctx.role_change._replace(failures=ctx.role_change.failures + 1, failed_at=ctx.now)
     demote(ctx, release=False)
+
+
+def gave_service_up(ctx: StepContext) -> bool:
+    """Return True if this node has stepped down after its service failed, and another one can serve (L13)."""
+    has_failed = ctx.environment.unfit is Reason.PROMOTION_FAILED and Alarm.SERVICE in ctx.alarms
+    return has_failed and peers.another_may_serve(ctx)
 
 
 def address_gone(ctx: StepContext, which: str) -> None:
