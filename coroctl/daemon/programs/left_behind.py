@@ -57,6 +57,8 @@ class LeftBehind:
             await asyncio.sleep(LOOK_S)
             if time.monotonic() >= self._found[key].until:
                 break
+        else:
+            await asyncio.sleep(2 * LOOK_S)  # a run of the former version may still report
         del self._found[key], self._tasks[key]
 
 
