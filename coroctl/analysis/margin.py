@@ -19,11 +19,11 @@ if TYPE_CHECKING:
     from coroctl.model import Mastership, Node, NodeId, Snapshot
 
 _FOLLOWS: Final = (ReplicaHealth.FOLLOWING, ReplicaHealth.PRIMARY)
-_CANNOT_SERVE: Final = frozenset(
+CANNOT_SERVE: Final = frozenset(
     {"NOT_READY", "UNCHECKED", "BAD_UNIT", "STILL_MOUNTED", "REPLICA_ENVIRONMENT", "DRILL_FAILED"}
 )
 """The warnings of a node that may be elected, and would probably not serve."""
-_NOT_READY: Final = _CANNOT_SERVE | {"NO_HYPERVISOR", "FENCE_AGENT", "CUT_OFF"}
+_NOT_READY: Final = CANNOT_SERVE | {"NO_HYPERVISOR", "FENCE_AGENT", "CUT_OFF"}
 
 
 class Serving(NamedTuple):
@@ -212,7 +212,7 @@ def _successors(snapshot: Snapshot, serving: Serving) -> list[Node]:
 
 
 def would_serve(snapshot: Snapshot, node: Node) -> bool:
-    return _CANNOT_SERVE.isdisjoint(_warnings(snapshot, node))
+    return CANNOT_SERVE.isdisjoint(_warnings(snapshot, node))
 
 
 def _lease_votes(serving: Serving) -> tuple[dict[NodeId, int], int]:

@@ -215,7 +215,11 @@ def _about_service(daemon: Observed) -> Iterator[Trouble]:
         if fault is not Fault.NOTE and not (fault is Fault.BAD_UNIT and never_serves):
             yield warning(fault.name, text)
     if (watch := resources.service_watch) is not None:
-        found = (warning(Fault.UNGUARDED.name, watch.unguarded), warning("SERVICE_CHECK", watch.problem))
+        found = (
+            warning(Fault.UNGUARDED.name, watch.unguarded),
+            warning("SERVICE_CHECK", watch.problem),
+            warning("UNSERVED_ADDRESS", watch.unserved),
+        )
         yield from (one for one in found if one.about)
     if daemon.master.standby.problem:
         yield warning("STANDBY_SERVICE", daemon.master.standby.problem)

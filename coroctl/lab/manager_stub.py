@@ -15,7 +15,10 @@ _REQUEST_S = 2.0
 def main() -> None:
     body = f"{socket.gethostname()}\n"
     answer = f"HTTP/1.0 200 OK\r\nContent-Type: text/plain\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
-    with socket.create_server(("", PORT)) as server:
+    both = socket.has_dualstack_ipv6()
+    with socket.create_server(
+        ("", PORT), family=socket.AF_INET6 if both else socket.AF_INET, dualstack_ipv6=both
+    ) as server:
         while True:
             client, _ = server.accept()
             with client:

@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
+from coroctl.analysis.margin import CANNOT_SERVE
 from coroctl.catalogue import reasons
+from coroctl.catalogue.alarms import reported
 from coroctl.catalogue.row import word_for
 from coroctl.changes import ChangeKind, Check, Verdict
 from coroctl.daemon.preflight import replica_checks
@@ -311,10 +313,15 @@ def _device(subject: Subject) -> Iterator[Check]:
 
 def _service(subject: Subject) -> Iterator[Check]:
     service, name = subject.facts.mastership.service, subject.label(subject.node)
-    if not service or not subject.takes or _is_witness(subject):
+    if not subject.takes or _is_witness(subject):
         return
     fit = subject.looked_up.fit
-    if fit.why:
+    lacks = [reported(code, about) for code, about in subject.warnings(subject.node).items() if code in CANNOT_SERVE]
+    if lacks and not fit.service:
+        yield Check("manager", Verdict.WARN, f"{name}: {lacks[0]}")
+    elif not service:
+        return
+    elif fit.why:
         yield Check("manager", Verdict.WARN, f"{service} on {name}: unknown ({fit.why})")
     elif fit.service:
         yield Check("manager", Verdict.FAIL, f"{name}: {fit.service}")

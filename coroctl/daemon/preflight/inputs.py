@@ -154,10 +154,14 @@ class Subject(NamedTuple):
     @property
     def without_systemd(self) -> NodeId | None:
         """The node that is to stop or start the service, and whose systemd is not responding; None if there is none."""
-        own = tuple((one.code, one.text) for one in self.facts.mastership.warnings)
-        reported = {**self.facts.alarms, self.ctx.instance.node: own}
         nodes = (self.forecast.loses, self.forecast.gains)
-        return next((node for node in nodes if node and NO_SYSTEMD in dict(reported.get(node, ()))), None)
+        return next((node for node in nodes if node and NO_SYSTEMD in self.warnings(node)), None)
+
+    def warnings(self, node: NodeId) -> dict[str, str]:
+        """Return the details of what a node reports, by code."""
+        if node == self.ctx.instance.node:
+            return {one.code: one.about for one in self.facts.mastership.warnings}
+        return dict(self.facts.alarms.get(node, ()))
 
     @property
     def leaves(self) -> bool:

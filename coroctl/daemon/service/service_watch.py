@@ -146,6 +146,8 @@ class ServiceWatch:
         self.left_behind = LeftBehind()
         self.problem = ""
         """Why `service_check` could not be run the last time."""
+        self.unserved = ""
+        """At which one of several virtual IPs the service does not answer."""
         self.unguarded = ""
         """Which port is served by a process outside the members, and the remedy."""
 
@@ -161,13 +163,13 @@ class ServiceWatch:
     def watch(self, *, on: bool) -> None:
         """Start or stop watching; repeated calls do no harm."""
         if on and not self._tasks:
-            watches = (self._units(), self._answers(), self._listeners(), self._name_unserved())
+            watches = (self._units(), self._answers(), self._listeners(), self._addresses())
             self._tasks = tuple(map(asyncio.create_task, watches))
         elif not on:
             self.failing_since = self.ended_at = 0
             for task in self._tasks:
                 task.cancel()
-            self._tasks, self.problem, self.unguarded = (), "", ""
+            self._tasks, self.problem, self.unguarded, self.unserved = (), "", "", ""
 
     async def _report(self, why: str, *, hung: bool = False) -> None:
         """Ask systemd about a shutdown: it may stop the service before corolistener-leaving.service tells of one."""
@@ -192,13 +194,16 @@ class ServiceWatch:
                     service.adopt(unit)
             await asyncio.sleep(LISTENERS_S)
 
-    async def _name_unserved(self) -> None:
-        """Log each virtual IP without a listener, once. It is no alarm, because the address may have another use."""
+    async def _addresses(self) -> None:
+        """Look for a virtual IP without a listener. The other nodes may have no route on which to probe it."""
         config = self._config
-        if config.ports and len(config.addresses) > 1:
-            await asyncio.sleep(EVERY_S)
-            for address in await unserved(config.addresses, config.ports):
-                self._note("manager", text=f"none of the service's ports answers at the virtual IP {address}")
+        pause_s, before = EVERY_S, set[str]()
+        while config.ports and len(config.addresses) > 1:
+            await asyncio.sleep(pause_s)
+            found = await unserved(config.addresses, config.ports)
+            again = [one for one in found if one in before and len(found) < len(config.addresses)]
+            self.unserved = f"{again[0]}: no port answers there, even to the master" if again else ""
+            pause_s, before = EVERY_S if found else LISTENERS_S, set(found)
 
     async def _answers(self) -> None:
         """With `service_check_fall`, count failed checks. Without it, one check lasts until the patience is used up."""

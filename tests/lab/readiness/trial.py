@@ -22,6 +22,7 @@ def try_fault(pair: Pair, fault: Fault) -> None:
         pair.lab.run(STANDBY, "systemctl", "stop", "corolistener", timeout_s=90)
         pair.lab.run(STANDBY, "sh", "-ec", fault.undo)
         pair.lab.make_whole("corolistener")
+        assert within(SERVED_S, lambda: not pair.lab.ask(STANDBY, "coroctl", "node", "drilled", STANDBY).returncode)
     else:
         _apply(pair, fault, fault.undo)
     pair.restore()
