@@ -78,7 +78,6 @@ ROWS = (
     Row("failover.fence-device", LAST_SPARE, "a fence device fails its test[: {detail}]",
         "fix the device or its section in fence_conf, then coroctl fence test", explains="failover.cannot-fence"),
     Row("failover.cannot-fence", LAST_SPARE, "fencing would fail[ for {nodes:nodes}]", "coroctl fence test shows why"),
-        "the other hosts reach each other there; check this one's cable, switch port and VLAN, and that it may ping"),
     Row("failover.drill-failed", LAST_SPARE, "the last drill failed[: {detail}]",
         "fix that, and repeat the drill (coroctl help drill); the alarm ends when the node passes"),
     Row("failover.still-mounted", LAST_SPARE, "the service's disk is not released[: {detail}]", STILL_MOUNTED),
