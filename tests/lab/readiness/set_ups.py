@@ -18,9 +18,8 @@ class SetUp(NamedTuple):
     """A shell script for both hosts, which adds what a real site has and the lab lacks."""
 
 
-_OWN_ACCOUNT_AND_IPV6 = f"""
+_OWN_ACCOUNT = f"""
 useradd --system labpage
-sed -i 's/("", PORT)/&, family=socket.AF_INET6, dualstack_ipv6=True/' {SCRIPT}
 printf '[Service]\\nUser=labpage\\nExecStart=/usr/bin/python3 -IS {SCRIPT}\\n' > /etc/systemd/system/vmmgr.service
 systemctl daemon-reload
 systemctl try-restart vmmgr
@@ -52,7 +51,7 @@ done
 
 _PAIR = Wanted(nodes=2, witness=True, listener=True, token_ms=3000, lease_ms=3000, heartbeat_ms=300)
 
-UNIT = SetUp(replace(_PAIR, extra_ips=("ipv6",)), _OWN_ACCOUNT_AND_IPV6)
+UNIT = SetUp(replace(_PAIR, extra_ips=("ipv6",)), _OWN_ACCOUNT)
 DATABASE = SetUp(replace(_PAIR, service="postgresql", fencing="agent"))
 HAPROXY = SetUp(replace(_PAIR, service="haproxy"), _BACKEND)
 VMS = SetUp(replace(_PAIR, vms=1, disks=True, adopt=True, fencing="agent"), _BRIDGED_GUEST)
