@@ -73,9 +73,10 @@ logging {{
 def _sections(wanted: Wanted, plan: Plan) -> str:
     if plan.recipe and not wanted.listener:
         return ""  # as on a cluster on which coroctl init is still to be run
-    ports = plan.recipe.ports if plan.recipe else (plan.service.port if plan.service else manager_stub.PORT,)
+    port = plan.recipe.lab.port if plan.recipe else plan.service.port if plan.service else manager_stub.PORT
+    ports = (plan.recipe and plan.recipe.ports) or (port,)
     rows = "".join(f"  port{number}: {port}\n" for number, port in enumerate(ports))
-    ihttpd = f"ihttpd {{\n  count: {len(ports)}\n{rows}}}\n\n" if wanted.listener and ports else ""
+    ihttpd = f"ihttpd {{\n  count: {len(ports)}\n{rows}}}\n\n" if wanted.listener else ""
     keys = _listener_keys(wanted, plan) if wanted.listener else ""
     return f"{ihttpd}corolistener {{\n  cloud_ip: {plan.cloud_ips}\n  cloud_ip_dev: eth0\n{keys}}}\n"
 

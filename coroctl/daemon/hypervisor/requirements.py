@@ -1,16 +1,19 @@
 """What a VM's XML requires of the node that starts it, and which of the files and devices this node lacks.
 
-Only existence is checked. A file of the same name with other content on each node is not noticed.
+No content is compared. A file of the same name with other content on each node is not noticed.
 """
 
 from __future__ import annotations
 
+import re
 import shutil
+import subprocess
 from enum import Enum
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.hypervisor.definition import parsed
+from coroctl.daemon.service import mounts
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -20,11 +23,16 @@ SYS = Path("/sys")
 LACKS = "it would not start there, because these are missing: "
 """How the warning begins. Heartbeats carry only its text, by which other nodes recognise it."""
 
+_LDD_ENVIRONMENT = {"PATH": "/usr/bin:/bin"}
+_libraries: dict[tuple[str, int], list[str]] = {}
+
 
 class Lookup(Enum):
     """Where to look for a requirement."""
 
     PATH = "path"
+    WRITABLE = "writable"
+    LIBRARIES = "libraries"
     USB = "usb"
     PROGRAM = "program"
     MEMORY = "memory"
@@ -82,10 +90,15 @@ def _disks(domain: Element) -> Iterator[Requirement]:
         path = source.get("file") or source.get("dev") or source.get("dir")
         if path and source.get("startupPolicy") != "optional":
             yield Requirement(f"disk {path}", Lookup.PATH, path)
+    for file, *_ in _writable(domain).values():
+        if file:
+            yield Requirement(f"a writable mount for {file}", Lookup.WRITABLE, file)
 
 
 def _implied(domain: Element) -> Iterator[Requirement]:
     """Yield what the XML does not name, and libvirt looks for when it starts the VM."""
+    if (emulator := domain.findtext("devices/emulator", "").strip()).startswith("/usr/"):
+        yield Requirement(f"a library of {emulator} (see ldd)", Lookup.LIBRARIES, emulator)
     kind = domain.find("os[@firmware='efi']/type")
     if kind is not None and not domain.findtext("os/loader", "").strip():
         machine = f"{kind.get('arch', '')} {kind.get('machine', '')}"
@@ -128,15 +141,33 @@ def _number(element: Element, attribute: str) -> int:
 def missing_on_host(wanted: set[Requirement], free_mib: int) -> set[Requirement]:
     """Return what this node is known to lack, except in libvirt. Blocks, on a hung NFS mount for ever."""
     usb = _usb_devices() if any(one.lookup is Lookup.USB for one in wanted) else set()
+    folders = {Path(one.key).parent for one in wanted if one.lookup is Lookup.WRITABLE}
+    read_only = {folder for folder in folders if "ro" in mounts.options_at(folder)}
     return {
         one
         for one in wanted
         if (one.lookup is Lookup.PATH and _is_missing(Path(one.key)))
+        or (one.lookup is Lookup.WRITABLE and Path(one.key).parent in read_only)
+        or (one.lookup is Lookup.LIBRARIES and _lacks_library(one.key))
         or (one.lookup is Lookup.USB and one.key not in usb)
         or (one.lookup is Lookup.PROGRAM and shutil.which(one.key) is None)
         or (one.lookup is Lookup.MEMORY and int(one.key) > free_mib)
         or (one.lookup is Lookup.HUGE_PAGES and not _has_huge_pages())
     }
+
+
+def _lacks_library(program: str) -> bool:
+    """Ask ldd, unless it has found all libraries of this very file before, and they are still there."""
+    try:
+        key = program, Path(program).stat().st_ctime_ns
+        if key not in _libraries or any(_is_missing(Path(one)) for one in _libraries[key]):
+            listed = subprocess.run(["ldd", program], capture_output=True, env=_LDD_ENVIRONMENT, check=False).stdout
+            if b"not found" in listed:
+                return True
+            _libraries[key] = re.findall(r"=> (/\S+)", listed.decode(errors="replace"))
+    except OSError:  # A missing program is a requirement of its own.
+        return False
+    return False
 
 
 def _has_huge_pages() -> bool:

@@ -31,6 +31,7 @@ AGAIN_S = 2.0
 FAILURES = 2
 """Failures in a row that make a warning."""
 CONNECT_S = 3.0
+NO_PORT = "the virtual IP answers, but the ihttpd section of corosync.conf names no port to try"
 _OF_THE_PATH = frozenset({errno.ECONNREFUSED, errno.EHOSTUNREACH, errno.ETIMEDOUT})
 """Any other error is this node's own: it has no route, its firewall forbids the connection, or it lacks resources."""
 
@@ -45,7 +46,7 @@ class Probed(NamedTuple):
     served: bool | None = None
     """True if all that this node can try answers; None if it can try nothing."""
     why: str = ""
-    """What fails, and the likely cause."""
+    """What fails, and the likely cause; or why this node cannot tell."""
     partly: bool = False
     """Whether each port still answers at one of several addresses."""
 
@@ -59,6 +60,7 @@ class ClientProbe:
         self._aimed: tuple[LeaseId, tuple[Target, ...]] | None = None
         self._first: tuple[LeaseId | None, tuple[VirtualIp, ...], str] = (None, (), "")
         """The master's lease, and the addresses and the service that were configured when it began to serve."""
+        self._lacks_port = False
         self.problem = Probed()
         """The failure that has repeated. Its `why` is empty if nothing fails, or if this node cannot tell."""
 
@@ -71,7 +73,8 @@ class ClientProbe:
         if lease_id is not None and lease_id != self._first[0]:
             self._first = now
         is_wanted = loaded.cluster.listener.service_probe and self._first == now
-        ports = loaded.cluster.ihttpd_ports
+        ports, listener = loaded.cluster.ihttpd_ports, loaded.cluster.listener
+        self._lacks_port = bool(listener.service or listener.node_check) and not (ports or listener.service_check)
         targets = tuple(Target(ip, dev, ports) for ip, _, dev in config.virtual_ips)
         aimed = (lease_id, targets) if lease_id is not None and targets and is_wanted else None
         if aimed != self._aimed:
@@ -86,15 +89,16 @@ class ClientProbe:
         self._task = self._tasks.begin(self._repeat()) if self._aimed else None
 
     async def now(self) -> Probed:
-        """Probe the master once. A node that probes nobody cannot tell."""
-        return await probe(self._aimed[1]) if self._aimed else Probed()
+        """Probe the master once. An address that answers says nothing about a server whose port is not known."""
+        found = await probe(self._aimed[1]) if self._aimed else Probed()
+        return Probed(None, NO_PORT) if found.served and self._lacks_port else found
 
     async def _repeat(self) -> None:
         failures, wait_s = FAILURES if self.problem.why else 0, AGAIN_S
         while True:
             await asyncio.sleep(wait_s)
             found = await self.now()
-            failures, wait_s = (failures + 1, AGAIN_S) if found.why else (0, EVERY_S)
+            failures, wait_s = (failures + 1, AGAIN_S) if found.served is False else (0, EVERY_S)
             self._found(found if failures >= FAILURES else Probed())
 
     def _found(self, problem: Probed) -> None:
@@ -110,13 +114,13 @@ async def probe(targets: tuple[Target, ...]) -> Probed:
     """
     codes = await asyncio.gather(*map(_errors_at, targets))
     ports = targets[0].ports
-    closed = {port for port in ports if all(one[port] == errno.ECONNREFUSED for one in codes)}
+    closed = {port for port in ports if all(one.get(port) == errno.ECONNREFUSED for one in codes)}
     found = await asyncio.gather(*(_judged(target, one, closed) for target, one in zip(targets, codes, strict=True)))
     some = any(one.served for one in found)
     for target, one in zip(targets, found, strict=True):
         if one.why:
             is_clear = len(targets) == 1 or one.why.startswith(target.address)
-            partly = all(any(not at[port] for at in codes) for port in ports) if ports else some
+            partly = all(any(at.get(port) == 0 for at in codes) for port in ports) if ports else some
             return Probed(False, one.why if is_clear else f"{target.address}: {one.why}", partly and len(targets) > 1)
     return Probed(some or None)
 

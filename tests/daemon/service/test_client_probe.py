@@ -112,3 +112,16 @@ async def test_the_key_and_a_new_address_that_the_master_has_not_taken_end_the_p
             for _ in range(10):
                 await asyncio.sleep(0)
             assert (reports.get_nowait(), tried) == ("", [])
+
+
+async def test_an_address_that_answers_confirms_no_server_without_a_port(monkeypatch):
+    async def answers(_targets):
+        return Probed(True)
+
+    loaded = parsed(with_keys("corolistener", "node_check: /bin/true"))
+    async with probing(monkeypatch) as (probe, _, _):
+        monkeypatch.setattr(client_probe, "probe", answers)
+        for ports, served in (((), None), ((80,), True)):
+            now = loaded._replace(cluster=loaded.cluster._replace(ihttpd_ports=ports))
+            probe.follow(LeaseId(1, 9, 0, 0), now, master_config_of(now, 7))
+            assert (await probe.now()).served is served

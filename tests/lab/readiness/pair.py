@@ -15,6 +15,7 @@ from coroctl.lab.host.run import attempt, run, until
 from coroctl.lab.plan import ipv6_of
 from coroctl.lab.vms import vms
 from tests.checker.client import Client
+from tests.lab.corolistener.cluster import edit
 from tests.lab.lab import Lab
 
 if TYPE_CHECKING:
@@ -55,6 +56,8 @@ class Pair(ExitStack):
         until(client.server, _RESTORED_S, "the first master", every_s=0.5)
         for host in (STANDBY, MASTER):
             self.lab.run(host, "sh", "-ec", self._set_up.prepare)
+        if key := self._set_up.key:
+            edit(self.lab, lambda text: text.replace("corolistener {", f"corolistener {{\n  {key}"))
         self.restore()
 
     def serves(self, host: str) -> bool:

@@ -16,6 +16,8 @@ class SetUp(NamedTuple):
     wanted: Wanted
     prepare: str = ""
     """A shell script for both hosts, which adds what a real site has and the lab lacks."""
+    key: str = ""
+    """A line for the section `corolistener`."""
 
 
 _OWN_ACCOUNT = f"""
@@ -35,8 +37,17 @@ backend app\\
 frontend application\\
     bind 127.0.0.1:8080\\
     no log' {HAPROXY_CFG}
+sed -i 's/# monitor fail if .*/monitor fail if {{ nbsrv(app) eq 0 }}/' /etc/haproxy/coroctl.cfg
 systemctl restart haproxy
 """
+"""Without the line that the recipe offers for a backend, neither a check nor a drill notices a dead one."""
+
+_LOGIN = """
+ip=$(awk '$1 == "cloud_ip:" {print $2}' /etc/corosync/corosync.conf)
+printf '#!/bin/sh\\nexec psql postgresql://lab:lab@%s/lab -c SELECT\\n' $ip > /usr/local/sbin/log-in
+chmod 755 /usr/local/sbin/log-in
+"""
+"""Without a service_check that logs in, a drill passes on a server that refuses its clients."""
 
 _BRIDGED_GUEST = f"""
 echo 'ExecStartPre=-{BRIDGE}' >> /etc/systemd/system/libvirtd.service
@@ -52,6 +63,6 @@ done
 _PAIR = Wanted(nodes=2, witness=True, listener=True, token_ms=3000, lease_ms=3000, heartbeat_ms=300)
 
 UNIT = SetUp(replace(_PAIR, extra_ips=("ipv6",)), _OWN_ACCOUNT)
-DATABASE = SetUp(replace(_PAIR, service="postgresql", fencing="agent"))
+DATABASE = SetUp(replace(_PAIR, service="postgresql", fencing="agent"), _LOGIN, "service_check: /usr/local/sbin/log-in")
 HAPROXY = SetUp(replace(_PAIR, service="haproxy"), _BACKEND)
 VMS = SetUp(replace(_PAIR, vms=1, disks=True, adopt=True, fencing="agent"), _BRIDGED_GUEST)

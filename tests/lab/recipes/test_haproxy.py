@@ -37,6 +37,7 @@ def test_the_page_leads_to_a_cluster_that_serves():
     with page.lab_with("haproxy", set_up=False) as lab:
         for name in lab.names:
             lab.run(name, "sh", "-ec", filled(RECIPES["haproxy"].lab.before, {"CLOUD_IP": lab.plan.cloud_ip}))
+            lab.run(name, "sed", "-i", "/bind .*:1500/{p;s/:1500/:80/}", "/etc/haproxy/haproxy.cfg")
         own = lab.run("node2", "cat", "/etc/haproxy/haproxy.cfg")
         page.follow(lab, "haproxy")
         wait_answer(lab, "node1")
