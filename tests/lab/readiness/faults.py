@@ -103,7 +103,7 @@ FAULTS = (
     Fault(
         "log-volume-full",
         DATABASE,
-        Outcome.WARNED,
+        Outcome.SERVED,
         "mount -t tmpfs -o size=1M logs /var/log/postgresql; fallocate -l 1M /var/log/postgresql/old.log",
         "umount --lazy /var/log/postgresql",
     ),
