@@ -14,7 +14,7 @@ from coroctl.changes import ChangeKind
 from coroctl.control.change import Report, Step
 from coroctl.control.drill.plan import Plan, as_preflight, excuse, plan_of, priorities, to_restore
 from coroctl.control.drill.switchovers import Ended, Switchovers, probes_of
-from coroctl.control.drill.values import FAILURE_CHARS, Result, Trial
+from coroctl.control.drill.values import FAILURE_CHARS, NO_PORT, Result, Trial
 from coroctl.control.maintenance.claimant import Claimant, this_run
 from coroctl.control.maintenance.procedure import present
 from coroctl.control.maintenance.steps import Stopped
@@ -149,7 +149,10 @@ class Drill:
             self._restore(way)
             now = way.look()
         except Ended as ended:
-            self._advise(f"The drill could not clean up: {ended}", list(priorities(plan.snapshot).items()), host)
+            prios = list(priorities(plan.snapshot).items())
+            with suppress(CoroctlError):
+                prios = to_restore(plan, present(self.cluster))
+            self._advise(f"The drill could not clean up: {ended}", prios, host)
             return
         if now.master != plan.home:
             who = "no node" if now.master is None else plan.name(now.master)
@@ -182,8 +185,8 @@ class Drill:
 
     def _record(self, trial: Trial) -> None:
         """Raise or end the node's alarm. Where no node can probe at all, a switchover is all the proof there is."""
-        is_blind = not any(one.served for one in self._plan.probes) and trial.downtime_ms is not None
-        if trial.result in (Result.PASSED, Result.FAILED) or is_blind:
+        is_blind = all(one.served is None and one.why in ("", NO_PORT) for one in self._plan.probes)
+        if trial.result in (Result.PASSED, Result.FAILED) or (is_blind and trial.downtime_ms is not None):
             failure = plain(trial.why)[:FAILURE_CHARS] if trial.result is Result.FAILED else ""
             try:
                 self.cluster.record_drill(trial.node, failure)

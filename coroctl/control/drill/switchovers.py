@@ -58,6 +58,8 @@ class Switchovers:
         self.objection = objection
         """Returns why the run must not go on; empty if it may."""
         self.has_changed = False
+        self._unreached_since: float | None = None
+        """Since when clients have not been served by a master that answers only itself, and so measures no downtime."""
         self._version = 0
         """Snapshots of an older configuration do not show the last change yet."""
 
@@ -139,11 +141,16 @@ class Switchovers:
         term = evidence.term(self.look())
         self._drill.tell(f"{self._plan.name(node)} is master")
         self._await_service(node, term)
+        answered_at, own = self._drill.clock(), evidence.downtime(self.look())
         result, why = self._probe(node, term)
-        if result is not Result.FAILED:
+        if result is Result.FAILED:
+            self._unreached_since = self._unreached_since or answered_at - ((own and own.ms) or 0) / 1000
+        else:
             self._drill.pause(STEADY_S)
             result, why = self._probe(node, term)
         downtime = None if result is Result.FAILED else evidence.downtime(self._serving(node, term))
+        if downtime is not None and self._unreached_since is not None:
+            downtime = downtime._replace(ms=round((answered_at - self._unreached_since) * 1000))
         return Trial(node, self._plan.name(node), result, why, downtime.ms if downtime else None)
 
     def _await_service(self, node: NodeId, term: int) -> None:

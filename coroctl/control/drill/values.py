@@ -9,6 +9,7 @@ from coroctl.model import NodeId
 
 FAILURE_CHARS: Final = 250
 """The longest cause of a failure that a daemon stores."""
+NO_PORT: Final = "the virtual IP answers, but the ihttpd section of corosync.conf names no port to try"
 
 
 class Probe(NamedTuple):

@@ -136,4 +136,9 @@ async def read(names: Sequence[str]) -> dict[str, Settings]:
         units = [Settings(**values) for values in await systemctl.properties(names, Settings._fields)]
         found |= zip(names, units, strict=True)
         names = sorted({name for unit in units if unit.ActiveState != "active" for name in unit.required} - set(found))
+    if any(unit.NeedDaemonReload == "yes" for unit in found.values()):
+        # After any unit was enabled without a reload, newer systemd says that of all, even of one without a file.
+        (scope,) = await systemctl.properties(["init.scope"], ["NeedDaemonReload"])
+        if scope.get("NeedDaemonReload") == "yes":
+            return {name: unit._replace(NeedDaemonReload="") for name, unit in found.items()}
     return found

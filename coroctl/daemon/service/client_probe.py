@@ -12,6 +12,7 @@ import socket
 from ipaddress import ip_address, ip_interface
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.control.drill.values import NO_PORT
 from coroctl.daemon.netlink import rtnetlink
 from coroctl.daemon.netlink.kernel_threads import ROUTES
 from coroctl.daemon.service import service_watch
@@ -31,7 +32,6 @@ AGAIN_S = 2.0
 FAILURES = 2
 """Failures in a row that make a warning."""
 CONNECT_S = 3.0
-NO_PORT = "the virtual IP answers, but the ihttpd section of corosync.conf names no port to try"
 _OF_THE_PATH = frozenset({errno.ECONNREFUSED, errno.EHOSTUNREACH, errno.ETIMEDOUT})
 """Any other error is this node's own: it has no route, its firewall forbids the connection, or it lacks resources."""
 

@@ -208,7 +208,7 @@ def service_lost(ctx: StepContext, why: str, *, shutdown: bool, hung: bool) -> N
         give_up(ctx)
     elif len(recent) >= allowed:
         step_down(ctx, f"{why}; no restart is left, so the node has stepped down", Alarm.SERVICE)
-        if hung:
+        if hung and ctx.role_change.steps[:1] == (Step.STOP_SERVICE,):
             kill_instead(ctx)
     else:
         alarm(ctx, Alarm.SERVICE, f"{why}; restart {len(recent) + 1} of {allowed}")

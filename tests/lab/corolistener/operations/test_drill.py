@@ -67,6 +67,7 @@ def test_a_firewall_fails_the_drill_and_check_warns_until_one_passes(cluster):
     lab.run("node2", "nft", f"table inet quiet {{ chain input {{ {rule} }}; }}")
     code, rows = drill(lab, "node3")
     assert (code, results(rows)) == (1, [("node2", "failed"), ("node3", "not-tested"), ("node1", "passed")])
+    assert rows["node1"]["downtime_ms"] >= 5000  # at least as long as the probes have failed
     lab.run("node2", "nft", "delete table inet quiet")
     lab.run("node2", "systemctl", "restart", "corolistener", timeout_s=60)
     cluster.wait_eligible("node2")
