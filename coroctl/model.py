@@ -190,6 +190,8 @@ class Attachment(NamedTuple):
     """The links of corosync that use the same device."""
     reaches: tuple[NodeId, ...] = ()
     """The hosts that steadily answer the node's pings there. It asks three at most."""
+    has_ping_target: bool = False
+    """Whether one is in force on the node. A master takes up a new one only after a switchover."""
 
 
 class Node(NamedTuple):
@@ -403,7 +405,6 @@ class FailoverSettings(NamedTuple):
     shared_disk: bool = False
     """Whether the service mounts a block device. A witness has this from the hosts."""
     recover_stopped: bool = False
-    ping_target: str = ""
 
 
 class VirtualIp(NamedTuple):

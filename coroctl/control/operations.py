@@ -74,7 +74,7 @@ def check_force(preflight: PreflightResult, force: frozenset[str]) -> None:
             raise ActionError(f"--force {name}: a safety check cannot be forced")
         if name not in known:
             forceable = ", ".join(one.name for one in preflight.checks if not one.safety)
-            raise ActionError(f"--force {name}: no such check; these may be forced here: {forceable}")
+            raise ActionError(f"--force {name}: no such check; these may be forced here: {forceable or 'none'}")
 
 
 def command_line(operation: OperationRequest, name: str, host: str = "") -> str:

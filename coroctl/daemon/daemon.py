@@ -40,7 +40,7 @@ from coroctl.daemon.readiness.wiring import begin_checks
 from coroctl.daemon.realtime import DAEMON_PRIORITY, Realtime, favour_session
 from coroctl.daemon.replica.watch import ReplicaWatch
 from coroctl.daemon.reporter import Reporter
-from coroctl.daemon.service.client_probe import ClientProbe
+from coroctl.daemon.service.client_probe import ClientProbe, is_own_fault
 from coroctl.daemon.service.node_check import NodeCheck, Wanted
 from coroctl.daemon.service.supervisors import GuardLink, Systemd, SystemdProbe
 from coroctl.daemon.state import state_file
@@ -343,6 +343,7 @@ class Daemon:
         self.master.stand_by(state)
         self.master.keeper.serves(self.recent_history.service and self.recent_history.service.lease_id)
         probed = self.recent_history.lease_of_another(self.ready.node) if former_list(self) is None else None
+        probed = None if probed is None or is_own_fault(state, probed.node) else probed
         self.client_probe.follow(probed, self.file.now, self.master.resources.config)
         if (runs := self.guard.is_there()) != state.environment.guard_runs:
             self.core_loop.post_event(events.Guard(runs))
@@ -356,8 +357,8 @@ class Daemon:
         return self.master.resources.config.virtual_ips
 
     def _watched(self) -> Watched:
-        listener = self.file.now.cluster.listener
-        return Watched(self._virtual_ips(), listener.service_probe, listener.heartbeat_ms * 1000)
+        listener, own = self.file.now.cluster.listener, self.master.resources.config
+        return Watched(own.virtual_ips, listener.service_probe, listener.heartbeat_ms * 1000, bool(own.ping_target))
 
     def _replica_reports(self) -> dict[NodeId, ReplicaReport]:
         return self.peer_network.transport.replicas

@@ -85,7 +85,6 @@ def facts_of(daemon: Observed) -> DaemonFacts:
         mastership=_mastership(daemon),
         file=str(daemon.paths.conf),
         transport=cluster.transport,
-        ping_target=cluster.listener.ping_target or "",
         guard=daemon.guard.is_there(),
         votes=Votes(view.present, view.needed, view.expected, view.ring_id) if view and view.needed else None,
         statuses=dict.fromkeys(view.left, NodeStatus.LEFT) if view else {},

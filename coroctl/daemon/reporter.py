@@ -88,6 +88,7 @@ class Reporter:
 
     def failed(self, step: Step, why: str) -> None:
         """Log why a step has failed; the core's own log line does not include that."""
+        self._recent_history.step_failed(step, why)
         self.note("step-error", step=step.value, why=why)
 
     def file_failed(self, why: str) -> None:

@@ -9,7 +9,7 @@ from coroctl.analysis.forecast.simulation.engine import forecast
 from coroctl.analysis.forecast.values import Outcome, Question
 from coroctl.model import Attachment
 from tests.forecast.clusters import report, running
-from tests.forecast.test_simulation import codes, with_nodes, with_settings
+from tests.forecast.test_simulation import codes, with_nodes
 
 ON_MASTER = Question(link=0, link_on=(1,))
 
@@ -45,6 +45,9 @@ def test_the_whole_network_fails(snapshot):
 def test_with_one_standby_ping_target_decides(snapshot):
     pair = with_nodes(snapshot, attachments=[*on_link_0(1, 2), ()])
     assert forecast(pair, None, ON_MASTER).outcome is Outcome.DOWN
-    found = forecast(with_settings(pair, ping_target="10.0.0.254"), None, ON_MASTER)
+    pinging = [(one._replace(has_ping_target=True),) for (one,) in on_link_0(1, 2)]
+    only_standby = with_nodes(pair, attachments=[on_link_0(1, 2)[0], pinging[1], ()])
+    assert forecast(only_standby, None, ON_MASTER).outcome is Outcome.DOWN
+    found = forecast(with_nodes(pair, attachments=[*pinging, ()]), None, ON_MASTER)
     assert (found.outcome, found.service.after) == (Outcome.RECOVERS, 2)
     assert "ping-target-lost" in codes(found.assumptions)

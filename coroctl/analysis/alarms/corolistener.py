@@ -183,9 +183,8 @@ def _failover(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
     others = [node for node in snapshot.nodes if node.nodeid != mastership.master and not node.witness]
     if others and not any(node.eligible for node in others):
         yield found("failover.no-successor", reasons=_reasons(snapshot, others))
-    else:
-        cut_off = (node for node in others if node.status is NodeStatus.JOINED and node.barred in _NO_UPLINK)
-        yield from (found("failover.no-uplink", one.nodeid, reason=why_not_master(snapshot, one)) for one in cut_off)
+    cut_off = (node for node in others if node.status is NodeStatus.JOINED and node.barred in _NO_UPLINK)
+    yield from (found("failover.no-uplink", one.nodeid, reason=why_not_master(snapshot, one)) for one in cut_off)
     for node in snapshot.nodes:
         if node.maintenance is not None and node.maintenance.stage is not Stage.QUEUED:
             yield found("node.suspended/maintenance" if node.suspended else "node.suspended/unfinished", node.nodeid)

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from coroctl.analysis.margin import would_serve
 from coroctl.catalogue.reasons import sentence, why_not_master
 from coroctl.changes import Check, Effect, Verdict
 from coroctl.control.drill import evidence
 from coroctl.control.drill.values import Result, Trial
 from coroctl.control.operations import ALL_NODES
 from coroctl.model import PASSING_REASONS, NodeStatus, label, named, rank
-from coroctl.words import plural
+from coroctl.words import listed, plural
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -62,6 +63,7 @@ def excuse(snapshot: Snapshot, node: Node) -> Trial | None:
         (node.prio == 0, Result.SKIPPED, sentence("prio-zero")),
         (node.barred in _INTENDED, Result.SKIPPED, sentence(node.barred or "")),
         (node.status is not NodeStatus.JOINED, Result.NOT_TESTED, "offline"),
+        (node.barred == "promotion-failed", Result.NOT_TESTED, "failed as master, which bars it for 20 s to 5 minutes"),
         (not node.eligible and node.barred not in PASSING_REASONS, Result.NOT_TESTED, why_not_master(snapshot, node)),
     )
     return next((Trial(node.nodeid, label(node), result, why) for applies, result, why in reasons if applies), None)
@@ -96,6 +98,9 @@ def _standbys(plan: Plan) -> Check:
         return Check("standbys", Verdict.FAIL, f"no standby can be tested ({why})", safety=True)
     if faulty := [f"{one.name}: {one.why}" for one in plan.left_out if one.result is Result.NOT_TESTED]:
         return Check("standbys", Verdict.WARN, f"the drill will be incomplete ({'; '.join(faulty)})", safety=True)
+    nodes = (node for node in plan.snapshot.nodes if node.nodeid in plan.standbys)
+    if unready := [label(node) for node in nodes if not would_serve(plan.snapshot, node)]:
+        return Check("standbys", Verdict.WARN, f"{listed(unready)} may fail: see coroctl check", safety=True)
     return Check("standbys", Verdict.PASS, f"{plural(len(plan.standbys), 'standby')} can be tested", safety=True)
 
 

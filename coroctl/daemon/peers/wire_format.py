@@ -327,7 +327,12 @@ SERVICE_REPORT = Record(
 
 
 ATTACHMENT = Record(
-    Attachment, virtual_ip=Text(ID_MAX), address=Text(ID_MAX), links=Several(Number("B", 0, 255), 256), reaches=NODES
+    Attachment,
+    virtual_ip=Text(ID_MAX),
+    address=Text(ID_MAX),
+    links=Several(Number("B", 0, 255), 256),
+    reaches=NODES,
+    has_ping_target=FLAG,
 )
 
 

@@ -17,6 +17,7 @@ from coroctl.daemon.netlink import rtnetlink
 from coroctl.daemon.netlink.kernel_threads import ROUTES
 from coroctl.daemon.service import service_watch
 from coroctl.daemon.vip.neighbours import is_answered
+from coroctl.decision.lease_types import Reason
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -24,7 +25,8 @@ if TYPE_CHECKING:
     from coroctl.daemon.node_config import Loaded, MasterConfig
     from coroctl.daemon.worker_thread import Tasks
     from coroctl.decision.lease_types import LeaseId
-    from coroctl.model import VirtualIp
+    from coroctl.decision.state import State
+    from coroctl.model import NodeId, VirtualIp
 
 EVERY_S = 20.0
 AGAIN_S = 2.0
@@ -105,6 +107,13 @@ class ClientProbe:
         if problem != self.problem:
             self.problem = problem
             self._changed(problem.why)
+
+
+def is_own_fault(state: State, master: NodeId) -> bool:
+    """Return True if this node has lost the service network and the master has not: a probe would blame the latter."""
+    own, peer = state.environment, state.peers.get(master)
+    reason = peer.advertised.reason if peer is not None and peer.advertised is not None else None
+    return (own.cut_off or not own.ping or not own.carrier) and reason not in (Reason.PING, Reason.CUT_OFF)
 
 
 async def probe(targets: tuple[Target, ...]) -> Probed:

@@ -37,7 +37,6 @@ class DaemonFacts(NamedTuple):
     """Likewise. Its warnings are the problems that the daemon itself has found and that are not over."""
     file: str = ""
     transport: str = ""
-    ping_target: str = ""
     guard: bool = True
     """Whether another process would kill the service if this process stopped running."""
     votes: Votes | None = None

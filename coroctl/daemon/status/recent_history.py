@@ -11,7 +11,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.catalogue import reasons
-from coroctl.decision.actions import Alarm, Log, LogEvent, RaiseAlarm
+from coroctl.decision.actions import Alarm, Log, LogEvent, RaiseAlarm, Step
 from coroctl.decision.lease_types import AdvertisedState, LeaseId, LeaseLoss, LeaseState, Reason
 from coroctl.model import NodeId, Transition
 
@@ -106,6 +106,11 @@ class RecentHistory:
     def alarm_raised(self, action: RaiseAlarm, wall: float) -> None:
         """Record an alarm that was raised. `stepped` removes it when it is over."""
         self.alarms[action.alarm] = (wall, action.detail)
+
+    def step_failed(self, step: Step, why: str) -> None:
+        """Keep the cause of a failed promotion current. The core raises that alarm only once until the node serves."""
+        if Alarm.PROMOTION in self.alarms and step in (Step.ADD_ADDRESS, Step.START_SERVICE, Step.CHECK_PORTS):
+            self.alarms[Alarm.PROMOTION] = (self.alarms[Alarm.PROMOTION][0], why)
 
     def master(self) -> NodeId | None:
         return self.service.lease_id.node if self.service is not None and self.unserved_at is None else None

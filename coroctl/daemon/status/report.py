@@ -238,7 +238,6 @@ def _settings(state: State, facts: DaemonFacts) -> FailoverSettings:
         takeover_waits=settings.takeover_waits,
         shared_disk=state.environment.shared_disk or facts.shared_disk,
         recover_stopped=settings.recover_stopped,
-        ping_target=facts.ping_target,
     )
 
 

@@ -46,6 +46,7 @@ class Watched(NamedTuple):
     ips: tuple[VirtualIp, ...]
     enabled: bool
     heartbeat_us: int
+    has_ping_target: bool = False
 
 
 class _Place(NamedTuple):
@@ -166,7 +167,10 @@ class ServiceNetworkWatch:
                 network.unwatched = min(network.unwatched + 1, network.blind)
             if network.missed == ROUNDS:
                 self._silent()
-        peers.attachments[self._node] = tuple(one.place.told._replace(reaches=one.contact.reaches) for one in networks)
+        peers.attachments[self._node] = tuple(
+            one.place.told._replace(reaches=one.contact.reaches, has_ping_target=watched.has_ping_target)
+            for one in networks
+        )
         self._report(next((one for one in networks if one.contact.cut_off), None))
 
     def _report(self, lost: _Network | None) -> None:

@@ -10,7 +10,7 @@ from coroctl.decision.service_network import PING_SILENCE_US, ROUNDS, round_us, 
 if TYPE_CHECKING:
     from coroctl.analysis.forecast.values import Question
     from coroctl.decision.settings import Settings
-    from coroctl.model import NodeId, Snapshot
+    from coroctl.model import Node, NodeId, Snapshot
 
 
 def losing(snapshot: Snapshot, question: Question) -> dict[NodeId, str]:
@@ -23,11 +23,11 @@ def losing(snapshot: Snapshot, question: Question) -> dict[NodeId, str]:
     }
 
 
-def noticed(snapshot: Snapshot, question: Question, settings: Settings, ip: str) -> tuple[int, events.Event] | None:
-    """Return when and how a node notices that it has lost the network of a virtual IP; None if it does not."""
-    away = {*losing(snapshot, question), *question.gone}
-    left = [one for node in snapshot.nodes if node.nodeid not in away for one in node.attachments]
-    if works_without(away, (one for one in left if one.virtual_ip == ip)):
+def noticed(snapshot: Snapshot, question: Question, settings: Settings, node: Node) -> tuple[int, events.Event] | None:
+    """Return when and how one of those nodes notices its loss; None if it does not."""
+    lost = losing(snapshot, question)
+    away = {*lost, *question.gone}
+    left = [one for other in snapshot.nodes if other.nodeid not in away for one in other.attachments]
+    if works_without(away, (one for one in left if one.virtual_ip == lost[node.nodeid])):
         return (ROUNDS + 1) * round_us(settings.heartbeat_us), events.ServiceNetwork(cut_off=True)
-    told = snapshot.mastership.settings if snapshot.mastership else None
-    return (PING_SILENCE_US, events.Uplink(carrier=True, ping=False)) if told and told.ping_target else None
+    return (PING_SILENCE_US, events.Uplink(carrier=True, ping=False)) if node.attachments[0].has_ping_target else None

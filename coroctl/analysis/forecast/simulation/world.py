@@ -126,9 +126,9 @@ class World(Cluster):
         if question.link is not None:
             self.corosync.changed()
         self.cut_off = service_network.losing(self.snapshot, question)
-        for node, ip in self.cut_off.items():
-            if node in self.nodes and (news := service_network.noticed(self.snapshot, question, self.template, ip)):
-                self.nodes[node].later(self.active_until(news[0]), news[1])
+        for hit in (self.nodes[node] for node in self.cut_off if node in self.nodes):
+            if news := service_network.noticed(self.snapshot, question, self.template, hit.told):
+                hit.later(self.active_until(news[0]), news[1])
         for node in question.gone & self.nodes.keys():
             self.nodes[node].power_off() if node in question.lost else self.nodes[node].shut_down()
         if question.change is not None:
