@@ -113,7 +113,7 @@ ROWS = (
         "install the program, writable by root only; until then the node cannot become master"),
     Row("failover.unwatched-network", DEGRADED, "no failover would follow if the network fails[ on {detail}]",
         "set ping_target in corosync.conf to the clients' gateway, which counts from the next switchover;"
-        " three hosts (a witness is none) need only ping each other there; see coroctl help services"),
+        " three hosts, not counting a witness, need only ping each other there; see coroctl help services"),
     Row("failover.standby-service", DEGRADED, "the standby service is not running[: {detail}]",
         "check the unit's journal; corolistener keeps restarting it"),
     Row("corolistener.fence-agent", DEGRADED, "fencing is not usable[: {detail}]",

@@ -262,7 +262,7 @@ _PLANNED: Final = (
     Cause("daemon-stopped", PLANNED, f"corolistener was stopped on {N}", f"corolistener on {N} was asked to stop"),
     Cause("promoted", PLANNED, f"{WAS} promoted", f"{WAS} promoted[ by {{by}}]"),
     Cause("priority", PLANNED, f"the priority of {N} was changed",
-          f"the priority of {N} was set to {{value}}[ by {{by}}]"),
+          f"the priority of {N} was set[ to {{value}}][ by {{by}}]"),
     Cause("suspended", PLANNED, f"{WAS} suspended", f"{WAS} suspended[ by {{by}}]"),
     Cause("standby", PLANNED, f"{WAS} put into standby", f"Pacemaker was told to move all resources off {N}"),
     Cause("switchover", PLANNED, f"{N} handed over", f"{N} gave up the master role in order"),

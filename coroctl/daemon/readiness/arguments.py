@@ -1,4 +1,4 @@
-"""Tells from a command line which files it reads or writes. Pure.
+"""Tells from a command line which files it reads or writes, and whether it changes the firewall. Pure.
 
 A path may as well be part of a URL, or something that the program creates. So it counts only if its place, its name or
 its option shows what it is for.
@@ -60,6 +60,13 @@ def _of_script(script: str) -> Iterator[tuple[Path, Use]]:
     paths, last = _PLAIN_PATH.findall(script), _LAST_PROGRAM.search(script)
     for path in paths:
         yield Path(path), Use.RUN if last and last[1] == path and paths.count(path) == 1 else Use.OTHER
+
+
+def changes_firewall(program: str, arguments: Sequence[str]) -> bool:
+    """Return True if the command may open a port itself, so that a standby's rules say nothing."""
+    name = Path(program).name
+    publishes = name in ("podman", "docker", "nerdctl") and any(re.match("-[pP]|--publish", one) for one in arguments)
+    return publishes or name.startswith(("nft", "iptables", "ip6tables", "ufw", "firewall-cmd"))
 
 
 def _use(program: str, option: str, path: str, arguments: Sequence[str]) -> Use:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.readiness.unit_settings import Settings
 
 _SYSCTL = Path("/proc/sys/net")
-_FILES_MAX = 200
+_FILES_MAX = 400
 _DNS = 53
 """Local resolvers have this port at addresses of their own, and name servers allow for that."""
 
@@ -66,9 +66,10 @@ def _of_ports(config: MasterConfig, units: Collection[Settings]) -> Iterator[str
 
 def _names_address(config: MasterConfig, units: Collection[Settings]) -> bool:
     """Return True if the service's configuration has a virtual IP, so that it may listen at that address alone."""
-    for command in (command for unit in units for command in unit.commands()):
+    for unit, command in ((unit, command) for unit in units for command in unit.commands()):
         paths = [path for path, use in named(command.program, command.arguments) if use is Use.READ]
-        paths += islice(Path("/etc", Path(command.program).name).rglob("*"), _FILES_MAX)
+        for name in {Path(command.program).name, Path(unit.Id).stem.partition("@")[0]}:
+            paths += islice(Path("/etc", name).rglob("*"), _FILES_MAX)
         if any(ip in text for text in (*command.arguments, *map(files.text_of, paths)) for ip in config.addresses):
             return True
     return False

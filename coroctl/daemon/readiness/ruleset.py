@@ -175,7 +175,7 @@ def _equals(value: Any, wanted: Any) -> bool | None:
             return low <= value <= high
     if isinstance(value, IPv4Network | IPv6Network):
         return _is_within(value, wanted)
-    if type(value) is not type(wanted):
+    if type(value) is not type(wanted) or wanted == "untracked":  # `notrack` is not followed.
         return None
     return fnmatchcase(value, wanted) if isinstance(value, str) else bool(value == wanted)
 

@@ -67,6 +67,7 @@ class Settings(NamedTuple):
     StateDirectory: str = ""
     CacheDirectory: str = ""
     LogsDirectory: str = ""
+    ConfigurationDirectory: str = ""
     What: str = ""
     Where: str = ""
     Options: str = ""
@@ -102,12 +103,14 @@ class Settings(NamedTuple):
     def commands(self) -> Iterator[Command]:
         """Yield the commands of a start in their order, with the variables that are known filled in."""
         known = self.environment()
+        start_only = dict(self.written()).get("PermissionsStartOnly", "").lower() in ("yes", "true", "on", "1")
         for key in ("ExecConditionEx", "ExecStartPreEx", "ExecStartEx", "ExecStartPostEx"):
             is_server = key == "ExecStartEx" and self.Type != "oneshot"
             for program, line, flags in _COMMAND.findall(getattr(self, key)):
                 if not line.endswith("guard.py may-start"):
                     filled = _VARIABLE.sub(lambda name: known.get(name[1] or name[2], name[0]), line)
                     is_privileged = "privileged" in flags or "no-setuid" in flags
+                    is_privileged |= start_only and key != "ExecStartEx"
                     yield Command(program, filled.split()[1:], "ignore" in flags and not is_server, is_privileged)
 
     def written(self) -> list[tuple[str, str]]:

@@ -119,9 +119,8 @@ class Start:
         for path in words(unit.ReadWritePaths):
             yield from self._need("the path", Path(path), _no_space, account)
         for command in unit.commands():
-            as_root = command.is_privileged or "PermissionsStartOnly" in dict(written)
             if not command.is_optional:
-                yield from self._of_command(unit, command, ROOT if as_root else account)
+                yield from self._of_command(unit, command, ROOT if command.is_privileged else account)
             self._made += [path for path, use in named(command.program, command.arguments) if use is Use.OTHER]
             self._has_run |= Path(command.program).name not in ("test", "true", "sleep", "echo", "systemd-fsck")
 
@@ -151,7 +150,8 @@ class Start:
             if use is Use.RUN:
                 yield from self._of_program("the program", str(path), unit, account)
             elif use is Use.READ and not _has_blanks(path, command):
-                yield from self._need("the file", path, _no_input, account)
+                if path not in (Path("/etc", name) for name in words(unit.ConfigurationDirectory)):  # made, but empty
+                    yield from self._need("the file", path, _no_input, account)
             elif use is Use.WRITE and not self._has_run:
                 yield from self._need("the file", path, files.no_output, account)
 

@@ -8,6 +8,7 @@ from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.readiness import firewall, host, unit_settings
+from coroctl.daemon.readiness.arguments import changes_firewall
 from coroctl.daemon.readiness.units import Start
 from coroctl.daemon.worker_thread import on_thread
 from coroctl.words import and_more, plain
@@ -43,10 +44,11 @@ async def lacks(needs: Needs) -> list[str]:
 
 
 def _lacks(needs: Needs, members: list[str], units: dict[str, unit_settings.Settings]) -> list[str]:
+    adds_rules = any(changes_firewall(one.program, one.arguments) for name in members for one in units[name].commands())
     return [
         *dict.fromkeys(Start(units, members, needs.service.listed).lacks()),
         *host.lacks(needs.config, units.values()),
-        *firewall.lacks(needs.config.virtual_ips, needs.ports),
+        *firewall.lacks(needs.config.virtual_ips, () if adds_rules else needs.ports),
     ]
 
 

@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from coroctl.daemon.readiness.arguments import changes_firewall
 from coroctl.daemon.readiness.iptables import translated
 from coroctl.daemon.readiness.ruleset import Ruleset
 from coroctl.interpreter import command
@@ -28,6 +29,7 @@ USUAL = "policy drop; iif lo accept; ct state established,related accept; ip pro
         ("input", "ct state vmap { established : accept, invalid : drop }; iifname eth1 jump zone; drop", [V4, V6]),
         ("input", "ip saddr 192.0.2.77 drop; tcp flags != syn drop; meta mark 1 drop", []),
         ("prerouting", "ip daddr . tcp dport { 192.0.2.9 . 80 } drop", [V4]),
+        ("prerouting", "tcp dport 80 notrack; ct state untracked accept; drop", []),
         ("output", "tcp sport 80 drop", [V4, V6]),
         ("output", "policy drop; ct state established accept", []),
     ],
@@ -61,3 +63,8 @@ def test_nftables(hook, rules, blocked):
 def test_iptables(rule, is_blocked):
     saved = f"*filter\n:INPUT DROP [0:0]\n:user-input - [0:0]\n-A INPUT -j user-input\n-A user-input {rule}\nCOMMIT\n"
     assert bool(Ruleset(translated(saved, "ip")).blocker(V4, 80)) == is_blocked
+
+
+def test_a_start_may_open_its_own_port():
+    lines = ("podman run -p 80:80 web", "nft -f /etc/web.nft", "podman run --network host web", "sshd -p 22")
+    assert [changes_firewall(line.split()[0], line.split()[1:]) for line in lines] == [True, True, False, False]

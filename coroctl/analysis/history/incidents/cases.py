@@ -265,5 +265,7 @@ def _conclude(facts: Facts, case: Case) -> None:
         firsts = (next(same).cause for _, same in groupby(own, key=attrgetter("node")))
         clues = {id(clue): clue for cause in (weakest, *firsts) for clue in cause.evidence}
         fields = {**weakest.fields, "times": times} if times > 1 else weakest.fields
+        if any(one.cause.fields.get("value") != fields.get("value") for one in own):
+            fields = {**fields, "value": None}
         case.cause = weakest._replace(fields=fields, evidence=tuple(clues.values())[:MOST_CLUES])
     case.cause = case.cause._replace(fields={**case.cause.fields, "nodes": list(case.nodes)})
