@@ -66,7 +66,7 @@ def _of_ports(config: MasterConfig, units: Collection[Settings]) -> Iterator[str
 
 def _names_address(config: MasterConfig, units: Collection[Settings]) -> bool:
     """Return True if the service's configuration has a virtual IP, so that it may listen at that address alone."""
-    for unit, command in ((unit, command) for unit in units for command in unit.commands()):
+    for unit, command in ((one, line) for one in units for line in one.commands()):
         paths = [path for path, use in named(command.program, command.arguments) if use is Use.READ]
         for name in {Path(command.program).name, Path(unit.Id).stem.partition("@")[0]}:
             paths += islice(Path("/etc", name).rglob("*"), _FILES_MAX)
