@@ -282,7 +282,8 @@ class Cpg(Connection[Event]):
         """Join a group, named by 1 to 128 bytes (cpg_join(3)); ``dispatch`` then returns its Confchg and Deliver.
 
         Raises BadArgument for any other name, and CorosyncError (EXIST) if this connection has ever joined a group: use
-        a new connection for another group.
+        a new connection for another group. Raises CorosyncBusy if this process has just left the group, until that
+        leave has been delivered.
         """
         self._open_handle("cpg_join")
         if self._has_joined:

@@ -6,6 +6,7 @@ import gc
 import os
 import subprocess
 import sys
+import uuid
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
@@ -31,7 +32,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 pytestmark = pytest.mark.usefixtures("whole_cluster")
-GROUP = "coroctltest"
 MEMBER = """
 import sys
 from pycorosync.cpg import Cpg
@@ -44,18 +44,24 @@ cpg.finalize()
 
 
 @pytest.fixture
-def cpg() -> Iterator[Cpg]:
-    """A connection that has joined GROUP, its own Confchg taken."""
+def group() -> str:
+    """A new group: corosync refuses a process's join until its last leave of that group has gone round the ring."""
+    return f"coroctltest-{uuid.uuid4().hex}"
+
+
+@pytest.fixture
+def cpg(group: str) -> Iterator[Cpg]:
+    """A connection that has joined the group, its own Confchg taken."""
     with Cpg.initialize() as connection:
-        connection.join(GROUP)
+        connection.join(group)
         some(connection)
         yield connection
 
 
 @contextmanager
-def another_process() -> Iterator[subprocess.Popen[str]]:
-    """A process that is a member of GROUP until its standard input ends."""
-    command = [sys.executable, "-c", MEMBER, GROUP]
+def another_process(group: str) -> Iterator[subprocess.Popen[str]]:
+    """A process that is a member of the group until its standard input ends."""
+    command = [sys.executable, "-c", MEMBER, group]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None
         assert process.stdout.readline() == "joined\n"
@@ -76,25 +82,25 @@ def has_confchg(seen: list[Deliver | Confchg | TotemConfchg]) -> bool:
     return any(isinstance(event, Confchg) for event in seen)
 
 
-def test_join_tells_the_members() -> None:
+def test_join_tells_the_members(group: str) -> None:
     with Cpg.initialize() as cpg:
-        cpg.join(GROUP)
+        cpg.join(group)
         me = cpg.local_get()
         member = Address(me, os.getpid(), Reason.UNDEFINED)
-        assert confchg(cpg) == Confchg(GROUP, (member,), (), (member._replace(reason=Reason.JOIN),))
-        assert cpg.membership_get(GROUP) == (member,)
+        assert confchg(cpg) == Confchg(group, (member,), (), (member._replace(reason=Reason.JOIN),))
+        assert cpg.membership_get(group) == (member,)
 
 
-def test_the_first_ring_is_told_if_wanted() -> None:
+def test_the_first_ring_is_told_if_wanted(group: str) -> None:
     with Cpg.initialize(initial_totem_conf=True) as cpg:
-        cpg.join(GROUP)
+        cpg.join(group)
         [ring] = [event for event in some(cpg, 2) if isinstance(event, TotemConfchg)]
         assert len(ring.members) == 3
         assert ring.ring_id.seq > 0
 
 
-def test_another_process_joins_and_leaves(cpg: Cpg) -> None:
-    with another_process() as process:
+def test_another_process_joins_and_leaves(cpg: Cpg, group: str) -> None:
+    with another_process(group) as process:
         change = confchg(cpg)
         assert [(address.pid, address.reason) for address in change.joined] == [(process.pid, Reason.JOIN)]
         assert {address.pid for address in change.members} == {os.getpid(), process.pid}
@@ -103,8 +109,8 @@ def test_another_process_joins_and_leaves(cpg: Cpg) -> None:
         assert [(address.pid, address.reason) for address in change.left] == [(process.pid, Reason.PROCDOWN)]
 
 
-def test_another_process_dies(cpg: Cpg) -> None:
-    with another_process() as process:
+def test_another_process_dies(cpg: Cpg, group: str) -> None:
+    with another_process(group) as process:
         confchg(cpg)
         process.kill()
         change = confchg(cpg)
@@ -112,13 +118,13 @@ def test_another_process_dies(cpg: Cpg) -> None:
         assert [address.pid for address in change.members] == [os.getpid()]
 
 
-def test_leave(cpg: Cpg) -> None:
-    cpg.leave(GROUP)
+def test_leave(cpg: Cpg, group: str) -> None:
+    cpg.leave(group)
     [left] = confchg(cpg).left
     assert (left.pid, left.reason) == (os.getpid(), Reason.LEAVE)
-    assert cpg.membership_get(GROUP) == ()
+    assert cpg.membership_get(group) == ()
     with pytest.raises(NoSuchKey):
-        cpg.leave(GROUP)
+        cpg.leave(group)
 
 
 def test_leaving_another_group_is_refused_and_harmless(cpg: Cpg) -> None:
@@ -128,12 +134,12 @@ def test_leaving_another_group_is_refused_and_harmless(cpg: Cpg) -> None:
     assert [event.message for event in some(cpg) if isinstance(event, Deliver)] == [b"still here"]
 
 
-def test_a_connection_joins_once(cpg: Cpg) -> None:
-    for group in (GROUP, "another"):
+def test_a_connection_joins_once(cpg: Cpg, group: str) -> None:
+    for name in (group, "another"):
         with pytest.raises(CorosyncError) as raised:
-            cpg.join(group)
+            cpg.join(name)
         assert raised.value.status == "EXIST"
-    cpg.leave(GROUP)
+    cpg.leave(group)
     confchg(cpg)
     with pytest.raises(CorosyncError):
         cpg.join("another")
@@ -154,10 +160,10 @@ def test_the_longest_name() -> None:
 
 
 @pytest.mark.parametrize("guarantee", Guarantee)
-@pytest.mark.parametrize("message", [b"", b"x", b"nul\0inside", bytes(range(256)) * 400])
-def test_a_message_comes_back_as_it_was(cpg: Cpg, message: bytes, guarantee: Guarantee) -> None:
+@pytest.mark.parametrize("message", [b"", b"x", b"nul\0inside", bytes(range(256)) * 400], ids=len)
+def test_a_message_comes_back_as_it_was(cpg: Cpg, message: bytes, guarantee: Guarantee, group: str) -> None:
     cpg.mcast_joined(message, guarantee)
-    assert some(cpg) == [Deliver(GROUP, cpg.local_get(), os.getpid(), message)]
+    assert some(cpg) == [Deliver(group, cpg.local_get(), os.getpid(), message)]
 
 
 def test_the_largest_message(cpg: Cpg) -> None:
@@ -209,22 +215,22 @@ def test_flow_control_is_off_in_an_idle_group(cpg: Cpg) -> None:
     assert cpg.flow_control_state_get() is FlowControlState.DISABLED
 
 
-def test_iteration(cpg: Cpg) -> None:
-    mine = Description(GROUP, cpg.local_get(), os.getpid())
+def test_iteration(cpg: Cpg, group: str) -> None:
+    mine = Description(group, cpg.local_get(), os.getpid())
     with Cpg.initialize() as other:
         other.join("another")
         some(other)
         assert mine in cpg.iteration()
         assert mine._replace(group="another") in cpg.iteration()
-        assert list(cpg.iteration(IterationType.ONE_GROUP, GROUP)) == [mine]
+        assert list(cpg.iteration(IterationType.ONE_GROUP, group)) == [mine]
         names = [description.group for description in cpg.iteration(IterationType.NAME_ONLY)]
-        assert sorted(names) == sorted({*names, "another", GROUP})
+        assert sorted(names) == sorted({*names, "another", group})
     assert list(cpg.iteration(IterationType.ONE_GROUP, "nobody")) == []
 
 
-def test_an_iteration_outlives_nothing() -> None:
+def test_an_iteration_outlives_nothing(group: str) -> None:
     cpg = Cpg.initialize()
-    cpg.join(GROUP)
+    cpg.join(group)
     some(cpg)
     descriptions = cpg.iteration()
     next(descriptions)
@@ -233,10 +239,10 @@ def test_an_iteration_outlives_nothing() -> None:
         next(descriptions)
 
 
-def test_after_finalize_every_call_says_so() -> None:
+def test_after_finalize_every_call_says_so(group: str) -> None:
     cpg = Cpg.initialize()
-    cpg.join(GROUP)
+    cpg.join(group)
     cpg.finalize()
-    for call in (lambda: cpg.join(GROUP), lambda: cpg.leave(GROUP), lambda: cpg.mcast_joined(b"x"), cpg.local_get):
+    for call in (lambda: cpg.join(group), lambda: cpg.leave(group), lambda: cpg.mcast_joined(b"x"), cpg.local_get):
         with pytest.raises(CorosyncLost):
             call()
