@@ -58,7 +58,7 @@ class Report(NamedTuple):
     about_master: bool
     """Whether the change was to decide who serves."""
     trials: tuple[Trial, ...] = ()
-    """The table of a drill."""
+    """The result for each node, if the change was a drill."""
 
     @property
     def done(self) -> bool:

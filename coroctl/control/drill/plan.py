@@ -28,7 +28,7 @@ class Plan(NamedTuple):
     snapshot: Snapshot
     """The cluster before the drill."""
     home: NodeId
-    """Its master."""
+    """The node that was master before the drill, and to which the service returns."""
     standbys: tuple[NodeId, ...]
     """In the order in which a failover would choose them."""
     left_out: tuple[Trial, ...]

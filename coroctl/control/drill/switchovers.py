@@ -51,7 +51,7 @@ def probes_of(cluster: ClusterAccess, snapshot: Snapshot) -> tuple[Probe, ...]:
 
 
 class Switchovers:
-    """The changes of one run."""
+    """Makes the promotions and priority changes of one drill, and confirms their results."""
 
     def __init__(self, drill: Drill, plan: Plan, objection: Callable[[], str]) -> None:
         self._drill, self._plan = drill, plan

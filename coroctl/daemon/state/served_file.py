@@ -26,5 +26,5 @@ def load(path: Path) -> list[Served]:
 
 
 def store(path: Path, records: list[Served]) -> None:
-    """Raises OSError."""
+    """Save when each node last served. Raises OSError."""
     atomic_files.replace(path, json.dumps([one._asdict() for one in records]).encode(), durable=True)
