@@ -158,6 +158,22 @@ async def test_lag_and_a_replica_that_does_not_follow_are_reported(standby: Stan
     await standby.tasks.close()
 
 
+@as_root
+async def test_findings_are_warnings_until_a_status_succeeds_without_them(standby: Standby) -> None:
+    lines = ("would-not-start: a", "no-guard: not a kind", "would-not-start: b")
+    standby.program("".join(f"echo finding {line} >&2; " for line in lines) + "echo 5 1000")
+    standby.watch.follow(standby.cluster, MASTER, COMMITS)
+    assert await standby.event() == CaughtUp(5)
+    assert list(standby.watch.warnings()) == [("WOULD_NOT_START", "a; b")]
+    standby.program("exit 1")
+    assert await standby.event() == CaughtUp(0)
+    assert "WOULD_NOT_START" in dict(standby.watch.warnings())
+    standby.program("echo 5 1000")
+    assert await standby.event() == CaughtUp(5)
+    assert not list(standby.watch.warnings())
+    await standby.tasks.close()
+
+
 def test_the_copies_and_k_are_those_of_the_core_whatever_the_file_says() -> None:
     cluster = parsed(WITH_COPIES.replace(b"prio: 40\n", b"prio: 40\nstale: on\n")).cluster
     told = environment.variables(cluster, N7, MASTER, Commits((N7, NodeId(99)), 2))

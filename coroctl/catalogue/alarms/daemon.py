@@ -4,6 +4,7 @@ The part of a key after its dot is the code on the wire, in the sockets and in h
 A row has one field at most, {detail} or {nodes}, since nodes of earlier releases expect one string.
 """
 
+from coroctl.catalogue.alarms import database
 from coroctl.catalogue.alarms.row import ANY_NODE, CRITICAL, DEGRADED, IMPAIRED, LAST_SPARE, MINOR
 from coroctl.catalogue.alarms.row import AlarmRow as Row
 
@@ -89,6 +90,7 @@ ROWS = (
         "fix the replica_position program or the database on that node; corolistener keeps trying"),
     Row("failover.replica-environment", LAST_SPARE, "replication.env cannot be written[: {detail}]",
         "check whether /run is full; without that file the node can neither serve nor follow a new master"),
+    *database.ROWS,
     Row("guard.unguarded", LAST_SPARE, "the service can outlive its lease[: {detail}]",
         "change that on every node; until then the service can run on two nodes at once"),
     Row("guard.starts-at-boot", LAST_SPARE, "the service can start without a lease[: {detail}]",

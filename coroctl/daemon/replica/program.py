@@ -7,6 +7,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.catalogue.alarms import database
 from coroctl.daemon.programs import hooks, outside_program
 from coroctl.daemon.worker_thread import on_thread
 from coroctl.decision.replicas.types import DataPosition
@@ -19,6 +20,7 @@ STATUS_S = 10.0
 POSITION_UNIT = "corolistener-replica-position"
 """One name for all calls of `position`, so that systemd lets none overlap, also across a restart of the daemon."""
 _POSITION = re.compile(r"([0-9]{1,19})\s+([0-9]{1,19})")
+_FINDING = re.compile(r"^finding ([a-z-]+): (.+)$", re.MULTILINE)
 
 
 class Result(NamedTuple):
@@ -26,6 +28,8 @@ class Result(NamedTuple):
     no_copy: bool = False
     why: str = ""
     """Why there is no position."""
+    findings: tuple[tuple[str, str], ...] = ()
+    """The code and the detail of each warning that the program raises."""
 
 
 async def position(program: str, term: int, timeout_s: float, environment: Mapping[str, str]) -> Result:
@@ -57,4 +61,12 @@ def result_of(said: outside_program.Said) -> Result:
     found = _POSITION.fullmatch(line)
     if found is None or max(int(found[1]), int(found[2])) >= 1 << 63:
         return Result(why=f"expected DATA_TERM OFFSET as the last line, got {line[:80]!r}")
-    return Result(DataPosition(int(found[1]), int(found[2])))
+    return Result(DataPosition(int(found[1]), int(found[2])), findings=_findings(said.text))
+
+
+def _findings(text: str) -> tuple[tuple[str, str], ...]:
+    found: dict[str, list[str]] = {}
+    for kind, detail in _FINDING.findall(text):
+        if any(row.key == f"database.{kind}" for row in database.ROWS):
+            found.setdefault(kind.upper().replace("-", "_"), []).append(detail)
+    return tuple((code, "; ".join(details)) for code, details in found.items())

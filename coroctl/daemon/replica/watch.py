@@ -58,6 +58,8 @@ class ReplicaWatch:
         self._trouble_since = 0
         self._status_trouble = self._position_trouble = self._file_trouble = ""
         self._report: ReplicaReport | None = None
+        self._findings: tuple[tuple[str, str], ...] = ()
+        """Those of the last `status` that has succeeded."""
         self._synchronous_from: DataPosition | None = None
         """This master's first position under the decided entry. Rejoining copies must reach it (R11)."""
 
@@ -90,6 +92,8 @@ class ReplicaWatch:
             yield "REPLICA_ENVIRONMENT", self._file_trouble
         if self._report is not None and self._trouble_since and now_us() >= self._trouble_since + ALARM_US:
             yield WARNINGS[self._report.health], self._status_trouble
+        if self._is_watched():
+            yield from self._findings
 
     def _program(self) -> str:
         return (self._cluster.listener.replica_position or "") if self._cluster is not None else ""
@@ -145,6 +149,8 @@ class ReplicaWatch:
         if (master, commits) != (self._master, self._commits) or cluster is not self._cluster or not self._is_watched():
             return
         self._status_trouble = result.why
+        if result.position is not None:
+            self._findings = result.findings
         if result.position is None and master.node == self._node:
             self._set_report(ReplicaReport(master.term, ReplicaHealth.UNKNOWN))
         elif result.position is None:
