@@ -27,14 +27,9 @@ def fresh() -> Iterator[tuple[Node, ...]]:
 
 @pytest.fixture
 def nodes(fresh: tuple[Node, ...]) -> tuple[Node, ...]:
-    """The first node is master in term 1, and both others follow it. The table `numbers` has the row 1."""
-    master, *others = fresh
-    harness.set_up_all(fresh)
-    master.promote(1)
-    for node in others:
-        node.learn(master, 1)
-        node.start("standby")
-    master.sql("CREATE TABLE numbers AS SELECT 1 AS number")
-    for node in others:
-        node.wait_following(master, 1)
-    return fresh
+    return harness.start_all(fresh)
+
+
+@pytest.fixture
+def pair(fresh: tuple[Node, ...]) -> tuple[Node, ...]:
+    return harness.start_all(fresh[:2])

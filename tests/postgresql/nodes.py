@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import pwd
 import shutil
 import signal
 import socket
 import subprocess
+import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coroctl.interpreter import command
 from coroctl.lab.host.run import until
-from coroctl.recipes.postgresql import server, set_up
+from coroctl.recipes.postgresql import cluster, inspection, server, set_up
 from coroctl.recipes.postgresql.instance import Instance
 
 if TYPE_CHECKING:
@@ -162,6 +164,19 @@ class Node:
 
         until(shown, WAIT_S, f"status {code} {words} on {self.name}", every_s=0.1)
 
+    def configure(self, *lines: str) -> None:
+        with self.instance.config_file.open("a") as file:
+            file.writelines(f"{line}\n" for line in lines)
+
+    def findings(self) -> dict[str, str]:
+        """Return all findings of a new inspection, also those that `status` reports only when they last."""
+        done = subprocess.run(command(__name__, str(self.settings)), capture_output=True, timeout=WAIT_S, check=False)
+        assert done.returncode == 0, done.stderr
+        found: dict[str, str] = {}
+        for kind, text in json.loads(done.stdout):
+            found[kind] = f"{found[kind]}; {text}" if kind in found else text
+        return found
+
     def log(self) -> str:
         return (self.folder / "log").read_text() if (self.folder / "log").exists() else ""
 
@@ -197,3 +212,23 @@ def set_up_all(nodes: tuple[Node, ...]) -> None:
         shutil.copy(nodes[0].instance.secret, node.instance.secret)
         shutil.chown(node.instance.secret, USER)
         node.set_up(first=False)
+
+
+def start_all(nodes: tuple[Node, ...]) -> tuple[Node, ...]:
+    """Make the first node master in term 1, and let the others follow it. The table `numbers` has the row 1."""
+    master, *others = nodes
+    set_up_all(nodes)
+    master.promote(1)
+    for node in others:
+        node.learn(master, 1)
+        node.start("standby")
+    master.sql("CREATE TABLE numbers AS SELECT 1 AS number")
+    for node in others:
+        node.wait_following(master, 1)
+    return nodes
+
+
+if __name__ == "__main__":
+    own = Instance.load(Path(sys.argv[1]))
+    own.enter()
+    print(json.dumps(list(inspection.inspect(own, cluster.read(own)))))

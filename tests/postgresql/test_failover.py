@@ -287,8 +287,7 @@ def test_lost_data_is_a_failure_until_an_operator_asks_for_a_copy(nodes):
 
 def configure(nodes: tuple[Node, ...], line: str) -> None:
     for node in nodes:
-        with node.instance.config_file.open("a") as file:
-            file.write(f"{line}\n")
+        node.configure(line)
 
 
 @slow

@@ -8,7 +8,7 @@ import pytest
 
 from coroctl.recipes.postgresql import set_up
 from coroctl.recipes.postgresql.instance import PostgresError
-from tests.postgresql.nodes import initdb, set_up_all
+from tests.postgresql.nodes import PROGRAMS, as_user, initdb, set_up_all
 
 
 @pytest.mark.thorough
@@ -30,6 +30,28 @@ def test_only_the_first_database_has_a_position_however_often_the_set_up_is_run(
     other.instance.state.rename(other.folder / "unmounted")
     code, line = other.ask("position", "2")
     assert (code, "mount its volume" in line) == (1, True)
+
+
+@pytest.mark.thorough
+def test_nothing_is_changed_until_the_operator_gives_up_the_unlogged_tables(fresh):
+    node, asked = fresh[0], []
+    pg_ctl = (PROGRAMS / "pg_ctl", "-D", node.folder, "-l", node.folder / "own.log")
+    as_user(*pg_ctl, "start")
+    node.sql("CREATE UNLOGGED TABLE carts (id int PRIMARY KEY)")
+    node.sql('CREATE DATABASE "it\'s host=a" TEMPLATE postgres')
+
+    def refuse():
+        with pytest.raises(PostgresError, match="SET LOGGED"):
+            list(set_up.set_up(node.instance, node.settings, first=True, may_empty=asked.append))
+        return sorted(asked.pop())
+
+    assert refuse() == ["public.carts in the database it's host=a", "public.carts in the database postgres"]
+    as_user(*pg_ctl, "stop")
+    assert ["names unknown" in line for line in refuse()] == [True, True]
+    assert not node.instance.state.exists()
+    assert "coroctl" not in (node.folder / "pg_hba.conf").read_text()
+    list(set_up.set_up(node.instance, node.settings, first=True, may_empty=bool))
+    assert node.position(1)
 
 
 @pytest.mark.parametrize(

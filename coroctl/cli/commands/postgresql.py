@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import os
+import sys
 from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
@@ -21,7 +22,9 @@ _ACTIONS = {
     "setup": "hand this node's PostgreSQL over to the recipe; this stops it",
     "status": "print the term and end of this node's WAL, or why it does not follow the master",
     "rebuild": "replace this standby's database by a new copy of the master's; the former data is kept",
+    "confirm-archive": "on the master: end the alarm about a gap in the WAL archive, after a new base backup",
     "position": "for corolistener: stop receiving from terms below TERM for good, and print the position",
+    "check": "for corolistener: succeed if the server and its disks respond",
     "primary": "for coroctl-postgresql.service: promote the database, and run it",
     "standby": "for coroctl-postgresql-standby.service: run the database as a standby of the master",
 }
@@ -33,6 +36,8 @@ def configure(parser: argparse.ArgumentParser) -> None:
     of = {name: actions.add_parser(name, help=text, description=text) for name, text in _ACTIONS.items()}
     of["setup"].add_argument("--first", action="store_true", help="this node's database becomes the cluster's")
     of["setup"].add_argument("--cluster", metavar="VERSION/NAME", help="as in pg_lsclusters; default: the only one")
+    text = "do not ask before the unlogged tables of the first node lose their rows"
+    of["setup"].add_argument("--empty-unlogged", action="store_true", help=text)
     of["position"].add_argument("term", type=int, metavar="TERM")
 
 
@@ -47,12 +52,35 @@ def run(args: argparse.Namespace) -> int:
     instance = Instance.load(args.settings)
     if args.action in ("primary", "standby"):
         return _serve(instance, args.action)
-    if args.action == "rebuild":
-        return _rebuild(instance)
-    instance.enter()
-    answer = report.position(instance, args.term) if args.action == "position" else report.status(instance)
+    if args.action == "position":
+        instance.enter()
+        return _print(report.position(instance, args.term))
+    actions = {"status": _status, "check": _check, "rebuild": _rebuild, "confirm-archive": _confirm_archive}
+    return actions[args.action](instance)
+
+
+def _print(answer: report.Answer) -> int:
     print(answer.line)
     return answer.code
+
+
+def _status(instance: Instance) -> int:
+    from coroctl.recipes.postgresql import findings
+
+    instance.enter()
+    answer = report.status(instance)
+    if answer.code == report.OK:
+        for kind, text in findings.current(instance).items():
+            print(f"finding {kind}: {text}", file=sys.stderr, flush=True)
+    return _print(answer)
+
+
+def _check(instance: Instance) -> int:
+    from coroctl.recipes.postgresql import liveness
+
+    instance.enter()
+    liveness.check(instance)
+    return 0
 
 
 def _serve(instance: Instance, role: str) -> int:
@@ -65,11 +93,33 @@ def _serve(instance: Instance, role: str) -> int:
 
 def _set_up(args: argparse.Namespace) -> int:
     from coroctl.recipes.postgresql import set_up
+    from coroctl.words import plain
 
     if os.geteuid() != 0:
         raise PostgresError("run this as root")
-    for line in set_up.set_up(set_up.find(args.cluster), args.settings, first=args.first):
+
+    def may_empty(tables: list[str]) -> bool:
+        print("These unlogged tables and sequences will be emptied now, and at every restart, switchover and failover:")
+        print("\n".join(f"  {plain(one)}" for one in tables), flush=True)
+        if args.empty_unlogged or not sys.stdin.isatty():
+            return bool(args.empty_unlogged)
+        with suppress(EOFError):
+            return input("Go on? [y/N] ").strip().lower() in {"y", "yes"}
+        return False
+
+    for line in set_up.set_up(set_up.find(args.cluster), args.settings, first=args.first, may_empty=may_empty):
         print(line, flush=True)
+    return 0
+
+
+def _confirm_archive(instance: Instance) -> int:
+    from coroctl.recipes.postgresql import archive
+
+    instance.enter()
+    if not cluster.read(instance).is_master:
+        raise PostgresError("this node is not the master: run this there")
+    gap = archive.confirm(instance)
+    print(f"The alarm will end within 20 s. It was: {gap}." if gap else "No gap is recorded; nothing was changed.")
     return 0
 
 

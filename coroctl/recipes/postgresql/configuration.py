@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING
 
 from coroctl.recipes.postgresql import files
@@ -38,7 +39,8 @@ REQUIRED = {
     "recovery_target_xid": "",
     "recovery_target_timeline": "latest",
 }
-_OF_THE_ROLE = ("hot_standby", "synchronous_standby_names", "primary_conninfo")
+OF_THE_ROLE = ("hot_standby", "synchronous_standby_names", "primary_conninfo")
+_ASSIGNMENT = re.compile(r"^[ \t]*(\w+)[ \t]*[= \t][ \t]*(?:'((?:[^'\\\n]|\\.|'')*)'|([^\s#'=]+))", re.MULTILINE)
 
 
 def replica_name(nodeid: int) -> str:
@@ -54,6 +56,22 @@ def standby_names(cluster: Cluster) -> str:
 
 def main_file(instance: Instance) -> Path:
     return instance.runtime / "postgresql.conf"
+
+
+def options(instance: Instance) -> tuple[str, ...]:
+    """Return the options with which postgres finds its files."""
+    return "-D", str(instance.config_file.parent), "-c", f"config_file={main_file(instance)}"
+
+
+def debians(instance: Instance, name: str) -> dict[str, str]:
+    """Return the assignments in one of the files that pg_ctlcluster reads: `environment` or `pg_ctl.conf`."""
+    found = _ASSIGNMENT.findall(files.read(instance.config_file.with_name(name)))
+    return {key: bare or re.sub(r"[\\'](.)", r"\1", quoted) for key, quoted, bare in found}
+
+
+def overrides(data: Path) -> Path:
+    """The file of ALTER SYSTEM."""
+    return data / "postgresql.auto.conf"
 
 
 def asynchronous(instance: Instance) -> Path:
@@ -81,7 +99,7 @@ def write_upstream(instance: Instance, conninfo: str) -> bool:
 
 def disable_overrides(instance: Instance) -> None:
     """Comment out what ALTER SYSTEM has set against the recipe; postgresql.auto.conf is read last."""
-    path, ours = instance.data / "postgresql.auto.conf", {*REQUIRED, *_OF_THE_ROLE}
+    path, ours = overrides(instance.data), {*REQUIRED, *OF_THE_ROLE}
     lines = files.read(path).splitlines(keepends=True)
     kept = [f"# set by coroctl: {line}" if _setting_of(line) in ours else line for line in lines]
     if kept != lines:

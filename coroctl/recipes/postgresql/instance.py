@@ -14,10 +14,15 @@ from coroctl.errors import CoroctlError
 SETTINGS = Path("/etc/corolistener/postgresql.json")
 TOOL_ENVIRONMENT = {"LC_ALL": "C", "PGCONNECT_TIMEOUT": "3"}
 PSQL = ("--no-psqlrc", "--no-password", "--quiet", "--no-align", "--tuples-only", "--set=ON_ERROR_STOP=1")
+_NO_CONNECTION = 2
 
 
 class PostgresError(CoroctlError):
     """PostgreSQL, or its data, is not in the state that an action needs."""
+
+
+class NoConnection(PostgresError):
+    """psql could not connect, or has lost its connection."""
 
 
 class Instance(NamedTuple):
@@ -73,15 +78,31 @@ class Instance(NamedTuple):
     def command(self, tool: str, *arguments: str | Path) -> list[str]:
         return [str(self.programs / tool), *map(str, arguments)]
 
-    def run(self, tool: str, *arguments: str | Path, given: str = "") -> str:
-        """Run a tool to its end, and return its output. Raises PostgresError if it fails."""
-        command = self.command(tool, *arguments)
+    def run(self, tool: str, *arguments: str | Path, given: str = "", password: str = "") -> str:
+        """Run a tool to its end, as the database's user, and return its output. Raises PostgresError if it fails."""
         done = subprocess.run(
-            command, input=given, env=TOOL_ENVIRONMENT, capture_output=True, text=True, errors="replace", check=False
+            self.command(tool, *arguments),
+            input=given,
+            env={**TOOL_ENVIRONMENT, "PGPASSWORD": password},
+            user=self.user if os.geteuid() == 0 else None,
+            cwd="/",
+            capture_output=True,
+            encoding="utf-8",
+            errors="replace",
+            check=False,
         )
+        if (tool, done.returncode) == ("psql", _NO_CONNECTION):
+            raise NoConnection(str(failure(tool, done.stderr)))
         if done.returncode:
             raise failure(tool, done.stderr)
         return done.stdout.strip()
+
+    def is_same_database(self, other: Path) -> bool:
+        """Return True if another data directory has the same system identifier, with which pg_control begins."""
+        try:
+            return len({(data / "global/pg_control").read_bytes()[:8] for data in (self.data, other)}) == 1
+        except OSError:
+            return False
 
     def control_data(self) -> dict[str, str]:
         """Return the fields of pg_controldata."""

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
-import base64
-import hashlib
-import hmac
 import os
+import signal
 import socket
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import cluster, configuration, files, server, timelines, upstream, wal
+from coroctl.recipes.postgresql import archive, cluster, configuration, files, server, timelines, upstream, wal
+from coroctl.recipes.postgresql.archive import Archive
 from coroctl.recipes.postgresql.cluster import Cluster, Watch
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
+from coroctl.recipes.postgresql.replication_role import ReplicationRole
 from coroctl.recipes.postgresql.server import Server
 
 if TYPE_CHECKING:
@@ -19,17 +20,9 @@ if TYPE_CHECKING:
 
 _CHECKPOINT_AFTER_S = 0.5
 """The replicas connect first: commits wait for them."""
-_SCRAM_ITERATIONS = 4096
-_OPEN_TO_REPLICAS = """\
-BEGIN;
-DO $$ BEGIN CREATE ROLE {role}; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
-ALTER ROLE {role} LOGIN REPLICATION PASSWORD '{verifier}';
-GRANT CONNECT ON DATABASE postgres TO {role};
-GRANT EXECUTE ON FUNCTION pg_catalog.pg_ls_dir(text, boolean, boolean), pg_catalog.pg_stat_file(text, boolean),
-    pg_catalog.pg_read_binary_file(text), pg_catalog.pg_read_binary_file(text, bigint, bigint, boolean) TO {role};
-COMMIT;
-"""
-"""The functions are those that pg_rewind needs."""
+_UPKEEP_S = 5.0
+_BACKLOG_S, _LAST_FILE_S = 1.0, 10.0
+"""How long a shutdown waits for all files to be archived, and then for the one that is under way."""
 
 
 def run(instance: Instance) -> None:
@@ -39,15 +32,41 @@ def run(instance: Instance) -> None:
     with files.locked(upstream.server_lock(instance)) as first, files.locked(upstream.primary_lock(instance)) as second:
         postmaster = Server(instance, watch, (first, second))
         try:
-            known = _promote(instance, postmaster)
+            known, term = _confirmed(instance)
+            role = ReplicationRole(instance, term)
+            _promote(instance, postmaster, known, term)
+            wal_archive = Archive(instance, known.nodeid)
+            with suppress(PostgresError, OSError):  # `_serve` tries again, and logs the error.
+                wal_archive.tend()
+            role.put_in_order()  # No replica that has answered for a new term can log in before this.
             _notify_ready()
             watch.until(lambda: not postmaster.is_running, _CHECKPOINT_AFTER_S)
-            # pg_rewind reads the source's timeline from its last checkpoint.
-            server.query(instance, "CHECKPOINT")
-            _enforce(instance, known)
-            _serve(instance, watch, postmaster, known)
+            _serve(instance, watch, postmaster, known, role, wal_archive)
         finally:
-            postmaster.stop()
+            try:
+                _stop_without_backlog(instance, watch, postmaster)
+            finally:
+                postmaster.stop()
+
+
+def _stop_without_backlog(instance: Instance, watch: Watch, postmaster: Server) -> None:
+    """Shut the server down. It would keep the clients waiting until all WAL is archived; the successor does that."""
+
+    def has_ended() -> bool:
+        return not postmaster.is_running
+
+    def only_archives() -> bool:
+        """The shutdown checkpoint is written, and the standbys have it."""
+        sends = any(": walsender" in title for title in server.processes(instance).values())
+        return not sends and instance.control_data()["Database cluster state"] == "shut down"
+
+    postmaster.send(signal.SIGINT)
+    watch.until(has_ended, _BACKLOG_S)
+    watch.until(lambda: has_ended() or only_archives(), float("inf"), every_s=0.2)
+    if not has_ended():
+        archive.leave_to_successor(instance)
+        watch.until(has_ended, _LAST_FILE_S)
+        postmaster.send(signal.SIGQUIT)
 
 
 def _confirmed(instance: Instance) -> tuple[Cluster, int]:
@@ -57,8 +76,7 @@ def _confirmed(instance: Instance) -> tuple[Cluster, int]:
     return known, known.master.term
 
 
-def _promote(instance: Instance, postmaster: Server) -> Cluster:
-    known, term = _confirmed(instance)
+def _promote(instance: Instance, postmaster: Server, known: Cluster, term: int) -> None:
     postmaster.check_alone()
     with upstream.locked(instance):
         upstream.require_term(instance, term)
@@ -74,10 +92,6 @@ def _promote(instance: Instance, postmaster: Server) -> Cluster:
     postmaster.start(hot_standby=False)
     postmaster.promote()
     _verify(instance, tip, term)
-    # No replica that has answered for a new term can log in before this.
-    verifier = _scram_verifier(upstream.password(instance, term))
-    server.query(instance, _OPEN_TO_REPLICAS.format(role=upstream.ROLE, verifier=verifier))
-    return known
 
 
 def _verify(instance: Instance, tip: Tip, term: int) -> None:
@@ -91,20 +105,38 @@ def _verify(instance: Instance, tip: Tip, term: int) -> None:
         raise PostgresError(f"the WAL is damaged: {why}")
 
 
-def _serve(instance: Instance, watch: Watch, postmaster: Server, known: Cluster) -> None:
-    """Keep synchronous_standby_names in line with corosync.conf."""
+def _serve(
+    instance: Instance, watch: Watch, postmaster: Server, known: Cluster, role: ReplicationRole, wal_archive: Archive
+) -> None:
+    """Keep synchronous_standby_names in line with corosync.conf, and the standbys' role and the archive in order.
+
+    A statement that fails is tried again later: that is no reason to shut the clients out.
+    """
 
     def outdated() -> bool:
         now = cluster.read(instance)
         return bool(now.replicas) and configuration.standby_names(now) != configuration.standby_names(known)
 
+    has_checkpoint, complaint = False, ""
     while postmaster.is_running:
-        watch.until(lambda: not postmaster.is_running or outdated(), float("inf"))
-        if (now := cluster.read(instance)).replicas:
+        try:
+            if not has_checkpoint:  # pg_rewind reads the source's timeline from its last checkpoint.
+                server.query(instance, "CHECKPOINT")
+                has_checkpoint = True
+            _enforce(instance, known)
+            if not role.is_in_order():
+                role.put_in_order()
+                print(f"the role {upstream.ROLE} was changed, and has been restored", flush=True)
+            wal_archive.tend()
+            complaint = ""
+        except (PostgresError, OSError) as error:
+            if str(error) != complaint:
+                print(complaint := str(error), flush=True)
+        is_woken = watch.until(lambda: not postmaster.is_running or outdated(), _UPKEEP_S)
+        if is_woken and (now := cluster.read(instance)).replicas:
             known = now
             _configure(instance, known)
             server.reload(instance)
-            _enforce(instance, known)
     raise PostgresError(server.EXITED)
 
 
@@ -123,17 +155,6 @@ def _enforce(instance: Instance, known: Cluster) -> None:
     if known.sync and configuration.asynchronous(instance).exists():
         server.query(instance, "CHECKPOINT;\nCHECKPOINT;")
         files.remove(configuration.asynchronous(instance))
-
-
-def _scram_verifier(password: str) -> str:
-    """Return what PostgreSQL stores for a password (RFC 5803), so that the password cannot appear in its log."""
-    salt = os.urandom(16)
-    salted = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, _SCRAM_ITERATIONS)
-    stored_key = hashlib.sha256(hmac.digest(salted, b"Client Key", "sha256")).digest()
-    parts = (
-        base64.b64encode(part).decode() for part in (salt, stored_key, hmac.digest(salted, b"Server Key", "sha256"))
-    )
-    return "SCRAM-SHA-256${}:{}${}:{}".format(_SCRAM_ITERATIONS, *parts)
 
 
 def _notify_ready() -> None:

@@ -10,7 +10,7 @@ import shutil
 import time
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import files, server, timelines, upstream, wal
+from coroctl.recipes.postgresql import configuration, files, server, timelines, upstream, wal
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
 if TYPE_CHECKING:
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 _RECOVERY_S = 600
 _POLL_S = 0.1
+_OPENING_S = 2.0
 _COMMON_CHECKPOINT = re.compile(r"rewinding from last common checkpoint at ([0-9A-F]+/[0-9A-F]+)")
 
 
@@ -53,10 +54,17 @@ def rewind(source: Source, postmaster: Server, tip: Tip) -> None:
         raise CannotRewind("pg_rewind does not see that the timelines have diverged")
     if timelines.parse_lsn(common[1]) < source.describe().oldest_wal:
         raise CannotRewind("the master no longer has the WAL since the last common checkpoint")
+    # Replay will begin at the common checkpoint, so everything before it must be in the data files.
+    if timelines.parse_lsn(instance.control_data()["Latest checkpoint location"]) < timelines.parse_lsn(common[1]):
+        raise CannotRewind("this node has not completed the last common checkpoint")
+    own_settings = files.read(configuration.overrides(instance.data))
     with upstream.locked(instance):
         upstream.require_term(instance, master.term)
         files.write(upstream.incomplete(instance), f"the rewind from {master.name} is not complete")
-    source.run(*arguments)
+    try:
+        source.run(*arguments)
+    finally:
+        files.write(configuration.overrides(instance.data), own_settings)
     postmaster.start(hot_standby=True)
     # The node has no position yet, so its acknowledgements must not count.
     upstream.connect(instance, master, "coroctl_rewinding")
@@ -80,6 +88,8 @@ def copy(source: Source, postmaster: Server) -> Path | None:
     try:
         source.run("pg_basebackup", "--dbname", f"--pgdata={draft}", "--checkpoint=fast", "--no-manifest", "-w")
         _check_term(instance._replace(data=draft), master.term)
+        if instance.is_same_database(draft):
+            files.write(configuration.overrides(draft), files.read(configuration.overrides(instance.data)))
         postmaster.stop()
         postmaster.check_alone()
         with upstream.locked(instance):
@@ -103,11 +113,20 @@ def _shut_down_at(source: Source, postmaster: Server, tip: Tip) -> None:
     def replayed() -> bool:
         return postmaster.has_status("ready") and server.query(instance, question) == "t"
 
-    if not source.watch.during(source.master, replayed, _RECOVERY_S, every_s=_POLL_S):
-        raise CannotRewind(f"this node's WAL was not replayed after {_RECOVERY_S} s")
-    # With no restartpoint left to make, the shutdown records the end of the WAL, which is where pg_rewind reads to.
-    server.query(instance, "CHECKPOINT")
+    def recorded() -> bool:
+        """Crash recovery ends by storing this. Hot standby may never open, if a transaction had over 64 savepoints."""
+        return timelines.parse_lsn(instance.control_data()["Minimum recovery ending location"]) > tip.lsn
+
+    def has_ended() -> bool:
+        return replayed() if postmaster.has_status("ready") else recorded()
+
+    source.watch.during(source.master, has_ended, _RECOVERY_S, every_s=_POLL_S)
+    if is_open := source.watch.during(source.master, replayed, _OPENING_S, every_s=_POLL_S):
+        # With no restartpoint left to make, the shutdown records the end of the WAL, which is where pg_rewind reads to.
+        server.query(instance, "CHECKPOINT")
     postmaster.stop()
+    if not (is_open or recorded()):
+        raise CannotRewind(f"this node's WAL was not replayed after {_RECOVERY_S} s")
     # Before PostgreSQL 16, pg_rewind takes the last checkpoint's timeline for the current one.
     if instance.control_data()["Latest checkpoint's TimeLineID"] != str(tip.timeline.number):
         raise CannotRewind(f"this node has no checkpoint on timeline {tip.timeline.number}")

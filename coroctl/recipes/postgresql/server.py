@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.recipes.postgresql import configuration, files
-from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
+from coroctl.recipes.postgresql.instance import PSQL, Instance, NoConnection, PostgresError
 
 if TYPE_CHECKING:
     from coroctl.recipes.postgresql.cluster import Watch
@@ -19,6 +19,13 @@ SEE_LOG = "check `journalctl -u 'coroctl-postgresql*'`"
 EXITED = f"PostgreSQL has exited: {SEE_LOG}"
 POLL_S = 0.005
 """PostgreSQL reports its state only in postmaster.pid; pg_ctl polls that, too, but every 100 ms."""
+SESSION = (
+    "options='-c synchronous_commit=local -c default_transaction_read_only=off -c statement_timeout=0"
+    r" -c default_transaction_isolation=read\\ committed -c search_path=pg_catalog'"
+)
+"""Overrides what the user has configured. Commits must not wait for replicas, which cannot connect without them."""
+AS_WAL_SENDER = "replication=database"
+"""Such a connection can run SQL, but counts against max_wal_senders instead of max_connections."""
 _CONTROL = "global/pg_control"
 _LIMITS = {
     "max_connections": "max_connections setting",
@@ -64,18 +71,30 @@ def reload(instance: Instance) -> None:
             os.kill(pid, signal.SIGHUP)
 
 
-def query(instance: Instance, statements: str) -> str:
-    """Run SQL on the local server as its superuser, and return the rows. Raises PostgresError."""
+def socket_options(instance: Instance) -> tuple[str, str]:
+    """Return the options with which a client reaches the local server. Raises PostgresError."""
     found = pid_file(instance)
     if not found.socket_folder:
         raise PostgresError("PostgreSQL is not running, or has no Unix socket")
-    # Whatever the user has configured: these commits must not wait for replicas, which cannot connect without them.
-    options = "-c synchronous_commit=local -c default_transaction_read_only=off -c statement_timeout=0"
-    target = (f"--host={found.socket_folder}", f"--port={found.port}", f"--dbname=dbname=postgres options='{options}'")
-    return instance.run("psql", *PSQL, *target, given=statements)
+    return f"--host={found.socket_folder}", f"--port={found.port}"
 
 
-def _primarys_limits(instance: Instance) -> dict[str, int]:
+def query(instance: Instance, statements: str, database: str = "postgres") -> str:
+    """Run SQL that can be repeated on the local server, as its superuser. Return the rows, or raise PostgresError."""
+    name = database.replace("\\", "\\\\").replace("'", "\\'")
+    options, target = (*PSQL, *socket_options(instance)), f"--dbname=dbname='{name}' {SESSION}"
+    try:
+        return instance.run("psql", *options, target, given=statements)
+    except NoConnection:  # Clients that log in as superusers can use up the reserved connections, too.
+        return instance.run("psql", *options, f"{target} {AS_WAL_SENDER}", given=statements)
+
+
+def own_limit(instance: Instance, name: str) -> int:
+    """Return a limit as this node's files set it."""
+    return int(instance.run("postgres", "-C", name, *configuration.options(instance)))
+
+
+def primarys_limits(instance: Instance) -> dict[str, int]:
     """Return the limits of the primary whose WAL was replayed last."""
     control = instance.control_data()
     return {name: int(control[field]) for name, field in _LIMITS.items()}
@@ -111,7 +130,7 @@ class Server:
         before, self._control_changed = self._control_changed, (self._instance.data / _CONTROL).stat().st_mtime_ns
         if before == self._control_changed:
             return False
-        return any(value > self._limits[name] for name, value in _primarys_limits(self._instance).items())
+        return any(value > self._limits[name] for name, value in primarys_limits(self._instance).items())
 
     def has_status(self, *wanted: str) -> bool:
         """Return True if postmaster.pid shows one of these states. Raises PostgresError if the server has ended."""
@@ -133,14 +152,15 @@ class Server:
         (instance.data / "postmaster.pid").unlink(missing_ok=True)
         files.write(instance.data / "standby.signal", "")
         configuration.disable_overrides(instance)
-        options = ("-D", str(instance.config_file.parent), "-c", f"config_file={configuration.main_file(instance)}")
+        options = configuration.options(instance)
         # With lower limits a hot standby does not start, and would never learn that the primary has lowered them, too.
         self._limits = {
-            name: max(least, int(instance.run("postgres", "-C", name, *options)))
-            for name, least in (_primarys_limits(instance) if hot_standby else {}).items()
+            name: max(least, own_limit(instance, name))
+            for name, least in (primarys_limits(instance) if hot_standby else {}).items()
         }
         command = instance.command("postgres", *options, *(f"--{name}={value}" for name, value in self._limits.items()))
         environment = {name: value for name, value in os.environ.items() if name != "NOTIFY_SOCKET"}
+        environment |= configuration.debians(instance, "environment")
         self._process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, pass_fds=self._locks)
         self._watch.until(lambda: self.has_status("starting", "standby", "ready"), float("inf"), every_s=POLL_S)
 
@@ -154,6 +174,11 @@ class Server:
         (self._instance.data / "promote").touch()
         self._process.send_signal(signal.SIGUSR1)
         self._watch.until(lambda: self.has_status("ready"), float("inf"), every_s=POLL_S)
+
+    def send(self, number: int) -> None:
+        """Send a signal to the postmaster, if it runs."""
+        if self._process:
+            self._process.send_signal(number)
 
     def stop(self) -> None:
         """Shut the server down cleanly (fast mode), and wait for that."""

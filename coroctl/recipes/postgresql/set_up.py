@@ -1,4 +1,4 @@
-"""Hands one of Debian's PostgreSQL clusters over to the recipe. It changes no table, and can be repeated."""
+"""Hands one of Debian's PostgreSQL clusters over to the recipe. It can be repeated."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import files, server, timelines, upstream, wal
+from coroctl.recipes.postgresql import files, server, timelines, unlogged, upstream, wal
 from coroctl.recipes.postgresql.instance import TOOL_ENVIRONMENT, Instance, PostgresError, failure
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
 CLUSTERS = Path("/etc/postgresql")
 OLDEST_VERSION = 15
@@ -46,11 +46,20 @@ def find(name: str | None) -> Instance:
     return found._replace(data=Path(_setting(found, "data_directory")).resolve(), port=int(_setting(found, "port")))
 
 
-def set_up(instance: Instance, settings: Path, *, first: bool) -> Iterator[str]:
-    """Set this node up, and yield a line for each change. Nothing is changed if a check fails."""
+def set_up(
+    instance: Instance, settings: Path, *, first: bool, may_empty: Callable[[list[str]], bool] = lambda _tables: False
+) -> Iterator[str]:
+    """Set this node up, and yield a line for each change. Nothing is changed if a check fails.
+
+    `may_empty` is asked if the database has unlogged tables.
+    """
     is_new = not instance.state.is_dir()
     if is_new:
         _check(instance, first=first)
+        if first and (tables := list(unlogged.find(instance))) and not may_empty(tables):
+            raise PostgresError(
+                "nothing was changed: keep the unlogged tables with ALTER TABLE ... SET LOGGED, or add --empty-unlogged"
+            )
     hba = Path(_setting(instance, "hba_file"))
     if _HBA_BEGIN not in files.read(hba):
         with _as_its_user(instance):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.recipes.postgresql import cluster, timelines, upstream, wal
+from coroctl.recipes.postgresql import cluster, server, timelines, upstream, wal
 from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
 
 if TYPE_CHECKING:
@@ -16,7 +16,8 @@ _DESCRIBE = """\
 SELECT timeline, encode(pg_read_binary_file('pg_wal/' || timeline || '.history'), 'hex'),
     (pg_control_system()).system_identifier, (pg_control_checkpoint()).timeline_id,
     (pg_control_init()).bytes_per_wal_segment,
-    (SELECT min(substr(name, 9) COLLATE "C") FROM pg_ls_dir('pg_wal', true, false) name WHERE name ~ '^[0-9A-F]{24}$')
+    (SELECT min(substr(name, 9) COLLATE "C") FROM pg_ls_dir('pg_wal', true, false) name WHERE name ~ '^[0-9A-F]{24}$'),
+    encode(pg_read_binary_file('coroctl-archive.json', 0, 65536, true), 'hex')
 FROM left(pg_walfile_name(pg_current_wal_lsn()), 8) timeline
 """
 
@@ -28,6 +29,7 @@ class Description(NamedTuple):
     checkpointed: bool
     """Whether the last checkpoint is on the current timeline."""
     oldest_wal: int
+    archive_record: str
 
 
 class Source(NamedTuple):
@@ -35,21 +37,23 @@ class Source(NamedTuple):
     watch: Watch
     master: Master
 
-    def run(self, tool: str, connect_option: str, *arguments: str) -> str:
+    def run(self, tool: str, connect_option: str, *arguments: str, login: str = "") -> str:
         """Run a tool against the master. It can log in only if that has opened the expected term."""
-        target = f"{connect_option}={upstream.conninfo(self.instance, self.master)}"
+        target = f"{connect_option}={upstream.conninfo(self.instance, self.master)} {login}"
         return self.watch.run(self.master, upstream.password(self.instance, self.master.term), tool, target, *arguments)
 
     def describe(self) -> Description:
         """Ask the master. One that is still starting gets some time first, which spares it failed logins."""
         self.watch.during(self.master, lambda: cluster.read(self.instance).serving, _STARTING_S, every_s=_STARTING_S)
-        row = self.run("psql", "--dbname", *PSQL, f"--command={_DESCRIBE}").rpartition("\n")[2]
+        login = f"{server.SESSION} {server.AS_WAL_SENDER}"  # Waiting commits may have used up max_connections.
+        row = self.run("psql", "--dbname", *PSQL, f"--command={_DESCRIBE}", login=login).rpartition("\n")[2]
         try:
-            number, history, system, checkpoint, segment_size, oldest = row.split("|")
+            number, history, system, checkpoint, segment_size, oldest, record = row.split("|")
+            record = bytes.fromhex(record).decode()
             lineage = timelines.lineage(int(number, 16), bytes.fromhex(history).decode(errors="surrogateescape"))
             oldest_wal = wal.segment_begin(number + oldest, int(segment_size))
         except ValueError:
             raise PostgresError(f"{self.master.name} gave an unexpected answer: {row[:100]!r}") from None
         if (term := lineage[-1].term) != self.master.term:
             raise PostgresError(f"the database on {self.master.name} is in term {term}, not {self.master.term}")
-        return Description(system, lineage, checkpoint == str(lineage[-1].number), oldest_wal)
+        return Description(system, lineage, checkpoint == str(lineage[-1].number), oldest_wal, record)

@@ -2,9 +2,22 @@
 
 from __future__ import annotations
 
+import time
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import cluster, configuration, files, rebuild, report, server, timelines, upstream, wal
+from coroctl.recipes.postgresql import (
+    archive_record,
+    cluster,
+    configuration,
+    files,
+    rebuild,
+    report,
+    server,
+    timelines,
+    upstream,
+    wal,
+)
 from coroctl.recipes.postgresql.cluster import Cluster, Master, Superseded, Watch
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 from coroctl.recipes.postgresql.report import Doing, Note
@@ -17,6 +30,7 @@ if TYPE_CHECKING:
 
 _CHECK_S = 2.0
 _RETRY_S = 0.5
+_ARCHIVE_S = 5.0
 _FIRST_PAUSE_S, _LONGEST_PAUSE_S = 5.0, 600.0
 """After a failed copy. Each one loads the master."""
 
@@ -43,6 +57,8 @@ class Standby:
         """The end of the WAL, once it is read; it stands still until the walreceiver is connected."""
         self._pause_s = _FIRST_PAUSE_S
         self._note: Note = Note()
+        self._fetched_at, self._fetched_in = 0.0, 0
+        """When the record of the archive was last fetched, and the newest timeline then."""
 
     def run(self) -> None:
         while True:
@@ -66,15 +82,28 @@ class Standby:
         requested = rebuild.request(self._instance).exists()
         if not (master and requested):  # a requested copy must not depend on the data that it replaces
             self._keep_running()
-        if master is None or (master == self._following and not requested and server.receivers(self._instance)):
+        if master is None:
+            return _CHECK_S
+        source = Source(self._instance, self._watch, master)
+        if master == self._following and not requested and server.receivers(self._instance):
+            self._fetch_archive_record(source)
             return _CHECK_S
         self._following = None
         with upstream.locked(self._instance):
             upstream.require_term(self._instance, master.term)
             upstream.disconnect(self._instance)
-        source = Source(self._instance, self._watch, master)
         why = "an operator has asked for it" if requested else self._unusable() or self._follow(source, known.nodeid)
         return self._copy(source, why) if why else _CHECK_S
+
+    def _fetch_archive_record(self, source: Source) -> None:
+        """A master without a record can begin to archive only after a restart, and so on a new timeline."""
+        timeline = wal.known_timelines(self._instance)[0]
+        is_due = time.monotonic() > self._fetched_at + _ARCHIVE_S
+        if is_due and (timeline != self._fetched_in or archive_record.read(self._instance)):
+            self._fetched_at = time.monotonic()
+            with suppress(PostgresError):  # `status` reports a login that fails
+                archive_record.adopt(self._instance, source.describe().archive_record)
+                self._fetched_in = timeline
 
     def _unusable(self) -> str:
         return files.read(upstream.incomplete(self._instance)).strip()
@@ -120,6 +149,7 @@ class Standby:
         else:
             self._adopt_history(tip, theirs.lineage)
         self._tip = None
+        archive_record.adopt(self._instance, theirs.archive_record)
         upstream.connect(self._instance, source.master, configuration.replica_name(nodeid))
         self._following, self._pause_s = source.master, _FIRST_PAUSE_S
         self._say(f"following {source.master.name} in term {source.master.term}", Doing.FOLLOWING)

@@ -37,6 +37,15 @@ def segment_begin(name: str, size: int) -> int:
     return (int(name[8:16], 16) << 32) + int(name[16:24], 16) * size
 
 
+def is_segment(name: str) -> bool:
+    return bool(_SEGMENT.fullmatch(name))
+
+
+def segments(instance: Instance) -> list[str]:
+    """Return the names of the segment files, also of those that are only prepared for future WAL."""
+    return sorted(filter(is_segment, (path.name for path in instance.wal.iterdir())))
+
+
 def history_file(instance: Instance, number: int) -> Path:
     return instance.wal / f"{number:08X}.history"
 
@@ -58,7 +67,7 @@ def tip(instance: Instance) -> Tip:
     """
     if not instance.wal.is_dir():
         raise PostgresError(f"{instance.wal} is missing; `coroctl postgresql rebuild` copies the master's database")
-    names = sorted(filter(_SEGMENT.fullmatch, (path.name for path in instance.wal.iterdir())))
+    names = segments(instance)
     for number in known_timelines(instance):
         own = [instance.wal / name for name in names if int(name[:8], 16) == number]
         found = lineage(instance, number)

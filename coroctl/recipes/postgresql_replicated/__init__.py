@@ -5,6 +5,7 @@ from __future__ import annotations
 from coroctl.recipes.recipe import Copy, File, InLab, On, Recipe, Run
 
 _POSITION = "/etc/corolistener/postgresql-position"
+_CHECK = "/etc/corolistener/postgresql-check"
 _UNITS = ("coroctl-postgresql.service", "coroctl-postgresql-standby.service")
 
 # What the package's installation does, and a user's database on the first node. A lab's disks are in memory.
@@ -53,12 +54,18 @@ RECIPE = Recipe(
         # A promotion replays the WAL since the last checkpoint, and a shutdown writes a checkpoint.
         "service_start_s": "300",
         "service_stop_s": "120",
+        # A disk under a checkpoint can be slow for some seconds. Half a minute without a response is a hang.
+        "service_check": _CHECK,
+        "service_check_interval_ms": "10000",
+        "service_check_timeout_ms": "15000",
+        "service_check_fall": "2",
     },
     node_keys={"replication": "on"},
     ports=(5432,),
     files=(
         *(File(unit, f"/etc/systemd/system/{unit}") for unit in _UNITS),
         File("postgresql-position", _POSITION, 0o755),
+        File("postgresql-check", _CHECK, 0o755),
     ),
     steps=(
         Run("systemctl daemon-reload"),

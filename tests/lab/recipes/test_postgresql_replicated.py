@@ -74,6 +74,24 @@ def test_a_replica_that_cannot_follow_is_an_alarm(lab: Lab) -> None:
     page.wait_check(lab, "node1", 0)
 
 
+def test_a_standby_whose_files_would_not_start_is_an_alarm_and_is_not_promoted(lab: Lab) -> None:
+    lab.run("node2", "sh", "-ec", "cd /etc/postgresql/*/main; echo shared_preload_libraries = absent > conf.d/a.conf")
+    page.wait_check(lab, "node1", 1, "AT RISK", "node2", "would not start", "absent")
+    refused = lab.ask("node1", "coroctl", "promote", "node2", "--yes")
+    assert (refused.returncode, "absent" in refused.stdout + refused.stderr) == (4, True)
+    lab.run("node2", "sh", "-ec", "rm /etc/postgresql/*/main/conf.d/a.conf; sync -f /etc/postgresql")
+    page.wait_check(lab, "node1", 0)
+
+
+def test_a_hung_primary_is_replaced(lab: Lab) -> None:
+    main_pid = ("systemctl", "show", "--value", "--property=MainPID", "coroctl-postgresql")
+    hung = lab.run("node1", *main_pid)
+    lab.run("node1", "systemctl", "kill", "--signal=STOP", "coroctl-postgresql")
+    lab.until(lambda: lab.run("node1", *main_pid) not in (hung, "0\n"), 120, "a new primary")
+    wait_for_databases(lab)
+    assert sql(lab, "node1", "UPDATE origin SET node = node RETURNING node") == "node1"
+
+
 def test_the_set_up_and_the_last_commit_survive_a_power_cut_of_all_nodes(lab: Lab) -> None:
     sql(lab, "node1", "INSERT INTO origin VALUES ('last')")
     lab.kill(*lab.names)

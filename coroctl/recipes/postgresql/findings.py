@@ -1,0 +1,90 @@
+"""Decides when `status` inspects the server, and which findings it reports. It is called every few seconds."""
+
+from __future__ import annotations
+
+import json
+import signal
+import time
+from contextlib import contextmanager, suppress
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.recipes.postgresql import cluster, files, server
+from coroctl.recipes.postgresql.inspection import Kind, inspect
+from coroctl.recipes.postgresql.instance import Instance, PostgresError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from coroctl.recipes.postgresql.cluster import Cluster
+
+EVERY_S = 10.0
+LIMIT_S = 5.0
+"""Half of the time that corolistener gives to `status`."""
+LASTING_S: dict[str, float] = {
+    Kind.SETTINGS_DIFFER: 60,  # An operator edits one node after the other.
+    Kind.LOCKED_OUT: EVERY_S,  # The master repairs the role by itself, or it is just stopping.
+    Kind.REPLAY_LAGS: EVERY_S,
+}
+"""For how long a finding must last before it is reported."""
+_TEXT_MAX = 200
+"""A node can have eight kinds at once, and corolistener reads 2000 characters."""
+
+
+class _Late(Exception):
+    """The inspection has used up its time."""
+
+
+class _Record(NamedTuple):
+    subject: str = ""
+    """The server and the term that it is valid for."""
+    at: float = 0
+    texts: Mapping[str, str] = {}
+    since: Mapping[str, float] = {}
+
+
+def current(instance: Instance, now: float | None = None) -> dict[str, str]:
+    """Return a line of text for each kind that has findings."""
+    now, known = time.monotonic() if now is None else now, cluster.read(instance)
+    path, subject = instance.runtime / "findings", f"{server.pid_file(instance).pid} {known.master}"
+    last = _Record()
+    with suppress(OSError, ValueError, TypeError):
+        last = _Record(**json.loads(files.read(path)))
+    if last.subject != subject or not 0 <= now - last.at < EVERY_S or Kind.UNINSPECTED in last.texts:
+        texts = _inspect(instance, known)
+        if Kind.UNINSPECTED in texts:  # nothing is known to be repaired
+            texts = {**last.texts, **texts}
+        last = _Record(subject, now, texts, {kind: last.since.get(kind, now) for kind in texts})
+        try:
+            files.write(path, json.dumps(last._asdict()))
+        except OSError:  # Without a memory, no finding would ever have lasted.
+            return texts
+    return {kind: text for kind, text in last.texts.items() if last.at - last.since[kind] >= LASTING_S.get(kind, 0)}
+
+
+def _inspect(instance: Instance, known: Cluster) -> dict[str, str]:
+    found: dict[str, list[str]] = {}
+    try:
+        with _time_limit():
+            for kind, text in inspect(instance, known):
+                found.setdefault(kind, []).append(text)
+    except (PostgresError, OSError, ValueError, _Late) as error:
+        found[Kind.UNINSPECTED] = [str(error)]
+    return {kind: _line("; ".join(texts)) for kind, texts in found.items()}
+
+
+def _line(text: str) -> str:
+    text = "".join(one if one.isprintable() else "?" for one in text)
+    return text if len(text) <= _TEXT_MAX else f"{text[: _TEXT_MAX - 3]}..."
+
+
+@contextmanager
+def _time_limit() -> Iterator[None]:
+    def expire(*_: object) -> None:
+        raise _Late(f"the inspection took more than {LIMIT_S:g} s")
+
+    handler, timer = signal.signal(signal.SIGALRM, expire), signal.setitimer(signal.ITIMER_REAL, LIMIT_S)
+    try:
+        yield
+    finally:
+        signal.setitimer(signal.ITIMER_REAL, *timer)
+        signal.signal(signal.SIGALRM, handler)

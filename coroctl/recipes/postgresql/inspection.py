@@ -1,0 +1,148 @@
+"""Looks for what is wrong with a server that runs and replicates, but would show only at its next start or failure."""
+
+from __future__ import annotations
+
+import json
+from enum import StrEnum
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.recipes.postgresql import archive, archive_record, configuration, server, trial_start, upstream
+from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from coroctl.recipes.postgresql.cluster import Cluster, Master
+
+
+class Kind(StrEnum):
+    """The kinds of findings in docs/reference/replica-program.md."""
+
+    WOULD_NOT_START = "would-not-start"
+    UNINSPECTED = "uninspected"
+    LOCKED_OUT = "locked-out"
+    UNSAFE_COMMITS = "unsafe-commits"
+    ARCHIVE_GAP = "archive-gap"
+    ARCHIVE_STALLED = "archive-stalled"
+    UNSUPPORTED = "unsupported"
+    SETTINGS_DIFFER = "settings-differ"
+    REPLAY_LAGS = "replay-lags"
+    FORMER_DATA = "former-data"
+
+
+Finding = tuple[Kind, str]
+
+_OF_THE_NODE = frozenset({
+    "cluster_name", "data_directory", "external_pid_file", "hba_file", "ident_file", "listen_addresses",
+    "ssl_cert_file", "ssl_key_file", "unix_socket_directories", *configuration.OF_THE_ROLE,
+})  # fmt: skip
+_ARCHIVED_WITHIN_S = 60
+_DURABLE = ("on", "true", "yes", "1", "remote_apply")
+_FILES = """\
+SELECT jsonb_object_agg(lower(name), setting ORDER BY seqno) || jsonb_build_object('pg_hba.conf', ARRAY(
+    SELECT (type, database, user_name, address, netmask, auth_method)::text FROM pg_hba_file_rules)::text)
+FROM pg_file_settings WHERE name IS NOT NULL
+"""
+"""Both views read the files anew. Of several values for one key, jsonb keeps the last, as the server does."""
+_FACTS = """\
+SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings,
+    ARRAY(SELECT concat('line ', line_number, ': ', error) FROM pg_hba_file_rules
+        WHERE error IS NOT NULL OR type IS NULL) AS hba_errors,
+    ARRAY(SELECT unnest(database) FROM pg_hba_file_rules
+        WHERE type <> 'local' AND '{role}' = ANY (user_name) AND auth_method <> 'reject') AS open_to_standbys,
+    ARRAY(SELECT ARRAY[concat_ws(' in ', 'the role ' || rolname, 'the database ' || datname), split_part(one, '=', 2)]
+        FROM pg_db_role_setting LEFT JOIN pg_roles ON pg_roles.oid = setrole
+            LEFT JOIN pg_database ON pg_database.oid = setdatabase, unnest(setconfig) one
+        WHERE starts_with(one, 'synchronous_commit=') ORDER BY 1) AS commit_modes,
+    ARRAY(SELECT slot_name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1) AS slots,
+    ARRAY(SELECT spcname FROM pg_tablespace WHERE NOT starts_with(spcname, 'pg_') ORDER BY 1) AS tablespaces,
+    CASE WHEN pg_is_in_recovery() AND coalesce(now() - pg_last_xact_replay_timestamp() > '10s', true)
+        THEN pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() END AS unreplayed,
+    EXISTS (SELECT FROM pg_roles WHERE rolname = '{role}' AND rolsuper) AS may_compare) facts
+"""
+
+
+class _Facts(NamedTuple):
+    settings: dict[str, str]
+    """What the files say now, and so what the next start will get."""
+    hba_errors: list[str]
+    open_to_standbys: list[str]
+    commit_modes: list[tuple[str, str]]
+    """For whom ALTER ROLE or ALTER DATABASE has set synchronous_commit, and to what."""
+    slots: list[str]
+    tablespaces: list[str]
+    unreplayed: int | None
+    """Bytes, unless a recent commit has been replayed."""
+    may_compare: bool
+    """False until a master of this release has opened a term: only superusers can read the files."""
+
+
+def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
+    """Yield all findings. Raises PostgresError or OSError if it cannot look."""
+    facts = _Facts(**json.loads(server.query(instance, _FACTS.format(files=_FILES, role=upstream.ROLE))))
+    if why := trial_start.objection(instance):
+        yield Kind.WOULD_NOT_START, why
+    elif not known.is_master:
+        yield from _prepared_transactions(instance)
+    yield from ((Kind.WOULD_NOT_START, f"pg_hba.conf, {error}") for error in facts.hba_errors)
+    if "replication" not in facts.open_to_standbys or {"postgres", "all"}.isdisjoint(facts.open_to_standbys):
+        yield Kind.LOCKED_OUT, f"pg_hba.conf lacks the lines for {upstream.ROLE}: restore them, and reload"
+    yield from ((Kind.UNSAFE_COMMITS, text) for text in _unsafe_commits(facts, known))
+    yield from ((Kind.UNSUPPORTED, text) for text in _unsupported(instance, facts, known))
+    if megabytes := max(facts.unreplayed or 0, 0) >> 20:
+        yield Kind.REPLAY_LAGS, f"{megabytes} MB of WAL are not replayed yet"
+    for path in sorted(instance.data.parent.glob(f"{instance.data.name}.replaced-*")):
+        if instance.is_same_database(path):  # not what the node had before the set-up
+            yield Kind.FORMER_DATA, str(path)
+    if known.is_master:
+        yield from _archive(instance)
+    elif known.master:
+        yield from _beside_master(instance, facts, known.master)
+
+
+def _prepared_transactions(instance: Instance) -> Iterator[Finding]:
+    """A standby borrows the primary's limits, but a promotion does not. Its replay needs only this one."""
+    name = "max_prepared_transactions"
+    if (needed := server.primarys_limits(instance)[name]) and (own := server.own_limit(instance, name)) < needed:
+        yield Kind.WOULD_NOT_START, f"{name} is {own} here, but {needed} on the primary"
+
+
+def _unsafe_commits(facts: _Facts, known: Cluster) -> Iterator[str]:
+    modes = [("this node", facts.settings.get("synchronous_commit", "on")), *(facts.commit_modes * known.is_master)]
+    for whom, mode in modes:
+        if known.sync and mode.lower() not in _DURABLE:
+            yield f"synchronous_commit is {mode} for {whom or 'all roles'}"
+    for name in ("fsync", "full_page_writes"):
+        if (value := facts.settings.get(name, "on")).lower() not in _DURABLE:
+            yield f"{name} is {value}: ALTER SYSTEM RESET {name}"
+
+
+def _unsupported(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[str]:
+    for name in facts.tablespaces * known.is_master:
+        yield f"the tablespace {name} keeps standbys from copying the database"
+    for name in facts.slots:
+        yield f"the replication slot {name} stays on this node when the role moves, and keeps WAL for ever"
+    if configuration.debians(instance, "pg_ctl.conf").get("pg_ctl_options"):
+        yield "pg_ctl_options in pg_ctl.conf have no effect"
+
+
+def _archive(instance: Instance) -> Iterator[Finding]:
+    if record := archive_record.read(instance):
+        if record.gap:
+            yield Kind.ARCHIVE_GAP, record.gap
+        if (waiting := archive.waiting(instance)) and archive.longest_wait_s(instance) > _ARCHIVED_WITHIN_S:
+            yield Kind.ARCHIVE_STALLED, f"{waiting[0]} has been waiting for more than {_ARCHIVED_WITHIN_S} s"
+
+
+def _beside_master(instance: Instance, facts: _Facts, master: Master) -> Iterator[Finding]:
+    """Log in anew, as the next start would, and compare the files."""
+    target = f"--dbname={upstream.conninfo(instance, master)} {server.SESSION} {server.AS_WAL_SENDER}"
+    try:
+        password = upstream.password(instance, master.term)
+        theirs = instance.run("psql", *PSQL, target, given=_FILES if facts.may_compare else "", password=password)
+    except (PostgresError, OSError) as error:
+        yield Kind.LOCKED_OUT, f"a new login at {master.name} fails: {str(error).rpartition(' failed: ')[2]}"
+        return
+    differing = json.loads(theirs).items() ^ facts.settings.items() if theirs else ()
+    if names := sorted({name for name, _ in differing} - _OF_THE_NODE):
+        yield Kind.SETTINGS_DIFFER, ", ".join(names)

@@ -1,0 +1,43 @@
+"""Lets PostgreSQL itself judge whether it would start with this node's present files, while the real server runs.
+
+To print a computed setting, ``postgres -C`` goes through its start as far as the shared memory: it reads the settings,
+checks them against each other, and loads the preloaded libraries and the TLS keys. It also locks the data directory, so
+it gets a stand-in without the data.
+"""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import tempfile
+from pathlib import Path
+
+from coroctl.recipes.postgresql import configuration
+from coroctl.recipes.postgresql.instance import TOOL_ENVIRONMENT, Instance
+
+
+def objection(instance: Instance) -> str:
+    """Return why the start would fail, or "". A failure is tried again: pg_control may have been read half written."""
+    return _try(instance) and _try(instance)
+
+
+def _is_the_servers(path: Path) -> bool:
+    return path.name in ("base", "global", "postmaster.pid") or (path.name.startswith("pg_") and path.is_dir())
+
+
+def _try(instance: Instance) -> str:
+    with tempfile.TemporaryDirectory(prefix="trial-", dir=instance.runtime) as name:
+        folder = Path(name)
+        for path in instance.data.iterdir():  # postgresql.auto.conf, and the files that settings name by relative paths
+            if not _is_the_servers(path):
+                (folder / path.name).symlink_to(path)
+        (folder / "global").mkdir()
+        shutil.copy(instance.data / "global/pg_control", folder / "global")
+        settings = (f"--data_directory={folder}", "--log_destination=stderr", "--log_line_prefix=")
+        command = instance.command("postgres", "-C", "shared_memory_size", *configuration.options(instance), *settings)
+        environment = {**TOOL_ENVIRONMENT, **configuration.debians(instance, "environment")}
+        done = subprocess.run(
+            command, env=environment, input="", capture_output=True, text=True, errors="replace", check=False
+        )
+    messages = [line.partition(":  ")[2] or line for line in done.stderr.replace(name, str(instance.data)).splitlines()]
+    return ("; ".join(messages) or f"postgres ends with code {done.returncode}") if done.returncode else ""

@@ -1,0 +1,168 @@
+"""A base backup from before a change of the primary rolls forward to the last row, or an alarm says that it may not."""
+
+from __future__ import annotations
+
+import os
+import shutil
+
+import pytest
+
+from coroctl.lab.host.run import until
+from coroctl.recipes.postgresql import archive, archive_record, timelines
+from tests.postgresql.nodes import PROGRAMS, USER, WAIT_S, as_user, start_all
+
+pytestmark = pytest.mark.slow
+
+ONLY_ONCE = "test ! -f $to/$2 && cp $1 $to/$2.new && mv $to/$2.new $to/$2"
+REPEATABLE = f"cmp -s $1 $to/$2 || ({ONLY_ONCE})"
+
+
+def archive_with(node, command):
+    (node.folder / "draft").write_text(f"to={node.folder.parent}/archive\n{command}\n")
+    (node.folder / "draft").replace(node.folder / "archive.sh")
+
+
+@pytest.fixture
+def nodes(fresh):
+    """A master, a standby, and a node with a base backup."""
+    master, _, backup = fresh
+    folder = master.folder.parent / "archive"
+    folder.mkdir()
+    shutil.chown(folder, USER)
+    for node in fresh[:2]:
+        node.configure("archive_mode = on", "archive_command = 'sh ../archive.sh %p %f'")
+        archive_with(node, REPEATABLE)
+    (master.folder / "pg_hba.conf").write_text("local all,replication all peer\n")
+    start_all(fresh[:2])
+    source = ("-h", master.folder, "-p", str(master.instance.port))
+    as_user(PROGRAMS / "pg_basebackup", *source, "-D", backup.instance.data, "--checkpoint=fast", "--wal-method=none")
+    backup.configure(f"restore_command = 'cp {folder}/%f %p'")
+    return fresh
+
+
+def write_segments(master, *numbers, acknowledged=True):
+    for number in numbers:
+        master.insert(number, acknowledged=acknowledged)
+        master.sql("SELECT pg_switch_wal()")
+
+
+def wait_archived(master, *others):
+    end = timelines.parse_lsn(master.sql("SELECT pg_switch_wal()"))
+
+    def is_known(node):
+        record = archive_record.read(node.instance)
+        return record.wal_until >= end and record.history_until == record.timeline
+
+    until(lambda: all(map(is_known, (master, *others))), WAIT_S, "the archive", every_s=0.2)
+
+
+def must_roll_forward(master, backup):
+    master.insert(99, acknowledged=False)
+    wait_archived(master)
+    as_user("touch", backup.instance.data / "recovery.signal")
+    as_user(PROGRAMS / "pg_ctl", "-D", backup.folder, "-l", backup.folder / "log", "start")
+    until(lambda: backup.sql("SELECT pg_is_in_recovery()") == "f", WAIT_S, "the recovery", every_s=0.2)
+    assert backup.numbers() == master.numbers()
+
+
+def hand_over(old, new, term):
+    old.stop()
+    new.position(term)
+    new.promote(term)
+
+
+def test_the_new_master_archives_what_a_dead_one_has_not(nodes):
+    old, new, backup = nodes
+    archive_with(old, "false")
+    write_segments(old, 2, 3, 4)
+    os.utime(old.instance.wal / f"archive_status/{archive.waiting(old.instance)[0]}.ready", (0, 0))
+    assert list(old.findings()) == ["archive-stalled"]
+    old.crash()
+    hand_over(old, new, 2)
+    must_roll_forward(new, backup)
+    assert (backup.numbers(), new.findings()) == ([1, 2, 3, 4, 99], {})
+
+
+def test_the_archive_is_down_across_two_switchovers_and_a_restart(nodes):
+    first, second, backup = nodes
+    for node in (first, second):
+        archive_with(node, "false")
+    for term, (old, new) in enumerate([(first, second), (second, first)], start=2):
+        write_segments(old, term)
+        hand_over(old, new, term)
+        old.wait_following(new, term)
+    first.promote(3)
+    until(lambda: "00000003.history" not in archive.waiting(first.instance), WAIT_S, "a file to be deferred")
+    archive_with(first, REPEATABLE)
+    write_segments(first, 4)
+    must_roll_forward(first, backup)
+    assert first.findings() == {}
+
+
+def test_a_switchover_does_not_wait_for_an_archive_that_hangs(nodes):
+    old, new, backup = nodes
+    archive_with(old, "exec tail -f /dev/null")
+    write_segments(old, 2, 3, 4)
+    hand_over(old, new, 2)
+    assert (old.unit.returncode, old.instance.control_data()["Database cluster state"]) == (0, "shut down")
+    old.wait_following(new, 2)
+    assert "rewinding" not in old.log()
+    must_roll_forward(new, backup)
+
+
+def test_wal_that_only_the_former_master_had_does_not_count_as_archived(nodes):
+    old, new, backup = nodes
+    new.stop()
+    write_segments(old, 2, 3, 4, acknowledged=False)
+    wait_archived(old)
+    as_user("cp", old.instance.data / archive_record.NAME, new.instance.data)
+    old.crash()
+    archive_with(new, "false")
+    hand_over(old, new, 2)
+    old.wait_following(new, 2)
+    write_segments(new, 5, 6, 7, 8, 9)
+    new.crash()
+    hand_over(new, old, 3)
+    must_roll_forward(old, backup)
+    assert backup.numbers() == [1, 5, 6, 7, 8, 9, 99]
+
+
+def test_a_command_that_refuses_a_second_copy_raises_the_alarm_but_does_not_block_the_archive(nodes):
+    old, new, backup = nodes
+    wait_archived(old, new)
+    for node in (old, new):
+        archive_with(node, ONLY_ONCE)
+    old.insert(2)
+    hand_over(old, new, 2)
+    must_roll_forward(new, backup)
+    assert "the archive refuses" in new.findings()["archive-gap"]
+
+
+def test_a_gap_is_an_alarm_on_every_later_master_until_it_is_confirmed(nodes):
+    old, new, _ = nodes
+    archive_with(old, "false")
+    write_segments(old, *range(2, 24))
+    old.sql("CHECKPOINT")
+    new.wait_following(old, 1)
+    new.sql("CHECKPOINT")
+    old.crash()
+    hand_over(old, new, 2)
+    gap = new.findings()["archive-gap"]
+    assert "no longer on the new master" in gap
+    old.wait_following(new, 2)
+    assert old.ask("confirm-archive") == (1, "coroctl: this node is not the master: run this there")
+    archive_with(old, REPEATABLE)
+    hand_over(new, old, 3)
+    assert old.findings()["archive-gap"] == gap
+    assert gap in old.ask("confirm-archive")[1]
+    assert "archive-gap" not in old.findings()
+
+
+def test_a_master_without_a_record_does_not_vouch_for_the_archive(nodes):
+    """As after a master of an earlier release."""
+    old, new, _ = nodes
+    for node in (old, new):
+        node.stop()
+    (new.instance.data / archive_record.NAME).unlink()
+    hand_over(old, new, 2)
+    assert "not known" in new.findings()["archive-gap"]
