@@ -97,6 +97,8 @@ def test_the_archive_is_down_across_two_switchovers_and_a_restart(nodes):
     write_segments(first, 4)
     must_roll_forward(first, backup)
     assert first.findings() == {}
+    histories = (first.folder.parent / "archive").glob("*.history")
+    assert [path.read_text().endswith("next timeline\n") for path in histories] == [False] * 4
 
 
 def test_a_switchover_does_not_wait_for_an_archive_that_hangs(nodes):
@@ -145,6 +147,7 @@ def test_a_gap_is_an_alarm_on_every_later_master_until_it_is_confirmed(nodes):
     old.sql("CHECKPOINT")
     new.wait_following(old, 1)
     new.sql("CHECKPOINT")
+    assert "archive-stalled" in old.findings()
     old.crash()
     hand_over(old, new, 2)
     gap = new.findings()["archive-gap"]
@@ -153,16 +156,20 @@ def test_a_gap_is_an_alarm_on_every_later_master_until_it_is_confirmed(nodes):
     assert old.ask("confirm-archive") == (1, "coroctl: this node is not the master: run this there")
     archive_with(old, REPEATABLE)
     hand_over(new, old, 3)
-    assert old.findings()["archive-gap"] == gap
-    assert gap in old.ask("confirm-archive")[1]
+    assert old.findings()["archive-gap"].startswith("the WAL from")
+    assert "the WAL from" in old.ask("confirm-archive")[1]
     assert "archive-gap" not in old.findings()
 
 
-def test_a_master_without_a_record_does_not_vouch_for_the_archive(nodes):
-    """As after a master of an earlier release."""
+def test_a_master_that_has_not_archived_leaves_a_gap_and_a_later_gap_replaces_it(nodes):
     old, new, _ = nodes
-    for node in (old, new):
-        node.stop()
-    (new.instance.data / archive_record.NAME).unlink()
+    new.configure("archive_mode = off")
     hand_over(old, new, 2)
+    new.configure("archive_mode = on")
+    archive_with(new, "false")
+    new.promote(2)
     assert "not known" in new.findings()["archive-gap"]
+    old.wait_following(new, 2)
+    write_segments(new, *range(2, 24))
+    hand_over(new, old, 3)
+    assert "no longer on the new master" in old.findings()["archive-gap"]

@@ -16,6 +16,8 @@ from tests.postgresql.test_failover import wait_checkpoint
 
 pytestmark = pytest.mark.slow
 
+SLEEPERS = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+
 
 def sessions(node, title):
     return sum(title in one for one in server.processes(node.instance).values())
@@ -75,8 +77,7 @@ def test_an_open_transaction_with_many_savepoints_does_not_prevent_a_rewind(pair
     old, new = pair
     step = "BEGIN INSERT INTO numbers VALUES (9); EXCEPTION WHEN OTHERS THEN NULL; END;"
     with client(old.psql(f"DO $$ BEGIN FOR n IN 1..100 LOOP {step} END LOOP; PERFORM pg_sleep(900); END $$")):
-        is_open = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
-        until(lambda: old.sql(is_open) == "1", WAIT_S, "the transaction", every_s=0.1)
+        until(lambda: old.sql(SLEEPERS) == "1", WAIT_S, "the transaction", every_s=0.1)
         old.sql("CHECKPOINT")
         old.insert(2)
         new.position(2)
@@ -103,11 +104,16 @@ def test_the_role_is_restored_after_a_dump_of_an_earlier_term_and_other_changes(
     assert master.log().count("has been restored") == 5
 
 
-def test_the_check_does_not_pass_while_the_server_hangs_or_after_it_has_died(fresh):
+def test_the_check_does_not_pass_while_the_server_shuts_down_or_hangs(fresh):
     node = fresh[0]
     node.set_up(first=True)
     node.promote(1)
     assert node.ask("check") == (0, "")
+    with client(node.psql("SELECT pg_sleep(900)")):
+        until(lambda: node.sql(SLEEPERS) == "1", WAIT_S, "a session", every_s=0.1)
+        os.kill(server.pid_file(node.instance).pid, signal.SIGTERM)
+        until(lambda: node.ask("check") == (1, "coroctl: PostgreSQL is shutting down"), WAIT_S, "a failure")
+    node.promote(1)
     node.signal_all(signal.SIGSTOP)
     with subprocess.Popen(node._command("check")) as check:
         with pytest.raises(subprocess.TimeoutExpired):

@@ -37,6 +37,8 @@ def test_files_that_would_not_start_are_found_without_a_reload(pair):
         ("postgresql.conf", "shared_buffers = 1 GB", "syntax error"),
         ("postgresql.conf", "superuser_reserved_connections = 10", "less than max_connections"),
         ("postgresql.conf", "ssl = on", "server.crt"),
+        ("postgresql.conf", "unix_socket_directories = '/absent'", "/absent in"),
+        ("postgresql.conf", "listen_addresses = '192.0.2.1'", "no address of this node"),
         ("main/postgresql.auto.conf", "shared_preload_libraries = absent", '"absent"'),
     ):
         assert words in with_line(standby, file, line)["would-not-start"].replace(
@@ -44,6 +46,9 @@ def test_files_that_would_not_start_are_found_without_a_reload(pair):
         )
     harmless = with_line(standby, "postgresql.conf", "shared_preload_libraries = pg_stat_statements")
     assert harmless == {"settings-differ": "shared_preload_libraries"}
+    assert with_line(master, "pg_hba.conf", "hostssl all all ::1/128 md5") == {}
+    (standby.folder / "pg_hba.conf").chmod(0)
+    assert "cannot read" in standby.findings()["would-not-start"]
     standby.wait_following(master, 1)
 
 
@@ -137,6 +142,7 @@ def test_an_inspection_that_does_not_end_is_a_finding_and_clears_none(instance, 
     monkeypatch.setattr(findings, "inspect", lambda *_: [(Kind.WOULD_NOT_START, "a typo")])
     findings.current(instance, 100)
     monkeypatch.setattr(findings, "inspect", failing)
-    assert set(findings.current(instance, 110)) == {"would-not-start", "uninspected"}
+    assert set(findings.current(instance, 110)) == {"would-not-start"}
+    assert set(findings.current(instance, 120)) == {"would-not-start", "uninspected"}
     monkeypatch.setattr(findings, "inspect", lambda *_: [])
-    assert findings.current(instance, 111) == {}
+    assert findings.current(instance, 130) == {}

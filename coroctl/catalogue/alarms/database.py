@@ -9,7 +9,7 @@ ROWS = (
         "fix that before the next restart or failover; the running server is not affected"),
     Row("database.uninspected", LAST_SPARE, "it is unknown whether the database would start[: {detail}]",
         "check the node's load and disk, and the journal of the database"),
-    Row("database.locked-out", LAST_SPARE, "replication could not connect again[: {detail}]",
+    Row("database.locked-out", LAST_SPARE, "replication would fail to reconnect[: {detail}]",
         "fix that before a database restarts; only the open connections still work"),
     Row("database.unsafe-commits", LAST_SPARE, "a failover can lose acknowledged commits[: {detail}]",
         "reset that setting; if it is intended, coroctl check --ignore database.unsafe-commits"),

@@ -42,7 +42,8 @@ def failure(snapshot: Snapshot, nodeid: NodeId) -> str:
     """Return the node's alarm about its service or its promotion; empty if it has none."""
     own, node = snapshot.mastership if nodeid == snapshot.local else None, snapshot.node(nodeid)
     alarms = (*own.alarms, *own.warnings) if own else node.alarms if node else ()
-    return next((one.about or one.what for one in alarms if one.code in ("SERVICE", "SERVICE_CHECK", "PROMOTION")), "")
+    codes = ("SERVICE", "SERVICE_CHECK", "PROMOTION", "WOULD_NOT_START")
+    return next((one.about or one.what for one in alarms if one.code in codes), "")
 
 
 def commits_wait(snapshot: Snapshot) -> bool:

@@ -28,7 +28,7 @@ PROBE_S: Final = 5.0
 """How long probes may fail once the service has answered on its own node."""
 STEADY_S: Final = 2.0
 """How long a master must go on serving: a server may open its port, and then fail on its data."""
-_BROKEN: Final = frozenset({"manager", "device"})
+_BROKEN: Final = frozenset({"manager", "device", "database"})
 """The checks of a promotion that show, without a switchover, that the node cannot serve."""
 
 

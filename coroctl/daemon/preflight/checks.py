@@ -317,9 +317,7 @@ def _service(subject: Subject) -> Iterator[Check]:
         return
     fit = subject.looked_up.fit
     lacks = [reported(code, about) for code, about in subject.warnings(subject.node).items() if code in CANNOT_SERVE]
-    if why := subject.warnings(subject.node).get("WOULD_NOT_START"):
-        yield Check("manager", Verdict.FAIL, f"{name}: {reported('WOULD_NOT_START', why)}")
-    elif lacks and not fit.service:
+    if lacks and not fit.service:
         yield Check("manager", Verdict.WARN, f"{name}: {lacks[0]}")
     elif not service:
         return
@@ -394,6 +392,7 @@ ROLE: tuple[Finder, ...] = (
     _device,
     _service,
     replica_checks.lag,
+    replica_checks.findings,
     _failback,
     _systemd,
     _successor,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.catalogue.alarms import reported
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
 from coroctl.daemon.preflight.observed import master_of, surveyed_holder
 from coroctl.daemon.preflight.role_move import STAYS
@@ -42,6 +43,17 @@ def lag(subject: Subject) -> Iterator[Check]:
         others = subject.forecast.eligible - {gains}
         verdict = Verdict.FAIL if all(_problem(subject, node)[0] for node in others) else Verdict.WARN
         yield Check("replica", verdict, f"{problem}: the role goes to the newest copy that can be master, if any")
+
+
+def findings(subject: Subject) -> Iterator[Check]:
+    """Check that a switchover does not stop a working database for one that would not start, or cut its archive."""
+    loses = master_of(subject.ctx)
+    gains = subject.node if subject.plan.verb is ChangeKind.PROMOTE else subject.forecast.gains
+    if loses is None or gains is None or gains == loses:
+        return
+    for name, node, code in (("database", gains, "WOULD_NOT_START"), ("archive", loses, "ARCHIVE_STALLED")):
+        if detail := subject.warnings(node).get(code):
+            yield Check(name, Verdict.FAIL, f"{subject.label(node)}: {reported(code, detail)}")
 
 
 def _problem(subject: Subject, node: NodeId) -> tuple[str, bool]:

@@ -212,7 +212,8 @@ class ServiceWatch:
         ready_by, has_answered, failures = began + config.service_start_s, False, 0
         while True:
             passed_at = self.failing_since or now_us()
-            await asyncio.sleep(began + interval_s - time.monotonic() if fall else interval_s)
+            pause_s = interval_s if has_answered else min(interval_s, ATTEMPT_S)  # Until then, a hang is tolerated.
+            await asyncio.sleep(began + pause_s - time.monotonic() if fall else interval_s)
             began = time.monotonic()
             patience_s = PATIENCE_S if has_answered else max(PATIENCE_S, config.service_start_s)
             why = await self._failure(0 if fall else patience_s)

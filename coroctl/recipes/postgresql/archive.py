@@ -66,8 +66,8 @@ class Archive:
     def _take_over(self, record: Record | None) -> Record:
         *_, parent, own = self._lineage
         if record is None or not parent.term:
-            is_same_node = parent.term in (0, own.term) and not self._has_taken_over
-            gap = "" if is_same_node else f"it is not known what was archived before timeline {own.number}"
+            is_first_master = all(one.term in (0, own.term) for one in self._lineage) and not self._has_taken_over
+            gap = "" if is_first_master else _gap(f"it is not known what was archived before timeline {own.number}")
             first = min(map(self._begin, filter(wal.is_segment, waiting(self._instance))), default=own.begin)
             return Record(self._nodeid, own.number, self._floor(min(first, own.begin)), parent.number, gap)
         # The record's writer may have archived WAL, and a timeline, that this node has never received.
@@ -77,8 +77,9 @@ class Archive:
         if (record.nodeid, record.timeline) == (self._nodeid, parent.number):  # a restart: its own marks are true
             taken = self._advanced(taken)
         missing = self._queue_what_is_owed(taken)
-        gap = f"{len(missing)} WAL segments from {missing[0]} on were no longer on the new master" if missing else ""
-        return taken._replace(gap=taken.gap or gap)
+        if missing:
+            return taken._replace(gap=_gap(f"the WAL from {missing[0]} on was no longer on the new master"))
+        return taken
 
     def _queue_what_is_owed(self, record: Record) -> list[str]:
         """Return the segments that this node no longer has."""
@@ -126,9 +127,8 @@ class Archive:
             return
         is_owed = name.endswith(".history") and int(name[:8], 16) > record.history_until
         if is_owed or (wal.is_segment(name) and self._begin(name) >= record.wal_until):
-            gap = f"the archive refuses {name}, perhaps because it has that file"
-            print(gap, flush=True)
-            archive_record.write(self._instance, record._replace(gap=record.gap or gap))
+            gap = _gap(f"the archive refuses {name}, perhaps because it has that file")
+            archive_record.write(self._instance, record._replace(gap=gap))
         self._mark(name, "ready").rename(self._mark(name, "done"))
 
     def _try_again(self) -> None:
@@ -153,6 +153,18 @@ class Archive:
         size = self._archiver.segment_size
         number = max(one.number for one in self._lineage if one.begin < begin + size)
         return f"{number:08X}{begin >> 32:08X}{(begin & 0xFFFFFFFF) // size:08X}"
+
+
+def _gap(why: str) -> str:
+    """Log a gap, and return its text. It replaces an earlier one: only a backup after the last gap is of use."""
+    print(f"the WAL archive may have a gap: {why}", flush=True)
+    return f"{why}; the backup must begin after {time.strftime('%F %T %Z')}"
+
+
+def hold_back(instance: Instance, history: Path) -> None:
+    """Keep a history file from being archived with the stamp of a promotion. It is queued again without that."""
+    if archive_record.read(instance):
+        (_marks(instance) / f"{history.name}.ready").unlink(missing_ok=True)
 
 
 def waiting(instance: Instance) -> list[str]:

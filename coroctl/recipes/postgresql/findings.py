@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.recipes.postgresql import cluster, files, server
 from coroctl.recipes.postgresql.inspection import Kind, inspect
-from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from coroctl.recipes.postgresql.cluster import Cluster
+    from coroctl.recipes.postgresql.instance import Instance
 
 EVERY_S = 10.0
 LIMIT_S = 5.0
@@ -23,7 +23,7 @@ LIMIT_S = 5.0
 LASTING_S: dict[str, float] = {
     Kind.SETTINGS_DIFFER: 60,  # An operator edits one node after the other.
     Kind.LOCKED_OUT: EVERY_S,  # The master repairs the role by itself, or it is just stopping.
-    Kind.REPLAY_LAGS: EVERY_S,
+    Kind.UNINSPECTED: EVERY_S,  # The node, or the master, is busy for a moment.
 }
 """For how long a finding must last before it is reported."""
 _TEXT_MAX = 200
@@ -49,7 +49,7 @@ def current(instance: Instance, now: float | None = None) -> dict[str, str]:
     last = _Record()
     with suppress(OSError, ValueError, TypeError):
         last = _Record(**json.loads(files.read(path)))
-    if last.subject != subject or not 0 <= now - last.at < EVERY_S or Kind.UNINSPECTED in last.texts:
+    if last.subject != subject or not 0 <= now - last.at < EVERY_S:
         texts = _inspect(instance, known)
         if Kind.UNINSPECTED in texts:  # nothing is known to be repaired
             texts = {**last.texts, **texts}
@@ -67,8 +67,8 @@ def _inspect(instance: Instance, known: Cluster) -> dict[str, str]:
         with _time_limit():
             for kind, text in inspect(instance, known):
                 found.setdefault(kind, []).append(text)
-    except (PostgresError, OSError, ValueError, _Late) as error:
-        found[Kind.UNINSPECTED] = [str(error)]
+    except Exception as error:  # noqa: BLE001 - a switchover needs the position, whatever has failed here
+        found[Kind.UNINSPECTED] = [str(error) or repr(error)]
     return {kind: _line("; ".join(texts)) for kind, texts in found.items()}
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 from enum import StrEnum
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -37,6 +38,7 @@ _OF_THE_NODE = frozenset({
     "ssl_cert_file", "ssl_key_file", "unix_socket_directories", *configuration.OF_THE_ROLE,
 })  # fmt: skip
 _ARCHIVED_WITHIN_S = 60
+_USUAL_BACKLOG = 4
 _DURABLE = ("on", "true", "yes", "1", "remote_apply")
 _FILES = """\
 SELECT jsonb_object_agg(lower(name), setting ORDER BY seqno) || jsonb_build_object('pg_hba.conf', ARRAY(
@@ -46,8 +48,8 @@ FROM pg_file_settings WHERE name IS NOT NULL
 """Both views read the files anew. Of several values for one key, jsonb keeps the last, as the server does."""
 _FACTS = """\
 SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings,
-    ARRAY(SELECT concat('line ', line_number, ': ', error) FROM pg_hba_file_rules
-        WHERE error IS NOT NULL OR type IS NULL) AS hba_errors,
+    ARRAY(SELECT concat(coalesce(to_jsonb(one) ->> 'file_name', 'pg_hba.conf'), ', line ', line_number, ': ', error)
+        FROM pg_hba_file_rules one WHERE type IS NULL) AS hba_errors,
     ARRAY(SELECT unnest(database) FROM pg_hba_file_rules
         WHERE type <> 'local' AND '{role}' = ANY (user_name) AND auth_method <> 'reject') AS open_to_standbys,
     ARRAY(SELECT ARRAY[concat_ws(' in ', 'the role ' || rolname, 'the database ' || datname), split_part(one, '=', 2)]
@@ -56,9 +58,12 @@ SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings,
         WHERE starts_with(one, 'synchronous_commit=') ORDER BY 1) AS commit_modes,
     ARRAY(SELECT slot_name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1) AS slots,
     ARRAY(SELECT spcname FROM pg_tablespace WHERE NOT starts_with(spcname, 'pg_') ORDER BY 1) AS tablespaces,
-    CASE WHEN pg_is_in_recovery() AND coalesce(now() - pg_last_xact_replay_timestamp() > '10s', true)
-        THEN pg_last_wal_receive_lsn() - pg_last_wal_replay_lsn() END AS unreplayed,
+    pg_size_bytes(current_setting('wal_keep_size')) / (pg_control_init()).bytes_per_wal_segment AS kept_segments,
     EXISTS (SELECT FROM pg_roles WHERE rolname = '{role}' AND rolsuper) AS may_compare) facts
+"""
+_ON_THE_MASTER = """\
+SELECT jsonb_build_array(({files}), (SELECT max(extract(epoch FROM replay_lag))::bigint FROM pg_stat_replication
+    WHERE application_name = '{name}' AND replay_lsn < flush_lsn AND replay_lag > '10s'))
 """
 
 
@@ -71,33 +76,36 @@ class _Facts(NamedTuple):
     """For whom ALTER ROLE or ALTER DATABASE has set synchronous_commit, and to what."""
     slots: list[str]
     tablespaces: list[str]
-    unreplayed: int | None
-    """Bytes, unless a recent commit has been replayed."""
+    kept_segments: int
     may_compare: bool
     """False until a master of this release has opened a term: only superusers can read the files."""
 
 
 def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
     """Yield all findings. Raises PostgresError or OSError if it cannot look."""
-    facts = _Facts(**json.loads(server.query(instance, _FACTS.format(files=_FILES, role=upstream.ROLE))))
-    if why := trial_start.objection(instance):
+    try:
+        facts = _Facts(**json.loads(server.query(instance, _FACTS.format(files=_FILES, role=upstream.ROLE))))
+    except PostgresError:
+        if os.access(path := server.query(instance, "SHOW hba_file"), os.R_OK):
+            raise
+        yield Kind.WOULD_NOT_START, f"{instance.user} cannot read {path}"
+        return
+    if why := trial_start.objection(instance, facts.settings):
         yield Kind.WOULD_NOT_START, why
     elif not known.is_master:
         yield from _prepared_transactions(instance)
-    yield from ((Kind.WOULD_NOT_START, f"pg_hba.conf, {error}") for error in facts.hba_errors)
+    yield from ((Kind.WOULD_NOT_START, error) for error in facts.hba_errors)
     if "replication" not in facts.open_to_standbys or {"postgres", "all"}.isdisjoint(facts.open_to_standbys):
         yield Kind.LOCKED_OUT, f"pg_hba.conf lacks the lines for {upstream.ROLE}: restore them, and reload"
     yield from ((Kind.UNSAFE_COMMITS, text) for text in _unsafe_commits(facts, known))
     yield from ((Kind.UNSUPPORTED, text) for text in _unsupported(instance, facts, known))
-    if megabytes := max(facts.unreplayed or 0, 0) >> 20:
-        yield Kind.REPLAY_LAGS, f"{megabytes} MB of WAL are not replayed yet"
-    for path in sorted(instance.data.parent.glob(f"{instance.data.name}.replaced-*")):
-        if instance.is_same_database(path):  # not what the node had before the set-up
-            yield Kind.FORMER_DATA, str(path)
+    for former in sorted(instance.data.parent.glob(f"{instance.data.name}.replaced-*")):
+        if instance.is_same_database(former):  # not what the node had before the set-up
+            yield Kind.FORMER_DATA, str(former)
     if known.is_master:
-        yield from _archive(instance)
+        yield from _archive(instance, facts)
     elif known.master:
-        yield from _beside_master(instance, facts, known.master)
+        yield from _beside_master(instance, facts, known.master, known.nodeid)
 
 
 def _prepared_transactions(instance: Instance) -> Iterator[Finding]:
@@ -126,23 +134,30 @@ def _unsupported(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[
         yield "pg_ctl_options in pg_ctl.conf have no effect"
 
 
-def _archive(instance: Instance) -> Iterator[Finding]:
+def _archive(instance: Instance, facts: _Facts) -> Iterator[Finding]:
     if record := archive_record.read(instance):
         if record.gap:
             yield Kind.ARCHIVE_GAP, record.gap
         if (waiting := archive.waiting(instance)) and archive.longest_wait_s(instance) > _ARCHIVED_WITHIN_S:
             yield Kind.ARCHIVE_STALLED, f"{waiting[0]} has been waiting for more than {_ARCHIVED_WITHIN_S} s"
+        elif len(waiting) > max(facts.kept_segments, _USUAL_BACKLOG):
+            yield Kind.ARCHIVE_STALLED, f"{len(waiting)} files are waiting, more than a standby keeps (wal_keep_size)"
 
 
-def _beside_master(instance: Instance, facts: _Facts, master: Master) -> Iterator[Finding]:
+def _beside_master(instance: Instance, facts: _Facts, master: Master, nodeid: int) -> Iterator[Finding]:
     """Log in anew, as the next start would, and compare the files."""
     target = f"--dbname={upstream.conninfo(instance, master)} {server.SESSION} {server.AS_WAL_SENDER}"
+    question = _ON_THE_MASTER.format(files=_FILES, name=configuration.replica_name(nodeid)) if facts.may_compare else ""
     try:
         password = upstream.password(instance, master.term)
-        theirs = instance.run("psql", *PSQL, target, given=_FILES if facts.may_compare else "", password=password)
+        answer = instance.run("psql", *PSQL, target, given=question, password=password)
     except (PostgresError, OSError) as error:
         yield Kind.LOCKED_OUT, f"a new login at {master.name} fails: {str(error).rpartition(' failed: ')[2]}"
         return
-    differing = json.loads(theirs).items() ^ facts.settings.items() if theirs else ()
-    if names := sorted({name for name, _ in differing} - _OF_THE_NODE):
+    if not answer:
+        return
+    theirs, lag_s = json.loads(answer)
+    if lag_s:
+        yield Kind.REPLAY_LAGS, f"the replay of WAL is {lag_s} s behind"
+    if names := sorted({name for name, _ in theirs.items() ^ facts.settings.items()} - _OF_THE_NODE):
         yield Kind.SETTINGS_DIFFER, ", ".join(names)

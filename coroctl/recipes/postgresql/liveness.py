@@ -29,6 +29,8 @@ def check(instance: Instance) -> None:
     done = subprocess.run([*command, "--dbname=postgres"], env=TOOL_ENVIRONMENT, check=False)
     if done.returncode not in (_ACCEPTING, _REJECTING):
         raise PostgresError("PostgreSQL does not respond")
+    if server.pid_file(instance).status == "stopping":
+        raise PostgresError("PostgreSQL is shutting down")
     for folder in {path.stat().st_dev: path for path in (instance.wal, instance.state)}.values():
         _write_to(folder)
 

@@ -7,18 +7,39 @@ it gets a stand-in without the data.
 
 from __future__ import annotations
 
+import os
 import shutil
+import socket
 import subprocess
 import tempfile
+from contextlib import suppress
 from pathlib import Path
 
 from coroctl.recipes.postgresql import configuration
 from coroctl.recipes.postgresql.instance import TOOL_ENVIRONMENT, Instance
 
 
-def objection(instance: Instance) -> str:
+def objection(instance: Instance, settings: dict[str, str]) -> str:
     """Return why the start would fail, or "". A failure is tried again: pg_control may have been read half written."""
-    return _try(instance) and _try(instance)
+    return (_try(instance) and _try(instance)) or _without_sockets(settings)
+
+
+def _without_sockets(settings: dict[str, str]) -> str:
+    """The trial ends before the server opens its sockets. It needs all of their folders, and one of the addresses."""
+    for folder in _items(settings.get("unix_socket_directories", "")):
+        if folder.startswith("/") and not os.access(folder, os.W_OK):
+            return f"{folder} in unix_socket_directories is missing or not writable"
+    for host in _items(settings.get("listen_addresses", "*")):
+        with suppress(OSError):
+            for family, kind, *_, address in socket.getaddrinfo(None if host == "*" else host.encode(), 0):
+                with suppress(OSError), socket.socket(family, kind) as probe:
+                    probe.bind(address)
+                    return ""
+    return "listen_addresses has no address of this node"
+
+
+def _items(text: str) -> list[str]:
+    return [one.strip().strip('"') for one in text.split(",")]
 
 
 def _is_the_servers(path: Path) -> bool:

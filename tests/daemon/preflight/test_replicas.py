@@ -46,7 +46,7 @@ def following(lag: int | None, term: int = 1) -> ReplicaReport:
 
 
 def preflight(
-    commands: str, verb: ChangeKind, node: int, second: ReplicaReport | None = None, *, at: int = 2
+    commands: str, verb: ChangeKind, node: int, second: ReplicaReport | None = None, *, at: int = 2, alarms=()
 ) -> PreflightResult:
     """`second` is what node 2 reports."""
     cluster = cluster_after(commands)
@@ -59,7 +59,8 @@ def preflight(
     plan = Plan(edit, edit.node, edited(settings, edit) or settings, settings.identity)
     reports = {NodeId(1): following(0), NodeId(3): following(0), **({NodeId(2): second} if second else {})}
     now, votes = sim_node.clock.read(cluster.timeline.now), Votes(len(sim_node.state.environment.members), 2, 3)
-    facts, looked_up = DaemonFacts("c", replicas=reports, votes=votes), LookedUp(Draft(), Fit(""), Lookup())
+    facts = DaemonFacts("c", replicas=reports, votes=votes, alarms=dict(alarms))
+    looked_up = LookedUp(Draft(), Fit(""), Lookup())
     if verb in MAY_MOVE_ROLE:
         change = question(surveyed(sim_node.state, now), plan)
         looked_up = looked_up._replace(prediction=predict(status(sim_node.state, now, facts), change))
@@ -156,3 +157,11 @@ def test_a_preflight_says_that_two_copies_survive_no_failure():
     assert check.verdict is Verdict.WARN
     assert "quorum survives 1 more failure, but the failure of" in check.reason
     assert check.reason in [one.text for one in result.effects]
+
+
+@pytest.mark.parametrize(("verb", "node"), [(ChangeKind.PROMOTE, 2), (ChangeKind.SUSPEND, 1), (ChangeKind.PRIORITY, 2)])
+def test_every_switchover_heeds_the_findings_of_both_databases(verb: ChangeKind, node: int) -> None:
+    stalled, broken = (("ARCHIVE_STALLED", "a backlog"),), (("WOULD_NOT_START", "a typo"),)
+    for alarms, failing in (({1: stalled, 2: broken}, {"archive", "database"}), ({1: broken, 2: stalled}, set())):
+        found = preflight(HEALTHY, verb, node, following(0), at=3, alarms=alarms)
+        assert {one.name for one in found.failing(())} & {"archive", "database"} == failing
