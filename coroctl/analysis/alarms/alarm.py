@@ -39,6 +39,7 @@ class Kind(Enum):
     SERVICE = "manager"
     LEASE = "lease"
     FAILOVER = "failover"
+    DATABASE = "database"
     DEAD_MAN = "dead-man"
     GUARD = "guard"
     LISTENER = "corolistener"

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 _CHECK_S = 2.0
 _RETRY_S = 0.5
-_ARCHIVE_S = 5.0
+_ARCHIVE_S, _NO_ARCHIVE_S = 5.0, 60.0
 _FIRST_PAUSE_S, _LONGEST_PAUSE_S = 5.0, 600.0
 """After a failed copy. Each one loads the master."""
 
@@ -57,8 +57,9 @@ class Standby:
         """The end of the WAL, once it is read; it stands still until the walreceiver is connected."""
         self._pause_s = _FIRST_PAUSE_S
         self._note: Note = Note()
-        self._fetched_at, self._fetched_in = 0.0, 0
-        """When the record of the archive was last fetched, and the newest timeline then."""
+        self._fetch_at = 0.0
+        """When the record of the archive is fetched next."""
+        self._newest_timeline = 0
 
     def run(self) -> None:
         while True:
@@ -96,14 +97,14 @@ class Standby:
         return self._copy(source, why) if why else _CHECK_S
 
     def _fetch_archive_record(self, source: Source) -> None:
-        """A master without a record can begin to archive only after a restart, and so on a new timeline."""
-        timeline = wal.known_timelines(self._instance)[0]
-        is_due = time.monotonic() > self._fetched_at + _ARCHIVE_S
-        if is_due and (timeline != self._fetched_in or archive_record.read(self._instance)):
-            self._fetched_at = time.monotonic()
+        """A master can begin to archive only with a restart, and so on a new timeline."""
+        before, self._newest_timeline = self._newest_timeline, wal.known_timelines(self._instance)[0]
+        is_new = before != self._newest_timeline
+        if is_new or time.monotonic() >= self._fetch_at:
             with suppress(PostgresError):  # `status` reports a login that fails
                 archive_record.adopt(self._instance, source.describe().archive_record)
-                self._fetched_in = timeline
+            pause_s = _ARCHIVE_S if is_new or archive_record.read(self._instance) else _NO_ARCHIVE_S
+            self._fetch_at = time.monotonic() + pause_s
 
     def _unusable(self) -> str:
         return files.read(upstream.incomplete(self._instance)).strip()
