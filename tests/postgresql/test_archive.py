@@ -147,7 +147,7 @@ def test_a_gap_is_an_alarm_on_every_later_master_until_it_is_confirmed(nodes):
     old.sql("CHECKPOINT")
     new.wait_following(old, 1)
     new.sql("CHECKPOINT")
-    assert "archive-stalled" in old.findings()
+    assert "archive-backlog" in old.findings()
     old.crash()
     hand_over(old, new, 2)
     gap = new.findings()["archive-gap"]

@@ -3,6 +3,8 @@
 from coroctl.catalogue.alarms.row import DEGRADED, LAST_SPARE, MINOR
 from coroctl.catalogue.alarms.row import AlarmRow as Row
 
+_ARCHIVE = "check the archive, and look for errors in the service's journal, such as journalctl -u coroctl-postgresql"
+
 # fmt: off
 ROWS = (
     Row("database.would-not-start", LAST_SPARE, "the database would not start as the primary[: {detail}]",
@@ -14,9 +16,10 @@ ROWS = (
     Row("database.unsafe-commits", LAST_SPARE, "a failover can lose acknowledged commits[: {detail}]",
         "reset that setting; if it is intended, coroctl check --ignore database.unsafe-commits"),
     Row("database.archive-gap", DEGRADED, "a new base backup is due, since the archive may have a gap[: {detail}]",
-        "take one; with the PostgreSQL recipe, then run coroctl postgresql confirm-archive on the master"),
-    Row("database.archive-stalled", DEGRADED, "the database's archive is not keeping up[: {detail}]",
-        "check the archive, and the errors of the archive command in the database's journal"),
+        "take a base backup, and then run coroctl postgresql confirm-archive on the master"),
+    Row("database.archive-backlog", DEGRADED, "a change of the master could leave a gap in the archive[: {detail}]",
+        _ARCHIVE),
+    Row("database.archive-stalled", DEGRADED, "the database's archive fails or is slow[: {detail}]", _ARCHIVE),
     Row("database.unsupported", DEGRADED, "the database uses an unsupported feature[: {detail}]",
         "remove it, or let another program manage the database; see coroctl help databases"),
     Row("database.settings-differ", DEGRADED, "the database's settings differ from the master's[: {detail}]",

@@ -51,9 +51,13 @@ def findings(subject: Subject) -> Iterator[Check]:
     gains = subject.node if subject.plan.verb is ChangeKind.PROMOTE else subject.forecast.gains
     if loses is None or gains is None or gains == loses:
         return
-    for name, node, code in (("database", gains, "WOULD_NOT_START"), ("archive", loses, "ARCHIVE_STALLED")):
-        if detail := subject.warnings(node).get(code):
-            yield Check(name, Verdict.FAIL, f"{subject.label(node)}: {reported(code, detail)}")
+    for name, node, verdicts in (
+        ("database", gains, {"WOULD_NOT_START": Verdict.FAIL, "SETTINGS_DIFFER": Verdict.WARN}),
+        ("archive", loses, {"ARCHIVE_BACKLOG": Verdict.FAIL, "ARCHIVE_STALLED": Verdict.WARN}),
+    ):
+        warnings = subject.warnings(node)
+        if code := next((one for one in verdicts if one in warnings), ""):
+            yield Check(name, verdicts[code], f"{subject.label(node)}: {reported(code, warnings[code])}")
 
 
 def _problem(subject: Subject, node: NodeId) -> tuple[str, bool]:

@@ -78,7 +78,8 @@ class Archive:
             taken = self._advanced(taken)
         missing = self._queue_what_is_owed(taken)
         if missing:
-            return taken._replace(gap=_gap(f"the WAL from {missing[0]} on was no longer on the new master"))
+            why = f"the WAL from {missing[0]} to {missing[-1]} was no longer on the new master"
+            return taken._replace(gap=_gap(why))
         return taken
 
     def _queue_what_is_owed(self, record: Record) -> list[str]:

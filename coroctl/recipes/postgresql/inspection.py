@@ -24,6 +24,7 @@ class Kind(StrEnum):
     LOCKED_OUT = "locked-out"
     UNSAFE_COMMITS = "unsafe-commits"
     ARCHIVE_GAP = "archive-gap"
+    ARCHIVE_BACKLOG = "archive-backlog"
     ARCHIVE_STALLED = "archive-stalled"
     UNSUPPORTED = "unsupported"
     SETTINGS_DIFFER = "settings-differ"
@@ -138,10 +139,11 @@ def _archive(instance: Instance, facts: _Facts) -> Iterator[Finding]:
     if record := archive_record.read(instance):
         if record.gap:
             yield Kind.ARCHIVE_GAP, record.gap
-        if (waiting := archive.waiting(instance)) and archive.longest_wait_s(instance) > _ARCHIVED_WITHIN_S:
+        waiting = archive.waiting(instance)
+        if len(waiting) > max(facts.kept_segments, _USUAL_BACKLOG):
+            yield Kind.ARCHIVE_BACKLOG, f"{len(waiting)} files are waiting, more than a standby keeps (wal_keep_size)"
+        elif waiting and archive.longest_wait_s(instance) > _ARCHIVED_WITHIN_S:
             yield Kind.ARCHIVE_STALLED, f"{waiting[0]} has been waiting for more than {_ARCHIVED_WITHIN_S} s"
-        elif len(waiting) > max(facts.kept_segments, _USUAL_BACKLOG):
-            yield Kind.ARCHIVE_STALLED, f"{len(waiting)} files are waiting, more than a standby keeps (wal_keep_size)"
 
 
 def _beside_master(instance: Instance, facts: _Facts, master: Master, nodeid: int) -> Iterator[Finding]:

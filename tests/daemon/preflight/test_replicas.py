@@ -161,7 +161,10 @@ def test_a_preflight_says_that_two_copies_survive_no_failure():
 
 @pytest.mark.parametrize(("verb", "node"), [(ChangeKind.PROMOTE, 2), (ChangeKind.SUSPEND, 1), (ChangeKind.PRIORITY, 2)])
 def test_every_switchover_heeds_the_findings_of_both_databases(verb: ChangeKind, node: int) -> None:
-    stalled, broken = (("ARCHIVE_STALLED", "a backlog"),), (("WOULD_NOT_START", "a typo"),)
+    stalled, broken = (("ARCHIVE_BACKLOG", "a backlog"),), (("WOULD_NOT_START", "a typo"),)
     for alarms, failing in (({1: stalled, 2: broken}, {"archive", "database"}), ({1: broken, 2: stalled}, set())):
         found = preflight(HEALTHY, verb, node, following(0), at=3, alarms=alarms)
         assert {one.name for one in found.failing(())} & {"archive", "database"} == failing
+    alarms = {1: (("ARCHIVE_STALLED", "a file"),), 2: (("SETTINGS_DIFFER", "work_mem"),)}
+    found = preflight(HEALTHY, verb, node, following(0), at=3, alarms=alarms)
+    assert check(found, "archive")[0] is check(found, "database")[0] is Verdict.WARN
