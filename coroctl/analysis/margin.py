@@ -200,8 +200,12 @@ def _of_lease(serving: Serving) -> Iterator[tuple[NodeId, Note]]:
 
 
 def _of_successor(snapshot: Snapshot, serving: Serving) -> Iterator[tuple[NodeId, Note]]:
-    """The election does not ask whether a node is ready, so one that is does not make up for a better one."""
-    for node in _successors(snapshot, serving)[:1]:
+    """The election does not ask whether a node is ready, so one that is does not make up for a better one.
+
+    With synchronous replication, any standby may be the only one that has the newest commits (R5).
+    """
+    is_synchronous = snapshot.mastership is not None and bool(snapshot.mastership.replica_sync)
+    for node in _successors(snapshot, serving)[: None if is_synchronous else 1]:
         if not would_serve(snapshot, node):
             yield serving.master, Note("not-ready", {"node": node.nodeid})
 

@@ -167,3 +167,11 @@ def test_a_vm_that_fits_nowhere_else_makes_its_node_fatal():
 def test_a_standby_without_the_device_is_named_although_another_could_take_over():
     snapshot = changed(THREE, with_settings(), eligible=False, barred="uplink", cause=Cause("uplink"))
     assert [(one.code, one.node) for one in alarms(snapshot, NOW)] == [("failover.no-uplink", THREE)]
+
+
+@pytest.mark.parametrize("broken", [TWO, THREE])
+@pytest.mark.parametrize("code", ["WOULD_NOT_START", "NOT_READY"])
+def test_every_synchronous_standby_must_be_ready_since_it_may_have_the_newest_commits(broken, code):
+    snapshot = changed(broken, with_copies(PRIMARY, FOLLOWING, FOLLOWING), alarms=(Trouble("", "a typo", code=code),))
+    assert (margin(snapshot).because("not-ready"), margin(snapshot).can_lose) == ([ONE], 0)
+    assert judge(snapshot, alarms(snapshot, NOW)).state is State.AT_RISK

@@ -110,8 +110,9 @@ def instance(tmp_path):
 
 
 def test_debians_environment_is_read_as_pg_ctlcluster_reads_it(instance):
-    text = "# A = 1\nB = 'it''s # \\'c\\''  # d\r\nTZ=UTC # e\n  EMPTY = ''\nPLAIN /a/b\n"
+    text = "# A = 1\nB = 'it''s # \\'c\\''  # d\r\nTZ=UTC # e\n  EMPTY = ''\nPLAIN /a/b\nC = \"d\"\n"
     instance.config_file.with_name("environment").write_text(text)
+    assert configuration.invalid_lines(instance, "environment") == [6]
     assert configuration.debians(instance, "environment") == {
         "B": "it's # 'c'",
         "TZ": "UTC",

@@ -40,7 +40,7 @@ REQUIRED = {
     "recovery_target_timeline": "latest",
 }
 OF_THE_ROLE = ("hot_standby", "synchronous_standby_names", "primary_conninfo")
-_ASSIGNMENT = re.compile(r"^[ \t]*(\w+)[ \t]*[= \t][ \t]*(?:'((?:[^'\\\n]|\\.|'')*)'|([^\s#'=]+))", re.MULTILINE)
+_LINE = re.compile(r"""\s*(?:(\w+)\s*[=\s]\s*(?:'((?:[^'\\]|\\.|'')*)'|([^\s#'"=]+)))?\s*(?:#.*)?""")
 
 
 def replica_name(nodeid: int) -> str:
@@ -65,8 +65,17 @@ def options(instance: Instance) -> tuple[str, ...]:
 
 def debians(instance: Instance, name: str) -> dict[str, str]:
     """Return the assignments in one of the files that pg_ctlcluster reads: `environment` or `pg_ctl.conf`."""
-    found = _ASSIGNMENT.findall(files.read(instance.config_file.with_name(name)))
+    found = (line.groups("") for line in _debians_lines(instance, name) if line and line[1])
     return {key: bare or re.sub(r"[\\'](.)", r"\1", quoted) for key, quoted, bare in found}
+
+
+def invalid_lines(instance: Instance, name: str) -> list[int]:
+    """Return the numbers of the lines that `debians` ignores."""
+    return [number for number, line in enumerate(_debians_lines(instance, name), start=1) if not line]
+
+
+def _debians_lines(instance: Instance, name: str) -> list[re.Match[str] | None]:
+    return [_LINE.fullmatch(line) for line in files.read(instance.config_file.with_name(name)).splitlines()]
 
 
 def overrides(data: Path) -> Path:

@@ -133,6 +133,8 @@ def _unsupported(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[
         yield f"the replication slot {name} stays on this node when the role moves, and keeps WAL for ever"
     if configuration.debians(instance, "pg_ctl.conf").get("pg_ctl_options"):
         yield "pg_ctl_options in pg_ctl.conf have no effect"
+    for number in configuration.invalid_lines(instance, "environment"):
+        yield f"line {number} of the file environment is ignored: write NAME = 'value'"
 
 
 def _archive(instance: Instance, facts: _Facts) -> Iterator[Finding]:

@@ -61,4 +61,5 @@ def _try(instance: Instance) -> str:
             command, env=environment, input="", capture_output=True, text=True, errors="replace", check=False
         )
     messages = [line.partition(":  ")[2] or line for line in done.stderr.replace(name, str(instance.data)).splitlines()]
-    return ("; ".join(messages) or f"postgres ends with code {done.returncode}") if done.returncode else ""
+    causes = [one for one in messages if not one.endswith("contains errors")]
+    return ("; ".join(causes or messages) or f"postgres ends with code {done.returncode}") if done.returncode else ""
