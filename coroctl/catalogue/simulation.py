@@ -9,7 +9,7 @@ _WHY_NO_MASTER: Final = {
     "none-eligible": "no remaining node could be master[ ({barred})]",
     "master-cut-off": "{node:node} would be master, but cut off from the network of {address}",
     "last-eligible": "no other node could be master",
-    "not-ready": "{node:node} would be the next master, and is not ready for a failover",
+    "not-ready": "{node:node} may be the next master, and is not ready for a failover",
     "waits-for-confirmation": "{nodes:nodes} cannot be fenced, so the next master would wait for `confirm-dead`",
     "waits-for-data": "the next master would wait for the data of {nodes:nodes}",
     "not-enough-copies": "too few copies of the data would be left for a failover",
