@@ -214,7 +214,7 @@ async def posts(codes, *looks, login="", host="127.0.0.1"):
             await hook._posting
     await asyncio.to_thread(receiver.shutdown)
     receiver.server_close()
-    bodies = [receiver.bodies.get_nowait() for _ in receiver.logins]
+    bodies = [await receiver.bodies.get() for _ in receiver.logins]
     told = [
         (body["status"], {one["annotations"]["summary"]: one["status"] for one in body["alerts"]}) for body in bodies
     ]

@@ -232,7 +232,8 @@ class Prober:
 
     def __init__(self, report: int) -> None:
         self._report = report
-        self._behind_us = time.time_ns() // 1000 - now_us()
+        # A pause between the two readings would date every answer too late.
+        self._behind_us = max(time.time_ns() // 1000 - now_us() for _ in range(10))
         self._arp = packet_socket(FAR, ETH_P_ARP)
         self._icmp = socket.socket(socket.AF_INET, socket.SOCK_RAW, socket.IPPROTO_ICMP)
         for one in (self._arp, self._icmp):

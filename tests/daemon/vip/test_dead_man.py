@@ -88,7 +88,9 @@ async def silent(node: Bench, times: int = 15) -> bool:
     """Whether the neighbour asked so many times and got no answer of either kind."""
     seen = await node.asked(times)
     assert len(of("asked", seen)) >= times // 2, "the prober did not ask"
-    return not of("arp", seen) and not of("icmp", seen)
+    if answers := of("arp", seen) + of("icmp", seen):
+        print(*seen, sep="\n", flush=True)
+    return not answers
 
 
 @in_namespace
