@@ -38,7 +38,7 @@ def test_files_that_would_not_start_are_found_without_a_reload(pair):
         ("postgresql.conf", "superuser_reserved_connections = 10", "less than max_connections"),
         ("postgresql.conf", "ssl = on", "server.crt"),
         ("postgresql.conf", "unix_socket_directories = '/absent'", "/absent in"),
-        ("postgresql.conf", "listen_addresses = '192.0.2.1'", "no address of this node"),
+        ("postgresql.conf", "listen_addresses = '192.0.2.1'", "no local address"),
         ("main/postgresql.auto.conf", "shared_preload_libraries = absent", '"absent"'),
     ):
         assert words in with_line(standby, file, line)["would-not-start"].replace(
@@ -82,7 +82,9 @@ def test_a_login_that_would_fail_is_found_while_the_standby_still_streams(pair):
 @slow
 def test_the_limits_of_the_recipe_are_watched(pair):
     master, standby = pair
-    assert "for this node" in with_line(standby, "postgresql.conf", "synchronous_commit = local")["unsafe-commits"]
+    assert (
+        "for the whole server" in with_line(standby, "postgresql.conf", "synchronous_commit = local")["unsafe-commits"]
+    )
     assert "fsync" in with_line(master, "main/postgresql.auto.conf", "fsync = off")["unsafe-commits"]
     assert "pg_ctl.conf" in with_line(master, "pg_ctl.conf", "pg_ctl_options = '-o -F'")["unsupported"]
     master.sql("ALTER DATABASE template1 SET synchronous_commit = off")

@@ -117,7 +117,10 @@ def _prepared_transactions(instance: Instance) -> Iterator[Finding]:
 
 
 def _unsafe_commits(facts: _Facts, known: Cluster) -> Iterator[str]:
-    modes = [("this node", facts.settings.get("synchronous_commit", "on")), *(facts.commit_modes * known.is_master)]
+    modes = [
+        ("the whole server", facts.settings.get("synchronous_commit", "on")),
+        *(facts.commit_modes * known.is_master),
+    ]
     for whom, mode in modes:
         if known.sync and mode.lower() not in _DURABLE:
             yield f"synchronous_commit is {mode} for {whom or 'all roles'}"
@@ -130,7 +133,7 @@ def _unsupported(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[
     for name in facts.tablespaces * known.is_master:
         yield f"the tablespace {name} keeps standbys from copying the database"
     for name in facts.slots:
-        yield f"the replication slot {name} stays on this node when the role moves, and keeps WAL for ever"
+        yield f"the replication slot {name} stays behind when the role moves, and keeps WAL for ever"
     if configuration.debians(instance, "pg_ctl.conf").get("pg_ctl_options"):
         yield "pg_ctl_options in pg_ctl.conf have no effect"
     for number in configuration.invalid_lines(instance, "environment"):

@@ -35,7 +35,7 @@ def _without_sockets(settings: dict[str, str]) -> str:
                 with suppress(OSError), socket.socket(family, kind) as probe:
                     probe.bind(address)
                     return ""
-    return "listen_addresses has no address of this node"
+    return "listen_addresses has no local address"
 
 
 def _items(text: str) -> list[str]:
