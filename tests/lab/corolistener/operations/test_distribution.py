@@ -147,7 +147,7 @@ def test_a_file_of_one_node_alone_is_an_alarm_until_it_adopts_the_clusters(
     cluster.wait_line(odd, "alarm", alarm, since=marks)
     cluster.wait_role(odd, "S")
 
-    said = cluster.lab.run(odd, "coroctl", "conf", "adopt", "--yes")
+    said = cluster.lab.run(odd, "coroctl", "conf", "adopt", "--yes", "-v")
     assert f"have version {files.version(master)} of it" in said
     assert set(files.digests().values()) == {files.digests()[master]}
     until(lambda: current(cluster, odd), 60, f"{odd} to be current")
