@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import signal
 import subprocess
 import sys
 from contextlib import contextmanager
@@ -40,8 +41,9 @@ class Adopting(subprocess.Popen[str]):
 
 
 @contextmanager
-def adopting(node: Node, folder: Path) -> Iterator[Adopting]:
-    words = command(__name__, str(node.settings), str(folder))
+def adopting(node: Node, folder: Path, *hang_up_in: str) -> Iterator[Adopting]:
+    """Start the command. Its terminal hangs up when it calls a function that `hang_up_in` names."""
+    words = command(__name__, str(node.settings), str(folder), *hang_up_in)
     with Adopting(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         try:
             yield process
@@ -49,7 +51,17 @@ def adopting(node: Node, folder: Path) -> Iterator[Adopting]:
             process.terminate()
 
 
+def _hang_up(*_: object, **__: object) -> None:
+    try:
+        signal.raise_signal(signal.SIGHUP)
+    finally:
+        signal.raise_signal(signal.SIGHUP)  # The shell sends one, and the kernel another.
+        print("cleaned up")
+
+
 if __name__ == "__main__":
+    for name in sys.argv[3:]:
+        setattr(adoption, name, _hang_up)
     own = Instance.load(Path(sys.argv[1]))
     own.enter()
     try:

@@ -106,6 +106,18 @@ def test_old_copies_do_not_take_over_when_the_master_fails_during_their_copy(nod
     assert old.numbers() == [1, 2]
 
 
+@pytest.mark.parametrize("function", ["_lineage", "_is_kept"])
+def test_a_hangup_after_the_switchover_leaves_the_outcome_unknown(nodes, function):
+    old, new, _ = nodes
+    with adopting(new, restore(new), function) as command:
+        command.go_on("switch_over")
+        hand_over(old, new, 2)
+        command.answer("")
+        command.go_on("cleaned up")
+        assert command.go_on().startswith("Unknown: interrupted")
+    assert new.numbers() == [1, 2]
+
+
 def test_a_target_that_is_changed_after_the_recovery_is_refused(nodes):
     _, node, _ = nodes
     with adopting(node, folder := restore(node)) as command:

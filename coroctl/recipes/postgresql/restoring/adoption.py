@@ -48,7 +48,7 @@ def adopt(
     Each of the functions returns why it has failed, or "".
     """
     restored, watch, lock = instance._replace(data=folder), Watch(instance), instance.runtime / "adopt.lock"
-    signal.signal(signal.SIGHUP, signal.getsignal(signal.SIGTERM))
+    signal.signal(signal.SIGHUP, lambda *_: signal.raise_signal(signal.SIGTERM))  # ignored after the first
     if files.is_locked(lock):
         raise Refused("another `coroctl postgresql adopt` is running on this node")
     with files.locked(lock):
@@ -59,17 +59,24 @@ def adopt(
             _refuse(_unfit_node(instance))
         except (PostgresError, OSError, Terminated) as error:
             raise Refused(str(error) or "interrupted") from None
-        number, is_synchronous = wal.known_timelines(restored)[0], bool(cluster.read(instance).sync)
-        why, is_interrupted = "interrupted, but the master role may still move here", True
-        with suppress(Terminated), offer.made(instance, restored):
-            print("Moving the master role to this node.", flush=True)
-            why, is_interrupted = switch_over(), False
-        if broken := files.read(upstream.incomplete(instance)).strip():
-            raise Unknown(f"{broken}: run `coroctl check`")
-        if not any(one.number == number and one.is_restored for one in _lineage(instance)):
-            raise Refused(f"{folder} was not adopted: {why or server.SEE_LOG}")
-        if is_interrupted or not _is_kept(instance, watch, is_synchronous=is_synchronous):
-            raise Unknown("this node has adopted the data, but the standbys may still lack it: run `coroctl check`")
+        try:
+            _take_over(instance, restored, watch, switch_over)
+        except Terminated:
+            raise Unknown("interrupted, but this node may have adopted the data: run `coroctl check`") from None
+
+
+def _take_over(instance: Instance, restored: Instance, watch: Watch, switch_over: Callable[[], str]) -> None:
+    number, is_synchronous = wal.known_timelines(restored)[0], bool(cluster.read(instance).sync)
+    why, is_interrupted = "interrupted, but the master role may still move here", True
+    with suppress(Terminated), offer.made(instance, restored):
+        print("Moving the master role to this node.", flush=True)
+        why, is_interrupted = switch_over(), False
+    if broken := files.read(upstream.incomplete(instance)).strip():
+        raise Unknown(f"{broken}: run `coroctl check`")
+    if not any(one.number == number and one.is_restored for one in _lineage(instance)):
+        raise Refused(f"{restored.data} was not adopted: {why or server.SEE_LOG}")
+    if is_interrupted or not _is_kept(instance, watch, is_synchronous=is_synchronous):
+        raise Unknown("this node has adopted the data, but the standbys may still lack it: run `coroctl check`")
 
 
 def _lineage(instance: Instance) -> timelines.Lineage:
