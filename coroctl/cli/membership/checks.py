@@ -14,6 +14,7 @@ from coroctl.conf.cluster import unit_names
 from coroctl.conf.files import DEFAULT_FILE
 from coroctl.conf.keepalived import wrappers
 from coroctl.daemon.fencing.fence_conf import parse_fences
+from coroctl.daemon.readiness.arguments import Use, named
 from coroctl.shell_commands import word
 from coroctl.sources.remote.transport.route import is_address
 
@@ -84,13 +85,21 @@ def of_service(host: Facts, node: OperationRequest, cluster: Cluster, given: Equ
 
 
 def of_scripts(source: Facts, host: Facts, given: Equipment) -> Iterator[str]:
-    """Check that the host has the programs that the check and the hook of a move from keepalived call."""
+    """Check that the host has the files that the check and the hook of a move from keepalived name."""
     copied = {file.path for file in given.files}
     for path in sorted(copied & {wrappers.CHECK, wrappers.HOOK}):
         commands = wrappers.commands_in(source.login.read(path).decode(errors="replace"))
-        for program in sorted({program for _, words in commands for program in words[:1]} - copied):
-            if not host.has(program):
-                yield f"{host.name} has no {program}, which {path} calls: copy it first"
+        for name in sorted(
+            {name for _, words in commands if words for name in _lacking(source, host, *words)} - copied
+        ):
+            yield f"{host.name} has no {name}, which {path} needs: copy it first"
+
+
+def _lacking(source: Facts, host: Facts, program: str, *arguments: str) -> list[str]:
+    """Return the program, and the scripts and other files among its arguments, as far as the host lacks them."""
+    files = (str(path) for path, use in named(program, arguments) if use in {Use.RUN, Use.READ})
+    lacking = [one for one in files if source.has_file(one) and not host.has_file(one)]
+    return lacking if host.has(program) else [program, *lacking]
 
 
 def of_fencing(source: Facts, node: OperationRequest, cluster: Cluster) -> Iterator[str]:

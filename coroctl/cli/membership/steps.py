@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl import shell_commands as shell
 from coroctl.cli.init.hosts.survey import glob_word
+from coroctl.cli.init.keepalived.swap import RAN_ON_STANDBY
 from coroctl.cli.init.next_steps import COROSYNC_KEY
 from coroctl.cli.init.steps import Copy, Run, Step
 from coroctl.conf.files import DEFAULT_FILE
@@ -55,7 +56,7 @@ def equipment(cluster: Cluster, output: Callable[[str], str], *, witness: bool) 
     of_recipe = recipe.paths if recipe and not recipe.cannot_grow else ()
     own = [path for path in programs(cluster) if not path.startswith(_OF_PACKAGES)]
     found = _files(output, (FOLDER, listener.fence_conf, *own, *of_recipe))
-    files = tuple(one for one in found if one.path not in (listener.keyfile, str(SETTINGS)))
+    files = tuple(one for one in found if one.path not in (listener.keyfile, str(SETTINGS), str(RAN_ON_STANDBY)))
     return Equipment(keys, files, recipe, _files(output, recipe.shared if recipe else ()))
 
 

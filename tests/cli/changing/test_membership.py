@@ -121,6 +121,19 @@ def test_a_host_needs_the_scripts_that_came_from_keepalived() -> None:
     assert "node4 has no /etc/keepalived/up.sh" in problem
 
 
+def test_a_host_needs_a_script_that_a_shell_runs() -> None:
+    class WithScript(FormerNode):
+        def run(self, command: str) -> Result:
+            return Result(0 if "/opt/up" in command else 1, b"", "")
+
+        def read(self, _path: str) -> bytes:
+            return wrappers.hook([("promote", wrappers.Command(("/bin/bash", "/opt/up", "/etc/optional")))]).encode()
+
+    given = steps.Equipment((), (steps.File(wrappers.HOOK, 0o755),))
+    problems = checks.of_scripts(host(b"")._replace(login=WithScript()), host(b""), given)
+    assert [one.split()[3] for one in problems] == ["/bin/bash,", "/opt/up,"]
+
+
 def test_a_listed_node_is_set_up_only_as_it_is_listed() -> None:
     same = NEW._replace(name="node3", addresses=("10.0.0.3",))
     assert adding.entry_of(cluster(), NEW, None) is None
