@@ -177,6 +177,12 @@ def test_notify_stop_is_read(init, option):
     assert ("Proposed settings" in said, "stops a server (systemctl)" in said) == (True, not option)
 
 
+def test_a_notify_stop_with_the_password_is_not_taken_for_harmless(init):
+    text = instance('authentication {\nauth_pass s3cret\n}\nnotify_stop "/bin/systemctl stop s3cret"')
+    said = init("n7=a --dry-run", a=text)[1]
+    assert ("unknown what notify_stop stops" in said, "s3cret" in said) == (True, False)
+
+
 def test_a_file_in_the_home_of_an_unknown_user_is_reported(init):
     code, said, _ = init("n7=~nobody-at-all/a --dry-run")
     assert (code, "~nobody-at-all/a" in said) == (1, True)

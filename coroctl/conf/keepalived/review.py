@@ -38,10 +38,11 @@ _STARTS = re.compile(
     re.VERBOSE,
 )
 _STOPS = re.compile(
-    r"(kill|pkill|killall)(?!.* -(s )?(SIG)?(0|1|HUP|USR[12])( |$)) .*"
+    r"(kill|pkill|killall)(?!.* -(s )?(SIG)?(0|1|HUP|USR[12])( |$))( .*)?"
     r"|(?!([ep]?grep|\[\[) ).* (stop|--stop|graceful-stop|quit|shutdown)( .*)?"
-    r"|(systemctl|docker|docker-compose) (.* )?(kill|down)( .*)?|systemctl(?=.* --now).* (disable|mask) .*"
+    r"|(systemctl|docker|docker-compose) (.* )?(kill|down|rm)( .*)?|systemctl(?=.* --now).* (disable|mask) .*"
 )
+_TAKES_VERB = re.compile(r".*/init\.d/.*|(.*/)?((?!sysctl)\w+ctl|service|invoke-rc\.d|docker|docker-compose|nginx)")
 _STOP_WORDS = {"stop", "quit", "kill", "disable"}
 
 
@@ -61,6 +62,10 @@ class Flaw(Enum):
         "Remove notify_stop and reload keepalived, or name the server's unit with --service.",
     )
     UNREADABLE = ("runs a program that cannot be read here ({})", "Correct its path, or remove the command.")
+    UNPARSED = (
+        "has an open quote, an escape or the VRRP password, so it is unknown what {} stops",
+        "Remove that line and reload keepalived, or put the command into a script.",
+    )
     COMPUTED = ("runs a command that is only known at run time ({})", "Make sure that it starts no daemon.")
 
     def __init__(self, text: str, advice: str) -> None:
@@ -106,8 +111,9 @@ class Review:
         if _PASSIVE.fullmatch(name):
             return
         self.words.update(re.findall(r"[A-Za-z][\w-]*|(?<![\w.-])\d+(?![\w.])", " ".join((name, *arguments))))
-        if _STOPS.fullmatch(" ".join((name, *arguments))) and not self._is_wrapper(program, arguments):
-            self.stops.append((place, name, arguments))
+        at_worst = _assuming_stop(program, arguments)
+        if _STOPS.fullmatch(" ".join((name, *at_worst))) and not self._is_wrapper(program, arguments):
+            self.stops.append((place, name, at_worst))
         if level > MOST_LEVELS:
             self._found(place, Flaw.UNREADABLE, f"more than {MOST_LEVELS} levels of scripts")
         elif any(map(_KEEPALIVED.fullmatch, (program, *arguments))):
@@ -169,16 +175,26 @@ class Review:
 
 
 def stopped_servers(
-    commands: Iterable[tuple[Place, Sequence[str]]], find: Finder, service: Collection[str]
+    commands: Collection[tuple[Place, Sequence[str]]], find: Finder, service: Collection[str]
 ) -> list[Finding]:
     """Return the lines that may stop anything but keepalived and the `service`, whose names have no suffix."""
-    review = Review(commands, find)
+    review = Review(((place, words) for place, words in commands if words), find)
     findings = [one for one in review.findings if one.flaw is Flaw.UNREADABLE]
+    findings += [Finding(place, Flaw.UNPARSED, "notify_stop") for place, words in commands if not words]
     for place, name, arguments in review.stops:
         named = {one.removesuffix(".service") for one in arguments if not one.startswith("-")} - _STOP_WORDS
         if name not in service and not all(one in service or _KEEPALIVED.fullmatch(one) for one in named or {name}):
             findings.append(Finding(place, Flaw.STOPS, name))
     return findings
+
+
+def _assuming_stop(program: str, arguments: Sequence[str]) -> Sequence[str]:
+    """Return the arguments with ``stop`` for a verb that is only known at run time, as in ``systemctl "$1" nginx``."""
+    operands = [one for one in arguments if not one.startswith("-")]
+    if not operands or not _TAKES_VERB.fullmatch(program):
+        return arguments
+    verb = operands[:2][-1] if PurePath(program).name in {"service", "invoke-rc.d"} else operands[0]
+    return ["stop" if one == verb and re.search(r"[$`]", verb) else one for one in arguments]
 
 
 def _without_prefixes(words: Sequence[str]) -> Sequence[str]:

@@ -167,10 +167,13 @@ def hook_commands(reader: Reader, units: Sequence[Unit], priority: int) -> Itera
 
 
 def stop_commands(reader: Reader) -> Iterator[tuple[Place, tuple[str, ...]]]:
-    """Yield each notify_stop, also of instances that were not chosen, because keepalived runs all during the move."""
+    """Yield each notify_stop, also of instances that were not chosen, because keepalived runs all during the move.
+
+    One that cannot be parsed has no words.
+    """
     for statement in (one for one in reader.root.walk() if one.keyword == "notify_stop"):
-        if words := _command(reader, statement)[0]:
-            yield statement.place, words
+        if statement.text.strip('" '):
+            yield statement.place, _command(reader, statement)[0]
 
 
 def _notify(reader: Reader, owner: Statement, keyword: str) -> Command | None:

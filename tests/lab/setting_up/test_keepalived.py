@@ -15,6 +15,9 @@ from tests.lab.setting_up.keepalived_pair import (
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1200)]
 
+_DROP_CHECK = """\
+sed -i '/^vrrp_script/,/}/d; /track_script/,/}/d' /etc/keepalived/keepalived.conf
+systemctl reload keepalived"""
 _STATE = "set +e; echo $(systemctl is-active keepalived nginx; systemctl is-enabled keepalived)"
 
 
@@ -42,9 +45,20 @@ def test_a_pair_moves_from_keepalived_and_back():
 
 def test_a_service_that_ran_on_both_hosts_returns_to_keepalived_on_the_standby_first():
     with keepalived_pair() as (hosts, answers):
-        hosts.shell("sed -i '/^vrrp_script/,/}/d; /track_script/,/}/d' /etc/keepalived/keepalived.conf", *PAIR)
-        hosts.shell("systemctl reload keepalived", *PAIR)
+        hosts.shell(_DROP_CHECK, *PAIR)
         assert servers(move_in(hosts, answers, "--service", "nginx.service")) == ["node1", "node2", "node1"]
         assert [one.split()[1] for one in hosts.shell(_STATE, *PAIR)] == ["active", "inactive"]
         assert servers(move_back(hosts, answers))[:3] == ["node1", "node2", "node1"]
+        assert {one.strip() for one in hosts.shell(_STATE, *PAIR)} == {"active active enabled"}
+
+
+def test_going_back_fails_if_the_service_does_not_start_and_undo_completes_it():
+    with keepalived_pair() as (hosts, answers):
+        hosts.shell(_DROP_CHECK, *PAIR)
+        move_in(hosts, answers, "--service", "nginx.service")
+        hosts.shell("echo typo >> /etc/nginx/nginx.conf", "node2")
+        [said] = hosts.shell("coroctl init --keepalived-step back 2>&1 || echo exit $?", "node2")
+        assert ("nginx.service has failed" in said, said.split()[-2:]) == (True, ["exit", "1"]), said
+        hosts.shell("sed -i '$d' /etc/nginx/nginx.conf", "node2")
+        assert hosts.coroctl(*HOSTS, "--undo").returncode == 0
         assert {one.strip() for one in hosts.shell(_STATE, *PAIR)} == {"active active enabled"}

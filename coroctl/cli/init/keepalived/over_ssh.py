@@ -33,11 +33,15 @@ if TYPE_CHECKING:
     from coroctl.cli.init.next_steps import Situation
     from coroctl.recipes.recipe import Recipe
 
+_HAS_LEFT = "! systemctl -q is-active corolistener"
 BACK = Step(
     "give the addresses to keepalived",
-    (Run((STANDBYS,), f"! systemctl -q is-active corolistener || {move.STEP} back"),),
+    (Run((STANDBYS,), f"{_HAS_LEFT} || {move.STEP} back || {_HAS_LEFT}"),),
 )
-"""Comes before the other steps of ``--undo``, which start keepalived wherever it ran."""
+"""Comes before the other steps of ``--undo``, which start keepalived wherever it ran.
+
+If it fails after corolistener has stopped, only those steps bring the service back, and they report what still fails.
+"""
 
 
 class Takeover:

@@ -27,7 +27,7 @@ from coroctl.conf.document import Document
 from coroctl.control.operations import OperationRequest
 from coroctl.daemon.node_config import Loaded, master_config_of, own_node, read
 from coroctl.daemon.paths import Paths
-from coroctl.daemon.service import drop_ins, systemctl
+from coroctl.daemon.service import drop_ins, members, systemctl
 from coroctl.daemon.state.atomic_files import replace
 from coroctl.daemon.vip.dead_man import DeadManTables
 from coroctl.daemon.vip.neighbours import Announcer
@@ -89,8 +89,6 @@ class _Host:
         self._config = master_config_of(self.planned, self._node)
         self._members = unit_names(self._config.service)
         self._units = (*self._members, UNIT)
-        is_replicated = self._listener.standby_service or self._listener.replica_position
-        self._is_plain = not is_replicated and all(unit.endswith(".service") for unit in self._members)
 
     def hold(self) -> None:
         """Set the real file aside. That of a running daemon stays in force."""
@@ -204,10 +202,15 @@ class _Host:
         asyncio.run(_announce(self._config.virtual_ips))  # keepalived's own announcements were blocked.
         _systemctl("disable", "corolistener")
         _systemctl("enable", UNIT)
-        print(failure or "keepalived serves on this host")
+        if failure:
+            raise CoroctlError(f"keepalived has the addresses on this host, but {failure}. Go on with the next steps")
+        print("keepalived serves on this host")
 
     def _may_start_service(self) -> bool:
-        return self._is_plain and RAN_ON_STANDBY.exists() and RAN_ON_STANDBY.read_text() == self._config.service
+        units = asyncio.run(members.resolve(self._members)).names
+        is_replicated = self._listener.standby_service or self._listener.replica_position
+        is_plain = bool(units) and not is_replicated and all(unit.endswith(".service") for unit in units)
+        return is_plain and RAN_ON_STANDBY.exists() and RAN_ON_STANDBY.read_text() == self._config.service
 
     def _start_keepalived(self) -> bool:
         """Wait until it has the addresses. If it may be waiting for the service, stop it again, and return False."""
@@ -223,14 +226,14 @@ class _Host:
         return True
 
     def _start_service(self) -> str:
-        """Return a warning if that fails. The next steps must run anyway, since they bring the other hosts back."""
+        """Return the error if that fails. The next steps must run anyway, since they bring the other hosts back."""
         try:
             if self._members and drop_ins.write((), free_others=True):
                 _systemctl("daemon-reload")
             for unit in self._members:
                 _systemctl("start", "--", unit)
         except CoroctlError as error:
-            return f"warning: keepalived has the addresses on this host, but {error}"
+            return str(error)
         return ""
 
     def _unblock(self) -> None:

@@ -57,7 +57,7 @@ def try_installed(listener: ListenerConf, *, forced: bool) -> None:
     if not forced and (option := unheeded_option(_keepaliveds_words())):
         raise Refused(
             f"keepalived runs with {option} on {socket.gethostname()}, which the conversion ignores;"
-            " restart it without, or check the settings and give --force"
+            " restart it without, or check the settings and give --force (with --hosts, run --undo first)"
         )
     _insist_movable(listener)
     try_check(listener)
