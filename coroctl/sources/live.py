@@ -57,6 +57,8 @@ class Watch:
         self._publish: Callable[[Update], object] = lambda _update: None
         self._latest: Update | None = None
         self._asking_since: float | None = None
+        self._has_emitted = False
+        self._first_busy_at = float("inf")
         self._links_at = 0.0
         """When to read the links again."""
         self._stopping = threading.Event()
@@ -78,8 +80,8 @@ class Watch:
         update, since, now = self._latest, self._asking_since, time.monotonic()
         if since is not None and now - since >= SILENT_S:
             reason = f"corosync does not answer (for {now - since:.0f} s now): frozen or starved"
-        elif update is not None and now - update.at >= BUSY_S:
-            reason = f"{NO_RING} (for {now - update.at:.0f} s now)"
+        elif (busy_s := now - (update.at if update else self._first_busy_at)) >= BUSY_S:
+            reason = f"{NO_RING} (for {busy_s:.0f} s now)"
         else:
             return update
         if update is None:
@@ -87,6 +89,19 @@ class Watch:
         return Update(silenced(update.snapshot, reason), update.at)
 
     def _run(self) -> None:
+        """Publish an unexpected error and start again. Under the console, nobody would see a thread's traceback."""
+        while not self._stopping.is_set():
+            try:
+                self._keep_connected()
+            except Exception as error:  # noqa: BLE001 - published
+                unknown = from_file(self._conf, Availability.UNUSABLE, f"internal error in coroctl: {error!r}")
+                self._asking_since = None
+                self._tell(unknown)
+                self._stopping.wait(RETRY_S[-1])
+        self._asking_since = None
+        self._listening.close()
+
+    def _keep_connected(self) -> None:
         """Connect, follow, and reconnect, until `stop` is called."""
         attempt = 0
         while not self._stopping.is_set():
@@ -98,8 +113,6 @@ class Watch:
                 base = self._fallback(error)
                 pause = DENIED_S if isinstance(error, CorosyncDenied) else RETRY_S[min(attempt, len(RETRY_S) - 1)]
             self._rest(pause, base)
-        self._asking_since = None
-        self._listening.close()
 
     def _follow(self, attempt: int) -> int:
         """Read and publish until corosync ends (raises) or `stop` is called (returns)."""
@@ -135,8 +148,8 @@ class Watch:
             if time.monotonic() >= self._links_at:
                 self._links_at = time.monotonic() + LINKS_S
                 self._emit(session.with_links(known))
-        except CorosyncBusy:
-            return  # a ring is forming; the next change or the next second brings an answer
+        except CorosyncBusy:  # a ring is forming; the next change or the next second brings an answer
+            self._first_busy_at = min(self._first_busy_at, time.monotonic())
         finally:
             self._asking_since = None
 
@@ -155,12 +168,15 @@ class Watch:
     def _emit(self, snapshot: Snapshot) -> None:
         snapshot = self._recent(self._listening.apply(snapshot), time.time())
         known = with_configuration(snapshot, self._conf)
-        if self._latest is None and not known.is_for_corolistener:  # Without its manager, a cluster may look healthy.
+        if not (self._has_emitted or known.is_for_corolistener):  # Without its manager, a cluster may look healthy.
             was_asking, self._asking_since = self._asking_since, None
             self._manager.add_to(known, wait=True, timeout_s=FIRST_S)
             self._asking_since = was_asking and time.monotonic()
-        known = self._manager.add_to(known)
-        self._latest = Update(known, time.monotonic())
+        self._has_emitted = True
+        self._tell(self._manager.add_to(known))
+
+    def _tell(self, snapshot: Snapshot) -> None:
+        self._latest = Update(snapshot, time.monotonic())
         if not self._stopping.is_set():
             self._publish(self._latest)
 

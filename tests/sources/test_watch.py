@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import queue
 import time
+from unittest.mock import Mock
 
 from coroctl.model import Availability, Node, NodeId, NodeStatus, Role, Snapshot, Source
 from coroctl.sources.feed import Update
 from coroctl.sources.live import BUSY_S, SILENT_S, Watch, silenced
+from pycorosync.errors import CorosyncBusy
 
 ONE = Node(NodeId(1), "n1", "10.0.0.1", NodeStatus.JOINED, Role.MASTER, 100)
 WELL = Snapshot(Source.COROSYNC, Availability.ANSWERED, "c", (ONE,), True)
@@ -48,6 +51,35 @@ def test_without_any_answer_yet_the_file_is_all_there_is() -> None:
     latest = one.latest()
     assert latest is not None
     assert (latest.snapshot.source, latest.snapshot.availability) == (Source.FILE, Availability.SILENT)
+
+
+def test_a_corosync_that_is_busy_from_the_start_is_reported(monkeypatch) -> None:
+    one = Watch("/nonexistent/corosync.conf")
+    one._listening = Mock()
+    one._read(Mock(read=Mock(side_effect=CorosyncBusy("read", "TRY_AGAIN"))))
+    assert one.latest() is None
+    monkeypatch.setattr("coroctl.sources.live.BUSY_S", 0)
+    assert "cannot form a ring" in one.latest().snapshot.reason
+
+
+def test_an_unexpected_error_is_shown_and_the_watch_goes_on(monkeypatch) -> None:
+    monkeypatch.setattr("coroctl.sources.live.RETRY_S", (0,))
+    one, updates = Watch("/nonexistent/corosync.conf"), queue.Queue()
+
+    def follow(_attempt):
+        if one.latest() is None:
+            raise KeyError("links")
+        one._tell(WELL)
+        one._stopping.wait()
+
+    one._follow = follow
+    one.start(updates.put)
+    try:
+        failed, recovered = (updates.get(timeout=30).snapshot for _ in range(2))
+    finally:
+        one.stop()
+    assert (failed.availability, failed.quorate, recovered) == (Availability.UNUSABLE, None, WELL)
+    assert failed.reason.startswith("internal error in coroctl: KeyError('links')")
 
 
 def test_silence_leaves_nothing_that_could_be_taken_for_now() -> None:
