@@ -46,6 +46,8 @@ def set_up_backups(lab: Lab) -> None:
     run(lab, "node2", promote)
     wait_archiving(lab, "node2")
     run(lab, "node2", first_backup)
+    confirmed = "SELECT pg_read_file('coroctl-archive.json', 0, 4096, true)::json ->> 'gap' = ''"
+    lab.until(lambda: {sql(lab, name, confirmed) for name in lab.names} == {"t"}, 90, "the standbys to know of that")
     sql(lab, "node2", "CREATE TABLE orders AS SELECT 1 AS id")
 
 
