@@ -60,7 +60,7 @@ def compare(lab, folder, what, fault, *, checked_s=0.0):
     words = f"after {lasting(told_s)} of downtime"
     until(lambda: words in lab.ask("node3", "coroctl", "events").stdout, 30, f"events to say {words!r}")
     if told_s >= 1:
-        assert words in " ".join(lab.ask("node3", "coroctl", "why").stdout.split())
+        assert words in " ".join(lab.ask("node3", "coroctl", "why", "--until", "now").stdout.split())
     return f"node{before['node']}"
 
 
