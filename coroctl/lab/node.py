@@ -170,13 +170,7 @@ def run_on(plan: Plan, node: NodePlan, *command: str, timeout_s: float = 30) -> 
 def freeze(plan: Plan, node: NodePlan, what: str) -> None:
     """Stop a service's processes, or with ``all`` every process of the node. Return when all stand still."""
     _running_init(plan, node)
-
-    def stand_still() -> bool:
-        moving = [pid for pid in _pids(plan, node, what) if not processes.is_stopped(pid)]
-        processes.send(moving, signal.SIGSTOP)
-        return not moving
-
-    until(stand_still, 10, f"{what} on {node.name} to stop", every_s=0.001)
+    until(lambda: processes.stop(_pids(plan, node, what)), 10, f"{what} on {node.name} to stop", every_s=0.001)
 
 
 def thaw(plan: Plan, node: NodePlan, what: str) -> None:

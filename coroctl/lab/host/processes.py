@@ -112,6 +112,19 @@ def send(pids: list[int], number: signal.Signals) -> None:
             continue
 
 
+def stop(pids: list[int]) -> bool:
+    """Return True if all processes stand still. Otherwise send SIGSTOP, and the caller tries again.
+
+    A parent in vfork cannot stop before its child has called exec, so the children of a blocked process go on for now.
+    """
+    moving = [pid for pid in pids if not is_stopped(pid)]
+    blocked = {pid for pid in moving if (fields := _stat(pid)) and fields[0] == "D"}
+    awaited = [pid for pid in pids if blocked and (fields := _stat(pid)) and int(fields[1]) in blocked]
+    send([pid for pid in moving if pid not in awaited], signal.SIGSTOP)
+    send(awaited, signal.SIGCONT)
+    return not moving
+
+
 def is_stopped(pid: int) -> bool:
     """Return whether a process executes nothing: it is stopped, dead or gone."""
     fields = _stat(pid)

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import os
+import signal
 import subprocess
+import sys
 from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING
 
 import pytest
 
 from coroctl.lab.host import processes
+from coroctl.lab.host.run import until
 from tests.leftovers import residue
 
 if TYPE_CHECKING:
@@ -55,3 +58,19 @@ def test_a_lab_in_a_container_is_no_leftover() -> None:
     container = f"container-{os.getpid()}"
     with waiting(before=CONTAINER, group=f"{container}/coroctl-lab-clab999n1"):
         assert [each for names in residue().values() for each in names if "clab999" in each] == []
+
+
+def test_a_parent_in_vfork_is_stopped_although_its_child_was_stopped_first(tmp_path):
+    os.mkfifo(gate := tmp_path / "gate")
+    actions = [(os.POSIX_SPAWN_OPEN, 9, str(gate), os.O_RDONLY, 0)]  # The child waits here, before its exec.
+    script = f"import os; os.posix_spawn('/bin/cat', ['cat'], {{}}, file_actions={actions}); os.wait()"
+    with subprocess.Popen([sys.executable, "-c", script], stdin=subprocess.PIPE) as parent:
+        [child] = until(lambda: processes.children(parent.pid) or None, 30, "the child")
+        try:
+            processes.send([child], signal.SIGSTOP)
+            until(lambda: processes.is_stopped(child), 10, "the child to stop")
+            with gate.open("r+b", buffering=0):
+                until(lambda: processes.stop([parent.pid, child]), 10, "both to stop")
+            assert all(map(processes.is_stopped, (parent.pid, child)))
+        finally:
+            processes.send([child, parent.pid], signal.SIGKILL)
