@@ -96,7 +96,7 @@ class Watch:
             except Exception as error:  # noqa: BLE001 - published
                 unknown = from_file(self._conf, Availability.UNUSABLE, f"internal error in coroctl: {error!r}")
                 self._asking_since = None
-                self._tell(unknown)
+                self._set_latest(unknown)
                 self._stopping.wait(RETRY_S[-1])
         self._asking_since = None
         self._listening.close()
@@ -173,9 +173,9 @@ class Watch:
             self._manager.add_to(known, wait=True, timeout_s=FIRST_S)
             self._asking_since = was_asking and time.monotonic()
         self._has_emitted = True
-        self._tell(self._manager.add_to(known))
+        self._set_latest(self._manager.add_to(known))
 
-    def _tell(self, snapshot: Snapshot) -> None:
+    def _set_latest(self, snapshot: Snapshot) -> None:
         self._latest = Update(snapshot, time.monotonic())
         if not self._stopping.is_set():
             self._publish(self._latest)

@@ -69,7 +69,7 @@ def test_an_unexpected_error_is_shown_and_the_watch_goes_on(monkeypatch) -> None
     def follow(_attempt):
         if one.latest() is None:
             raise KeyError("links")
-        one._tell(WELL)
+        one._set_latest(WELL)
         one._stopping.wait()
 
     one._follow = follow

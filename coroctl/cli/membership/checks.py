@@ -89,9 +89,8 @@ def of_scripts(source: Facts, host: Facts, given: Equipment) -> Iterator[str]:
     copied = {file.path for file in given.files}
     for path in sorted(copied & {wrappers.CHECK, wrappers.HOOK}):
         commands = wrappers.commands_in(source.login.read(path).decode(errors="replace"))
-        for name in sorted(
-            {name for _, words in commands if words for name in _lacking(source, host, *words)} - copied
-        ):
+        lacking = {name for _, words in commands if words for name in _lacking(source, host, *words)}
+        for name in sorted(lacking - copied):
             yield f"{host.name} has no {name}, which {path} needs: copy it first"
 
 

@@ -33,10 +33,10 @@ if TYPE_CHECKING:
     from coroctl.cli.init.next_steps import Situation
     from coroctl.recipes.recipe import Recipe
 
-_HAS_LEFT = "! systemctl -q is-active corolistener"
+_DAEMON_IS_STOPPED = "! systemctl -q is-active corolistener"
 BACK = Step(
     "give the addresses to keepalived",
-    (Run((STANDBYS,), f"{_HAS_LEFT} || {move.STEP} back || {_HAS_LEFT}"),),
+    (Run((STANDBYS,), f"{_DAEMON_IS_STOPPED} || {move.STEP} back || {_DAEMON_IS_STOPPED}"),),
 )
 """Comes before the other steps of ``--undo``, which start keepalived wherever it ran.
 
