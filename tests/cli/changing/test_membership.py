@@ -81,6 +81,15 @@ def test_a_host_gets_hooks_checks_and_fence_conf_and_a_witness_only_keys(tmp_pat
     assert steps.equipment(ours, output, witness=True) == steps.Equipment(given.keys)
 
 
+def test_a_new_host_does_not_inherit_the_record_that_the_service_ran_on_a_standby(tmp_path: Path, monkeypatch) -> None:
+    record, hook = tmp_path / "ran-on-standby", tmp_path / "hook"
+    record.write_text("nginx.service")
+    hook.touch()
+    monkeypatch.setattr(steps, "FOLDER", str(tmp_path))
+    monkeypatch.setattr(steps, "RAN_ON_STANDBY", record)
+    assert [file.path for file in steps.equipment(cluster(), output, witness=False).files] == [str(hook)]
+
+
 @pytest.mark.parametrize("name", RECIPES)
 def test_a_new_host_never_runs_the_steps_of_a_recipes_first_node(name: str) -> None:
     lines = list(printed(steps.joining("new", steps.Equipment((), recipe=RECIPES[name]), ()), steps.SOURCE))
