@@ -50,7 +50,8 @@ ROWS = (
         "check the host's load and journalctl -u corosync; a restart takes {viewer} out of the cluster", on=HOST),
     Row("blind", DEGRADED, "{reason}", "run coroctl as root, or as a member of group coroctl where corolistener runs",
         explains="blind.manager", on=HOST),
-    Row("blind/unusable", DEGRADED, "{reason}", "install what is missing, or run coroctl on another node", on=HOST),
+    Row("blind/unusable", DEGRADED, "{reason}",
+        "run coroctl on another node; if a library or tool is missing, install it", on=HOST),
     Row("blind.host", DEGRADED, "{host}: {why}", "{remedy}"),
     Row("blind.host/connecting", DEGRADED, "still connecting to {hosts}", "wait; if this persists, try ssh by hand"),
 
