@@ -110,11 +110,11 @@ class VmCluster:
 
     def wait_elsewhere(self, names: tuple[str, ...], former: str, timeout_s: float = RECOVERED_S) -> None:
         """Until each of these runs on one node, and that is another one."""
+        until(lambda: self._are_elsewhere(names, former), timeout_s, f"{', '.join(names)} to leave {former}")
 
-        def moved() -> bool:
-            return all(len(self.where(name)) == 1 and former not in self.where(name) for name in names)
-
-        until(moved, timeout_s, f"{', '.join(names)} to run elsewhere than on {former}")
+    def _are_elsewhere(self, names: tuple[str, ...], former: str) -> bool:
+        """Look once at each VM: between two looks, its last write on `former` can become too old to count."""
+        return all(len(nodes) == 1 and former not in nodes for nodes in map(self.where, names))
 
     def wait_nothing_of(self, names: tuple[str, ...], node: str, timeout_s: float = RECOVERED_S) -> None:
         """Until a node's hypervisor has none of these machines any more, not even their definitions."""
@@ -127,5 +127,5 @@ class VmCluster:
 
     def finish(self, names: tuple[str, ...], former: str) -> None:
         """They run elsewhere, once each, and never did twice; nothing that anybody promised was broken."""
-        assert all(len(self.where(name)) == 1 and former not in self.where(name) for name in names)
+        assert self._are_elsewhere(names, former)
         self.cluster.finish()
