@@ -55,6 +55,7 @@ _ANSWERS: Final = {
     "vms-moving": "the move of {names:names} is in progress, and is not part of the forecast",
     "vms-unaccounted": "{names:names} {names:verb is/are} stopped, and may have been migrated to {nodes:nodes}",
     "failed-there": "{names:names} {names:verb has/have} failed there, and may fail to stop",
+    "failed-there/guest": "{names:names} {names:verb has/have} failed there, and may fail to move",
     "too-many-copies": "{names:names} {names:verb is/are} active or promoted on too many nodes",
     "no-master-now": "no node is master now",
     "no-successor": "no node would be master[: {why}]",

@@ -51,7 +51,10 @@ FIRST_STEPS: Final = {
     "do-check-replication": ("find out why the job fails; see `pvesr status`", "replication-fails"),
     "do-eject": ("remove the CD image from the VM's drive", "local-iso"),
     "do-await-task": ("wait for the task that holds the guest's lock", "guest-locked"),
-    "do-check-lrm": ("check `ha-manager status` and `systemctl status pve-ha-lrm`", "no-ha-agent guest-frozen"),
+    "do-check-lrm": (
+        "check `ha-manager status` and `systemctl status pve-ha-lrm`",
+        "no-ha-agent guest-frozen failed-there/guest",
+    ),
     "do-watch-ha": ("wait for the migration, or find out why it fails; see `ha-manager status`", "not-moved-yet"),
     "do-ha-maintenance": (
         "run `ha-manager crm-command node-maintenance enable {name}`",

@@ -163,6 +163,26 @@ def test_an_empty_node_must_wait_while_another_reboots(tmp_path, mode, code):
 
 
 @pytest.mark.parametrize(
+    ("ha", "status", "code"), [("freeze", "stopped", "stay-down"), ("started", "io-error", "failed-there")]
+)
+def test_a_node_must_wait_for_its_ha_guest_that_is_down(tmp_path, ha, status, code):
+    pve = sample()
+    pve.guests[100].ha, pve.guests[100].status = ha, status
+    snapshot = read(pve.write(tmp_path))
+    answer = ok_to_stop.answer(snapshot, forecast(tmp_path, snapshot, STOP))
+    assert answer.verdict is ok_to_stop.Verdict.NO
+    assert [one["code"] for one in _as_json(answer, [], snapshot)["reasons"]] == [code]
+    assert [one.code for one in answer.advice] == ["do-check-lrm"]
+
+
+def test_no_node_may_stop_while_ha_looks_for_one_that_can_start_a_guest(tmp_path):
+    pve = sample(1)
+    pve.status["service_status"] = {"vm:100": {"node": "n1", "state": "started", "failed_nodes": ["n2"]}}
+    snapshot = read(pve.write(tmp_path))
+    assert asked(snapshot, forecast=forecast(tmp_path, snapshot, Question(stopped=(3,)))) == "no transition"
+
+
+@pytest.mark.parametrize(
     ("line", "stop", "loss"),
     [
         ("efidisk0: tank:vm-100-disk-1,efitype=4m\ntpmstate0: tank:vm-100-disk-2\nparent: before", "", ""),

@@ -91,6 +91,25 @@ def test_an_ha_guest_that_is_down_is_critical(tmp_path, ha, status, mode, expect
     assert (code, alarms[0]) == (check.CRITICAL, expected)
 
 
+@pytest.mark.parametrize(
+    ("ha", "node", "command", "exit_code", "expected"),
+    [
+        ("started", "n2", "started", 1, ["vm:101 is not running: it has failed to start on n2"]),
+        ("migrate", "n2", "migrate", 3, ["HA has given up on vm:101: it is in the error state"]),
+        ("started", "n2", "started", 0, []),
+        ("started", "n3", "started", 1, []),
+        ("started", "n2", "migrate", 1, []),
+    ],
+    ids=["failed start", "guest is missing", "success", "former node", "former command"],
+)
+def test_a_failure_counts_before_the_ha_master_has_recorded_it(tmp_path, ha, node, command, exit_code, expected):
+    pve, results = sample(), {"uid": {"sid": "vm:101", "state": command, "exit_code": exit_code}}
+    pve.guests[101].ha = ha
+    agent = {"state": "active", "mode": "active", "timestamp": time.time(), "results": results}
+    pve.files[f"nodes/{node}/lrm_status"] = json.dumps(agent)
+    assert checked(read(pve.write(tmp_path))) == (check.CRITICAL if expected else check.OK, expected)
+
+
 def test_a_halted_guest_without_ha_is_a_warning(tmp_path):
     pve = sample()
     pve.guests[101].ha, pve.guests[101].status = "", "io-error"

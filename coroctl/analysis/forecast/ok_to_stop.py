@@ -28,6 +28,7 @@ if TYPE_CHECKING:
 LAG_BYTES: Final = 16 << 20
 """A replica that is further behind than one WAL segment of PostgreSQL does not count as a copy."""
 _LEAVING: Final = ("shutdown", "restart")
+_UNDER_WAY: Final = ("starting", "stopping", "moving")
 _COSTS_QUORUM: Final = ("qnetd-stops", "ffsplit-minority", "no-device-vote", "tie-lost")
 
 
@@ -179,13 +180,15 @@ def _manager_obstacles(manager: Manager, asked: Question) -> Iterator[Note]:
         yield Note("recovery-in-progress", {"nodes": unsettled})
     if going := [one.node for one in manager.nodes if one.state in _LEAVING and one.node not in asked.gone]:
         yield Note("other-shutdown", {"nodes": going})
-    if busy := [one.name for one in manager.resources if one.state in ("starting", "stopping", "moving")]:
+    if busy := [one.name for one in manager.resources if one.state in _UNDER_WAY or one.cause == "start-failed"]:
         yield Note("transition", {"names": busy})
     if twice := [one.name for one in manager.resources if one.state == "multiple"]:
         yield Note("too-many-copies", {"names": twice})
     gone = {one.name for one in manager.nodes if one.node in asked.gone}
     if failed := [one.name for one in manager.resources if one.state == "failed" and gone & {*one.nodes}]:
-        yield Note("failed-there", {"names": failed})
+        yield Note("failed-there/guest" if manager.guests else "failed-there", {"names": failed})
+    if frozen := [one.name for one in manager.resources if one.cause == "frozen-down" and one.detail in gone]:
+        yield Note("stay-down", {"names": frozen, "why": Note("guest-frozen")})
 
 
 def _corolistener_obstacles(snapshot: Snapshot, mastership: Mastership, asked: Question) -> Iterator[Note]:

@@ -26,6 +26,8 @@ NOT_MOUNTED: Final = Manager(NAME, (("/etc/pve", "not mounted"),), problems=(("n
 _INACTIVE: Final = ("stopped", "freeze", "error", "request_start")
 """A node needs no lock for guests in these states."""
 _UNDER_WAY: Final = {"request_stop": "stopping", "migrate": "moving", "relocate": "moving"}
+_WRONG_NODE: Final = 3
+"""The result of a command for a guest that is not on the node. The HA master then gives up on a move or a stop."""
 
 
 class Files(NamedTuple):
@@ -73,7 +75,7 @@ def _as_ha_reports(files: Files, members: Json) -> Manager:
     if not files.is_writable:  # what HA has written there is old
         return Manager(NAME, tuple(facts), problems=(("read-only", ""), *problems))
     status, requests = _json(files.manager_status), _requests(files.texts.get("ha/resources.cfg", ""))
-    services = status.get("service_status", {})
+    services = _with_failures(status.get("service_status", {}), files.lrm_status)
     is_due = files.now - files.resources_changed > FIRST_MASTER_S
     is_used = bool(services) or (is_due and any(request != "ignored" for request in requests.values()))
     is_silent = _is_silent(status, files.now)
@@ -90,8 +92,24 @@ def _as_ha_reports(files: Files, members: Json) -> Manager:
     if (status.get("disarm") or {}).get("mode") == "ignore":  # HA no longer records whether or where they run.
         guests = tuple(one if one.is_down else ManagedResource(one.name, one.kind, "unmanaged") for one in guests)
     ha = _ha(status, is_silent=is_silent, is_used=is_used)
-    problems[:0] = _problems(status, has_no_master=is_used and is_silent)
+    problems[:0] = _problems(status, services, has_no_master=is_used and is_silent)
     return Manager(NAME, (*ha, *facts), nodes, tuple(problems), guests)
+
+
+def _with_failures(services: Json, lrm_status: Mapping[str, str]) -> Json:
+    """Add the failures that the HA master has not yet recorded. A node keeps only its last result for each guest."""
+    found = dict(services)
+    for node in {one.get("node") for one in services.values()}:
+        for result in (_json(lrm_status.get(node, "")).get("results") or {}).values():
+            name, command, code = result.get("sid"), result.get("state"), result.get("exit_code")
+            service = services.get(name, {})
+            if not code or (service.get("node"), service.get("state")) != (node, command):
+                continue
+            if command == "started":
+                found[name] = {**service, "running": 0, "failed_nodes": [node]}
+            elif command in _UNDER_WAY and code == _WRONG_NODE:
+                found[name] = {**service, "state": "error"}
+    return found
 
 
 def _requests(text: str) -> dict[str, str]:
@@ -135,8 +153,7 @@ def _ha(status: Json, *, is_silent: bool, is_used: bool) -> Iterator[tuple[str, 
     yield "fencing", disarm["state"] if disarm else "standby" if is_silent else "armed"
 
 
-def _problems(status: Json, *, has_no_master: bool) -> Iterator[tuple[str, str]]:
-    services = status.get("service_status", {})
+def _problems(status: Json, services: Json, *, has_no_master: bool) -> Iterator[tuple[str, str]]:
     if has_no_master:
         yield "no-master", status.get("master_node", "")
     if status.get("disarm"):
