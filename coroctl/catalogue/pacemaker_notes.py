@@ -4,6 +4,7 @@ from typing import Final
 
 SENTENCES: Final = {
     "simulation-unread": "the output of crm_simulate is not understood[: {line}]",
+    "may-wait-for-stop": "Pacemaker cannot stop {name} on {host}, and what moves there may wait for that",
     "actions-succeed": "every stop, start and fencing that Pacemaker plans succeeds",
     "fenced-by-pacemaker": "Pacemaker fences {name}",
     "promoted": "{name} is promoted on {host}",
@@ -22,7 +23,10 @@ FIRST_STEPS: Final = {
         "look for bans and nodes in standby in `coroctl status`, then at the scores in `crm_simulate -Ls`",
         "not-placed not-promoted",
     ),
-    "do-unblock": ("end any maintenance mode, or repair the blocked resource; see `crm_mon -1r`", "cannot-stop"),
+    "do-unblock": (
+        "end any maintenance mode, or repair the blocked resource; see `crm_mon -1r`",
+        "cannot-stop may-wait-for-stop",
+    ),
     "do-standby": ("put {nodes:nodes} in standby, so that the resources move", "shutdown-lock"),
     "do-manage": ("let Pacemaker manage the resource again, or stop it by hand", "unmanaged"),
     "do-clean-up": ("repair the resource, and run `crm_resource --cleanup`", "failed-there"),

@@ -95,6 +95,45 @@ def test_what_a_blocked_resource_needs_cannot_stop(tmp_path):
     assert stop(cib, 1).startswith("no ")
 
 
+def test_a_failed_instance_is_no_survivor(tmp_path):
+    cib = Cib(tmp_path, f'<clone id="all">{primitive("web", inner=BLOCKS)}</clone>', location("all", "n3"))
+    assert stop(cib, 1) == YES
+    cib.apply("--op-inject=web_monitor_3000@n2=1")
+    assert (stop(cib, 1), stop(cib, 3)) == ("no stay-down", YES)
+
+
+def test_a_move_may_wait_for_a_blocked_stop_on_its_target(tmp_path):
+    group = f'<group id="batch">{primitive("queue")}{primitive("report", "is-managed=true")}</group>'
+    apart = '<rsc_colocation id="c" rsc="batch" with-rsc="web" score="-INFINITY"/>'
+    cib = Cib(tmp_path, WEB + group, ON_N1 + location("web", "n3") + location("batch", "n3") + apart)
+    cib.edit('"is-managed" value="true"', '"is-managed" value="false"')
+    assert (stop(cib, 1), stop(cib, 3)) == ("unknown may-wait-for-stop", YES)
+    assert "cannot stop queue on n2" in examine(cib.manager(), cib.simulate)[1]
+
+
+def test_a_member_that_is_started_in_a_disabled_group_should_run(tmp_path):
+    inner = pairs("meta_attributes", "site", "target-role=Stopped") + primitive("web", "target-role=Started")
+    group = f'<group id="site">{inner}{primitive("mail")}</group>'
+    assert [one.state for one in Cib(tmp_path, group).manager().resources] == ["running", "disabled"]
+    banned = Cib(tmp_path, group, "".join(location("site", node) for node in ("n1", "n2", "n3")))
+    assert [one.state for one in banned.manager().resources] == ["stopped", "disabled"]
+
+
+def test_surplus_instances_are_an_alarm_if_pacemaker_will_not_stop_them(tmp_path):
+    cib = Cib(tmp_path, clone("web", "clone-max=3 is-managed=true"))
+    cib.edit('"clone-max" value="3"', '"clone-max" value="2"')
+    assert told(cib) == []
+    cib.edit('"is-managed" value="true"', '"is-managed" value="false"')
+    assert told(cib) == ["web has too many copies: it is active on n1, n2, n3"]
+
+
+def test_unfencing_is_not_called_fencing(tmp_path):
+    cib = Cib(tmp_path, WEB + device(meta="provides=unfencing"), ON_N1, options="")
+    assert "Fence (on)" in cib.simulate(["--shutdown=n1"])
+    found = reaction(cib.manager(), ok_to_stop.question([1]), cib.simulate)
+    assert "fenced-by-pacemaker" not in [note.code for note in found.effects]
+
+
 def test_an_unmanaged_container_stays_although_nothing_runs_in_it(tmp_path):
     inner = pairs("meta_attributes", "box", "is-managed=true") + primitive("web", "target-role=Stopped")
     box = f'<bundle id="box"><podman image="i"/><network control-port="3121"/>{inner}</bundle>'

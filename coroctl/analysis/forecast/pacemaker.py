@@ -20,7 +20,9 @@ if TYPE_CHECKING:
     from coroctl.model import ManagedResource, Manager, NodeId
 
 _STEP: Final = re.compile(r"\* ([\w-]+)\s+([^\s(]+)\s*\(([^()]*)\)(.*)")
-_FENCE: Final = re.compile(r"\* Fence \(\w+\) (\S+)")
+_FENCE: Final = re.compile(r"\* Fence \((\w+)\) (\S+)")
+_BLOCKED: Final = re.compile(r"\bblocked\)?$")
+_FAILED_FOR_GOOD: Final = re.compile(r"(?m)^[ *]*([^\s:]+)\S*\s+\(.*\):\s+FAILED (?:\w+ )?(\S+) \(.*\bblocked")
 _SHUTDOWN_LOCK: Final = re.compile(
     r'<nvpair(?=[^>]*name="shutdown-lock")[^>]*value="(?:true|yes|on|y|1)"', re.IGNORECASE
 )
@@ -50,6 +52,8 @@ class _Event(NamedTuple):
     """Those for which shutdown-lock reserves their resources."""
     unfenced: set[str]
     """Those that the transition fences, although no device can."""
+    failed: set[tuple[str, str]]
+    """The resource and node of each instance that has failed and is not recovered."""
 
 
 def arguments(manager: Manager, question: Question, *, quorate: bool) -> list[str]:
@@ -64,17 +68,18 @@ def arguments(manager: Manager, question: Question, *, quorate: bool) -> list[st
 
 def reaction(manager: Manager, question: Question, output: str) -> Reaction:
     """Return what Pacemaker does. `output`: the option shutdown-lock, then what crm_simulate has printed."""
-    _, heading, summary = output.partition("Transition Summary:")
+    status, heading, summary = output.partition("Transition Summary:")
     lines = [line.strip() for line in summary.splitlines() if line.strip()]
     unread = [line for line in lines if not (_step(line) or _FENCE.match(line) or line.startswith("* Shutdown "))]
     if unread or not heading:
         return Reaction(unknowns=(Note("simulation-unread", {"line": "".join(unread[:1])}),))
-    steps = [step for line in lines if not re.search(r"\bblocked\)?$", line) and (step := _step(line))]
+    steps = [step for line in lines if not _BLOCKED.search(line) and (step := _step(line))]
     ids = {one.name: one.node for one in manager.nodes}
     lost, stopped = ({name for name in ids if ids[name] in nodes} for nodes in (question.lost, question.stopped))
-    targets = [found[1] for line in lines if (found := _FENCE.match(line))]
+    targets = [found[2] for line in lines if (found := _FENCE.match(line)) and found[1] != "on"]
     unfenced = {name for code, name in manager.problems if code in UNFENCEABLE and name in targets}
-    event = _Event(ids, lost, stopped - lost, stopped if _SHUTDOWN_LOCK.search(output) else set(), unfenced)
+    locked = stopped if _SHUTDOWN_LOCK.search(output) else set()
+    event = _Event(ids, lost, stopped - lost, locked, unfenced, set(_FAILED_FOR_GOOD.findall(status)))
     by_resource: dict[str, list[Step]] = {}
     for step in steps:
         by_resource.setdefault(step.resource, []).append(step)
@@ -91,7 +96,16 @@ def reaction(manager: Manager, question: Question, output: str) -> Reaction:
         (*notes, *fenced),
         (Note("actions-succeed"),),
         interrupts=any(note.code in ("promoted", "runs-on-remote") for note in notes),
+        unknowns=tuple(_doubts(lines, steps)),
     )
+
+
+def _doubts(lines: list[str], steps: list[Step]) -> Iterator[Note]:
+    """Yield the blocked stops on nodes that take something over. A start that waits for one is not marked blocked."""
+    targets = {step.target for step in steps if step.verb in ("Start", "Promote", *_MOVES)}
+    for step in map(_step, filter(_BLOCKED.search, lines)):
+        if step and step.verb in ("Stop", "Demote", *_MOVES) and step.source in targets:
+            yield Note("may-wait-for-stop", {"name": step.resource, "host": step.source})
 
 
 def _step(line: str) -> Step | None:
@@ -116,7 +130,9 @@ def _fate(row: ManagedResource, steps: list[Step], event: _Event) -> Iterator[Mo
         return
     source = next((node for node in row.nodes if node not in after), row.nodes[0])
     is_emptied = sum((step.verb == "Stop") - (step.verb == "Start") for step in inside) >= len(row.nodes)
-    if not after or is_emptied or {*row.nodes} <= locked:
+    failed = {node for node in row.nodes if (row.name, node) in event.failed}
+    loses_last_sound = {*after} <= failed < {*row.nodes}
+    if not after or loses_last_sound or is_emptied or {*row.nodes} <= locked:
         code = "shutdown-lock" if {*row.nodes} <= locked else "unmanaged" if row.state == "unmanaged" else "not-placed"
         if row.kind == "fence-device":  # It is usual to ban a device from the node that it fences.
             yield Note("fence-device-stops", {"name": row.name})
@@ -135,7 +151,7 @@ def _fate(row: ManagedResource, steps: list[Step], event: _Event) -> Iterator[Mo
     if row.promoted and not promoted and not {*row.promoted} - event.lost - event.stopped - demoted:
         yield Move(row.name, ids.get(row.promoted[0]), None, why=Note("not-promoted"), kind="resource")
     elif len(after) < len(row.nodes) and not promoted and row.kind in ("clone", "promotable", "bundle"):
-        yield Note("fewer-instances", {"name": row.name, "left": len(after)})
+        yield Note("fewer-instances", {"name": row.name, "left": sum(node not in failed for node in after)})
 
 
 def _stuck(row: ManagedResource, after: list[str], event: _Event) -> Move | None:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.forecast import pacemaker as transition
 from coroctl.analysis.forecast.values import Question
+from coroctl.catalogue.forecast import sentence
 from coroctl.model import Loss
 from coroctl.sources.managers.pacemaker import status as pacemaker
 from coroctl.sources.remote.printable import printable_json
@@ -48,7 +49,7 @@ def losses(manager: Manager, node: ManagedNode, simulate: Simulate) -> list[Loss
     """Return what would stay down after the node's failure, by cause. Raises CoroctlError."""
     found = reaction(manager, Question(lost=(node.node,)), simulate)
     if found.unknowns:
-        raise ProgramFailed("the output of crm_simulate is not understood")
+        raise ProgramFailed(sentence(found.unknowns[0], {}))
     names: dict[str, list[str]] = {}
     for move in found.moves:
         if move.target is None and move.why is not None:
