@@ -102,6 +102,13 @@ def test_a_failed_instance_is_no_survivor(tmp_path):
     assert (stop(cib, 1), stop(cib, 3)) == ("no stay-down", YES)
 
 
+def test_a_failed_replica_neither_survives_nor_stops(tmp_path):
+    inner = '<podman image="i" replicas="2"/><network control-port="3121"/>' + primitive("web", inner=BLOCKS)
+    cib = Cib(tmp_path, f'<bundle id="box">{inner}</bundle>', location("box", "n3"))
+    cib.apply("--op-inject=web_monitor_3000@box-1=1")
+    assert [stop(cib, node) for node in (1, 2, 3)] == ["no stay-down", "no stay-down", YES]
+
+
 def test_a_move_may_wait_for_a_blocked_stop_on_its_target(tmp_path):
     group = f'<group id="batch">{primitive("queue")}{primitive("report", "is-managed=true")}</group>'
     apart = '<rsc_colocation id="c" rsc="batch" with-rsc="web" score="-INFINITY"/>'
@@ -117,6 +124,12 @@ def test_a_member_that_is_started_in_a_disabled_group_should_run(tmp_path):
     assert [one.state for one in Cib(tmp_path, group).manager().resources] == ["running", "disabled"]
     banned = Cib(tmp_path, group, "".join(location("site", node) for node in ("n1", "n2", "n3")))
     assert [one.state for one in banned.manager().resources] == ["stopped", "disabled"]
+
+
+def test_a_primitive_that_is_started_in_a_disabled_clone_runs(tmp_path):
+    inner = pairs("meta_attributes", "all", "target-role=Stopped") + primitive("web", "target-role=Started")
+    [web] = Cib(tmp_path, f'<clone id="all">{inner}</clone>').manager().resources
+    assert (web.state, web.nodes) == ("running", ("n1", "n2", "n3"))
 
 
 def test_surplus_instances_are_an_alarm_if_pacemaker_will_not_stop_them(tmp_path):

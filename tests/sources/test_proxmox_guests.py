@@ -96,11 +96,12 @@ def test_an_ha_guest_that_is_down_is_critical(tmp_path, ha, status, mode, expect
     [
         ("started", "n2", "started", 1, ["vm:101 is not running: it has failed to start on n2"]),
         ("migrate", "n2", "migrate", 3, ["HA has given up on vm:101: it is in the error state"]),
+        ("request_stop", "n2", "request_stop", 1, ["HA has given up on vm:101: it is in the error state"]),
         ("started", "n2", "started", 0, []),
         ("started", "n3", "started", 1, []),
         ("started", "n2", "migrate", 1, []),
     ],
-    ids=["failed start", "guest is missing", "success", "former node", "former command"],
+    ids=["failed start", "guest is missing", "failed stop", "success", "former node", "former command"],
 )
 def test_a_failure_counts_before_the_ha_master_has_recorded_it(tmp_path, ha, node, command, exit_code, expected):
     pve, results = sample(), {"uid": {"sid": "vm:101", "state": command, "exit_code": exit_code}}

@@ -125,12 +125,13 @@ def _fate(row: ManagedResource, steps: list[Step], event: _Event) -> Iterator[Mo
     own = [step for step in steps if re.fullmatch(pattern, step.resource)]
     inside = [step for step in steps if row.kind == "bundle" and re.fullmatch(rf"{name}-\d+", step.target)]
     after = _places([node for node in row.nodes if node not in event.lost], own)
-    if stuck := _stuck(row, after, event):
+    instance = rf"{name}-\d+" if row.kind == "bundle" else name
+    failed = {node for one, node in event.failed if re.fullmatch(instance, one) and node in row.nodes}
+    if stuck := _stuck(row, [*after, *failed], event):
         yield stuck
         return
     source = next((node for node in row.nodes if node not in after), row.nodes[0])
     is_emptied = sum((step.verb == "Stop") - (step.verb == "Start") for step in inside) >= len(row.nodes)
-    failed = {node for node in row.nodes if (row.name, node) in event.failed}
     loses_last_sound = {*after} <= failed < {*row.nodes}
     if not after or loses_last_sound or is_emptied or {*row.nodes} <= locked:
         code = "shutdown-lock" if {*row.nodes} <= locked else "unmanaged" if row.state == "unmanaged" else "not-placed"

@@ -123,9 +123,10 @@ def _row(one: Found, nodes: Mapping[str, str]) -> ManagedResource:
     promoted = sorted(name for name in hosts if nodes.get(name) != "unclean")
     targets = {element.get("target_role", "").lower() for element in (*one.around, *one.parts)}
     stays_unpromoted = bool(targets & set(UNPROMOTED))  # Pacemaker calls such a clone disabled, but it should run.
-    # A member's own target role overrides that of its group.
-    is_marked = "started" not in targets and any(has_flag(element, "disabled") for element in one.around[:1])
-    is_disabled = "stopped" in targets or (is_marked and not active and not stays_unpromoted)
+    is_marked = any(has_flag(element, "disabled") for element in one.around[:1])
+    # A primitive's own target role overrides that of its group or clone.
+    is_started = {part.get("target_role", "").lower() for part in one.parts} == {"started"}
+    is_disabled = not is_started and ("stopped" in targets or (is_marked and not active and not stays_unpromoted))
     under_way = next(filter(None, map(doing, one.parts)), "")
     if any(instances.is_migrating(one, part) for part in one.parts):
         under_way = "moving"

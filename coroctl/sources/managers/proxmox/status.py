@@ -27,7 +27,7 @@ _INACTIVE: Final = ("stopped", "freeze", "error", "request_start")
 """A node needs no lock for guests in these states."""
 _UNDER_WAY: Final = {"request_stop": "stopping", "migrate": "moving", "relocate": "moving"}
 _WRONG_NODE: Final = 3
-"""The result of a command for a guest that is not on the node. The HA master then gives up on a move or a stop."""
+"""The result of a move if the guest is not on the node. The HA master then gives up, as after a failed stop."""
 
 
 class Files(NamedTuple):
@@ -107,7 +107,7 @@ def _with_failures(services: Json, lrm_status: Mapping[str, str]) -> Json:
                 continue
             if command == "started":
                 found[name] = {**service, "running": 0, "failed_nodes": [node]}
-            elif command in _UNDER_WAY and code == _WRONG_NODE:
+            elif command == "request_stop" or (command in _UNDER_WAY and code == _WRONG_NODE):
                 found[name] = {**service, "state": "error"}
     return found
 
