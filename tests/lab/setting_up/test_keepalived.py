@@ -18,6 +18,13 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1200)]
 _DROP_CHECK = """\
 sed -i '/^vrrp_script/,/}/d; /track_script/,/}/d' /etc/keepalived/keepalived.conf
 systemctl reload keepalived"""
+_REQUIRE_MOUNT = """\
+cd /etc/systemd/system
+mkdir -p nginx.service.d
+printf '[Mount]\\nWhat=tmpfs\\nWhere=/run/web\\nType=tmpfs\\n' > run-web.mount
+printf '[Unit]\\nRequiresMountsFor=/run/web\\n' > nginx.service.d/mount.conf
+systemctl daemon-reload
+systemctl start run-web.mount"""
 _STATE = "set +e; echo $(systemctl is-active keepalived nginx; systemctl is-enabled keepalived)"
 
 
@@ -49,6 +56,19 @@ def test_a_service_that_ran_on_both_hosts_returns_to_keepalived_on_the_standby_f
         assert servers(move_in(hosts, answers, "--service", "nginx.service")) == ["node1", "node2", "node1"]
         assert [one.split()[1] for one in hosts.shell(_STATE, *PAIR)] == ["active", "inactive"]
         assert servers(move_back(hosts, answers))[:3] == ["node1", "node2", "node1"]
+        assert {one.strip() for one in hosts.shell(_STATE, *PAIR)} == {"active active enabled"}
+
+
+def test_a_service_that_requires_a_mount_returns_to_keepalived_the_slow_way():
+    with keepalived_pair() as (hosts, answers):
+        hosts.shell(f"{_DROP_CHECK}\n{_REQUIRE_MOUNT}", *PAIR)
+        move_in(hosts, answers, "--service", "nginx.service")
+        assert hosts.path("node2", "/etc/corolistener/ran-on-standby").read_text() == "nginx.service"
+        [said] = hosts.shell("coroctl init --keepalived-step back", "node2")
+        assert said.startswith("nothing is changed: the service may have to stop on all hosts")
+        [units] = hosts.shell("systemctl is-active keepalived nginx run-web.mount || true", "node2")
+        assert units.split() == ["inactive"] * 3
+        assert servers(move_back(hosts, answers))[-1] == "node1"
         assert {one.strip() for one in hosts.shell(_STATE, *PAIR)} == {"active active enabled"}
 
 
