@@ -20,6 +20,7 @@ KEPT = {
     4000206: "the same",
     1795354001186: "restarted, renewed, and frozen before its first echo: nothing guarded the manager any more (P1b)",
     1795353224669: "no fault of the core's: a hand-over that L13 had put off for 10 L came after the judging had begun",
+    1798582120144: "two files before the first decision: each half preferred its own, and nobody was elected",
     2000000000025: "a clone beside a voter that had just restarted: it named old things only, and was heard for that",
 }
 """Seeds that failed once. What a seed draws changes with the generator: scenarios hold the findings for good

@@ -28,7 +28,7 @@ LEAP = 1_000_000
 """A cluster that loses its master every other second needs weeks for so many terms."""
 
 Rank = tuple[Eligibility, bool, int, int]
-"""Eligibility, whether the node has loaded the decided file, priority, negated node ID. The highest rank is best."""
+"""Eligibility, whether the node has loaded the preferred file, priority, negated node ID. The highest rank is best."""
 
 
 def heard(ctx: StepContext, heartbeat: Heartbeat) -> bool:
@@ -256,16 +256,30 @@ def skips_comparison(ctx: StepContext, node: NodeId) -> bool:
     return node in ctx.heard and not ctx.heard[node].replica.compares
 
 
-def rank(ctx: StepContext, node: NodeId) -> Rank:
-    """Return a node's rank. C6: a file bars no node, but nodes that have loaded the decided one go first."""
-    decided = ctx.disk.wanted.decided.identity
+def with_preferred_file(ctx: StepContext) -> set[NodeId]:
+    """Return the nodes whose file gives them precedence (C6)."""
+    decided = ctx.decided
+    if decided.ballot.term:
+        return having(ctx, decided.identity)
+    # No holder has decided a file yet, so `decided` may name another one on each node.
+    files = {node: one.identity for node, one in ctx.heard.items() if one.decided.votes in ((), decided.votes)}
+    files[ctx.instance.node] = ctx.files.settings.identity
+    for identity in files.values():
+        if ctx.files.voters.has_majority(nodes := having(ctx, identity)):
+            return nodes
+    highest = max(identity.version for identity in files.values())
+    return {node for node, identity in files.items() if identity.version == highest}
+
+
+def rank(ctx: StepContext, node: NodeId, preferred: set[NodeId]) -> Rank:
+    """Return a node's rank. C6: a file bars no node, but the nodes with the preferred one go first."""
     if node != ctx.instance.node:
         advertised = ctx.heard[node]
         eligibility = Eligibility.NONE if skips_comparison(ctx, node) else eligibility_of(advertised.reason)
-        return (eligibility, advertised.identity == decided, *by_priority(advertised.prio, node))
+        return (eligibility, node in preferred, *by_priority(advertised.prio, node))
     settings, holding = ctx.files.settings, ctx.claim.lease_state is LeaseState.HOLDER
     member = settings.member(node)
     # Only reasons against the address count for a holder; no other pushes it out.
     reason = ctx.environment.unfit if holding and not ctx.instance.stopping else ctx.environment.reason
-    is_current = settings.identity == decided or holding
+    is_current = node in preferred or holding
     return (eligibility_of(reason), is_current, *by_priority(member.prio if member else 0, node))

@@ -33,9 +33,10 @@ class Survey(NamedTuple):
 def survey_peers(ctx: StepContext) -> Survey:
     """Find out what is known now. A change of the lease state, or of who votes, needs a new survey."""
     me, files, holding = ctx.instance.node, ctx.files, ctx.claim.lease_state is LeaseState.HOLDER
-    ranks = {me: peers.rank(ctx, me)}
+    preferred = peers.with_preferred_file(ctx)
+    ranks = {me: peers.rank(ctx, me, preferred)}
     for node in ctx.heard:
         belongs = node in files.voters.weights or files.settings.member(node) is not None
         if belongs and (not holding or node in ctx.environment.members):
-            ranks[node] = peers.rank(ctx, node)
+            ranks[node] = peers.rank(ctx, node, preferred)
     return Survey(quorum_lost(ctx), ranks[me][0], ranks, max(ranks, key=ranks.__getitem__))
