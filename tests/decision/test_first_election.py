@@ -1,9 +1,9 @@
-"""C6 before the first decision: nodes that start with different files agree on a master."""
+"""Before the first decision, nodes with different files agree on a master (C6), and lose no mark (R10)."""
 
 import pytest
 
 from coroctl.sim.clock import SECOND
-from tests.schedules.scenario import build, parse
+from tests.schedules.scenario import build, parse, play
 
 PRIORITIES = {3: "40,30,20", 4: "40,30,20,10"}
 CASES = {
@@ -12,6 +12,7 @@ CASES = {
     "three files of one version": (3, ["by-hand 2 0 prio=2:31", "by-hand 3 0 prio=3:21"], 1),
     "three versions": (3, ["by-hand 2 1 prio=2:31", "by-hand 3 2 prio=3:21"], 3),
     "a majority outranks a higher version": (3, ["by-hand 1 1 prio=1:41"], 2),
+    "a cut link hides the majority from two nodes": (4, ["by-hand 4 1 prio=4:11", "cut 2 3"], 1),
     "the highest version assigns other votes": (3, ["by-hand 1 1 votes=1:2", "by-hand 3 0 prio=3:21"], 2),
     "the node with the highest version may not serve": (3, ["by-hand 2 0 prio=2:31", "by-hand 3 1 prio=3:0"], 1),
 }
@@ -36,3 +37,33 @@ def test_a_master_is_elected_and_serves(nodes, faults, master, database):
 def test_two_nodes_with_different_files_need_no_third():
     """A new database would wait for the third copy, whatever the files say."""
     assert holders(3, ["off 3", "by-hand 2 1 prio=2:31"]) == [2]
+
+
+@pytest.mark.parametrize(
+    "start",
+    [
+        "nodes=3 replicas=3 sync=1; 0.7 by-hand 1 1 prio=1:41; 0.8 by-hand 2 2 prio=2:31; 0.9 by-hand 3 3 prio=3:21",
+        "nodes=3 prios=40,30,20; 0.7 by-hand 1 0 votes=1:2; 0.8 by-hand 2 1 prio=2:0",
+        "nodes=4 prios=40,30,20,10; 0.7 by-hand 3 1 prio=3:21; 0.8 cut 1 2",
+    ],
+    ids=["the first entry is refused", "other votes", "a cut link"],
+)
+def test_one_file_on_all_nodes_ends_the_remaining_deadlocks(start):
+    script = f"cluster {start}; 20 first-file 0 1; 35 serves; end 36"
+    assert play(parse(script.replace("; ", "\n")))[0] == []
+
+
+@pytest.mark.parametrize("return_of_the_master", ["", "for=15\n60 serves"], ids=["stays off", "returns"])
+def test_a_stale_copy_does_not_serve_after_all_nodes_have_lost_their_state(return_of_the_master):
+    script = f"""
+        cluster nodes=3 lease=1000 replicas=2 sync=1 witness=1
+        9 lag 3 90000 for=19
+        10 isolate 3 for=15.2
+        16 ask 2 SINGLE_COPY 2
+        25 state-lost 1 for=0.3
+        25 state-lost 2 for=0.3
+        25 state-lost 3 for=0.3
+        26.2 off 2 {return_of_the_master}
+        end 61
+        """
+    assert play(parse(script))[0] == []

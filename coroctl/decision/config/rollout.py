@@ -133,7 +133,7 @@ def proposal_of(ctx: StepContext, entry: Entry) -> Proposal:
 
 def next_entry(ctx: StepContext) -> Entry | None:
     """Return the entry to propose next: a file that a majority has loaded by hand (C8), or one more step towards the
-    votes of the decided file (C5). The very first entry is this node's own file.
+    votes of the decided file (C5).
     """
     decided = ctx.decided
     loaded = [
@@ -150,7 +150,7 @@ def next_entry(ctx: StepContext) -> Entry | None:
         entry = wanted._replace(votes=toward(ctx, wanted.votes), replication=replication)
         if entry[1:] != decided[1:]:
             return entry
-    return None if decided.ballot.term else decided
+    return None if decided.ballot.term else in_force.first_entry(ctx)
 
 
 def is_wanted(ctx: StepContext, entry: Entry) -> bool:

@@ -13,7 +13,7 @@ from coroctl.decision.actions import Alarm, LogEvent
 from coroctl.decision.lease import duplicate_nodeids, former_holders
 from coroctl.decision.lease_types import NOBODY, Eligibility, LeaseState, MessageId, Proposal, eligibility_of
 from coroctl.decision.log import alarm, log, over
-from coroctl.decision.settings import Voters
+from coroctl.decision.settings import SECOND, Voters
 from coroctl.model import rank as by_priority
 
 if TYPE_CHECKING:
@@ -26,6 +26,9 @@ COUNTER_SHIFT = 20
 
 LEAP = 1_000_000
 """A cluster that loses its master every other second needs weeks for so many terms."""
+
+OWN_FILE_US = 3 * SECOND
+"""Before the first decision, a node that may vote prefers its own file for this long (C6)."""
 
 Rank = tuple[Eligibility, bool, int, int]
 """Eligibility, whether the node has loaded the preferred file, priority, negated node ID. The highest rank is best."""
@@ -258,8 +261,8 @@ def skips_comparison(ctx: StepContext, node: NodeId) -> bool:
 
 def with_preferred_file(ctx: StepContext) -> set[NodeId]:
     """Return the nodes whose file gives them precedence (C6)."""
-    decided = ctx.decided
-    if decided.ballot.term:
+    decided, since = ctx.decided, max(ctx.instance.holdoff_until, ctx.environment.able_since)
+    if decided.ballot.term or not ctx.is_due(since + OWN_FILE_US):
         return having(ctx, decided.identity)
     # No holder has decided a file yet, so `decided` may name another one on each node.
     files = {node: one.identity for node, one in ctx.heard.items() if one.decided.votes in ((), decided.votes)}

@@ -8,6 +8,7 @@ from coroctl.decision.replicas.types import Commits
 from coroctl.model import Stale
 
 if TYPE_CHECKING:
+    from coroctl.decision.lease_types import Entry
     from coroctl.decision.replicas.types import Replication
     from coroctl.decision.state import State, StepContext
     from coroctl.model import NodeId
@@ -40,6 +41,17 @@ def commits(state: State) -> Commits | None:
 
 def not_alone(found: Replication) -> Replication:
     return found._replace(others=Stale.REJOINING) if found.others is Stale.ON else found
+
+
+def first_entry(ctx: StepContext) -> Entry:
+    """Return the entry of this holder's own file, or of a newer one whose mark would otherwise be lost (R10)."""
+    first = ctx.decided
+    for advertised in ctx.heard.values():
+        entry = advertised.loaded or advertised.decided
+        is_newer = entry.votes == first.votes and entry.identity.version > first.identity.version
+        if is_newer and entry.replication is not None and entry.replication.others is not Stale.OFF:
+            first = entry._replace(replication=not_alone(entry.replication))
+    return first
 
 
 def with_file(ctx: StepContext, wanted: Replication | None, *, is_new: bool) -> Replication | None:
