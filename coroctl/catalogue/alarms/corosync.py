@@ -43,7 +43,8 @@ ROWS = (
     Row("corosync/outdated", CRITICAL, "{reason}", f"copy corosync.conf from a running node, then {_START}", _MANAGER,
         on=HOST),
     Row("corosync/fetching", CRITICAL, "{reason}",
-        "corolistener fetches the newer corosync.conf; if it cannot, coroctl events shows why (such as a full disk)",
+        "corolistener fetches the newer corosync.conf; if it does not, check coroctl events (a full disk?),"
+        f" or copy the file from a running node, then {_START}",
         on=HOST),
     Row("corosync/updated", CRITICAL, "{reason}", f"corosync.conf has been updated since: {_START}", _MANAGER, on=HOST),
     Row("corosync/frozen", CRITICAL, "{reason}",
