@@ -53,17 +53,27 @@ def test_one_file_on_all_nodes_ends_the_remaining_deadlocks(start):
     assert play(parse(script.replace("; ", "\n")))[0] == []
 
 
-@pytest.mark.parametrize("return_of_the_master", ["", "for=15\n60 serves"], ids=["stays off", "returns"])
-def test_a_stale_copy_does_not_serve_after_all_nodes_have_lost_their_state(return_of_the_master):
+MISSED = "10 isolate 3 for=15.2"
+AFTER_STATE_LOSS = {
+    "the stale node has missed the mark": f"{MISSED}; 26.2 off 2 for=15",
+    "its unmarked file is the newest": f"{MISSED}; 20 by-hand 3 3 prio=3:21; 26.2 off 2 for=15",
+    "the witness's file marks the wrong node": "25.1 first-file 1 1 stale=2; 26.2 off 2 for=15",
+    "the master would refuse the witness's file": "25.1 by-hand 1 2 prio=3:11; 25.1 by-hand 2 1 prio=2:22; 26.2 off 3",
+}
+
+
+@pytest.mark.parametrize("faults", AFTER_STATE_LOSS.values(), ids=AFTER_STATE_LOSS)
+def test_only_the_current_copy_serves_after_all_nodes_have_lost_their_state(faults):
+    """A higher version on the witness keeps the returning corosync out for 30 s (C8)."""
     script = f"""
         cluster nodes=3 lease=1000 replicas=2 sync=1 witness=1
         9 lag 3 90000 for=19
-        10 isolate 3 for=15.2
         16 ask 2 SINGLE_COPY 2
         25 state-lost 1 for=0.3
         25 state-lost 2 for=0.3
         25 state-lost 3 for=0.3
-        26.2 off 2 {return_of_the_master}
-        end 61
+        {faults}
+        75 serves
+        end 76
         """
-    assert play(parse(script))[0] == []
+    assert play(parse(script.replace("; ", "\n")))[0] == []

@@ -44,14 +44,16 @@ def not_alone(found: Replication) -> Replication:
 
 
 def first_entry(ctx: StepContext) -> Entry:
-    """Return the entry of this holder's own file, or of a newer one whose mark would otherwise be lost (R10)."""
-    first = ctx.decided
-    for advertised in ctx.heard.values():
-        entry = advertised.loaded or advertised.decided
-        is_newer = entry.votes == first.votes and entry.identity.version > first.identity.version
-        if is_newer and entry.replication is not None and entry.replication.others is not Stale.OFF:
-            first = entry._replace(replication=not_alone(entry.replication))
-    return first
+    """Return the entry of this holder's own file. If that has no mark, it gets that of a peer's file (R10)."""
+    own = ctx.decided.replication
+    if own is None or own.others is not Stale.OFF:
+        return ctx.decided
+    files = (advertised.loaded or advertised.decided for advertised in ctx.heard.values())
+    for file in sorted(files, key=lambda one: one.identity, reverse=True):
+        if file.replication is not None and file.replication.others is not Stale.OFF:
+            marked = own._replace(master=file.replication.master, others=Stale.REJOINING)
+            return ctx.decided._replace(replication=marked)
+    return ctx.decided
 
 
 def with_file(ctx: StepContext, wanted: Replication | None, *, is_new: bool) -> Replication | None:
