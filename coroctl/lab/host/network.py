@@ -22,9 +22,9 @@ class Faults:
 
     unplugged: tuple[str, ...] = ()
     isolated_in: tuple[tuple[str, ...], ...] = ()
-    """Groups of ports that receive nothing from outside the group."""
+    """Groups of ports whose incoming traffic from outside the group is cut."""
     isolated_out: tuple[tuple[str, ...], ...] = ()
-    """Groups of ports whose frames reach nothing outside the group."""
+    """Groups of ports whose traffic to ports outside the group is cut."""
     pairs: tuple[tuple[str, str], ...] = ()
     """(from, to): frames that come in at the first port and would go out at the second are dropped."""
     loss: dict[str, int] = field(default_factory=dict)
@@ -145,10 +145,16 @@ def _store(plan: Plan, faults: Faults) -> None:
 
 
 def ruleset(table: str, faults: Faults) -> str:
-    """Return the nftables commands that replace the whole table with one for these faults, in one transaction."""
-    rules = [f"iifname {_set(group)} oifname != {_set(group)} drop" for group in faults.isolated_out]
-    rules += [f"iifname != {_set(group)} oifname {_set(group)} drop" for group in faults.isolated_in]
-    rules += [f'iifname "{source}" oifname "{target}" drop' for source, target in faults.pairs]
+    """Return the nftables commands that replace the whole table with one for these faults, in one transaction.
+
+    A one-way cut passes the unicast replies of ARP and neighbour discovery. Without them the open direction would fail,
+    too, as soon as the sender's neighbour entry expires.
+    """
+    mute, deaf = faults.isolated_out, faults.isolated_in
+    cuts = [(f"iifname {_set(group)} oifname != {_set(group)}", group in deaf) for group in mute]
+    cuts += [(f"iifname != {_set(group)} oifname {_set(group)}", group in mute) for group in deaf]
+    cuts += [(f'iifname "{a}" oifname "{b}"', (b, a) in faults.pairs) for a, b in faults.pairs]
+    rules = [f"{frames} {'drop' if is_mutual else 'jump one_way'}" for frames, is_mutual in cuts]
     for port, percent in faults.loss.items():
         rules += [f'{way} "{port}" numgen random mod 100 < {percent} drop' for way in ("iifname", "oifname")]
     lines = "\n".join(f"    {rule}" for rule in rules)
@@ -156,6 +162,12 @@ def ruleset(table: str, faults: Faults) -> str:
 table bridge {table}
 delete table bridge {table}
 table bridge {table} {{
+  chain one_way {{
+    meta pkttype {{ broadcast, multicast }} drop
+    arp operation reply return
+    icmpv6 type nd-neighbor-advert return
+    drop
+  }}
   chain forward {{
     type filter hook forward priority 0; policy accept;
 {lines}

@@ -10,6 +10,7 @@ import pytest
 from coroctl.errors import LabError
 from coroctl.lab.host.network import Faults, ruleset
 from coroctl.lab.host.run import until
+from coroctl.lab.plan import ipv6_of
 
 if TYPE_CHECKING:
     from tests.lab.lab import Lab
@@ -18,7 +19,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
 def hears(lab: Lab, listener: str, speaker: str) -> bool:
-    """Whether a frame of the speaker's reaches the listener: a gratuitous ARP, which needs no answer."""
+    """Whether a frame of the speaker's reaches the listener: a broadcast ping, which needs no answer."""
     address = lab.plan.node(speaker).addresses[0]
     before = arrived(lab, listener)
     lab.ask(speaker, "ping", "-c", "3", "-i", "0.01", "-W", "0.2", "-b", _broadcast(address))
@@ -30,10 +31,11 @@ def _broadcast(address: str) -> str:
 
 
 def arrived(lab: Lab, listener: str) -> int:
-    """ICMP echo requests that the node has received."""
-    lines = lab.run(listener, "cat", "/proc/net/snmp").splitlines()
+    """ICMP and ICMPv6 echo requests that the node has received."""
+    lines = lab.run(listener, "cat", "/proc/net/snmp", "/proc/net/snmp6").splitlines()
     names, numbers = (line.split() for line in lines if line.startswith("Icmp:"))
-    return int(numbers[names.index("InEchos")])
+    ipv6 = next(line.split()[1] for line in lines if line.startswith("Icmp6InEchos"))
+    return int(numbers[names.index("InEchos")]) + int(ipv6)
 
 
 def carrier(lab: Lab, name: str) -> bool:
@@ -120,6 +122,28 @@ def test_a_one_way_cut_between_two(three_nodes: Lab) -> None:
     assert not hears(three_nodes, "node1", "node2")
     assert hears(three_nodes, "node2", "node1")
     assert hears(three_nodes, "node3", "node2")
+
+
+@pytest.mark.parametrize(
+    "cut",
+    [
+        lambda lab: lab.part(["node1"], ["node2"], outward=False),
+        lambda lab: lab.isolate("node1", outward=False),
+        lambda lab: lab.isolate("node2", inward=False),
+    ],
+    ids=["pair", "in", "out"],
+)
+def test_a_one_way_cut_stays_one_way_after_the_neighbour_cache_has_expired(three_nodes: Lab, cut) -> None:
+    def reaches(speaker, listener, family):
+        before = arrived(three_nodes, listener)
+        three_nodes.ask(speaker, "ping", "-c", "1", "-W", "0.3", family(three_nodes.plan.node(listener).addresses[0]))
+        return arrived(three_nodes, listener) > before
+
+    cut(three_nodes)
+    three_nodes.run("node1", "ip", "neighbour", "flush", "all")
+    for family in (str, ipv6_of):
+        assert reaches("node1", "node2", family)
+        assert not reaches("node2", "node1", family)
 
 
 def test_a_node_cannot_heal_its_own_cut(three_nodes: Lab) -> None:
@@ -234,7 +258,9 @@ def test_node_and_host_keep_their_state_apart(three_nodes: Lab) -> None:
 
 
 def test_the_table_drops_what_the_faults_say() -> None:
-    text = ruleset("t", Faults(isolated_out=(("a", "b"),), pairs=(("c", "d"),), loss={"e": 5}))
+    groups, pairs = (("a", "b"),), (("c", "d"), ("d", "c"), ("c", "f"))
+    text = ruleset("t", Faults(isolated_out=groups, isolated_in=groups, pairs=pairs, loss={"e": 5}))
+    assert 'iifname "c" oifname "f" jump one_way' in text
     assert 'iifname { "a", "b" } oifname != { "a", "b" } drop' in text
     assert 'iifname "c" oifname "d" drop' in text
     assert text.count('"e" numgen random mod 100 < 5 drop') == 2
