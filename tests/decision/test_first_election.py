@@ -77,3 +77,26 @@ def test_only_the_current_copy_serves_after_all_nodes_have_lost_their_state(faul
         end 76
         """
     assert play(parse(script.replace("; ", "\n")))[0] == []
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        (
+            (
+                "5 lag 3 90000 for=4; 7 ask 2 SINGLE_COPY 2; 8 disk-full 2 for=42; 20 stop 2 for=3; "
+                "32 isolate 2 for=18.2; 32 lag 2 90000 for=40; 40 ask 3 SINGLE_COPY 3"
+            ),
+            "50.1 copy 1 3; 50.1 copy 2 3; 51.2 off 3 for=10",
+        ),
+        (
+            "34 lag 3 90000 for=30; 41 ask 2 SINGLE_COPY 2",
+            "50 position-slow 2 500; 50.1 first-file 2 1 prio=3:50 stale=3; 50.15 copy 1 2; 50.15 copy 3 2",
+        ),
+    ],
+    ids=["the stale node had an outdated mark", "the stale node ranks first and the current one is slow"],
+)
+def test_the_last_masters_marked_file_on_all_nodes_keeps_every_commit(before, after):
+    lost = "; ".join(f"50 state-lost {node} for=0.3" for node in (1, 2, 3))
+    script = f"cluster nodes=3 lease=1000 replicas=2 sync=1 witness=1; {before}; {lost}; {after}; 75 serves; end 76"
+    assert play(parse(script.replace("; ", "\n")))[0] == []
