@@ -27,9 +27,15 @@ def once_accepted(lab: Lab, name: str, *words: str) -> str:
 
 
 def alarms(lab: Lab, name: str) -> dict[str, str]:
-    status = json.loads(lab.ask(name, "coroctl", "status", "--json").stdout)
-    print(name, *status["alarms"], sep="\n")
-    return {alarm["code"]: alarm["text"] for alarm in status["alarms"]}
+    """Return the alarms of the first status that has corosync's answer. On a starved host, that may come too late."""
+
+    def answered() -> dict[str, str] | None:
+        status = json.loads(lab.ask(name, "coroctl", "status", "--json").stdout)
+        print(name, *status["alarms"], sep="\n")
+        found = {alarm["code"]: alarm["text"] for alarm in status["alarms"]}
+        return None if "frozen or starved" in found.get("corosync", "") else found
+
+    return lab.until(answered, 30, f"an answer from corosync on {name}")
 
 
 def bring_back(lab: Lab, survivor: str, *lost: str) -> None:
