@@ -116,3 +116,14 @@ def test_explain_explains_a_repeated_line_once_and_counts_it(capsys):
 def test_no_alarm_is_explained_by_the_names_of_its_fields_alone():
     texts = [(one.code, text) for one in articles() if one.type == "alarm" for text in (one.sentence, one.advice)]
     assert [(code, text) for code, text in texts if text == text.upper()] == []
+
+
+@pytest.mark.parametrize(("alarms", "vms"), [(actions.Alarm, False), (vm_actions.Alarm, True)], ids=["lease", "vms"])
+def test_the_sentence_for_the_log_and_for_hooks_is_complete_without_its_detail(alarms, vms):
+    for alarm in alarms:
+        required = re.sub(r"\[.*?\]", "", reported_row(alarm.name, vms=vms).sentence)
+        assert fields_of(required).keys() <= {"viewer"}, alarm
+
+
+def test_the_viewers_name_is_a_word_of_its_own():
+    assert [key for key, row in ROWS.items() if re.search(r"\{viewer\}\w", f"{row.sentence} {row.advice}")] == []

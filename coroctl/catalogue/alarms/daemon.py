@@ -26,7 +26,7 @@ _CONFIRM = "if that node is certainly powered off: coroctl confirm-dead NODE"
 ROWS = (
     Row("corolistener.older-state", CRITICAL,
         "other nodes know a newer incarnation of {viewer}: its state file is outdated, or its nodeid is in use twice",
-        "check whether two hosts have {viewer}id, or whether an old disk image was restored"),
+        "check whether two hosts have the same nodeid, or whether an old disk image was restored"),
     Row("corolistener.twins", CRITICAL, "two hosts use the same nodeid[: {nodes:nodes}]",
         "stop one of them, and give it another nodeid"),
     Row("corolistener.state-lost", CRITICAL, "the state file is missing or damaged",
@@ -49,7 +49,7 @@ ROWS = (
         f"check journalctl -u corolistener and the journal of the service's unit; {_STAYS}"),
     Row("corolistener.takeover", CRITICAL, "the failover waits until a former master has stopped[: {nodes:nodes}]",
         _CONFIRM),
-    Row("corolistener.positions", CRITICAL, "the failover waits for the data of {nodes:nodes}", MISSING_DATA,
+    Row("corolistener.positions", CRITICAL, "the failover waits for data[ from {nodes:nodes}]", MISSING_DATA,
         command="accept-data-loss"),
     Row("corolistener.no-comparison", CRITICAL,
         "an earlier release ignores replica_position, and can lose commits as master[: {nodes:nodes}]",
