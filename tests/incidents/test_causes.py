@@ -338,3 +338,11 @@ def test_a_check_of_the_configuration_is_no_stop():
 def test_text_from_logs_cannot_reach_the_terminal():
     [incident] = noted('node-check-fails why="a\\u001b[2Jb"').analysis().incidents
     assert "a\\x1b[2Jb" in text.cause(incident)
+
+
+def test_a_node_that_regains_quorum_alone_has_not_rejoined():
+    cluster = Cluster().lose(100, [3], [1, 2]).start(130, 3)
+    cluster.corosync(130.3, 3, "[QUORUM] This node is within the primary component and will provide service.")
+    [incident] = cluster.analysis([3]).incidents
+    assert "quorum is back" in text.ending(incident)
+    assert "node1 rejoined" in text.ending(isolation().analysis([1]).incidents[0])

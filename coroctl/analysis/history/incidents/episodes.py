@@ -110,7 +110,8 @@ def _episode(scene: Scene, taken: set[int]) -> Episode:
         found += [view.fact("left", node) for view in absence.noticed[:1]]
     end = absence.end
     if absence.back is not None:
-        found.append(absence.back.fact("back", node)._replace(at=end))
+        if not absence.own or absence.back.members != {node}:  # A node that goes on alone has rejoined nobody.
+            found.append(absence.back.fact("back", node)._replace(at=end))
     elif removed := facts.first("removed", node, scene.begin - DETECTION_S):
         found.append(removed)
         end = max(removed.at, scene.begin)
