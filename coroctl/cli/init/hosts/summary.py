@@ -19,9 +19,9 @@ if TYPE_CHECKING:
 def summary(now: Situation, devices: Sequence[str], wanted: Mapping[str, list[str]], found: Members) -> Iterator[str]:
     """Yield the lines. `wanted` has the packages to install, by the name of the node."""
     cluster, listener = now.cluster, now.cluster.listener
-    service = now.recipe.name if now.recipe else listener.service or "no service"
+    service = now.recipe.name if now.recipe else listener.service
     ports = f", port {listed(map(str, cluster.ihttpd_ports))}" if cluster.ihttpd_ports else ""
-    yield f"Plan: {service} at the virtual IP {listener.cloud_ip}{ports}"
+    yield f"Plan: {f'{service} at' if service else 'failover of'} the virtual IP {listener.cloud_ip}{ports}"
     rows = [
         (
             node.name,
@@ -41,7 +41,7 @@ def summary(now: Situation, devices: Sequence[str], wanted: Mapping[str, list[st
         count = sum(node.prio != 0 for node in cluster.hosts)
         yield f"A drill then moves it to each standby and back, which interrupts it {count} times."
         if not ports:
-            yield "No TCP port of the service is known, so nothing checks that clients are served: give --service-port."
+            yield "No common service port was found, so nothing checks that clients are served: give --service-port."
     if len(cluster.hosts) == 2 and not listener.ping_target:
         yield "Without --ping-target, two hosts cannot tell which of them has lost the clients' network."
 

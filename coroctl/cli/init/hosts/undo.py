@@ -83,7 +83,8 @@ class Undo:
             yield f"PostgreSQL goes on alone on {self._master}, which has the newest data. Its copies stay disabled."
         elif self._serving:
             yield f"{self._serving} is master now. What the service has stored on its local disks stays there."
-            yield "The service starts again where it ran before the set-up, with the data that those hosts have."
+            if self._plan.options.keys() & {"service", "recipe"}:
+                yield "The service starts again where it ran before the set-up, with the data that those hosts have."
 
     def hold_role(self) -> None:
         """Keep the role from moving while the daemons stop, and record where it is.
