@@ -25,7 +25,7 @@ from coroctl.daemon.core_loop import Adapters, CoreLoop
 from coroctl.daemon.corosync_events import Corosync, CorosyncEvent, Gone, Links, Reloaded, View
 from coroctl.daemon.downtime_meter import DowntimeMeter
 from coroctl.daemon.event_log.cluster_events import ClusterEvents
-from coroctl.daemon.facts import facts_of, fenced_by, former_list, warnings_of
+from coroctl.daemon.facts import facts_of, fenced_by, master_keeps_former, warnings_of
 from coroctl.daemon.file_in_force import FileInForce
 from coroctl.daemon.inventory.vm_service import VmService
 from coroctl.daemon.master import Master
@@ -358,7 +358,7 @@ class Daemon:
         self._step_master(state)
         self.master.stand_by(state)
         self.master.keeper.serves(self.recent_history.service and self.recent_history.service.lease_id)
-        probed = self.recent_history.lease_of_another(self.ready.node) if former_list(self) is None else None
+        probed = None if master_keeps_former(self) else self.recent_history.lease_of_another(self.ready.node)
         probed = None if probed is None or is_own_fault(state, probed.node) else probed
         self.client_probe.follow(probed, self.file.now, self.master.resources.config)
         if (runs := self.guard.is_there()) != state.environment.guard_runs:

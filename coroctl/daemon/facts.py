@@ -157,15 +157,19 @@ def _single_copy_after_s(daemon: Observed) -> int:
     return cluster.listener.single_copy_after_s if earlier.isdisjoint(state.files.settings.replicas) else 0
 
 
-def former_list(daemon: Observed) -> str | None:
-    """Return the virtual IPs that another node, the master, still has after a change; None if it reports no such."""
+def master_keeps_former(daemon: Observed) -> bool:
+    """Return True if another node, the master, warns that it does not have the configured addresses or service."""
+    return not {"FORMER_ADDRESSES", "FORMER_SERVICE"}.isdisjoint(_alarms_of_master(daemon))
+
+
+def _alarms_of_master(daemon: Observed) -> dict[str, str]:
     lease_id = daemon.recent_history.lease_of_another(daemon.ready.node)
     alarms = daemon.peer_network.transport.alarms.get(lease_id.node, ()) if lease_id is not None else ()
-    return dict(alarms).get("FORMER_ADDRESSES")
+    return dict(alarms)
 
 
 def _kept_by_master(daemon: Observed, configured: tuple[VirtualIp, ...]) -> tuple[VirtualIp, ...]:
-    kept = former_list(daemon)
+    kept = _alarms_of_master(daemon).get("FORMER_ADDRESSES")
     if kept is None:
         return configured
     return usable(kept if len(kept) < NAME_MAX else kept.rpartition(",")[0])  # a heartbeat cuts a long list
@@ -237,7 +241,8 @@ def _about_service(daemon: Observed) -> Iterator[Trouble]:
         if not never_serves and not is_normal:
             yield warning("UNUSABLE_CHECK" if daemon.node_check.is_unusable else "NODE_CHECK", error)
     if daemon.master.keeps_former_service:
-        yield warning("FORMER_SERVICE", f"the master still runs {resources.config.service}, not the configured service")
+        runs = f"still runs {resources.config.service}, not" if resources.config.service else "has not started"
+        yield warning("FORMER_SERVICE", f"the master {runs} the configured service")
     if daemon.master.keeps_former_addresses and state is not None and state.role_change.serving:
         yield warning("FORMER_ADDRESSES", ", ".join(map(str, resources.config.virtual_ips)) or "none")
     if (probed := daemon.client_probe.problem).why:

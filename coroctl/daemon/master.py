@@ -138,8 +138,9 @@ class Master:
 
     @property
     def keeps_former_service(self) -> bool:
-        """True if this node runs a service that the configuration has replaced."""
-        return self._record.may_start and self._next is not None and self._next.service != self.resources.config.service
+        """True if this node runs a service that the configuration has replaced, or serves without an added one."""
+        is_in_use = self._record.may_start or self._is_settled
+        return is_in_use and self._next is not None and self._next.service != self.resources.config.service
 
     @property
     def keeps_former_addresses(self) -> bool:

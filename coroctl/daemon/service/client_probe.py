@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.worker_thread import Tasks
     from coroctl.decision.lease_types import LeaseId
     from coroctl.decision.state import State
-    from coroctl.model import NodeId, VirtualIp
+    from coroctl.model import NodeId
 
 EVERY_S = 20.0
 AGAIN_S = 2.0
@@ -60,25 +60,16 @@ class ClientProbe:
         self._changed = changed
         self._task: asyncio.Task[None] | None = None
         self._aimed: tuple[LeaseId, tuple[Target, ...]] | None = None
-        self._first: tuple[LeaseId | None, tuple[VirtualIp, ...], str] = (None, (), "")
-        """The master's lease, and the addresses and the service that were configured when it began to serve."""
         self._lacks_port = False
         self.problem = Probed()
         """The failure that has repeated. Its `why` is empty if nothing fails, or if this node cannot tell."""
 
     def follow(self, lease_id: LeaseId | None, loaded: Loaded, config: MasterConfig) -> None:
-        """Probe the master that has this lease, or nobody. Repeated calls do no harm.
-
-        A master keeps its address and service until the role moves, so it is not probed for new ones.
-        """
-        now = (lease_id, config.virtual_ips, config.service)
-        if lease_id is not None and lease_id != self._first[0]:
-            self._first = now
-        is_wanted = loaded.cluster.listener.service_probe and self._first == now
+        """Probe the master that has this lease, or nobody. Repeated calls do no harm."""
         ports, listener = loaded.cluster.ihttpd_ports, loaded.cluster.listener
         self._lacks_port = bool(listener.service or listener.node_check) and not (ports or listener.service_check)
         targets = tuple(Target(ip, dev, ports) for ip, _, dev in config.virtual_ips)
-        aimed = (lease_id, targets) if lease_id is not None and targets and is_wanted else None
+        aimed = (lease_id, targets) if lease_id is not None and targets and listener.service_probe else None
         if aimed != self._aimed:
             self._aimed = aimed
             self._found(Probed())

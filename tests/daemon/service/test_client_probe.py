@@ -100,18 +100,29 @@ async def test_a_failure_counts_when_it_repeats_and_only_for_that_master(monkeyp
         assert (reports.get_nowait(), probe.problem.why) == ("", "")
 
 
-async def test_the_key_and_a_new_address_that_the_master_has_not_taken_end_the_probes(monkeypatch):
+async def test_the_key_and_the_lack_of_a_master_to_probe_end_the_probes(monkeypatch):
     loaded, off, lease = parsed(GOOD), parsed(with_keys("corolistener", "service_probe: off")), LeaseId(1, 9, 0, 0)
     config = master_config_of(loaded, 7)
     async with probing(monkeypatch) as (probe, reports, tried):
-        for change in ((off, config), (loaded, config._replace(virtual_ips=(VirtualIp("10.0.0.101"),)))):
+        for change in ((lease, off), (None, loaded)):
             probe.follow(lease, loaded, config)
             assert await reports.get() == "it fails"
-            probe.follow(lease, *change)
+            probe.follow(*change, config)
             tried.clear()
             for _ in range(10):
                 await asyncio.sleep(0)
             assert (reports.get_nowait(), tried) == ("", [])
+
+
+async def test_the_probes_follow_the_addresses_of_one_master(monkeypatch):
+    loaded = parsed(GOOD)
+    config = master_config_of(loaded, 7)
+    async with probing(monkeypatch) as (probe, _, tried):
+        for ips in ([], ["10.0.0.100"], ["10.0.0.100", "10.0.0.101"], ["10.0.0.101"]):
+            probe.follow(LeaseId(1, 9, 0, 0), loaded, config._replace(virtual_ips=tuple(map(VirtualIp, ips))))
+            tried.clear()
+            await probe.now()
+            assert [one.address for targets in tried for one in targets] == ips
 
 
 async def test_an_address_that_answers_confirms_no_server_without_a_port(monkeypatch):

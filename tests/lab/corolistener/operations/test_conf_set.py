@@ -16,6 +16,7 @@ from coroctl.lab import ssh
 from tests.lab.corolistener.cluster import CONF
 from tests.lab.corolistener.faults.test_several_addresses import SEVERAL
 from tests.lab.corolistener.operations.test_upgrade import install, unpack
+from tests.lab.recipes.page import wait_check
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -59,6 +60,21 @@ def test_addresses_are_added_without_a_switchover_and_leave_a_frozen_master(clus
     cluster.finish(answered=(master, following))
 
 
+def test_an_added_address_is_probed_before_the_role_moves(cluster):
+    master, ips = cluster.settle(), written(cluster.lab.plan.virtual_ips)
+    added, leases = f"{cluster.ip.rpartition('.')[0]}.178", cluster.leases()
+    cluster.lab.until(lambda: passes(cluster, "virtual-ip", f"{ips},{added}"), 60, "the last change to end")
+    conf(cluster, "set", "virtual-ip", f"{ips},{added}", "--yes")
+    chain = f"type filter hook input priority 0; iifname != lo ip daddr {added} tcp dport 1500 drop;"
+    cluster.lab.run(master, "nft", f"table inet wall {{ chain in {{ {chain} }}; }}")
+    wait_check(cluster.lab, master, 1, f"{added}: port 1500 does not answer")
+    cluster.lab.run(master, "nft", "delete table inet wall")
+    conf(cluster, "set", "virtual-ip", ips, "--force", "drops", "--yes")
+    drill = ("coroctl", "drill", "--dry-run", "-v")
+    cluster.lab.until(lambda: "is reached from" in cluster.lab.ask(master, *drill).stdout, 60, "the probes to pass")
+    assert cluster.leases() == leases
+
+
 def test_what_would_fail_on_a_host_is_refused(cluster):
     ips, spare = written(cluster.lab.plan.virtual_ips), f"{cluster.ip.rpartition('.')[0]}.177"
     cluster.lab.until(lambda: passes(cluster, "service_restarts", "3"), 60, "the last change to end")
@@ -100,6 +116,22 @@ def test_a_forced_address_that_the_master_cannot_add_is_a_failure_that_restore_u
     conf(cluster, "restore", str(number), "--yes")
     cluster.best(without=master)
     cluster.finish(answered=(master,))
+
+
+def test_a_first_service_is_an_alarm_until_a_master_has_started_it(cluster):
+    lab, first = cluster.lab, cluster.settle()
+    second = cluster.best(without=first)
+    for name in sorted(lab.names, key=first.__eq__):
+        lab.run(first, "coroctl", "suspend", name, "--force", "successor", "--yes", timeout_s=120)
+    conf(cluster, "set", "service", "--default", "--yes")
+    for name in sorted(lab.names, key=first.__ne__):
+        lab.run(first, "coroctl", "resume", name, "--yes", timeout_s=120)
+    conf(cluster, "set", "service", "vmmgr.service", "--yes")
+    wait_check(lab, first, 1, "the master has not started the configured service")
+    assert "no other node can probe" in lab.ask(first, "coroctl", "drill", "--dry-run").stdout
+    lab.run(first, "coroctl", "promote", second, "--yes", timeout_s=120)
+    cluster.wait_service(second, running=True)
+    lab.until(lambda: "configured service" not in lab.ask(first, "coroctl", "status").stdout, 60, "the alarm to end")
 
 
 def test_a_node_of_an_earlier_release_is_named(cluster, tmp_path):
