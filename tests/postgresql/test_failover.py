@@ -341,11 +341,11 @@ def test_a_recycled_piece_of_an_unfinished_record_does_not_hide_a_timeline(nodes
 
 def test_a_walreceiver_that_hangs_does_not_count_as_following(nodes):
     _, replica, _ = nodes
-    configure((replica,), "wal_receiver_timeout = 2s")
-    replica.sql("SELECT pg_reload_conf()")
     receiver = int(replica.sql("SELECT pid FROM pg_stat_wal_receiver"))
     os.kill(receiver, signal.SIGSTOP)
     try:
+        replica.configure("wal_receiver_timeout = 2s")  # A running receiver that has been idle for longer would exit.
+        replica.sql("SELECT pg_reload_conf()")
         replica.wait_status(1, "the walreceiver hangs")
     finally:
         os.kill(receiver, signal.SIGCONT)
