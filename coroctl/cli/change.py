@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from coroctl import typed_json
 from coroctl.changes import LARGEST_PRIO, ChangeKind, Check, Verdict
 from coroctl.cli import target
-from coroctl.cli.text import table
+from coroctl.cli.text import folded, table
 from coroctl.control.change import EXIT_REFUSED, ChangeClient, Report, Step
 from coroctl.control.operations import OperationRequest, command_line, role_name, to_type, topic
 from coroctl.sources.corolistener.client import CONTROL, GROUPS, Client, Denied, Json, Rejected
@@ -202,7 +202,7 @@ def preflight_lines(
             if preflight_result.nothing
             else [f"What {'would' if preflight_result.failing(operation.force) else 'will'} happen:"]
         ),
-        *([] if preflight_result.nothing else _indented(effects)),
+        *([] if preflight_result.nothing else map(folded, _indented(effects))),
         *([f"From the command line: {command} --yes"] if verbose else []),
     ]
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.changes import Check, Verdict
 from coroctl.cli import change
-from coroctl.cli.text import table
+from coroctl.cli.text import folded, table
 from coroctl.control.operations import topic
 from coroctl.daemon.paths import Paths
 from coroctl.daemon.startup_checks import check_quickly
@@ -117,7 +117,8 @@ def _row(check: Check, *, fails: bool) -> tuple[str, str, str]:
 
 
 def _show(title: str, rows: Sequence[Sequence[str]]) -> None:
-    print(plain(title), *(table(rows[0], rows[1:]) if rows else ()), sep="\n  ", flush=True)
+    lines = table(rows[0], rows[1:]) if rows else []
+    print(plain(title), *(folded(f"  {line}") for line in lines), sep="\n", flush=True)
 
 
 async def _report(situation: Situation) -> int:

@@ -15,6 +15,7 @@ from coroctl.cli.init.hosts.record import Plan, Progress
 from coroctl.cli.init.hosts.runner import Task, carry_out
 from coroctl.cli.init.hosts.survey import Facts, name_of, other_software, survey
 from coroctl.cli.init.hosts.undo import Undo
+from coroctl.cli.text import folded
 from coroctl.conf.cluster import Cluster, read_cluster, unit_names
 from coroctl.conf.document import Document
 from coroctl.conf.files import DEFAULT_FILE
@@ -183,7 +184,7 @@ def _units(plan: Plan) -> tuple[str, ...]:
 
 def _confirmed(args: argparse.Namespace, summary: Iterable[str], question: str) -> bool:
     """Show the summary. Return False for a dry run; raises Refused unless the user agrees."""
-    print("\n".join(map(plain, summary)), flush=True)
+    print("\n".join(folded(line) if line.endswith(".") else line for line in map(plain, summary)), flush=True)
     if not args.dry_run and not agreed(f"{question} [y/N] ", yes=args.yes):
         raise Refused("nothing is changed")
     return not args.dry_run
