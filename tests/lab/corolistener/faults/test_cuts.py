@@ -131,6 +131,9 @@ def test_a_file_that_makes_every_fragment_quorate(cluster: Cluster, trick: str) 
     try:
         cluster.lab.isolate(master)
         cluster.unreachable(master, following)
+        cluster.lab.wait(*(f"{name}=left@{master}" for name in cluster.lab.names if name != master))
+        # corosync has raised expected_votes to the votes that were present. A reload lowers it again.
+        cluster.lab.run(master, "corosync-cfgtool", "-R")
         cluster.lab.wait(f"quorate@{master}")
         cluster.checker.prove(f"corosync on {master}, alone, says that it is quorate")
         cluster.checker.watch(WATCHED_S)
