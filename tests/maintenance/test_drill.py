@@ -6,13 +6,14 @@ import pytest
 
 from coroctl.changes import LARGEST_PRIO, ChangeKind
 from coroctl.cli.change import report_lines
-from coroctl.control.drill.plan import priorities
+from coroctl.control.drill.plan import excuse, priorities
 from coroctl.control.drill.procedure import Drill
 from coroctl.control.drill.values import Probe
 from coroctl.control.operations import OperationRequest
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import Member, Settings
 from coroctl.demo.records import RecordingCluster
+from coroctl.sources.live import silenced
 from tests.maintenance.stepped import Stepped
 
 THREE = (Member(1, 30), Member(2, 20), Member(3, 10))
@@ -83,6 +84,11 @@ def test_an_offline_standby_makes_it_incomplete(make):
     cluster.power(2, on=False)
     cluster.pass_time(10)
     assert cluster.run() == ("unknown", "3 passed, 1 passed, 2 not-tested")
+
+
+def test_a_standby_is_not_called_offline_while_corosync_does_not_answer(make):
+    snapshot = silenced(make().latest().snapshot, "corosync does not answer")
+    assert excuse(snapshot, snapshot.node(2)).why == "corosync does not answer"
 
 
 def test_it_stops_at_a_master_that_one_node_cannot_reach(make):

@@ -62,6 +62,7 @@ def excuse(snapshot: Snapshot, node: Node) -> Trial | None:
         (node.suspended, Result.SKIPPED, sentence("suspended")),
         (node.prio == 0, Result.SKIPPED, sentence("prio-zero")),
         (node.barred in _INTENDED, Result.SKIPPED, sentence(node.barred or "")),
+        (node.status is NodeStatus.UNKNOWN, Result.NOT_TESTED, snapshot.reason or "its state is unknown"),
         (node.status is not NodeStatus.JOINED, Result.NOT_TESTED, "offline"),
         (node.barred == "promotion-failed", Result.NOT_TESTED, "failed as master, which bars it for 20 s to 5 minutes"),
         (not node.eligible and node.barred not in PASSING_REASONS, Result.NOT_TESTED, why_not_master(snapshot, node)),
