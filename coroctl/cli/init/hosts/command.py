@@ -184,6 +184,7 @@ def _units(plan: Plan) -> tuple[str, ...]:
 
 def _confirmed(args: argparse.Namespace, summary: Iterable[str], question: str) -> bool:
     """Show the summary. Return False for a dry run; raises Refused unless the user agrees."""
+    # Only sentences are folded: any other line may end with a command or a path to paste.
     print("\n".join(folded(line) if line.endswith(".") else line for line in map(plain, summary)), flush=True)
     if not args.dry_run and not agreed(f"{question} [y/N] ", yes=args.yes):
         raise Refused("nothing is changed")

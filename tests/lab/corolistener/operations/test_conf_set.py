@@ -121,10 +121,10 @@ def test_a_forced_address_that_the_master_cannot_add_is_a_failure_that_restore_u
 def test_a_first_service_is_an_alarm_until_a_master_has_started_it(cluster):
     lab, first = cluster.lab, cluster.settle()
     second = cluster.best(without=first)
-    for name in sorted(lab.names, key=first.__eq__):
+    for name in sorted(lab.names, key=lambda one: one == first):  # the master last
         lab.run(first, "coroctl", "suspend", name, "--force", "successor", "--yes", timeout_s=120)
     conf(cluster, "set", "service", "--default", "--yes")
-    for name in sorted(lab.names, key=first.__ne__):
+    for name in sorted(lab.names, key=lambda one: one != first):  # the master first
         lab.run(first, "coroctl", "resume", name, "--yes", timeout_s=120)
     conf(cluster, "set", "service", "vmmgr.service", "--yes")
     wait_check(lab, first, 1, "the master has not started the configured service")
