@@ -1,14 +1,14 @@
-"""A failed test on a real cluster shows what its nodes' corolisteners wrote meanwhile, of all nodes by time."""
+"""A failed test on a real cluster shows what its nodes have logged meanwhile."""
 
 from __future__ import annotations
 
-from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
 import pytest
 
 from coroctl.lab.host.processes import this_process
 from coroctl.lab.lifecycle import plans
+from tests.lab.evidence import events, journals, stamp
 from tests.lab.lab import Lab
 
 if TYPE_CHECKING:
@@ -24,8 +24,6 @@ _FIRST = (
     "test_faults.py",
 )
 """Files that take longest. Begun last, one would keep its process busy when the others have nothing left to do."""
-_MOST = 200
-"""Lines: the last ones are nearest to the failure."""
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
@@ -43,17 +41,8 @@ def pytest_runtest_makereport(
     report = yield
     began = item.stash.setdefault(_BEGAN, call.start)
     if report.failed:
-        report.sections.append(("Events of the cluster's nodes during this test", events(began, call)))
+        labs = [Lab(plan) for plan in plans() if plan.owner == this_process()]
+        mark = f"{stamp(call.start)} ======== the test's {call.when} begins"
+        report.sections.append(("Events of the cluster's nodes during this test", events(labs, began, mark)))
+        report.sections.append(("Journals of the cluster's nodes during this test", journals(labs, began)))
     return report
-
-
-def events(since: float, failed: pytest.CallInfo[None]) -> str:
-    """Return the events of every lab of this process, with a mark where the failed phase of the test began."""
-    labs = [Lab(plan) for plan in plans() if plan.owner == this_process()]
-    lines = [line for lab in labs for name in lab.names for line in lab.log(name) if line >= stamp(since)]
-    mark = f"{stamp(failed.start)} ======== the test's {failed.when} begins"
-    return "\n".join(sorted([*lines, mark])[-_MOST:])
-
-
-def stamp(moment: float) -> str:
-    return datetime.fromtimestamp(moment, UTC).isoformat(timespec="milliseconds")

@@ -22,6 +22,7 @@ from coroctl.lab import lifecycle, ssh
 from coroctl.lab.host.processes import this_process
 from coroctl.lab.host.run import attempt, run
 from coroctl.lab.lifecycle import Wanted
+from tests.lab.evidence import events, journals
 from tests.lab.lab import Lab
 from tests.lab.recipes.page import wait_check
 from tests.lab.setting_up import packages
@@ -160,5 +161,8 @@ def bare_hosts(count: int = 3) -> Iterator[BareHosts]:
             run(["cp", "-a", *map(str, Path("/usr/bin").glob("python*")), str(hosts.path(name, "/usr/bin"))])
         hosts.shell(_EMPTY)
         yield hosts
+    except Exception:  # The lab is gone by the time pytest writes its report.
+        print(events([hosts], 0), journals([hosts], 0), sep="\n")
+        raise
     finally:
         lifecycle.down(wanted.name)

@@ -1,0 +1,41 @@
+"""What the nodes of labs have logged, for the report of a failed test."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING
+
+from coroctl.errors import LabError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from tests.lab.lab import Lab
+
+_MOST = 200
+"""Lines: the last ones are nearest to the failure."""
+_UNITS = ("--unit=corosync", "--unit=corolistener", "--unit=corolistener-guard")
+_JOURNAL_S = 10
+
+
+def events(labs: Iterable[Lab], since: float, *marks: str) -> str:
+    """Return the events of all nodes by time. Each of `marks` is a further line that begins with a `stamp`."""
+    lines = [line for lab in labs for name in lab.names for line in lab.log(name) if line >= stamp(since)]
+    return "\n".join(sorted([*lines, *marks])[-_MOST:])
+
+
+def journals(labs: Iterable[Lab], since: float) -> str:
+    """Return each node's journal. Unlike the events, it has tracebacks, the guard's kills and corosync's stalls."""
+    return "\n".join(f"{name}:\n{_journal(lab, name, since)}" for lab in labs for name in lab.names)
+
+
+def _journal(lab: Lab, name: str, since: float) -> str:
+    command = ("journalctl", "--utc", "--output=short-precise", f"--since=@{int(since)}", *_UNITS)
+    try:
+        return "\n".join(lab.run(name, *command, timeout_s=_JOURNAL_S).splitlines()[-_MOST:])
+    except LabError as error:
+        return f"no journal: {error}"
+
+
+def stamp(moment: float) -> str:
+    return datetime.fromtimestamp(moment, UTC).isoformat(timespec="milliseconds")
