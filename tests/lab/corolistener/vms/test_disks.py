@@ -189,7 +189,7 @@ def test_a_vm_that_virsh_migrates_to_a_stopped_daemon_is_not_started_again(vm_cl
     lab.run(to, "systemctl", "stop", "corolistener")
     vm.shell(f"virsh migrate --live --persistent --undefinesource --unsafe vm2 qemu+tcp://{to}/system")
     lab.until(lambda: "no node has taken it over" in alarms(vm_cluster, source), 60, "a warning")
-    assert vm_cluster.where("vm2") == {to}
+    assert vm_cluster.runs_on("vm2") == {to}
     marks = cluster.marks()
     lab.run(to, "systemctl", "start", "corolistener")
     cluster.checker.prove(cluster.wait_line(to, "machine-resumed", "machine=vm2", since=marks))

@@ -49,7 +49,7 @@ def vm_cluster(cluster: Cluster) -> Iterator[VmCluster]:
             grow(vm_cluster, name)
     vm_cluster.make_whole()
     for name in vm_cluster.names:
-        [at] = vm_cluster.where(name)
+        [at] = vm_cluster.runs_on(name)
         cluster.lab.run(at, "virsh", "migrate-setspeed", name, "1")
     cluster.checker.mark()
     yield vm_cluster
@@ -84,7 +84,7 @@ def case(vm_cluster: VmCluster, *, without_master: bool = True) -> Case:
         vm_cluster.make_whole()
         vm_cluster.lab.run(elsewhere, "virsh", "migrate-setspeed", vm_cluster.names[0], "1")
     for name in vm_cluster.names:
-        [source] = vm_cluster.where(name)
+        [source] = vm_cluster.runs_on(name)
         others = [each for each in vm_cluster.lab.names if each not in (source, master if without_master else "")]
         if source != master or not without_master:
             files = {node.name: vms.writes(vm_cluster.lab.plan, node) / name for node in vm_cluster.lab.plan.nodes}
@@ -137,7 +137,7 @@ def copying_held(vm_cluster: VmCluster, one: Case) -> Iterator[None]:
 def finish_moved(vm_cluster: VmCluster, one: Case) -> None:
     """It counts on there from where it was, and is the target's."""
     vm_cluster.wait_elsewhere((one.name,), one.source, MOVED_S)
-    assert vm_cluster.where(one.name) == {one.target}
+    assert vm_cluster.runs_on(one.name) == {one.target}
     until(lambda: len(counts(vm_cluster, one, one.target)) > 20, 60, f"{one.name} to count on {one.target}")
     here, there = counts(vm_cluster, one, one.source), counts(vm_cluster, one, one.target)
     print(f"{one.name} counted to {here[-1]} on {one.source}, and from {there[0]} on {one.target}")
@@ -243,7 +243,7 @@ def test_the_target_is_switched_off_while_a_machine_is_copied(vm_cluster: VmClus
     assert counted == list(range(counted[0], counted[0] + len(counted)))
     start(vm_cluster, dead)
     vm_cluster.wait_nothing_of((one.name,), one.target)
-    assert vm_cluster.where(one.name) == {one.source}
+    assert vm_cluster.runs_on(one.name) == {one.source}
     cluster.finish()
 
 
@@ -266,7 +266,7 @@ def test_a_restart_of_libvirtd_ends_a_migration_whose_target_has_died_before_its
     counted = counts(vm_cluster, one, one.source)
     assert counted == list(range(counted[0], counted[0] + len(counted)))
     start(vm_cluster, dead)
-    assert vm_cluster.where(one.name) == {one.source}
+    assert vm_cluster.runs_on(one.name) == {one.source}
     cluster.finish()
 
 
@@ -281,7 +281,7 @@ def test_the_owner_is_switched_off_while_its_machine_is_copied(vm_cluster: VmClu
     vm_cluster.wait_elsewhere((one.name,), one.source)
     operator.join(120)
     print(*said)
-    [there] = vm_cluster.where(one.name)
+    [there] = vm_cluster.runs_on(one.name)
     assert 1 in counts(vm_cluster, one, there)
     start(vm_cluster, dead)
     vm_cluster.wait_nothing_of((one.name,), one.source)

@@ -41,5 +41,5 @@ def test_two_of_three_nodes_lose_power_and_one_boots_20_s_later(cluster: Cluster
     cluster.settle()
     vm_cluster.make_whole()
     assert not [line for line in fencing.log(lab.plan) if ": off " in line]
-    assert all(vm_cluster.where(name) == {late} for name in names)
+    assert all(vm_cluster.runs_on(name) == {late} for name in names)
     cluster.finish()

@@ -92,7 +92,7 @@ def test_a_daemon_that_restarts_or_dies_leaves_its_machines_alone(vm_cluster: Vm
 def dying_master(vm_cluster: VmCluster) -> Iterator[tuple[VmCluster, str, tuple[str, ...]]]:
     """The master, and the machines of the others, none of which is managed any more."""
     master = vm_cluster.cluster.wait_master()
-    names = tuple(name for name in vm_cluster.names if master not in vm_cluster.where(name))
+    names = tuple(name for name in vm_cluster.names if master not in vm_cluster.runs_on(name))
     for name in names:
         until(lambda name=name: vm_cluster.order("machine", "forget", name), 30, f"{name} to be forgotten", every_s=1)  # type: ignore[misc]
     yield vm_cluster, master, names
@@ -107,7 +107,7 @@ def test_what_was_adopted_is_known_to_the_next_master(
     vm_cluster, master, names = dying_master
     cluster, lab = vm_cluster.cluster, vm_cluster.lab
     asked = next(name for name in lab.names if name != master)
-    places = {name: next(iter(vm_cluster.where(name))) for name in names}
+    places = {name: next(iter(vm_cluster.runs_on(name))) for name in names}
     codes: dict[str, int] = {}
     first = threading.Event()
 

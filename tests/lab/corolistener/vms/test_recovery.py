@@ -144,11 +144,11 @@ def test_a_stopped_daemon_recovers_nothing(vm_cluster: VmCluster) -> None:
     cluster.lab.wait(f"{victim}=left")
     cluster.checker.prove(f"corolistener and corosync on {victim} were stopped")
     cluster.checker.watch(20)
-    assert all(vm_cluster.where(name) == {victim} for name in names)
+    assert all(vm_cluster.runs_on(name) == {victim} for name in names)
     assert [line for line in fencing.log(cluster.lab.plan)[asked:] if ": status " not in line] == []
     cluster.make_whole()
     vm_cluster.make_whole()
-    assert all(vm_cluster.where(name) == {victim} for name in names)
+    assert all(vm_cluster.runs_on(name) == {victim} for name in names)
     cluster.finish()
 
 

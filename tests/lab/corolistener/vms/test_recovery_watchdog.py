@@ -58,6 +58,6 @@ def test_a_daemon_that_is_restarted_or_stopped_costs_no_node(vm_cluster: VmClust
     cluster.checker.prove(f"corolistener on {victim} was killed, then stopped: {fencing.log(cluster.lab.plan)[-1]}")
     cluster.checker.watch(3 * fencing.WATCHDOG_S)
     assert cluster.lab.is_on(victim)
-    assert all(vm_cluster.where(name) == {victim} for name in names)
+    assert all(vm_cluster.runs_on(name) == {victim} for name in names)
     cluster.make_whole()
     cluster.finish()

@@ -14,6 +14,8 @@ if TYPE_CHECKING:
 
 RECOVERED_S = 60
 """From a fault until every machine runs elsewhere, on a busy test machine."""
+HELD_UP_S = 3
+"""How long a busy test machine may keep a running guest from writing."""
 
 
 class VmCluster:
@@ -37,6 +39,10 @@ class VmCluster:
     def where(self, name: str) -> frozenset[str]:
         """The nodes on which a machine has written just now."""
         return self.cluster.checker.running(name)
+
+    def runs_on(self, name: str) -> frozenset[str]:
+        """Like `where`, for a machine that must be running. One look can fall between two of its writes."""
+        return until(lambda: self.where(name) or None, HELD_UP_S, f"{name} to write")
 
     def make_whole(self) -> None:
         """Manage what is not managed yet; wait until every machine runs on one node, which owns it."""
@@ -73,8 +79,8 @@ class VmCluster:
         return next((each.name for each in self.lab.plan.nodes if each.nodeid == node), "")
 
     def of(self, node: str) -> tuple[str, ...]:
-        """The machines that write on a node."""
-        return tuple(name for name in self.names if node in self.where(name))
+        """The machines that write on a node. All machines must be running."""
+        return tuple(name for name in self.names if node in self.runs_on(name))
 
     def victim(self) -> tuple[str, tuple[str, ...]]:
         """A node with machines that is not master, if there is one; and its machines."""
@@ -110,11 +116,8 @@ class VmCluster:
 
     def wait_elsewhere(self, names: tuple[str, ...], former: str, timeout_s: float = RECOVERED_S) -> None:
         """Until each of these runs on one node, and that is another one."""
-        until(lambda: self._are_elsewhere(names, former), timeout_s, f"{', '.join(names)} to leave {former}")
-
-    def _are_elsewhere(self, names: tuple[str, ...], former: str) -> bool:
-        """Look once at each VM: between two looks, its last write on `former` can become too old to count."""
-        return all(len(nodes) == 1 and former not in nodes for nodes in map(self.where, names))
+        what = f"{', '.join(names)} to leave {former}"
+        until(lambda: all(_is_elsewhere(self.where(name), former) for name in names), timeout_s, what)
 
     def wait_nothing_of(self, names: tuple[str, ...], node: str, timeout_s: float = RECOVERED_S) -> None:
         """Until a node's hypervisor has none of these machines any more, not even their definitions."""
@@ -127,5 +130,11 @@ class VmCluster:
 
     def finish(self, names: tuple[str, ...], former: str) -> None:
         """They run elsewhere, once each, and never did twice; nothing that anybody promised was broken."""
-        assert self._are_elsewhere(names, former)
+        places = {name: self.runs_on(name) for name in names}
+        assert all(_is_elsewhere(nodes, former) for nodes in places.values()), places
         self.cluster.finish()
+
+
+def _is_elsewhere(nodes: frozenset[str], former: str) -> bool:
+    """Judge one look at a VM: between two looks, its last write on `former` can become too old to count."""
+    return len(nodes) == 1 and former not in nodes
