@@ -130,9 +130,10 @@ ROWS = (
         "check the link's address, the names in corosync.conf, and which process has the port (ss -tuap)"),
     Row("corolistener.unknown-node", DEGRADED, "a host that is not in the nodelist sends heartbeats",
         "coroctl events has its address; if it is a removed node, stop and disable corosync and corolistener on it"),
-    Row("configuration.former-service", MINOR, "the new service is not in use yet[: {detail}]",
+    Row("configuration.former-service", MINOR, "the new service is not in use yet, so probes are paused[: {detail}]",
         f"switch over to put the new service into use: {_SWITCH_OVER}", command="promote"),
-    Row("configuration.former-addresses", MINOR, "the new virtual IPs are not in use yet[: the master has {detail}]",
+    Row("configuration.former-addresses", MINOR,
+        "the new virtual IPs are not in use yet, so probes are paused[: the master has {detail}]",
         f"switch over to put them into use: {_SWITCH_OVER}", command="promote"),
 )
 
