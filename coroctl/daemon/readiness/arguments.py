@@ -22,6 +22,12 @@ _READ_OPTION = re.compile(r"--?(conf(ig)?([-_.]?file)?|defaults-file|cert|direct
 _WRITTEN = re.compile(r".*\.(log|pid)")
 _PLAIN_PATH = re.compile(r"/[\w./@+-]+")
 _LAST_PROGRAM = re.compile(rf"(?:^|;|&&)\s*(?:exec\s+)?({_PLAIN_PATH.pattern})(?:\s(?:[^;&|]|(?<=>)&)*)?$")
+_INTERPRETER = re.compile(rf"{_SHELL.pattern}|(python|perl|ruby|php)[\d.]*|node(js)?|java")
+_SCRIPT = re.compile(r"[\w./][\w./@+-]*\.(py|pl|rb|php|[cm]?js|sh|jar)")
+_PLAIN_FLAG = re.compile(r"-[uBOw]+|-jar|-server|-[DX].+")
+_CONFIGURATION = re.compile(r".*\.(conf|cfg|cnf|ini|ya?ml|toml|json|xml)")
+_CONFIGURATION_OPTION = re.compile(r"-[cf]|--?(conf(ig)?([-_.]?file)?|defaults-file)")
+_ACCESS_TOOLS = frozenset({"chown", "chgrp", "chmod", "chcon", "chattr", "setfacl"})
 
 
 class Use(Enum):
@@ -60,6 +66,40 @@ def _of_script(script: str) -> Iterator[tuple[Path, Use]]:
     paths, last = _PLAIN_PATH.findall(script), _LAST_PROGRAM.search(script)
     for path in paths:
         yield Path(path), Use.RUN if last and last[1] == path and paths.count(path) == 1 else Use.OTHER
+
+
+def prepared(program: str, arguments: Sequence[str]) -> tuple[list[Path], bool]:
+    """Return the paths of a command that creates no file, and whether it makes them directories.
+
+    There are none if the command may do more than that and changing permissions, or if an operand is unclear.
+    """
+    name = Path(program).name
+    makes = name == "mkdir" or (name == "install" and "-d" in arguments)
+    with_value = ("-m", "-o", "-g") if makes else ()
+    pairs = zip(("", *arguments), arguments, strict=False)
+    operands = [word for before, word in pairs if not word.startswith("-") and before not in with_value]
+    if name in _ACCESS_TOOLS and operands and not operands[0].startswith("/"):
+        del operands[0]  # the owner or the mode
+    is_known = makes or name in _ACCESS_TOOLS or name == "restorecon"
+    return list(map(Path, operands)) if is_known and all(map(_PLAIN_PATH.fullmatch, operands)) else [], makes
+
+
+def relative_script(program: str, arguments: Sequence[str]) -> str:
+    """Return the script that an interpreter looks for in the working directory; nothing if in doubt."""
+    name = Path(program).name
+    if name in ("env", "nohup") and arguments:
+        return relative_script(arguments[0], arguments[1:])
+    first = next((word for word in arguments if not _PLAIN_FLAG.fullmatch(word)), "")
+    return first if _INTERPRETER.fullmatch(name) and _SCRIPT.fullmatch(first) and not first.startswith("/") else ""
+
+
+def is_input(path: Path, arguments: Sequence[str]) -> bool:
+    """Return True for a script or a configuration file. A server may create others in its directory, such as keys."""
+    parts = [part for word in arguments for part in word.split("=", 1)]
+    option = dict(zip(parts[1:], parts, strict=False)).get(str(path), "")
+    if _CONFIGURATION.fullmatch(path.name):
+        return not option.startswith("-") or bool(_CONFIGURATION_OPTION.fullmatch(option))
+    return not option or bool(_SCRIPT.fullmatch(path.name))
 
 
 def changes_firewall(program: str, arguments: Sequence[str]) -> bool:

@@ -62,6 +62,11 @@ def _compared(option: str, value: str, family: str) -> tuple[Json, Any]:
         return {"payload": {"protocol": "th", "field": option[2:7]}}, ranges
     if option in ("--state", "--ctstate"):
         return {"ct": {"key": "state"}}, value.lower().split(",")
+    if option == "--pkt-type":
+        return {"meta": {"key": "pkttype"}}, value.replace("unicast", "host")
+    # To ip6tables, a local address is UNICAST as well.
+    if option in ("--src-type", "--dst-type") and not (family == "ip6" and "UNICAST" in value):
+        return {"fib": {"result": "type", "flags": [f"{option[2]}addr"]}}, value.lower().split(",")
     if (option, value) == ("--tcp-flags", "FIN,SYN,RST,ACK SYN"):
         return {"payload": {"protocol": "tcp", "field": "flags"}}, "syn"
     return {}, value

@@ -84,6 +84,8 @@ def _packet(ip: VirtualIp, port: int, protocol: str, *, is_reply: bool) -> Json:
         "meta nfproto": family,
         "meta protocol": header,
         "meta pkttype": "host",
+        f"fib {own}addr": "local",
+        f"fib {clients}addr": "unicast",
         "ct state": "established" if is_reply else "new",
         **({} if is_reply else {"ct status": "none"}),
         **({"tcp flags": "syn"} if protocol == "tcp" and not is_reply else {}),
@@ -155,6 +157,8 @@ class _Walk:
                 return self._packet.get(header) or self._packet.get(f"{header} {field}")
             case {"meta": {"key": key}} | {"ct": {"key": key}}:
                 return self._packet.get(f"{next(iter(expression))} {key}")
+            case {"fib": {"result": "type", "flags": [address] | ["daddr" as address, "iif"] | str(address)}}:
+                return self._packet.get(f"fib {address}")
             case {"concat": parts}:
                 values = [self._value(part) for part in parts]
                 return _ABSENT if _ABSENT in values else values

@@ -12,14 +12,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.readiness import conditions, files
-from coroctl.daemon.readiness.arguments import Use, named
+from coroctl.daemon.readiness.arguments import Use, is_input, named, prepared, relative_script
 from coroctl.daemon.readiness.files import ROOT, Account
 from coroctl.daemon.readiness.unit_settings import words
-from coroctl.daemon.service import guard
+from coroctl.daemon.service import guard, mounts
 from coroctl.daemon.service.systemctl import names
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
     from coroctl.daemon.readiness.unit_settings import Command, Settings
 
@@ -38,6 +38,13 @@ class Start:
         self._seen: set[str] = set()
         self._mounted = [Path(one.Where) for one in units.values() if one.Where and one.ActiveState != "active"]
         self._made = [Path(guard.FOLDER)]
+        """Anything may appear at or below these."""
+        self._directories: list[Path] = []
+        """These appear with their parents, but empty."""
+        self._fillable: list[Path] = []
+        """The directories that count as made once a command has run."""
+        self._prepared: list[Path] = []
+        """Permissions may change below these, so only a missing input counts there."""
         self._has_run = False
         """Whether a command would have run by now, which may create anything."""
 
@@ -64,16 +71,44 @@ class Start:
         yield from (f"{name}: {text}" for text in self._of_unit(unit))
 
     def _comes_later(self, path: Path) -> bool:
-        forms = (path, Path(os.path.realpath(path)))
-        if any(one.is_relative_to(top) for one in forms for top in (*self._mounted, *self._made)):
+        """Return True if the path may appear, or become usable."""
+        return self._may_appear(path) or _is_below(path, self._prepared)
+
+    def _may_appear(self, path: Path) -> bool:
+        if _is_below(path, (*self._mounted, *self._made)):
+            return True
+        if not files.exists(path) and any(_is_below(one, [path]) for one in self._directories):
             return True
         is_lock = path.name.startswith(".lock.vmmgr.")
         return is_lock or (self._has_run and not str(path).startswith(_INSTALLED) and not files.exists(path))
 
     def _need(self, what: str, path: Path, test: Callable[..., str], *how: object) -> Iterator[str]:
-        is_plain = path.is_absolute() and not re.search(r"[%*?]", str(path))
-        if is_plain and not self._comes_later(path) and (why := test(path, *how)):
+        if _is_plain(path) and not self._comes_later(path) and (why := test(path, *how)):
             yield f"{what} {path} {why}"
+
+    def _need_input(self, what: str, path: Path, test: Callable[..., str], *how: object) -> Iterator[str]:
+        """Like `_need`, for a path that a new directory or new permissions do not provide."""
+        if _is_plain(path) and not self._may_appear(path):
+            why = files.unusable(path) if _is_below(path, self._prepared) else test(path, *how)
+            if why:
+                yield f"{what} {path} {why}"
+
+    def _note_directories(self, paths: Sequence[Path]) -> None:
+        self._directories += paths
+        self._fillable += paths
+        self._prepared += paths
+        self._prepared += [parent for path in paths for parent in path.parents if not files.exists(parent)]
+
+    def _note_command(self, command: Command) -> None:
+        paths, are_made = prepared(command.program, command.arguments)
+        if paths and are_made:
+            self._note_directories(paths)
+        elif paths:
+            self._prepared += paths
+        elif Path(command.program).name not in ("test", "true", "sleep", "echo", "systemd-fsck"):
+            self._made += [path for path, use in named(command.program, command.arguments) if use is Use.OTHER]
+            self._made += self._fillable
+            self._has_run = True
 
     def _of_unit(self, unit: Settings) -> Iterator[str]:
         written = unit.written()
@@ -93,8 +128,11 @@ class Start:
             yield from self._of_service(unit, written)
 
     def _of_mount(self, unit: Settings) -> Iterator[str]:
-        if not unit.What.startswith("//"):
-            yield from self._need("the disk", Path(unit.What), _no_disk, unit.Options.split(","))
+        disk = mounts.source(unit.What)
+        if disk != Path(unit.What) and not files.exists(disk):
+            yield from self._need("the disk", disk, _no_link)
+        elif not unit.What.startswith("//"):
+            yield from self._need("the disk", disk, _no_disk, unit.Options.split(","))
         if unit.Type in _NEED_HELPERS and not shutil.which(f"mount.{unit.Type}", path=_PATH):
             yield f"mount.{unit.Type} is missing: install it"
         where = Path(unit.Where)
@@ -103,7 +141,7 @@ class Start:
 
     def _of_service(self, unit: Settings, written: Sequence[tuple[str, str]]) -> Iterator[str]:
         try:
-            account = _account(unit)
+            account = _account(unit, self._units.values())
         except LookupError as error:
             yield f"{error} does not exist: create it"
             return
@@ -113,7 +151,7 @@ class Start:
             self._has_run = True
             return
         directory = Path(unit.WorkingDirectory)
-        yield from self._need("the working directory", directory, _no_working_directory, account)
+        yield from self._need_input("the working directory", directory, _no_working_directory, account)
         for path in words(unit.ReadOnlyPaths) + words(unit.ReadWritePaths):
             yield from self._need("the path", Path(path), files.unusable)
         for path in words(unit.ReadWritePaths):
@@ -121,24 +159,27 @@ class Start:
         for command in unit.commands():
             if not command.is_optional:
                 yield from self._of_command(unit, command, ROOT if command.is_privileged else account)
-            self._made += [path for path, use in named(command.program, command.arguments) if use is Use.OTHER]
-            self._has_run |= Path(command.program).name not in ("test", "true", "sleep", "echo", "systemd-fsck")
+            self._note_command(command)
 
     def _of_systemd(self, unit: Settings, written: Sequence[tuple[str, str]], account: Account) -> Iterator[str]:
         """Yield what systemd itself would fail to read or create."""
         for path, is_optional in unit.environment_files:
             if not is_optional:
-                yield from self._need("the environment file", path, files.unusable)
+                yield from self._need_input("the environment file", path, files.unusable)
         for key in ("StandardOutput", "StandardError"):
             yield from self._need("the log", Path(dict(written).get(key, "").partition(":")[2]), files.no_output)
-        for key, value in written:
-            if key.startswith("LoadCredential") and "SetCredential" not in dict(written):
-                yield from self._need("the credential", Path(value.partition(":")[2]), files.unusable)
+        for name, source in _credentials("LoadCredential", written).items():
+            if name not in _credentials("SetCredential", written):
+                yield from self._need_input("the credential", Path(source), files.unusable)
         for path in unit.made_directories:
             yield from self._need(
                 "the directory", path, files.no_directory if path.is_file() else files.no_room, account
             )
-        self._made += unit.made_directories
+        self._note_directories(unit.made_directories)
+        self._directories += [Path("/etc", name) for name in words(unit.ConfigurationDirectory)]
+        for path in unit.made_directories:
+            if not files.exists(path) and files.exists(Path(*path.parts[:3], "private", *path.parts[3:])):
+                self._made.append(path)  # systemd links or moves a dynamic user's directory here.
         for bind in words(unit.BindPaths) + words(unit.BindReadOnlyPaths):
             source, *rest = bind.split(":")
             yield from self._need("the path", Path(source), files.unusable)
@@ -150,10 +191,17 @@ class Start:
             if use is Use.RUN:
                 yield from self._of_program("the program", str(path), unit, account)
             elif use is Use.READ and not _has_blanks(path, command):
-                if path not in (Path("/etc", name) for name in words(unit.ConfigurationDirectory)):  # made, but empty
-                    yield from self._need("the file", path, _no_input, account)
+                is_needed = is_input(path, command.arguments) or (
+                    str(path).startswith(("/etc/", "/usr/")) and path.suffix not in (".pem", ".crt", ".key")
+                )
+                yield from (self._need_input if is_needed else self._need)("the file", path, _no_input, account)
             elif use is Use.WRITE and not self._has_run:
                 yield from self._need("the file", path, files.no_output, account)
+        script = relative_script(command.program, command.arguments)
+        # An earlier command may build it without naming it, and a shell also looks in PATH.
+        folders = unit.environment().get("PATH", _PATH).split(":") if script.endswith(".sh") else []
+        if script and not self._has_run and not any(files.exists(Path(one, script)) for one in folders):
+            yield from self._need_input("the file", Path(unit.WorkingDirectory, script), _no_input, account)
 
     def _of_program(self, what: str, name: str, unit: Settings, account: Account) -> Iterator[str]:
         folders = [one for one in f"{unit.ExecSearchPath}:{_PATH}".replace(" ", ":").split(":") if one]
@@ -163,12 +211,31 @@ class Start:
             if not any(Path(folder).is_relative_to(top) for folder in folders for top in self._mounted):
                 yield f"{what} {name} is missing: install it"
             return
-        yield from self._need(what, Path(found), files.no_program, account)
-        if what == "the program" and not self._comes_later(Path(found)):
+        yield from self._need_input(what, Path(found), files.no_program, account)
+        if what == "the program" and not self._may_appear(Path(found)):
             line = re.match(r"#![ \t]*([^ \t\n]+)[ \t]*(\w[^ \t\n=]*$)?", files.text_of(Path(found), 256), re.MULTILINE)
             if line:
                 interpreter = line[2] if line[2] and line[1].endswith("/env") else line[1]
                 yield from self._of_program(f"{found}'s interpreter", interpreter, unit, account)
+
+
+def _is_plain(path: Path) -> bool:
+    return path.is_absolute() and not re.search(r"[%*?]", str(path))
+
+
+def _is_below(path: Path, tops: Iterable[Path]) -> bool:
+    real = Path(os.path.realpath(path))
+    return any(path.is_relative_to(top) or real.is_relative_to(os.path.realpath(top)) for top in tops)
+
+
+def _credentials(kind: str, written: Sequence[tuple[str, str]]) -> dict[str, str]:
+    """Return the values of a setting and of its encrypted twin, by ID."""
+    found: dict[str, str] = {}
+    for key, value in written:
+        if key.startswith(kind):
+            name, _, rest = value.partition(":")
+            found = found | {name: rest} if value else {}
+    return found
 
 
 def _has_blanks(path: Path, command: Command) -> bool:
@@ -189,6 +256,12 @@ def _no_working_directory(path: Path, account: Account) -> str:
     return files.no_directory(path, account) or files.no_room(path, account, may_be_read_only=True)
 
 
+def _no_link(_path: Path) -> str:
+    """Without udev there are no links, and it cannot read the tags of a DRBD secondary."""
+    is_expected = files.exists(Path("/run/udev/data")) and not files.exists(Path("/sys/module/drbd"))
+    return "is missing: attach it to this node, or run udevadm trigger" if is_expected else ""
+
+
 def _no_disk(path: Path, options: Sequence[str]) -> str:
     """The sandbox forbids opening a device, so this goes by sysfs."""
     if "bind" in options or "rbind" in options:  # systemd creates a missing source.
@@ -207,21 +280,23 @@ def _no_disk(path: Path, options: Sequence[str]) -> str:
     return "is read-only: make it writable for this node" if read_only == "1" and "ro" not in options else ""
 
 
-def _account(unit: Settings) -> Account:
+def _account(unit: Settings, units: Iterable[Settings]) -> Account:
     """Return whose permissions count for the unit. Raises LookupError with the user or group that is missing."""
-    if unit.DynamicUser == "yes":
-        return ROOT
+    dynamic = {name for one in units if one.DynamicUser == "yes" for name in (one.User, one.Group)}
     groups = set()
     for name in names(unit.Group, unit.SupplementaryGroups):
         try:
             groups.add(int(name) if name.isdecimal() else grp.getgrnam(name).gr_gid)
         except KeyError:
-            raise LookupError(f"the group {name}") from None
-    if not unit.User or unit.User.isdecimal():
+            if name not in dynamic:
+                raise LookupError(f"the group {name}") from None
+    if not unit.User or unit.DynamicUser == "yes":
         return ROOT
     try:
-        user = pwd.getpwnam(unit.User)
+        user = pwd.getpwuid(int(unit.User)) if unit.User.isdecimal() else pwd.getpwnam(unit.User)
+        account = Account(user.pw_name, user.pw_uid, frozenset({*groups, *os.getgrouplist(user.pw_name, user.pw_gid)}))
     except KeyError:
-        raise LookupError(f"the user {unit.User}") from None
-    groups.update(os.getgrouplist(unit.User, user.pw_gid))
-    return ROOT if "cap_dac" in unit.AmbientCapabilities else Account(unit.User, user.pw_uid, frozenset(groups))
+        if not unit.User.isdecimal():
+            raise LookupError(f"the user {unit.User}") from None
+        account = Account(unit.User, int(unit.User), frozenset(groups if unit.Group else {0, *groups}))
+    return ROOT if "cap_dac" in unit.AmbientCapabilities else account

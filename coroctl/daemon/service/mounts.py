@@ -30,12 +30,21 @@ class Mount(NamedTuple):
     options: tuple[str, ...] = ()
 
 
+def source(what: str) -> Path:
+    """Return the path in a mount unit's What=. For a tag such as UUID=, that is udev's link, which may be absent."""
+    tag = re.fullmatch(r"""((?:PART)?(?:UUID|LABEL))=(["']?)(.+)\2""", what)
+    if not tag:
+        return Path(what)
+    name = re.sub(r"[^\w#+.:=@\x80-\U0010ffff-]", lambda unsafe: f"\\x{ord(unsafe[0]):02x}", tag[3])
+    return Path(f"/dev/disk/by-{tag[1].lower()}", name)
+
+
 def of_unit(unit: Unit) -> Mount | None:
     """Return what a mount unit has mounted, or else its block device; None if it has neither."""
     if mounted := [mount for mount in _mounts("1") if mount.where == unit.Where and unit.running]:
         return mounted[-1]
     with suppress(OSError):
-        if stat.S_ISBLK((found := Path(unit.What).stat()).st_mode):
+        if stat.S_ISBLK((found := source(unit.What).stat()).st_mode):
             return Mount(f"{os.major(found.st_rdev)}:{os.minor(found.st_rdev)}", PurePosixPath("/"))
     return None
 

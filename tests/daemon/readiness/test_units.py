@@ -1,9 +1,12 @@
 """What a start would lack, on real files. tests/lab/corolistener/services/test_readiness.py asks a real systemd."""
 
+from pathlib import Path
+
 import pytest
 
 from coroctl.daemon.readiness.unit_settings import Settings
 from coroctl.daemon.readiness.units import Start
+from coroctl.daemon.service import mounts
 
 
 def command(line, flags=""):
@@ -57,6 +60,19 @@ def lacks(tmp_path):
         ({"text": "AssertPathExists=@/%p"}, "AssertPathExists=@/a is not met"),
         ({"text": "ConditionPathExists=!@"}, "is not met"),
         ({"text": "StandardOutput=append:@/logs/out"}, "@/logs is missing"),
+        ({"start": "/opt/none/run", "ExecStartPreEx": command("/bin/chown -R x /opt/none")}, "run is missing"),
+        ({"start": "/bin/cat /etc/none/a", "ExecStartPreEx": command("/bin/mkdir -p /etc/none")}, "a is missing"),
+        ({"start": "@/d/run", "ExecStartPreEx": command("/bin/install -d -m 755 -o x @/d")}, "run is missing"),
+        ({"start": "/var/lib/none/run", "StateDirectory": "none"}, "run is missing"),
+        ({"start": "/bin/sh /var/lib/none/run", "StateDirectory": "none"}, "run is missing"),
+        ({"start": "/bin/cat --config=/var/lib/none/a.conf", "StateDirectory": "none"}, "a.conf is missing"),
+        ({"start": "python3 -u app.py", "WorkingDirectory": "@"}, "@/app.py is missing"),
+        ({"start": "/bin/env sh ./app.sh", "WorkingDirectory": "@"}, "@/app.sh is missing"),
+        ({"User": "65534", "WorkingDirectory": "@"}, "nobody may not enter"),
+        ({"User": "54321", "WorkingDirectory": "@"}, "54321 may not enter"),
+        ({"DynamicUser": "yes", "SupplementaryGroups": "no-group"}, "the group no-group"),
+        ({"text": "LoadCredential=a:@/none\nSetCredential=b:x"}, "the credential @/none"),
+        ({"text": "LoadCredential=a:@/none\nSetCredential=a:x\nSetCredential="}, "the credential @/none"),
     ],
 )
 def test_a_missing_need_is_named(lacks, unit, words):
@@ -74,6 +90,24 @@ def test_a_missing_need_is_named(lacks, unit, words):
         {"start": "/bin/cat @/made.conf", "ExecStartPreEx": command("/bin/ls")},
         {"start": "/bin/sh -c test -x @/none && @/none"},
         {"start": "/bin/cat /etc/none", "ConfigurationDirectory": "none"},
+        {"ConfigurationDirectory": "none/a", "ReadWritePaths": "/etc/none/a /etc/none"},
+        {"start": "@/unit", "ExecStartPreEx": command("/bin/chmod +x @/unit")},
+        {"start": "/bin/cat @/a.log", "User": "nobody", "ExecStartPreEx": command("/bin/chown nobody @")},
+        {"start": "/bin/cat /run/none/a.pid", "ExecStartPreEx": command("/bin/mkdir /var/run/none")},
+        {"start": "/bin/cat @/d/a.pid --chdir @/d", "ExecStartPreEx": command("/bin/mkdir -p @/d/e")},
+        {"start": "/bin/cat @/d/a.pid", "ExecStartPreEx": command("/bin/mkdir $UNKNOWN")},
+        {"start": "/bin/cat /etc/none/a", "ExecStartPreEx": command("/bin/mkdir /etc/none") + command("/bin/ls")},
+        {"start": "/var/lib/none/run", "StateDirectory": "none", "ExecStartPreEx": command("/bin/ls")},
+        {"start": "/bin/cat --state /run/none/a.conf --cert /run/none/a.pem", "RuntimeDirectory": "none"},
+        {"StateDirectory": "none", "WorkingDirectory": "/var/lib/none"},
+        {"start": "python3 -m app.py", "WorkingDirectory": "@"},
+        {"start": "python3 app.py", "WorkingDirectory": "@/disk"},
+        {"start": "python3 app.py", "WorkingDirectory": "/usr", "ExecStartPreEx": command("/bin/ls")},
+        {"start": "python3 test_units.py", "WorkingDirectory": str(Path(__file__).parent)},
+        {"User": "54321"},
+        {"DynamicUser": "yes", "Group": "no-group", "SupplementaryGroups": "no-group root"},
+        {"text": "LoadCredential=a:@/none\nSetCredentialEncrypted=a:x"},
+        {"text": "LoadCredential=a:@/none\nLoadCredential="},
         {"start": "/inside", "RootDirectory": "@"},
         {"ExecStartPreEx": command("@/none", "ignore-failure")},
         {"EnvironmentFiles": "@/none (ignore_errors=yes)", "WorkingDirectory": "!@/none"},
@@ -84,3 +118,25 @@ def test_a_missing_need_is_named(lacks, unit, words):
 )
 def test_what_is_optional_or_comes_with_the_start_is_no_finding(lacks, unit):
     assert lacks(**unit) == []
+
+
+@pytest.mark.parametrize(
+    ("what", "path"),
+    [
+        ("UUID=12-AB", "/dev/disk/by-uuid/12-AB"),
+        ('LABEL="a b/ä"', r"/dev/disk/by-label/a\x20b\x2fä"),
+        ("PARTLABEL='a'", "/dev/disk/by-partlabel/a"),
+        ("/dev/sdb", "/dev/sdb"),
+    ],
+)
+def test_a_tag_stands_for_udevs_link(what, path):
+    assert mounts.source(what) == Path(path)
+
+
+@pytest.mark.parametrize(
+    ("present", "count"), [(["/run/udev/data"], 1), (["/run/udev/data", "/sys/module/drbd"], 0), ([], 0)]
+)
+def test_a_tagged_disk_is_missing_only_if_it_would_have_a_link(monkeypatch, present, count):
+    monkeypatch.setattr("coroctl.daemon.readiness.files.exists", lambda path: str(path) in present)
+    unit = Settings("none.mount", "loaded", What="UUID=none", Where="/none")
+    assert len(list(Start({unit.Id: unit}, [unit.Id], []).lacks())) == count
