@@ -139,3 +139,38 @@ def test_the_delay_of_a_tracked_process_becomes_a_count():
 def test_a_script_that_runs_more_often_keeps_its_tolerance():
     text = "vrrp_script a {\nscript /bin/a\ninterval 10\nfall 3\n}\nvrrp_script b { script /bin/b }\n"
     assert keys(translated(text + instance("track_script {\na\nb\n}")))["node_check_fall"] == "21"
+
+
+@pytest.mark.parametrize("keyword", ["notify", "notify_master", "notify_backup"])
+def test_the_first_of_two_notify_lines_counts(keyword):
+    host = translated(instance(f"{keyword} /bin/a", f"{keyword} /bin/b"))
+    assert ({command.words[0] for _, command in host.hook}, notes(host)[-1]) == ({"/bin/a"}, (5, "REPEATED"))
+
+
+@pytest.mark.parametrize(
+    ("text", "block"),
+    [
+        ("vrrp_script up { script used }\nvrrp_script up { script other }", "track_script"),
+        ("vrrp_script up {\nscript other\nscript used\n}", "track_script"),
+        ("vrrp_track_process up { process used }\nvrrp_track_process up { process other }", "track_process"),
+        ("vrrp_track_process up {\nprocess used\nprocess other\n}", "track_process"),
+    ],
+)
+def test_of_two_checks_the_one_that_keepalived_runs_counts(text, block):
+    host = translated(f"{text}\n" + instance(f"{block} {{ up }}"))
+    assert [one.words[-1] for one in host.checks] == ["used"]
+    assert "used" in text.splitlines()[host.keys["node_check"].place.line - 1]
+
+
+@pytest.mark.parametrize(("lines", "interval"), [("interval 0", "1000"), ("interval 5\ntimeout 0", "5000")])
+def test_a_time_of_zero_is_one_second(lines, interval):
+    found = keys(translated(f"vrrp_script up {{\nscript /bin/up\n{lines}\n}}" + instance("track_script { up }")))
+    assert (found["node_check_interval_ms"], found["node_check_timeout_ms"]) == (interval, "1000")
+
+
+@pytest.mark.parametrize(
+    ("command", "count"), [("/etc/keepalived/up", 1), ('"/etc/keepalived/up 1"', 1), ('"/bin/up -pkeepalived"', 0)]
+)
+def test_the_password_may_be_part_of_the_path_only(command, count):
+    host = translated(instance("authentication { auth_pass keepalived }", f"notify_master {command}"))
+    assert len(host.hook) == count

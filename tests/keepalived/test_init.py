@@ -186,3 +186,14 @@ def test_a_notify_stop_with_the_password_is_not_taken_for_harmless(init):
 def test_a_file_in_the_home_of_an_unknown_user_is_reported(init):
     code, said, _ = init("n7=~nobody-at-all/a --dry-run")
     assert (code, "~nobody-at-all/a" in said) == (1, True)
+
+
+@pytest.mark.parametrize(("keyword", "warns"), [("notify", True), ("notify_backup", True), ("notify_master", False)])
+def test_a_script_that_no_longer_runs_at_boot_is_named(init, keyword, warns):
+    said = init("n7=a --dry-run", a=instance(f"{keyword} /bin/true"))[1]
+    assert ("does not run when a node starts as a standby" in said) == warns
+
+
+def test_the_steps_recall_a_lost_notify_command(init):
+    said = init("n7=a --failback off --yes", a=instance('notify_master "/bin/up > /tmp/log"'))[1]
+    assert "The notify_master at a:4 is not carried over" in said.partition("is written")[2]

@@ -77,11 +77,12 @@ class Code(Enum):
         "is the same on all hosts, so failback is off; a tie goes to the lowest nodeid, not the highest address",
     )
     LIMITED = _DIFFERS, "is outside the range of {}, which is set to {}"
-    HOOK = (
+    HOOK = _DIFFERS, "runs in a hook, for at most 30 s. If the script starts or stops a service, use --service instead"
+    NOT_AT_BOOT = (
         _DIFFERS,
         (
-            "runs in a hook. Hooks run for at most 30 s, and not when a node starts as a standby or has"
-            " crashed. If the script starts or stops a service, use --service instead"
+            "does not run when a node starts as a standby, even after a crash as master. If it makes a database"
+            " read-only or stops a server, make the host boot in that state, or data can be lost"
         ),
     )
     CARRIER = _DIFFERS, "a node cannot be master while a device of the virtual IPs has no carrier"

@@ -21,7 +21,7 @@ _MOST = 2**22
 
 def check(reader: Reader, tracker: Statement) -> Command:
     """Return a command that succeeds while the right number of processes run."""
-    process = reader.last(tracker, "process", 1_000)
+    process = reader.first(tracker, "process", 1_000)
     assert process is not None
     reader.note(process, Code.POLLED)
     pattern = re.sub(r"[][\\.*+?^$(){}|]", r"\\\g<0>", " ".join(word.strip('"') for word in process.words))

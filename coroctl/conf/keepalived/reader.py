@@ -38,12 +38,21 @@ class Reader:
 
     def last(self, parent: Statement, keyword: str, words: int = 1) -> Statement | None:
         """Use the last statement with the keyword."""
-        found = parent.all(keyword)
-        for one in found[:-1]:
-            self.dismiss(one, Code.REPEATED, found[-1].place.line)
-        if found and words and not found[-1].words:
-            raise found[-1].place.error(f"{keyword} has no value")
-        return self.use(found[-1], words) if found else None
+        return self._one_of(parent.all(keyword)[::-1], words)
+
+    def first(self, parent: Statement, keyword: str, words: int = 1) -> Statement | None:
+        """Use the first statement with the keyword, for those that keepalived refuses to set again."""
+        return self._one_of(parent.all(keyword), words)
+
+    def _one_of(self, found: list[Statement], words: int) -> Statement | None:
+        if not found:
+            return None
+        used, *others = found
+        for one in others:
+            self.dismiss(one, Code.REPEATED, used.place.line)
+        if words and not used.words:
+            raise used.place.error(f"{used.keyword} has no value")
+        return self.use(used, words)
 
     def entries(self, parent: Statement, *keywords: str) -> list[Statement]:
         """Use the blocks with these keywords, and return their statements."""

@@ -19,8 +19,9 @@ LARGEST = 256 * 1024
 _KEEPALIVED = re.compile(r"(.*(bin|init\.d|rc\.d)/)?\^?\[?k\]?eepalived(\.service|@.*|\$)?|.*/(keepalived|vrrp)\.pid")
 _SHELL = re.compile(r"(ba|da|k|z|a)?sh")
 _INTERPRETER = re.compile(r"python[\d.]*|perl|ruby|php")
-_PASSIVE = re.compile(r"echo|printf|logger|log|mailx?|wall|mkdir|chown|chgrp|cd|sleep|\[|test")
-_PREFIX = re.compile(r"sudo|exec|env|nice|timeout|time|runuser|xargs|stdbuf")
+_PASSIVE = re.compile(r"echo|printf|logger|systemd-cat|log|mailx?|wall|mkdir|chown|chgrp|cd|sleep|\[|test")
+_PREFIX = re.compile(r"sudo|exec|env|nice|timeout|time|runuser|xargs|stdbuf|systemd-cat")
+_OPTIONS_WITH_VALUE = {"timeout": ("-s",), "systemd-cat": ("-t", "-p", "--identifier", "--priority")}
 _MANAGER = re.compile(r"systemctl|systemd-run|service|invoke-rc\.d|docker|docker-compose|supervisorctl|ssh")
 _SYSTEM_PROGRAM = re.compile(r"(/usr)?/s?bin/[^./]+|(/usr)?/lib/lsb/.*|/etc/(rc\.d/)?init\.d/functions|/etc/profile")
 _THROUGH_SYSTEMD = re.compile(r"/lib/lsb/init-functions|init\.d/functions|init-d-script")
@@ -108,7 +109,7 @@ class Review:
     def _call(self, file: str, call: Call, variables: dict[str, str], level: int) -> None:
         place, (program, *arguments) = Place(file, call.line), _without_prefixes(call.words)
         name = PurePath(program).name
-        if _PASSIVE.fullmatch(name):
+        if _PASSIVE.fullmatch(name) or (name == "grep" and "-v" in arguments):
             return
         self.words.update(re.findall(r"[A-Za-z][\w-]*|(?<![\w.-])\d+(?![\w.])", " ".join((name, *arguments))))
         at_worst = _assuming_stop(program, arguments)
@@ -204,7 +205,7 @@ def _without_prefixes(words: Sequence[str]) -> Sequence[str]:
         del rest[0]
         amount = r"|\$\{?\w+\}?" if name in {"timeout", "nice"} else ""  # Elsewhere, a variable is the program.
         while rest and re.fullmatch(rf"-.*|\w+=.*|[\d.]+[smh]?{amount}", rest[0]):
-            del rest[: 2 if rest[0] in {"-u", "-g"} or (name, rest[0]) == ("timeout", "-s") else 1]
+            del rest[: 2 if rest[0] in _OPTIONS_WITH_VALUE.get(name, ("-u", "-g")) else 1]
     return rest or words
 
 

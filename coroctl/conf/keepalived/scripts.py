@@ -48,19 +48,23 @@ def tracked(reader: Reader, units: Sequence[Unit], *, is_owner: bool) -> dict[St
             reader.dismiss(script, Code.REVERSE)
         elif command := (_check if script.keyword == "vrrp_script" else processes.check)(reader, script):
             taken[script] = command
-            reader.places[command.words] = script.all("script", "process")[-1].place
+            reader.places[command.words] = _command_line(script).place
             if weight is not None and weighted:
                 reader.note(weight, Code.WEIGHT)
     return taken
 
 
 def _tracked(reader: Reader, units: Sequence[Unit]) -> Iterator[tuple[Unit, Statement, Statement, Statement | None]]:
-    """Yield each entry of a track block with its unit and its owner, and with the definition that it names."""
+    """Yield each entry of a track block with its unit and its owner, and with the first definition of its name."""
     for block, (keyword, needed) in _TRACKERS.items():
-        defined = {one.name: one for one in reader.root.all(keyword) if one.all(needed)}
+        defined = {one.name: one for one in reversed(reader.root.all(keyword)) if one.all(needed)}
         for unit in units:
             for owner in unit.statements:
                 yield from ((unit, owner, entry, defined.get(entry.keyword)) for entry in reader.entries(owner, block))
+
+
+def _command_line(script: Statement) -> Statement:
+    return script.all("script")[-1] if script.keyword == "vrrp_script" else script.all("process")[0]
 
 
 def _group_has_weights(reader: Reader, unit: Unit) -> bool:
@@ -69,7 +73,7 @@ def _group_has_weights(reader: Reader, unit: Unit) -> bool:
 
 def _weight(reader: Reader, entry: Statement, script: Statement) -> Statement | None:
     """Return the weight in force: that in the track_script block, or else the script's."""
-    own = reader.last(script, "weight", 2)
+    own = (reader.last if script.keyword == "vrrp_script" else reader.first)(script, "weight", 2)
     if entry.name != "weight":
         reader.use(entry)
         return own
@@ -92,9 +96,13 @@ def _check(reader: Reader, script: Statement) -> Command | None:
 
 
 def _command(reader: Reader, statement: Statement) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Return the words of the command, and those after it. A line with the VRRP password has neither."""
+    """Return the words of the command, and those after it. A line with the VRRP password has neither.
+
+    The program's path does not count, because a password is often a word such as "keepalived".
+    """
     passwords = (one.name for one in reader.root.walk() if one.keyword == "auth_pass" and one.name)
-    found = () if any(one in statement.text for one in passwords) else wrappers.split(statement.text)
+    arguments = re.sub(r'^"?/[\w./-]+', "", statement.text.lstrip())
+    found = () if any(one in arguments for one in passwords) else wrappers.split(statement.text)
     return wrappers.split(found[0]) if found else (), found[1:]
 
 
@@ -118,7 +126,7 @@ def check_keys(reader: Reader, scripts: Sequence[Statement]) -> dict[str, tuple[
         timeouts.append(_milliseconds(reader.last(script, "timeout") or interval, script))
     for script in scripts[1:]:
         reader.note(script, Code.SECOND_SCRIPT)
-    keys = {"node_check": (wrappers.CHECK, scripts[0].all("script", "process")[-1])}
+    keys = {"node_check": (wrappers.CHECK, _command_line(scripts[0]))}
     for key, (wanted, origin) in (
         ("node_check_interval_ms", min(intervals, key=lambda one: one[0])),
         ("node_check_timeout_ms", (sum(ms for ms, _ in timeouts), timeouts[0][1])),
@@ -149,7 +157,8 @@ def _count(reader: Reader, script: Statement, keyword: str) -> tuple[int, Statem
 
 
 def _milliseconds(given: Statement | None, script: Statement) -> tuple[int, Statement]:
-    return (round(number(given, 0, 2**32) * 1000), given) if given else (1000, script)
+    """Return an interval or a timeout. keepalived reads 0 as one second."""
+    return (round(number(given, 0, 2**32) * 1000) or 1000, given) if given else (1000, script)
 
 
 def hook_commands(reader: Reader, units: Sequence[Unit], priority: int) -> Iterator[tuple[str, Command]]:
@@ -177,13 +186,15 @@ def stop_commands(reader: Reader) -> Iterator[tuple[Place, tuple[str, ...]]]:
 
 
 def _notify(reader: Reader, owner: Statement, keyword: str) -> Command | None:
-    if (statement := reader.last(owner, keyword, 1_000)) is None:
+    if (statement := reader.first(owner, keyword, 1_000)) is None:
         return None
     words, account = _command(reader, statement)
     if not words or any(map(_SHELL_SYNTAX.fullmatch, words)):
         reader.note(statement, Code.NOTIFY_COMMAND)
         return None
     reader.note(statement, Code.HOOK)
+    if keyword != "notify_master":
+        reader.note(statement, Code.NOT_AT_BOOT)
     reader.places[words] = statement.place
     if keyword == "notify":
         reader.note(Statement(statement.place, "notify with FAULT or STOP"), Code.NOTIFY)

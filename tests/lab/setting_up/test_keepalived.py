@@ -6,6 +6,7 @@ from tests.lab.setting_up.keepalived_pair import (
     CHECK,
     HOSTS,
     NOTIFIED,
+    NOTIFY,
     PAIR,
     keepalived_pair,
     move_back,
@@ -48,6 +49,24 @@ def test_a_pair_moves_from_keepalived_and_back():
         assert servers(move_back(hosts, answers))[:3] == ["node1", "node2", "node1"]
         assert {one.strip() for one in hosts.shell(_STATE, *PAIR)} == {"active active enabled"}
         assert "corolistener" not in "".join(hosts.shell("nft list tables"))
+
+
+def test_a_notify_script_that_acts_is_neither_dropped_nor_run_beside_the_master():
+    with keepalived_pair() as (hosts, answers):
+        conf = hosts.path("node2", "/etc/keepalived/keepalived.conf")
+        former = conf.read_text()
+        conf.write_text(former.replace(NOTIFY, f'"{NOTIFY} > /run/log"'))
+        refused = hosts.coroctl(*HOSTS, "--from-keepalived")
+        assert (refused.returncode, "notify would end with keepalived" in refused.stderr) == (4, True)
+        conf.write_text(former)
+
+        hosts.shell(f"echo 'touch /run/$3' >> {NOTIFY}", *PAIR)
+        move_in(hosts, answers)
+        [said] = hosts.shell("rm /run/MASTER; coroctl init --keepalived-step back", "node2")
+        assert not hosts.path("node2", "/run/MASTER").exists()
+        assert said.startswith("nothing is changed: keepalived's notify scripts")
+        assert servers(move_back(hosts, answers))[-1] == "node1"
+        assert {one.strip() for one in hosts.shell(_STATE, *PAIR)} == {"active active enabled"}
 
 
 def test_a_service_that_ran_on_both_hosts_returns_to_keepalived_on_the_standby_first():

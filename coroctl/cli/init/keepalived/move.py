@@ -10,7 +10,7 @@ from coroctl.cli.init.keepalived.trial import UNIT
 from coroctl.cli.init.next_steps import START, steps_of
 from coroctl.cli.init.steps import Action, Copy, Run, Step
 from coroctl.conf.files import DEFAULT_FILE
-from coroctl.conf.keepalived.notes import LOST_CHECKS, OTHER_WORK
+from coroctl.conf.keepalived.notes import LOST_CHECKS, OTHER_WORK, Code
 from coroctl.recipes import installer
 from coroctl.recipes.recipe import File
 from coroctl.words import plain
@@ -98,6 +98,8 @@ def reminders(proposal: Proposal, now: Situation) -> Iterator[str]:
             f"The check at {plain(str(lost.place))} is not carried over. Until you set node_check, a master whose"
             " service has failed keeps the addresses."
         )
+    if hook := next((note for note in proposal.notes if note.code is Code.NOTIFY_COMMAND), None):
+        yield f"The {hook.subject} at {plain(str(hook.place))} is not carried over. Add its command to a hook."
     if other := next((note for note in proposal.notes if note.code in OTHER_WORK), None):
         yield (
             f"The steps stop all of keepalived, also {plain(other.subject)} ({plain(str(other.place))}). Afterwards,"

@@ -17,7 +17,7 @@ from coroctl.cli.init.keepalived.trial import judge
 from coroctl.cli.init.steps import Run, Step, Write
 from coroctl.conf.cluster import NodeConf
 from coroctl.conf.files import SIZE_MAX
-from coroctl.conf.keepalived.notes import LOST_CHECKS, OTHER_WORK
+from coroctl.conf.keepalived.notes import LOST_CHECKS, OTHER_WORK, Code
 from coroctl.conf.keepalived.proposal import Source
 from coroctl.conf.keepalived.review import LARGEST
 from coroctl.conf.virtual_ips import usable
@@ -60,6 +60,7 @@ class Takeover:
             findings += [one.on(host.name) for one in found]
         judge(findings, only_warns=args.force)
         lost = OTHER_WORK if args.node_check or args.service or recipe else OTHER_WORK | LOST_CHECKS
+        lost |= {Code.NOTIFY_COMMAND}
         if not args.force and (note := next((one for one in proposal.notes if one.code in lost), None)):
             raise Refused(f"{note.place}: {note.subject} would end with keepalived: {note.text}. --force accepts that")
         self._lines = list(conversion.described(args, proposal, with_keys=False))

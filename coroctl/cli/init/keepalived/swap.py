@@ -3,7 +3,8 @@
 The daemons start with a file that suspends all hosts and has neither addresses nor service, so they block nothing.
 keepalived stops on the standbys, and then on its master, which puts the real file in force, and then resumes itself.
 On the way back, keepalived takes the addresses on a suspended standby, whose rules block them until the master is
-suspended, too. So two hosts never answer, and no ssh connection is needed while nobody does.
+suspended, too. So two hosts never answer, and no ssh connection is needed while nobody does. The rules cannot hold back
+a notify script, which may promote a database, so that way is open only if those scripts do no more than report.
 """
 
 from __future__ import annotations
@@ -19,11 +20,15 @@ from typing import TYPE_CHECKING
 from coroctl.changes import ChangeKind
 from coroctl.cli.change import EXIT_OK
 from coroctl.cli.init.answers import SECTION, Refused
+from coroctl.cli.init.keepalived.conversion import OWN_FILE
+from coroctl.cli.init.keepalived.machines import Here
 from coroctl.cli.init.keepalived.own_daemon import BRIEF_S, WAIT_S, OwnDaemon, restoring
 from coroctl.cli.init.keepalived.trial import UNIT, held, try_check, try_installed
 from coroctl.cli.init.new_file import write_file
 from coroctl.conf.cluster import read_cluster, unit_names
 from coroctl.conf.document import Document
+from coroctl.conf.keepalived import notifications, wrappers
+from coroctl.conf.keepalived.parser import parse
 from coroctl.control.operations import OperationRequest
 from coroctl.daemon.node_config import Loaded, master_config_of, own_node, read
 from coroctl.daemon.paths import Paths
@@ -176,6 +181,9 @@ class _Host:
         if self._members and not self._may_start_service():
             print("nothing is changed: the service may have to stop on all hosts before keepalived starts")
             return
+        if not _scripts_only_report():
+            print("nothing is changed: keepalived's notify scripts may act here while the master still serves")
+            return
         snapshot = self._daemon.snapshot()
         if snapshot.mastership is None or snapshot.mastership.dead_man != "nftables":
             print("nothing is changed: this step needs nftables")
@@ -254,6 +262,17 @@ class _Host:
         ips, ports = self._config.virtual_ips, self.planned.cluster.ihttpd_ports
         is_master = self._daemon.master() == self._node and all(held(self._listener))
         return is_master and all(any(_accepts(one.ip, port) for one in ips) for port in ports)
+
+
+def _scripts_only_report() -> bool:
+    """Judge keepalived's present file, and also the hook, which may have been converted from another one."""
+    here, hook = Here(), Path(wrappers.HOOK)
+    try:
+        commands = list(notifications.commands(parse(OWN_FILE, socket.gethostname().partition(".")[0], here).root))
+        commands += [words for _, words in wrappers.commands_in(hook.read_text() if hook.exists() else "")]
+    except (CoroctlError, OSError, ValueError):
+        return False
+    return all(notifications.only_reports(words, here.program) for words in commands)
 
 
 def _stop(units: Sequence[str]) -> None:
