@@ -192,7 +192,7 @@ class Start:
                 yield from self._of_program("the program", str(path), unit, account)
             elif use is Use.READ and not _has_blanks(path, command):
                 is_needed = is_input(path, command.arguments) or (
-                    str(path).startswith(("/etc/", "/usr/")) and path.suffix not in (".pem", ".crt", ".key")
+                    path.is_relative_to("/etc") and path.suffix not in (".pem", ".crt", ".key")
                 )
                 yield from (self._need_input if is_needed else self._need)("the file", path, _no_input, account)
             elif use is Use.WRITE and not self._has_run:

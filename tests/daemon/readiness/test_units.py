@@ -99,6 +99,7 @@ def test_a_missing_need_is_named(lacks, unit, words):
         {"start": "/bin/cat /etc/none/a", "ExecStartPreEx": command("/bin/mkdir /etc/none") + command("/bin/ls")},
         {"start": "/var/lib/none/run", "StateDirectory": "none", "ExecStartPreEx": command("/bin/ls")},
         {"start": "/bin/cat --state /run/none/a.conf --cert /run/none/a.pem", "RuntimeDirectory": "none"},
+        {"start": "/bin/cat --socket /usr/none/a.sock", "ExecStartPreEx": command("/bin/mkdir /usr/none")},
         {"StateDirectory": "none", "WorkingDirectory": "/var/lib/none"},
         {"start": "python3 -m app.py", "WorkingDirectory": "@"},
         {"start": "python3 app.py", "WorkingDirectory": "@/disk"},
