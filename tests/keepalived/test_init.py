@@ -194,6 +194,6 @@ def test_a_script_that_no_longer_runs_at_boot_is_named(init, keyword, warns):
     assert ("does not run when a node starts as a standby" in said) == warns
 
 
-def test_the_steps_recall_a_lost_notify_command(init):
-    said = init("n7=a --failback off --yes", a=instance('notify_master "/bin/up > /tmp/log"'))[1]
-    assert "The notify_master at a:4 is not carried over" in said.partition("is written")[2]
+def test_the_steps_recall_each_lost_notify_command(init):
+    said = init("n7=a --failback off --yes", a=instance('notify_master "up > log"', 'notify_backup "down > log"'))[1]
+    assert re.findall(r"The (\w+) at a:. is not carried over", said) == ["notify_master", "notify_backup"]

@@ -16,13 +16,15 @@ if TYPE_CHECKING:
     from coroctl.conf.keepalived.review import Finder
 
 _REPORTER = re.compile(
-    r"((/usr)?/s?bin/)?(echo|printf|logger|mailx?|sendmail|wall|date|hostname|basename|sleep|true|test|\[)"
-    r"|:|set|shift|exit|return|fi|esac|\}"
+    r"""((/usr)?/s?bin/)?
+    ( (echo|printf|logger|mailx?|sendmail|wall|basename|sleep|true|test|\[|:|set|shift|exit|return|fi|esac|\})(\ .*)?
+    | hostname(\ -[sfiI])? | date(\ -[uRI]\w*)?(\ \+.*)? )""",
+    re.VERBOSE | re.DOTALL,
 )
 _SHEBANG = re.compile(r"#! ?(/usr)?/bin/(env )?(ba|da)?sh\b")
 _FUNCTION = re.compile(r"^[ \t]*(?:function +)?(\w+) *\(\)", re.MULTILINE)
-_HIDDEN_EFFECT = re.compile(r"/(sys|proc)/|/dev/(?!null|stdout|stderr)|<<.*(\$\(|`)", re.DOTALL)
-"""A write to the kernel, or a command in a here-document."""
+_HIDDEN_EFFECT = re.compile(r'>(?!>|&[12]| *"?(/dev/null|/var/log/|(/var)?/run/))|<<.*(\$\(|`)', re.DOTALL)
+"""A write that may trigger something, or a command in a here-document."""
 
 
 def commands(root: Statement) -> Iterator[Sequence[str]]:
@@ -38,7 +40,7 @@ def only_reports(words: Sequence[str], find: Finder) -> bool:
     """Return True for a command, or a shell script, that visibly does no more than write a message or send mail."""
     if not words:
         return False
-    if _REPORTER.fullmatch(words[0]):
+    if _REPORTER.fullmatch(" ".join(words)):
         return True
     try:
         path, data = find(words[0])
@@ -49,5 +51,5 @@ def only_reports(words: Sequence[str], find: Finder) -> bool:
         return False
     functions = _FUNCTION.findall(text)
     # A variable may have another value in each branch, so none is replaced.
-    calls = shell_calls(re.sub(r"\$(\{?)(?=\w)", r"$\1unknown_", text), path, {})
-    return all(_REPORTER.fullmatch(call.words[0]) or call.words[0] in functions for call in calls)
+    calls = shell_calls(re.sub(r"\$\w+|\$\{[^}(`]*\}", "$?", text), path, {})
+    return all(_REPORTER.fullmatch(" ".join(call.words)) or call.words[0] in functions for call in calls)

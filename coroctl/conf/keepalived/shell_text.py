@@ -39,7 +39,7 @@ def shell_calls(text: str, file: str, variables: dict[str, str], line: int = 1) 
     first, is_pattern = line, False
     for token in _TOKEN.finditer(f"{text}\n"):
         first = first if words else line
-        if token.lastgroup and not token[0].startswith("'"):
+        if token.lastgroup and not re.fullmatch(r"'[^']*'", token[0]):
             for inner in re.findall(_SUBSTITUTION, token[0]):
                 if not inner.startswith("$(("):
                     yield from shell_calls(inner.removeprefix("$")[1:-1], file, variables, line)

@@ -98,7 +98,7 @@ def reminders(proposal: Proposal, now: Situation) -> Iterator[str]:
             f"The check at {plain(str(lost.place))} is not carried over. Until you set node_check, a master whose"
             " service has failed keeps the addresses."
         )
-    if hook := next((note for note in proposal.notes if note.code is Code.NOTIFY_COMMAND), None):
+    for hook in (note for note in proposal.notes if note.code is Code.NOTIFY_COMMAND):
         yield f"The {hook.subject} at {plain(str(hook.place))} is not carried over. Add its command to a hook."
     if other := next((note for note in proposal.notes if note.code in OTHER_WORK), None):
         yield (
