@@ -287,7 +287,8 @@ class Cmap(Connection[Notification]):
         """
         track = ctypes.c_uint64()
         name = c_string("cmap_track_add", key) or None
-        self._call("cmap_track_add", name, kind, self._notify, None, ctypes.byref(track), subject=key)
+        with self._library.handle_lock:
+            self._call("cmap_track_add", name, kind, self._notify, None, ctypes.byref(track), subject=key)
         return TrackId(track.value)
 
     def track_delete(self, track: TrackId) -> None:

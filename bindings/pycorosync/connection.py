@@ -140,8 +140,11 @@ class Connection(Generic[E]):
     def _connect(cls, verb: str, *arguments: object) -> None:
         """Call the C function that opens a connection, unless another user listens in corosync's place."""
         function = cls._library.function(verb)  # first: a missing library is reported even if corosync is down
-        check_owner(cls._socket_name, verb)
-        check(function(*arguments), verb)
+        if cls._library.handle_lock.locked():  # Raises CorosyncBusy before threads pile up behind a frozen corosync.
+            check_owner(cls._socket_name, verb)
+        with cls._library.handle_lock:
+            check_owner(cls._socket_name, verb)
+            check(function(*arguments), verb)
 
     def _call(self, verb: str, *arguments: object, subject: str = "") -> None:
         self._library.call(verb, self._open_handle(verb), *arguments, subject=subject)

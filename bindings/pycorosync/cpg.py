@@ -349,7 +349,8 @@ class Cpg(Connection[Event]):
         verb = "cpg_iteration_initialize"
         name = ctypes.byref(_name(verb, group)) if kind is IterationType.ONE_GROUP else None
         iterator = ctypes.c_uint64()
-        self._call(verb, kind, name, ctypes.byref(iterator), subject=group)
+        with _LIBRARY.handle_lock:
+            self._call(verb, kind, name, ctypes.byref(iterator), subject=group)
         try:
             yield from self._descriptions(iterator.value)
         finally:

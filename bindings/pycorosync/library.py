@@ -5,7 +5,9 @@ Only ``check`` knows which status means what. No library is named here.
 
 from __future__ import annotations
 
+import _thread  # the module threading around it would slow every start
 import ctypes
+import os
 from typing import TYPE_CHECKING, Any
 
 from .corotypes import Status
@@ -91,6 +93,15 @@ class Library:
         self._since = since or {}
         self._loaded: tuple[str, ctypes.CDLL] | None = None
         self._functions: dict[str, Callable[..., int]] = {}
+        self._locks: dict[int, _thread.LockType] = {}
+
+    @property
+    def handle_lock(self) -> _thread.LockType:
+        """The lock for calls that create a handle: libqb sets up and fills its tables without one (hdb.c).
+
+        All those calls wait for corosync anyway. After fork(), the child has a lock of its own.
+        """
+        return self._locks.setdefault(os.getpid(), _thread.allocate_lock())
 
     def call(self, verb: str, *arguments: object, subject: str = "") -> None:
         """Call the C function ``verb``. Raises the exceptions of ``check``, LibraryMissing and LibraryTooOld."""
