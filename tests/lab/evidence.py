@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 _MOST = 200
 """Lines: the last ones are nearest to the failure."""
-_UNITS = ("--unit=corosync", "--unit=corolistener", "--unit=corolistener-guard")
+_UNITS = [f"--unit={name}" for name in ("corosync", "corolistener", "corolistener-guard", "coroctl-drill", "slow-line")]
 _JOURNAL_S = 10
 
 

@@ -57,7 +57,11 @@ class OperatorConsole:
     def open(self, *options: str, verdict: str = "SERVING") -> None:
         """Log in, and open it."""
         self.terminal.press(" ".join((self.ssh, "coroctl", *options)), "Enter")
-        self.terminal.until(verdict, "? Help")
+        try:
+            self.terminal.until(verdict, "? Help")
+        except BaseException:  # A blank screen does not tell whether ssh or the console hangs.
+            print(self.lab.ask(AT, "sh", "-c", "ps -eLo pid,stat,time,wchan:24,args; ss -tni; ip neighbour").stdout)
+            raise
 
     def quit(self) -> None:
         self.terminal.calm()
