@@ -72,6 +72,8 @@ def plain_environment() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         for name in ("NO_COLOR", "UNICODE_VERSION", "TEXTUAL_FILTERS", "SUDO_USER", "SUDO_UID", "SUDO_GID"):
             patch.delenv(name, raising=False)
+        # ssh runs a ProxyCommand with $SHELL, and bash may read ~/.bashrc when its standard input is a socket.
+        patch.setenv("SHELL", "/bin/sh")
         yield
 
 

@@ -184,6 +184,8 @@ def _start_sshd(lab: Lab, name: str, folder: Path) -> None:
     key = folder / "host"
     run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", str(key)])
     lab.run(name, "mkdir", "-p", "-m", "700", FOLDER, "/run/sshd")
+    # The node inherits the host's start-up files, which can delay a login.
+    lab.run(name, "rm", "-f", "/root/.bashrc", "/root/.profile")
     for file, text in (
         ("host", key.read_text()),
         ("host.pub", key.with_suffix(".pub").read_text()),
