@@ -59,6 +59,7 @@ _MAIN_TABLE, _BY_KERNEL, _UNICAST = 254, 2, 1
 _UP_RUNNING_LOWER_UP = 0x1 | 0x40 | 0x10000
 _HEADER = struct.Struct("=IHHII")
 _IFADDR = struct.Struct("=BBBBI")
+_CACHEINFO = struct.Struct("=IIII")
 _ROUTE = struct.Struct("=BB2xBBxB4x")
 _IFINFO = struct.Struct("=BxHiII")
 _DATAGRAM = 65536
@@ -94,6 +95,18 @@ def sources(family: socket.AddressFamily = socket.AF_UNSPEC) -> dict[Held, bool]
     return {held: not _IFADDR.unpack_from(body)[2] & _NOT_A_SOURCE for body in bodies if (held := _held(body))}
 
 
+def created(held: Held) -> int | None:
+    """Return when the kernel created an address, in hundredths of a second, or None if it does not exist.
+
+    A new lifetime does not change this time.
+    """
+    for one in dump(_RTM_GETADDR, _IFADDR.pack(family_of(held.address), 0, 0, 0, 0)):
+        if _held(one.body) == held:
+            _, _, stamp, _ = _CACHEINFO.unpack_from(attributes(one.body, _IFADDR.size)[_IFA_CACHEINFO])
+            return int(stamp)
+    return None
+
+
 def family_of(address: str) -> socket.AddressFamily:
     return socket.AF_INET6 if ":" in address else socket.AF_INET
 
@@ -113,7 +126,7 @@ def set_address(held: Held, seconds: int, *, route: bool = False) -> None:
         setting = _number(_IFA_FLAGS, _IFA_F_NOPREFIXROUTE | _IFA_F_NODAD)
     else:
         setting = _number(_IFA_RT_PRIORITY, _METRIC) if route else _number(_IFA_FLAGS, _IFA_F_NOPREFIXROUTE)
-    lifetime = attribute(_IFA_CACHEINFO, struct.pack("=IIII", 0, seconds, 0, 0))
+    lifetime = attribute(_IFA_CACHEINFO, _CACHEINFO.pack(0, seconds, 0, 0))
     _change(RTM_NEWADDR, _CREATE | _REPLACE, _address(held) + setting + lifetime)
     if ipv6 and route:
         _set_ipv6_route(held, seconds)

@@ -56,6 +56,8 @@ class Address:
         """The device's addresses when `_give_way` last found nothing to do."""
         self._put_on = 0
         """The number of the device that last got the address. It may have another name by now."""
+        self._created: int | None = None
+        """The kernel's creation time of the address, as last seen. None if the next `_put` is expected to create it."""
 
     @property
     def expired(self) -> bool:
@@ -112,7 +114,7 @@ class Address:
         if (own and route != self._route) or (same[:1] == [held] and any(one in own for one in same[1:])):
             rtnetlink.promote_secondaries(held.device)
             _delete(held)
-            self._route, self._settled = route, None
+            self._route, self._settled, self._created = route, None, None
         else:
             self._settled = listed
 
@@ -138,6 +140,15 @@ class Address:
     async def present(self) -> bool:
         return bool(await ROUTES(self._mine))
 
+    async def intact(self) -> bool:
+        """Return False if the address is missing, or a refresh has undone a foreign removal since the last call."""
+        return await ROUTES(self._intact)
+
+    def _intact(self) -> bool:
+        created = rtnetlink.created(Held(rtnetlink.link(self.device).device, self.address, self.prefix))
+        known, self._created = self._created, created
+        return created is not None and known in {None, created}
+
     def _add(self, ends_us: int) -> tuple[str, ...]:
         device = self._device()
         if not self._ipv6 and self.prefix < 32:
@@ -150,7 +161,7 @@ class Address:
                 rtnetlink.promote_secondaries(stray.device)
             _delete(stray)
         self._route = needs_route(self.address, self.prefix, _written(rtnetlink.addresses(device)))
-        self._settled = None
+        self._settled = self._created = None
         if not self._put(ends_us):
             raise AddressError(f"{self.address} was not added on {self.device}: its time had passed meanwhile")
         return tuple(f"{one.address}/{one.prefix} on {_name(one.device)}" for one in strays)
@@ -164,9 +175,15 @@ class Address:
         device = self._device()
         if self._put_on not in {0, device}:
             _delete(Held(self._put_on, self.address, self.prefix))
+            self._created = None
         self._put_on = device
-        rtnetlink.set_address(Held(device, self.address, self.prefix), seconds, route=self._route)
+        held = Held(device, self.address, self.prefix)
+        rtnetlink.set_address(held, seconds, route=self._route)
+        if self.expired:
+            self._created = None
         self._ends_us = now + seconds * _SECOND - _EARLY_US
+        if self._created is None:
+            self._created = rtnetlink.created(held)
         return True
 
     def _remove(self) -> bool:
@@ -248,7 +265,7 @@ class AddressWatch:
     async def _see(self) -> None:
         self._take(await ROUTES(rtnetlink.link, self._address.device))
         # Checked after the answer: this daemon may have removed the address itself while the question was on its way.
-        if not await self._address.present() and self._address.wanted and not self._address.expired:
+        if not await self._address.intact() and self._address.wanted and not self._address.expired:
             self._address_gone()
 
     def _take(self, link: Link) -> None:

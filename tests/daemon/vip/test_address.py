@@ -12,6 +12,7 @@ from coroctl.daemon.clock import now_us
 from coroctl.daemon.netlink import rtnetlink
 from coroctl.daemon.netlink.kernel_threads import ROUTES
 from coroctl.daemon.vip.address import Address, AddressError, AddressWatch
+from coroctl.lab.host.run import until as wait_until
 from tests.daemon.vip.namespaces import ADDRESS, DEVICE, FAR, OWN, bench, cable, in_namespace, ip, of
 
 if TYPE_CHECKING:
@@ -138,6 +139,7 @@ async def test_the_kernel_takes_it_away_when_its_time_is_over() -> None:
         assert not gone, "that was nobody's doing"
         await refreshed(address, 60_000_000)
         assert await address.present(), "the lease was renewed late: the kernel creates it again"
+        assert not await reported_gone(address)
         watch.stop()
 
 
@@ -271,6 +273,49 @@ async def test_an_address_that_somebody_removes_is_missed_and_ours_is_not() -> N
     assert await received.next() == "gone"
     assert received.queue.empty()
     received.watch.stop()
+
+
+async def reported_gone(address):
+    """Whether a watch that checks only now reports the address."""
+    gone = []
+    watch = AddressWatch(address, lambda: gone.append(True), lambda _: None, lambda: None, lambda: None)
+    await watch.start()
+    watch.stop()
+    return bool(gone)
+
+
+async def added_a_while_ago(address):
+    """The kernel's time stamps are coarse, so wait until it has counted the lifetime down."""
+    await address.add(60_000_000)
+    wait_until(lambda: "valid_lft 60sec" not in ip(f"ip -o address show to {address.address}"), 100, "the countdown")
+
+
+@in_namespace
+async def test_a_removal_is_reported_even_if_a_refresh_has_undone_it():
+    cable()
+    for address in (Address(ADDRESS, 32, DEVICE), Address("fd09::9", 128, DEVICE)):
+        await added_a_while_ago(address)
+        await refreshed(address, 60_000_000)
+        assert not await reported_gone(address)
+        ip(f"ip address del {address.address}/{address.prefix} dev {DEVICE}")
+        await refreshed(address, 60_000_000)
+        assert await address.present()
+        assert await reported_gone(address)
+        assert not await reported_gone(address), "each removal is reported once"
+        await address.add(60_000_000)
+        assert not await reported_gone(address)
+
+
+@in_namespace
+async def test_giving_way_to_the_nodes_own_address_is_not_reported():
+    cable()
+    address = Address("10.9.0.100", 24, DEVICE)
+    await added_a_while_ago(address)
+    ip(f"ip address del {OWN}/24 dev {DEVICE}")
+    ip(f"ip address add {OWN}/24 dev {DEVICE}")
+    await refreshed(address, 60_000_000)
+    assert f"src {OWN} " in ip("ip route get 10.9.0.77")
+    assert not await reported_gone(address)
 
 
 @in_namespace
