@@ -184,7 +184,7 @@ class Libvirt:
             return session.settled(name), session.read(name)
 
         state, found = await self._call("query", name, BRIEF_S, work)
-        self._take_in({name: found})
+        self._take_result(name, found)
         return state
 
     async def xml(self, name: str) -> str:
@@ -220,7 +220,13 @@ class Libvirt:
             change(session, name)
             return session.read(name)
 
-        self._take_in({name: await self._call(verb, name, timeout_s, work)})
+        self._take_result(name, await self._call(verb, name, timeout_s, work))
+
+    def _take_result(self, name: str, found: Domain | None) -> None:
+        """Report what a call has read. `_hear` reads in parallel, and either may be the older: read a change again."""
+        if found != self._domains.get(name):
+            self._mark(self._generation, name)
+        self._take_in({name: found})
 
     # Calls
 
@@ -321,7 +327,9 @@ class Libvirt:
             if self._worn:
                 return
             stale, self._stale = self._stale, set()
-            self._take_in(await self._read(partial(session.read_each, stale)))
+            found = await self._read(partial(session.read_each, stale))
+            # A VM that has changed meanwhile is read again in the next pass.
+            self._take_in({name: domain for name, domain in found.items() if name not in self._stale})
 
     async def _read(self, work: Callable[[], T]) -> T:
         answer = self._begin_thread("look", partial(_made, "list the VMs", work))

@@ -137,6 +137,44 @@ async def test_the_same_picture_is_not_told_twice() -> None:
         assert len(heard.all) == told
 
 
+async def test_a_slow_reading_does_not_replace_the_result_of_a_later_call(monkeypatch):
+    has_read, may_return = threading.Event(), threading.Event()
+    read_each = Session.read_each
+
+    def slowly(session, names):
+        found = read_each(session, names)
+        has_read.set()
+        assert may_return.wait(100)
+        return found
+
+    monkeypatch.setattr(Session, "read_each", slowly)
+    async with one_machine() as (hypervisor, heard):
+        assert await asyncio.to_thread(has_read.wait, 100)
+        await hypervisor.start("vm1")
+        told = len(heard.all)
+        libvirt.open(URI).lookupByName("vm1").suspend()
+        may_return.set()
+        await heard.wait(State.PAUSED, "vm1")
+        assert [vm.state for one in heard.all[told:] for vm in one.domains if vm.name == "vm1"] == [State.PAUSED]
+
+
+async def test_a_change_that_overtakes_the_result_of_a_call_is_not_lost(monkeypatch):
+    async with one_machine() as (hypervisor, heard):
+        call = hypervisor._call
+
+        async def overtaken(*arguments):
+            found = await call(*arguments)
+            await heard.wait(State.RUNNING, "vm1")
+            libvirt.open(URI).lookupByName("vm1").suspend()
+            await heard.wait(State.PAUSED, "vm1")
+            return found
+
+        with monkeypatch.context() as patch:
+            patch.setattr(hypervisor, "_call", overtaken)
+            await hypervisor.start("vm1")
+        await heard.wait(State.PAUSED, "vm1")
+
+
 async def test_refusals_say_why_in_words() -> None:
     async with one_machine() as (hypervisor, _):
         with pytest.raises(HypervisorError, match=r"^start nobody: is not defined here \("):
