@@ -140,11 +140,11 @@ class Address:
     async def present(self) -> bool:
         return bool(await ROUTES(self._mine))
 
-    async def intact(self) -> bool:
+    async def kept_since_last_check(self) -> bool:
         """Return False if the address is missing, or a refresh has undone a foreign removal since the last call."""
-        return await ROUTES(self._intact)
+        return await ROUTES(self._kept_since_last_check)
 
-    def _intact(self) -> bool:
+    def _kept_since_last_check(self) -> bool:
         created = rtnetlink.created(Held(rtnetlink.link(self.device).device, self.address, self.prefix))
         known, self._created = self._created, created
         return created is not None and known in {None, created}
@@ -264,8 +264,9 @@ class AddressWatch:
 
     async def _see(self) -> None:
         self._take(await ROUTES(rtnetlink.link, self._address.device))
+        kept = await self._address.kept_since_last_check()
         # Checked after the answer: this daemon may have removed the address itself while the question was on its way.
-        if not await self._address.intact() and self._address.wanted and not self._address.expired:
+        if not kept and self._address.wanted and not self._address.expired:
             self._address_gone()
 
     def _take(self, link: Link) -> None:
