@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
@@ -31,7 +32,7 @@ from coroctl.daemon.worker_thread import on_loop, on_thread
 from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
 
 T = TypeVar("T")
@@ -56,6 +57,13 @@ MEMORY_STEP = 0.05
 class _Call(NamedTuple):
     what: str
     answer: asyncio.Future[object]
+
+
+class _Reading(NamedTuple):
+    number: int
+    """Readings are numbered in the order in which they begin."""
+    name: str
+    domain: Domain | None
 
 
 class Libvirt:
@@ -85,6 +93,11 @@ class Libvirt:
         """A call on this connection was not answered in time: replace the connection."""
         self._stale: set[str] = set()
         self._domains: dict[str, Domain] = {}
+        self._numbers = itertools.count(1)
+        self._listed = 0
+        """The number of the last reading of all VMs."""
+        self._newest: dict[str, int] = {}
+        """The number of each VM's newest reading since then."""
         self._reported: tuple[Domain, ...] | None = None
         """The VMs in the last DomainList; None if Gone was reported after it."""
         self._free_mib = 0
@@ -180,11 +193,11 @@ class Libvirt:
         The state is reported first: the caller then has the DomainList that goes with it.
         """
 
-        def work(session: Session) -> tuple[State, Domain | None]:
-            return session.settled(name), session.read(name)
+        def work(session: Session) -> tuple[State, list[_Reading]]:
+            return session.settled(name), self._read_each(session, [name])
 
-        state, found = await self._call("query", name, BRIEF_S, work)
-        self._take_result(name, found)
+        state, readings = await self._call("query", name, BRIEF_S, work)
+        self._take_in(readings)
         return state
 
     async def xml(self, name: str) -> str:
@@ -216,17 +229,11 @@ class Libvirt:
                 await _answered(under_way.answer, deadline)
 
     async def _do(self, verb: str, name: str, timeout_s: float, change: Callable[[Session, str], None]) -> None:
-        def work(session: Session) -> Domain | None:
+        def work(session: Session) -> list[_Reading]:
             change(session, name)
-            return session.read(name)
+            return self._read_each(session, [name])
 
-        self._take_result(name, await self._call(verb, name, timeout_s, work))
-
-    def _take_result(self, name: str, found: Domain | None) -> None:
-        """Report what a call has read. `_hear` reads in parallel, and either may be the older: read a change again."""
-        if found != self._domains.get(name):
-            self._mark(self._generation, name)
-        self._take_in({name: found})
+        self._take_in(await self._call(verb, name, timeout_s, work))
 
     # Calls
 
@@ -310,11 +317,13 @@ class Libvirt:
 
     async def _hear(self, session: Session) -> None:
         """Follow changes until the connection must be replaced. Raises HypervisorAway if the connection is lost."""
+        number = next(self._numbers)
         try:
             self._domains = await self._read(session.read_all)
         except CoroctlError:
             self._begin_thread("leave", session.close)
             raise
+        self._listed, self._newest = number, {}
         self._session = session
         self._gone = None
         self._connected.set()
@@ -327,9 +336,7 @@ class Libvirt:
             if self._worn:
                 return
             stale, self._stale = self._stale, set()
-            found = await self._read(partial(session.read_each, stale))
-            # A VM that has changed meanwhile is read again in the next pass.
-            self._take_in({name: domain for name, domain in found.items() if name not in self._stale})
+            self._take_in(await self._read(partial(self._read_each, session, stale)))
 
     async def _read(self, work: Callable[[], T]) -> T:
         answer = self._begin_thread("look", partial(_made, "list the VMs", work))
@@ -340,8 +347,19 @@ class Libvirt:
         except HypervisorUnknown as error:
             raise HypervisorAway(str(error)) from None
 
-    def _take_in(self, found: dict[str, Domain | None]) -> None:
-        for name, domain in found.items():
+    def _read_each(self, session: Session, names: Iterable[str]) -> list[_Reading]:
+        """Read VMs on the calling thread."""
+        return [_Reading(next(self._numbers), name, session.read(name)) for name in names]
+
+    def _take_in(self, readings: list[_Reading]) -> None:
+        """Report readings, which arrive in any order. Of those of one VM, the one that began last counts.
+
+        A reading begins after each call and each event, so that one has seen their changes.
+        """
+        for number, name, domain in readings:
+            if number < self._newest.get(name, self._listed):
+                continue
+            self._newest[name] = number
             if domain is None:
                 self._domains.pop(name, None)
             else:

@@ -123,9 +123,6 @@ class Session:
         found = (self._describe(domain) for domain in domains)
         return {one.name: one for one in found if one is not None}
 
-    def read_each(self, names: set[str]) -> dict[str, Domain | None]:
-        return {name: self.read(name) for name in names}
-
     def read(self, name: str) -> Domain | None:
         domain = self.find(name)
         return (None if domain is None else self._describe(domain)) or self._departed.get(name)

@@ -139,15 +139,16 @@ async def test_the_same_picture_is_not_told_twice() -> None:
 
 async def test_a_slow_reading_does_not_replace_the_result_of_a_later_call(monkeypatch):
     has_read, may_return = threading.Event(), threading.Event()
-    read_each = Session.read_each
+    read = Session.read
 
-    def slowly(session, names):
-        found = read_each(session, names)
-        has_read.set()
-        assert may_return.wait(100)
+    def slowly(session, name):
+        found = read(session, name)
+        if not has_read.is_set():
+            has_read.set()
+            assert may_return.wait(100)
         return found
 
-    monkeypatch.setattr(Session, "read_each", slowly)
+    monkeypatch.setattr(Session, "read", slowly)
     async with one_machine() as (hypervisor, heard):
         assert await asyncio.to_thread(has_read.wait, 100)
         await hypervisor.start("vm1")
@@ -158,21 +159,42 @@ async def test_a_slow_reading_does_not_replace_the_result_of_a_later_call(monkey
         assert [vm.state for one in heard.all[told:] for vm in one.domains if vm.name == "vm1"] == [State.PAUSED]
 
 
-async def test_a_change_that_overtakes_the_result_of_a_call_is_not_lost(monkeypatch):
+@pytest.mark.parametrize("reconnects", [False, True])
+@pytest.mark.parametrize("verb", ["destroy", "settled"])
+async def test_a_change_that_overtakes_the_result_of_a_call_is_not_lost(monkeypatch, verb, reconnects):
     async with one_machine() as (hypervisor, heard):
         call = hypervisor._call
+        other = libvirt.open(URI)  # the test driver forgets its VMs when its last connection closes
 
         async def overtaken(*arguments):
             found = await call(*arguments)
+            other.lookupByName("vm1").create()
             await heard.wait(State.RUNNING, "vm1")
-            libvirt.open(URI).lookupByName("vm1").suspend()
-            await heard.wait(State.PAUSED, "vm1")
+            if reconnects:
+                hypervisor._end(hypervisor._generation, "lost")
+                await heard.gone("lost")
+                await heard.wait(State.RUNNING, "vm1")
             return found
 
         with monkeypatch.context() as patch:
             patch.setattr(hypervisor, "_call", overtaken)
-            await hypervisor.start("vm1")
-        await heard.wait(State.PAUSED, "vm1")
+            await getattr(hypervisor, verb)("vm1")
+        assert heard.states()["vm1"] is State.RUNNING
+
+
+async def test_a_vm_with_an_event_during_every_reading_is_still_reported(monkeypatch):
+    read = Session.read
+
+    def disturbed(session, name):
+        session._changed(name)
+        return read(session, name)
+
+    async with one_machine() as (_, heard):
+        await heard.wait(State.OFF, "vm1")
+        with monkeypatch.context() as patch:
+            patch.setattr(Session, "read", disturbed)
+            libvirt.open(URI).lookupByName("vm1").create()
+            await heard.wait(State.RUNNING, "vm1")
 
 
 async def test_refusals_say_why_in_words() -> None:
