@@ -190,7 +190,7 @@ class Libvirt:
     async def settled(self, name: str) -> State:
         """Return the VM's state once nothing is under way that was requested before, on any connection.
 
-        The state is reported first: the caller then has the DomainList that goes with it.
+        The state is reported first: the caller then has a DomainList that is at least as new.
         """
 
         def work(session: Session) -> tuple[State, list[_Reading]]:
@@ -354,7 +354,7 @@ class Libvirt:
     def _take_in(self, readings: list[_Reading]) -> None:
         """Report readings, which arrive in any order. Of those of one VM, the one that began last counts.
 
-        A reading begins after each call and each event, so that one has seen their changes.
+        A reading begins after each call and each event, so the last one includes their changes.
         """
         for number, name, domain in readings:
             if number < self._newest.get(name, self._listed):
