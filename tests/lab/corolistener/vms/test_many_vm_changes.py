@@ -28,6 +28,8 @@ pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
 CHANGES = 10_000
 A_DEATH = 1000
 """So many acknowledged changes from one to the next."""
+WARM_UP = 25
+"""Acknowledged changes between a comparison and a kill, so that the operators are busy again when it comes."""
 PATIENCE_S = 300
 LOOK_S = 0.2
 """Whoever looks takes from what the socket gives one user."""
@@ -50,15 +52,20 @@ class Mourners:
         """Of how many changes nobody knew what had become of them, at each death."""
 
     def accompany(self, a_death: int) -> None:
-        """Until enough is acknowledged."""
+        """Kill a master every ``a_death`` acknowledged changes, until there are enough.
+
+        The count spans terms: on a saturated host, a master can also lose its lease without being killed.
+        """
         operators = self.operators
+        due = a_death
         while not operators.enough.is_set():
             if not self.moved():
-                self.wait_more(operators.acknowledged() + a_death)
+                self.wait_more(max(due, operators.acknowledged() + WARM_UP))
             if self.moved():
                 self.compare()
             elif not operators.enough.is_set():
                 self.bury()
+                due = operators.acknowledged() + a_death
 
     def wait_more(self, acknowledged: int) -> None:
         """Until so many are, or there is another term."""
