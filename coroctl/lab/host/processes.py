@@ -39,19 +39,28 @@ def children(pid: int) -> list[int]:
 
 
 def init_of(nspawn: int) -> int | None:
-    """Return the first process of the node that a systemd-nspawn runs, once it has its own namespaces."""
+    """Return the first process of the node that a systemd-nspawn runs, once it has its own namespaces.
+
+    That process begins in the host's network, and leaves it a moment later.
+    """
     for child in children(nspawn):
-        if re.search(r"(?m)^NSpid:.*\t1$", _read(child, "status")):
+        if re.search(r"(?m)^NSpid:.*\t1$", _read(child, "status")) and not _shares_network(child, nspawn):
             return child
     return None
 
 
+def _shares_network(pid: int, other: int) -> bool:
+    """Return whether two processes are in one network namespace; False for a caller who may not inspect them."""
+    network = _namespace(pid, "net")
+    return network is not None and network == _namespace(other, "net")
+
+
 def inside(init: int) -> list[int]:
     """Return every process of the node whose first process is ``init``, beginning with that one."""
-    namespace = _pid_namespace(init)
+    namespace = _namespace(init, "pid")
     if namespace is None:
         return []
-    return [init, *(pid for pid in _pids() if pid != init and _pid_namespace(pid) == namespace)]
+    return [init, *(pid for pid in _pids() if pid != init and _namespace(pid, "pid") == namespace)]
 
 
 def of_unit(init: int, unit: str) -> list[int]:
@@ -141,9 +150,9 @@ def _stat(pid: int) -> list[str] | None:
     return text.rpartition(")")[2].split() if text else None
 
 
-def _pid_namespace(pid: int) -> int | None:
+def _namespace(pid: int, kind: str) -> int | None:
     try:
-        return (_PROC / str(pid) / "ns" / "pid").stat().st_ino
+        return (_PROC / str(pid) / "ns" / kind).stat().st_ino
     except OSError:
         return None
 

@@ -74,3 +74,14 @@ def test_a_parent_in_vfork_is_stopped_although_its_child_was_stopped_first(tmp_p
             assert all(map(processes.is_stopped, (parent.pid, child)))
         finally:
             processes.send([child, parent.pid], signal.SIGKILL)
+
+
+def test_a_node_has_no_init_until_that_process_has_left_the_network_of_the_host():
+    command = [*CONTAINER, "sh", "-c", "echo; read -r _; exec unshare --net sh -c 'echo; read -r _'"]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0) as nspawn:
+        nspawn.stdout.readline()
+        [first] = processes.children(nspawn.pid)
+        assert processes.init_of(nspawn.pid) is None
+        nspawn.stdin.write(b"\n")
+        nspawn.stdout.readline()
+        assert processes.init_of(nspawn.pid) == first
