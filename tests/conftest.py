@@ -36,6 +36,12 @@ WITHOUT_CLOCK = ("conf", "decision", "sim")
 """Folders whose tests do not notice how long anything takes."""
 
 
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """A test of the long tier is also slow, so that ``-m "not slow"`` selects the tests of `make test`."""
+    if item.get_closest_marker("long"):
+        item.add_marker(pytest.mark.slow)
+
+
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Run those first: in `make test` the others would wait for a processor while the clusters keep it busy."""
     items.sort(key=lambda item: item.path.relative_to(Path(__file__).parent).parts[0] not in WITHOUT_CLOCK)
