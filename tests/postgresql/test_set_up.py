@@ -25,11 +25,6 @@ def test_only_the_first_database_has_a_position_however_often_the_set_up_is_run(
     first.instance.secret.unlink()  # as after an interruption
     assert "Created" in first.set_up(first=True)[0]
     assert first.position(1)[0] == 0
-    for node in (first, other):
-        with pytest.raises(PostgresError, match="--first has no effect"):
-            node.set_up(first=True)
-    first.settings.unlink()
-    assert "Warning: --first has no effect" in first.set_up(first=True)[0]
     assert other.position(1) is None
     assert (other.instance.data / "PG_VERSION").exists()
     assert "trust" not in (first.folder / "pg_hba.conf").read_text()
@@ -37,6 +32,30 @@ def test_only_the_first_database_has_a_position_however_often_the_set_up_is_run(
     other.instance.state.rename(other.folder / "unmounted")
     code, line = other.ask("position", "2")
     assert (code, "mount its volume" in line) == (1, True)
+
+
+def contents(node):
+    return {file: file.read_bytes() for file in node.folder.rglob("*") if file.is_file()}
+
+
+@pytest.mark.thorough
+def test_first_on_a_node_that_has_joined_only_warns(fresh):
+    """A playbook repeats it on every run. It must neither make a copy count nor give one node another secret."""
+    first, other, _ = fresh
+    set_up_all((first, other))
+    assert first.position(1)
+    for node in (first, other):
+        before = contents(node)
+        [line] = node.set_up(first=True)
+        assert line.startswith("Warning: --first has no effect")
+        assert "coroctl help postgresql-backups" in line
+        assert contents(node) == before
+
+        node.settings.unlink()
+        node.instance.secret.unlink()
+        assert node.set_up(first=True) == [line]
+        assert (node.settings.exists(), node.instance.secret.exists()) == (True, False)
+    assert other.position(1) is None
 
 
 @pytest.mark.thorough

@@ -30,8 +30,8 @@ host   postgres     {upstream.ROLE}  all  scram-sha-256
 
 """
 _TOO_LATE = (
-    "--first has no effect, since this node is set up already: leave it out, "
-    "or see `coroctl help postgresql-backups` to restore a backup"
+    "Warning: --first has no effect, since this node is set up already. It does not make this node's data "
+    "the cluster's: to restore a backup, see `coroctl help postgresql-backups`."
 )
 _START_CONF = "# corolistener starts this cluster, as coroctl-postgresql.service or its standby.\ndisabled\n"
 
@@ -59,16 +59,12 @@ def set_up(
     `may_empty` is asked if the database has unlogged tables.
     """
     # Until the node has answered for a term, a repeated --first is the same set-up, and what it promises holds.
+    # After that it is ignored. It is no error, because scripts repeat the set-up.
     is_late = first and instance.state.is_dir()
     is_late = is_late and (upstream.term_limit(instance) > 0 or upstream.incomplete(instance).exists())
-    has_changed = files.read(settings) != instance.as_json()
-    for line in _change(instance, settings, first=first and not is_late, may_empty=may_empty):
-        has_changed = True
-        yield line
+    yield from _change(instance, settings, first=first and not is_late, may_empty=may_empty)
     if is_late:
-        if not has_changed:
-            raise PostgresError(_TOO_LATE)
-        yield f"Warning: {_TOO_LATE}."
+        yield _TOO_LATE
     if (mode := _setting(instance, "synchronous_commit")) not in ("on", "remote_apply"):
         yield f"Warning: synchronous_commit is {mode} in {instance.config_file}, so a failover can lose commits."
 
