@@ -129,7 +129,7 @@ def stored(release: str) -> list[tuple[NodeId, dict[str, Any]]]:
     ]
 
 
-@pytest.mark.parametrize("release", ["8f3fd1bf", "ace2a5d7", "75a06356"])
+@pytest.mark.parametrize("release", ["8f3fd1bf", "ace2a5d7", "75a06356", "cfa4e69a"])
 def test_every_event_of_a_former_release_has_its_row_and_its_fields(release: str) -> None:
     for _, one in stored(release):
         details = upgraded(one["event"], one["level"], one["details"], one["actor"] or "", one["origin"] or "")

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 RECORDINGS = Path(__file__).parent / "releases"
-RELEASES = ("8f3fd1bf", "ace2a5d7", "75a06356")
+RELEASES = ("8f3fd1bf", "ace2a5d7", "75a06356", "cfa4e69a")
 """The commits of the releases, the oldest first."""
 LAST_RELEASE = RELEASES[-1]
 

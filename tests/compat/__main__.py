@@ -1,7 +1,7 @@
 """``python -m tests.compat check|record``, at the top of a checkout.
 
 `check` prints what a recorded release offered and this checkout does not, and then exits with 1. `record` writes
-this checkout's surface and version to releases/COMMIT/.
+this checkout's surface and version to releases/COMMIT/, and its daemon's reports of a change to tests/data/status/.
 """
 
 import argparse
@@ -11,6 +11,7 @@ import subprocess
 
 from coroctl import __version__
 from tests.compat import RECORDINGS
+from tests.compat.changes import changes
 from tests.compat.comparison import losses
 from tests.compat.surface import surface
 
@@ -25,12 +26,17 @@ def check():
     return int(any(found.values()))
 
 
+def packed(value):
+    return gzip.compress(json.dumps(value, indent=0).encode(), mtime=0)
+
+
 def record():
     commit = subprocess.check_output(["git", "rev-parse", "--short=8", "HEAD"], text=True).strip()
     file = RECORDINGS / commit / "surface.json.gz"
     file.parent.mkdir(exist_ok=True)
-    file.write_bytes(gzip.compress(json.dumps(surface(), indent=0).encode(), mtime=0))
+    file.write_bytes(packed(surface()))
     file.with_name("version").write_text(f"{__version__}\n")
+    (RECORDINGS.parents[1] / f"data/status/{commit}-changes.json.gz").write_bytes(packed(changes()))
     print(file.parent)
     return 0
 

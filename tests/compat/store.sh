@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # store.sh [FOLDER]: records what this checkout's nodes store, by default in tests/compat/releases/COMMIT/.
-# Run it as root at the top of the checkout. It starts two labs in turn; the functions vms and pair say what happens there.
+# Run it as root at the top of the checkout. It starts three labs in turn; the functions vms, pair and hosts say what happens there.
 #
 # NODE.tar.gz has a node's files, NODE.facts.gz what coroctl reported of them (facts.py), term the lease's last term.
 set -euo pipefail
@@ -29,7 +29,8 @@ term() { told "$1" 's["mastership"]["lease"]["term"]'; }
 serves() { lab wait --timeout 5 "master=$1" || { on "$1" coroctl promote "$1" --yes; false; }; }
 tell() { on "$1" python3 - <$here/facts.py | gzip -9n >"$2/$1.facts.gz"; }
 pack() {
-    on "$1" tar -czC / etc/corosync/corosync.conf etc/corolistener var/lib/corolistener var/log/corolistener.log >"$2/$1.tar.gz"
+    on "$1" tar -czC / etc/corosync/corosync.conf etc/corolistener var/lib/corolistener var/log/corolistener.log "${@:3}" \
+        >"$2/$1.tar.gz"
 }
 
 is() { [ "$(on "$2" virsh domstate "$1" | head -1)" = "$3" ]; }
@@ -45,8 +46,9 @@ END
 }
 
 # Three nodes with three virtual IPs and a fence agent. vm1 has NVRAM and a TPM, and vm2 gets a snapshot. Two priorities
-# change. The master node1 loses power and is fenced; node2 takes over, and vm1 is recovered. node1 returns, and vm2 moves
-# there. node1 goes into maintenance, so that vm2 is due to return. node3 is suspended, so that its VMs pause.
+# and a setting change. The master node1 loses power and is fenced; node2 takes over, and vm1 is recovered. node1 returns, and
+# vm2 moves there. node1 goes into maintenance, so that vm2 is due to return, and a failed drill is noted for it. node3 is
+# suspended, so that its VMs pause.
 vms() {
     local out=$1 node vm
     lab up --nodes 3 --corolistener --machines 3 --disks --extra-ips ipv4,ipv6 --fencing agent --token 3000 --lease 4000
@@ -55,6 +57,7 @@ vms() {
     retry on node2 virsh snapshot-create-as vm2 before-upgrade
     retry on node2 coroctl priority node3 20 --yes
     retry on node3 coroctl priority node2 50 --yes
+    retry on node2 coroctl conf set service_start_s 77 --yes
     sleep 12 # NVRAM and TPM state reach the inventory within 10 s
     lab kill node1
     retry lab wait --timeout 5 master=node2
@@ -63,6 +66,7 @@ vms() {
     retry lab wait --timeout 5 formed
     retry on node2 coroctl machine move vm2 node1 --yes
     retry on node3 coroctl maintenance node1 --yes
+    retry on node2 coroctl node drilled node1 --failure "it failed on purpose"
     retry on node2 coroctl suspend node3 --yes --force quorum
     retry is vm3 node3 paused
     sleep 12 # as above, and for the last events
@@ -115,8 +119,50 @@ pair() {
     lab down
 }
 
+# Prints what `init --undo` must bring back on a node.
+former() {
+    on "$1" sh -s "$1" <<'END'
+for unit in corosync corolistener page; do
+    echo "unit $1 $unit $(systemctl is-active $unit) $(systemctl is-enabled $unit)"
+done
+for file in /etc/corosync/corosync.conf /etc/corosync/authkey /etc/corolistener/authkey; do
+    echo "file $1 $file $([ ! -e $file ] || echo "$(stat -c %a $file) $(sha256sum <$file | cut -c1-16)")"
+done
+END
+}
+
+# Three hosts run page.service, and have an old key of corosync but no corosync.conf. `init --hosts` makes them a cluster,
+# and its drill passes.
+hosts() {
+    local out=$1 node options
+    mkdir "$out"
+    lab up --nodes 3 --ssh
+    for node in node1 node2 node3; do
+        on $node sh -ec 'systemctl disable -q --now corosync; systemctl reset-failed
+            rm -rf /etc/corosync/corosync.conf /etc/corolistener/authkey /var/lib/corolistener/*; corosync-keygen >/dev/null
+            cat >/etc/systemd/system/page.service; systemctl daemon-reload; systemctl enable -q --now page' <$here/page.service
+    done
+    for node in node1 node2 node3; do former $node; done | gzip -9n >"$out/former.facts.gz"
+    options=(--virtual-ip "$(on node1 hostname -I | sed 's/[0-9]* .*/200/')" --service page.service --service-port 1500 --lease-ms 4000)
+    echo "${options[*]}" >"$out/options"
+    retry env COROCTL_SSH="ssh -F /run/coroctl-lab/$name/ssh_config" XDG_CONFIG_HOME="$new" \
+        .venv/bin/coroctl init --hosts node1,node2,node3 --yes "${options[@]}"
+    retry serves node1
+    sleep 5 # for the last events
+
+    for node in node1 node2 node3; do retry tell $node "$out"; done
+    term node1 >"$out/term"
+    # The master stops last, because a successor would raise its priority.
+    for node in node3 node2 node1; do
+        on $node systemctl stop corolistener
+        pack $node "$out" etc/corosync/authkey var/lib/coroctl-init etc/systemd/system/page.service
+    done
+    lab down
+}
+
 vms "$new"
 pair "$new/pair"
+hosts "$new/hosts"
 mkdir -p "$folder"
 cp -r "$new"/* "$folder"
 echo "$folder"

@@ -8,12 +8,16 @@ import gzip
 import hashlib
 import json
 import os
+import shlex
 import subprocess
+from contextlib import nullcontext
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
 
+from coroctl.cli.init.hosts.login import Login, Result
+from coroctl.cli.main import main
 from coroctl.conf.cluster import identity, read_cluster
 from coroctl.conf.files import load_document
 from coroctl.conf.lint import lint
@@ -26,9 +30,12 @@ from coroctl.daemon.hypervisor.definition import from_text, unpacked
 from coroctl.daemon.inventory import json_rows
 from coroctl.daemon.inventory.storage_thread import StorageThread
 from coroctl.daemon.node_config import master_config_of, read
+from coroctl.daemon.node_info.drills import Drills
+from coroctl.daemon.paths import Paths
 from coroctl.daemon.peers.cluster_keys import parse_keys
 from coroctl.daemon.peers.encryption import state_tag
-from coroctl.daemon.state import state_file
+from coroctl.daemon.state import served_file, state_file
+from coroctl.recipes.postgresql.instance import Instance
 from tests.compat import RECORDINGS, RELEASES, desk
 
 FOLDERS = [Path(os.environ["RECORDING"])] if "RECORDING" in os.environ else [RECORDINGS / one for one in RELEASES]
@@ -36,6 +43,10 @@ WITH_VMS = [folder / f"node{number}.tar.gz" for folder in FOLDERS for number in 
 NEWER = [folder for folder in FOLDERS if folder.name not in ("8f3fd1bf", "ace2a5d7")]
 """The recordings that have a pair, an operator's files, and VMs with snapshots, NVRAM and a TPM."""
 OF_PAIRS = [folder / f"pair/{name}.tar.gz" for folder in NEWER for name in ("node1", "node2", "witness")]
+SINCE_DEV1 = [folder for folder in NEWER if folder.name != "75a06356"]
+"""The recordings that have served.json, a failed drill, state files of format 3, and hosts that `init` has set up."""
+OF_HOSTS = [folder / f"hosts/node{number}.tar.gz" for folder in SINCE_DEV1 for number in (1, 2, 3)]
+ALL = WITH_VMS + OF_PAIRS + OF_HOSTS
 NUMBERS = {"node1": 1, "node2": 2, "node3": 3, "witness": 3}
 
 
@@ -43,9 +54,13 @@ class Node(NamedTuple):
     """A node's unpacked files, and the lines that facts.py printed on it."""
 
     root: Path
-    number: int
+    name: str
     term: int
     lines: list[str]
+
+    @property
+    def number(self):
+        return NUMBERS[self.name]
 
     @property
     def conf(self):
@@ -65,30 +80,39 @@ class Node(NamedTuple):
 
 
 def label(path):
-    return "-".join(path.parts[-3 if path.parent.name == "pair" else -2 :]).partition(".")[0]
+    return "-".join(path.parts[-3 if path.parent.name in ("pair", "hosts") else -2 :]).partition(".")[0]
 
 
 def lines_of(file):
     return gzip.decompress(file.read_bytes()).decode().splitlines()
 
 
+def unpack(archive, root):
+    name = archive.name.partition(".")[0]
+    root.mkdir(exist_ok=True)
+    subprocess.run(["tar", "-xzf", archive, "--no-same-owner", "-C", root], check=True)
+    lines = lines_of(archive.with_name(f"{name}.facts.gz"))
+    return Node(root, name, int(archive.with_name("term").read_text()), lines)
+
+
 @pytest.fixture
 def node(archive, tmp_path):
-    name = archive.name.partition(".")[0]
-    subprocess.run(["tar", "-xzf", archive, "--no-same-owner", "-C", tmp_path], check=True)
-    lines = lines_of(archive.with_name(f"{name}.facts.gz"))
-    return Node(tmp_path, NUMBERS[name], int(archive.with_name("term").read_text()), lines)
+    return unpack(archive, tmp_path)
 
 
 def on(archives):
     return pytest.mark.parametrize("archive", archives, ids=label)
 
 
+def since_dev1(archives):
+    return [one for one in archives if any(one.is_relative_to(folder) for folder in SINCE_DEV1)]
+
+
 def digest(data):
     return hashlib.sha256(data).hexdigest()[:16]
 
 
-@on(WITH_VMS + OF_PAIRS)
+@on(ALL)
 def test_configuration(node):
     assert [one for one in lint(node.conf.read_bytes()) if one.severity.value == "error"] == []
     nodes = read_cluster(load_document(node.conf)).nodes
@@ -106,7 +130,7 @@ def test_fence_conf(node):
     assert (set(fences.devices), fences.warnings) == ({1, 2, 3}, ())
 
 
-@on(WITH_VMS + OF_PAIRS)
+@on(ALL)
 def test_key_and_vote(node, archive):
     [key] = parse_keys((node.root / "etc/corolistener/authkey").read_bytes(), "authkey")
     assert [key.fingerprint] == node.told("key")
@@ -114,19 +138,58 @@ def test_key_and_vote(node, archive):
     record, problem = state_file.load(node.state / "state.json", node.number, [tag])
     assert problem == ""
     # In a pair, the witness may take the next lease when the master stops.
-    votes = [(node.term, 1), (node.term + 1, 3)] if archive in OF_PAIRS else [(node.term, 2)]
+    votes = [(node.term, 2 if archive in WITH_VMS else 1), *([(node.term + 1, 3)] if archive in OF_PAIRS else [])]
     assert (record.vote.term, record.vote.node) in votes
     assert record.trusted
 
 
-@on(WITH_VMS + OF_PAIRS)
+@on(ALL)
 def test_staged_change(node):
     staged, problem = StagedFile(node.conf, node.state).staged()
     assert problem == ""
     assert staged.identity == identity(node.conf.read_bytes())
 
 
-@on(WITH_VMS + OF_PAIRS)
+@on(since_dev1(OF_PAIRS))
+def test_the_last_master_and_the_stale_copies(node):
+    """Format 3 has them in the state file and in the staged entry. node2 was stopped before it became stale."""
+    record = state_file.newest((node.state / "state.json").read_bytes()).record
+    staged, _ = StagedFile(node.conf, node.state).staged()
+    newest = max((record.accepted or record.decided, record.decided), key=lambda entry: entry.ballot)
+    assert newest.replication.master == 1
+    for entry in (newest, staged):
+        assert (entry.replication.copies, entry.replication.sync) == ((1, 2), 1)
+        marks = {number: entry.replication.mark(number).value for number in (1, 2)}
+        stale = [f"node{number} {mark}" for number, mark in marks.items() if mark != "off"]
+        assert stale == node.told("stale", needed=False)
+
+
+@on([folder / f"pair/node{number}.tar.gz" for folder in NEWER for number in (1, 2)])
+def test_the_settings_of_postgresql(node):
+    file = node.root / "etc/corolistener/postgresql.json"
+    assert json.loads(Instance.load(file).as_json()).items() >= json.loads(file.read_text()).items()
+
+
+@on(since_dev1(ALL))
+def test_when_each_node_last_served(node):
+    records = {one.node: one for one in served_file.load(Paths(state=node.state).served)}
+    assert set(records) == {1, 2, 3}
+    assert max(one.term for one in records.values()) == node.term
+    own = records[node.number]
+    assert node.told("has-served", needed=False) == ([node.name] if own.term else [])
+    assert node.told("last-served", needed=False) in ([], [f"{node.name} {own.wall_s}"])
+
+
+@on(since_dev1(ALL))
+def test_failed_drill(node, archive):
+    """A drill that has passed leaves an empty file."""
+    has_failed = archive in WITH_VMS and node.name == "node1"
+    assert node.told("failed-drill", needed=False) == ([node.name] if has_failed else [])
+    drills = Drills(node.number, None, Paths(state=node.state).failed_drill, None, None)
+    assert drills.failure == ("it failed on purpose" if has_failed else "")
+
+
+@on(ALL)
 def test_history(node):
     history = History(node.state / "conf")
     assert node.facts("history") == [
@@ -135,7 +198,7 @@ def test_history(node):
     ]
 
 
-@on(WITH_VMS + OF_PAIRS)
+@on(ALL)
 def test_events(node):
     database = EventDatabase(node.state / "events.db")
     database.open()
@@ -199,3 +262,80 @@ def test_settings_report_and_logs(folder, tmp_path):
     told = lines_of(folder / "desk.facts.gz")
     assert {line.split()[0] for line in told} == {"config", "report", "log"}
     assert set(desk.facts(folder, tmp_path)) >= set(told)
+
+
+class Host(Login):
+    """Answers `init --hosts` from a node's unpacked files. It runs no command, and notes those that would change it."""
+
+    def __init__(self, node):
+        self.name, self.root, self.changes = node.name, node.root, []
+
+    def lock(self):
+        pass
+
+    def run(self, command, _data=b""):
+        match shlex.split(command):
+            case ["uname", "-n"]:
+                return Result(0, self.name.encode(), "")
+            case ["test", "-e", path] | ["ls", "-d", path]:
+                return Result(int(not self.file(path).exists()), b"", "")
+            case ["cat", path]:
+                return Result(0, self.file(path).read_bytes(), "")
+            case ["ls", path]:
+                return Result(0, "\n".join(one.name for one in self.file(path).iterdir()).encode(), "")
+            case ["systemctl", "-q", "is-active", *_] | ["coroctl", "status" | "inventory", *_]:
+                return Result(1, b"", "")
+        if not command.startswith("ip -o ") and "ss -H" not in command:
+            self.changes.append(command)
+        return Result(0, b"", "")
+
+    def file(self, path):
+        return self.root / path.lstrip("/")
+
+
+@pytest.fixture(params=SINCE_DEV1, ids=lambda folder: folder.name)
+def set_up(request):
+    return request.param / "hosts"
+
+
+@pytest.fixture
+def hosts(set_up, tmp_path, monkeypatch):
+    found = [Host(unpack(archive, tmp_path / archive.name)) for archive in sorted(set_up.glob("node?.tar.gz"))]
+    monkeypatch.setattr("coroctl.cli.init.hosts.command.logins", lambda _: nullcontext(found))
+    return found
+
+
+def init(*words):
+    return main(["init", "--hosts", "node1,node2,node3", "--yes", *words])
+
+
+def test_the_same_init_finds_its_record_and_changes_nothing(set_up, hosts, capsys):
+    options = (set_up / "options").read_text().split()
+    assert init(*options) == 0
+    assert "set up already" in capsys.readouterr().out
+    assert init(*options, "--service-port", "1501") == 4
+    assert [host.changes for host in hosts] == [[], [], []]
+
+
+def test_undo_takes_the_stored_way_back(set_up, hosts):
+    assert init("--undo") == 0
+    for host in hosts:
+        plan = json.loads(host.file("/var/lib/coroctl-init/plan.json").read_text())
+        stored = [action["command"] for step in plan["undo"] for action in step["actions"]]
+        assert "sh /var/lib/coroctl-init/former.sh restore_files" in stored
+        sent = [word for command in host.changes for word in shlex.split(command)]
+        assert [word for word in sent if word in stored] == stored
+        assert f"/var/backups/coroctl-init-{plan['identity']}" in sent
+    saved = {line for host in hosts for line in saved_by(host)}
+    assert saved >= set(lines_of(set_up / "former.facts.gz"))
+
+
+def saved_by(host):
+    """Yield the units and files that the record's own script restores, as store.sh prints them."""
+    record = host.file("/var/lib/coroctl-init")
+    for unit in record.glob("units/*"):
+        yield f"unit {host.name} {unit.stem} {unit.read_text().strip()}"
+    for entry in record.glob("files/*"):
+        content = entry / "content"
+        state = f"{content.stat().st_mode & 0o777:o} {digest(content.read_bytes())}" if content.is_file() else ""
+        yield f"file {host.name} {(entry / 'path').read_text()} {state}"

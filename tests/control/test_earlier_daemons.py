@@ -40,6 +40,8 @@ def test_a_promotion(release):
         assert progress.failure() == ""
     assert steps[0].startswith(f"{new} is stored by ")
     assert f"{new} is loaded by node1, node2, node3" in steps
+    if release not in ("8f3fd1bf", "ace2a5d7", "75a06356"):  # These do not measure it.
+        assert steps.pop().endswith(" of downtime")
     assert steps[-2:] == ["node1 has stepped down", "node3 is master"]
     assert progress.missing() == ""
     assert [(one.current, one.role) for one in progress.nodes(made=True)] == [(True, "slave")] * 2 + [(True, "master")]
