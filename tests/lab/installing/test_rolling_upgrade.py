@@ -17,7 +17,7 @@ from tests.lab.installing import test_packages
 from tests.lab.installing.test_packages import DEB, INSTALL_S, TOP, copy
 from tests.safety import must_hold
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="packages"), pytest.mark.timeout(1800)]
 
 # ace2a5d7 knows one unit only, and leaves its mount to systemd.
 SET_UP = """

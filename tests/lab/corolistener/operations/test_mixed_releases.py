@@ -11,7 +11,7 @@ from tests.lab.corolistener.cluster import CONF
 from tests.lab.corolistener.operations.test_upgrade import install, unpack
 from tests.lab.recipes.page import wait_check
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="packages"), pytest.mark.timeout(600)]
 
 FORMER_RELEASE = "ace2a5d7"
 PROGRAMS = """

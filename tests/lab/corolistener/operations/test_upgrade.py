@@ -83,7 +83,7 @@ def changes(cluster: Cluster, at: str, name: str, prio: int) -> bool:
     return asked.verdict is Verdict.OK
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="packages")
 @pytest.mark.parametrize(
     "order",
     [(0, 1, 2), (1, 2, 0), (2, 0, 1)],
@@ -129,7 +129,7 @@ def begin_with(cluster: Cluster, program: Path) -> None:
     cluster.checker.mark()
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="packages")
 @pytest.mark.usefixtures("release_0_1")
 @ORDERS
 def test_an_upgrade_from_release_0_1(cluster: Cluster, order: tuple[int, ...]) -> None:
