@@ -271,3 +271,13 @@ _ANYWHERE = (
 )
 ON_THREE_NODES = (*_ANYWHERE, lagging_successor)
 ON_TWO_HOSTS = (*_ANYWHERE, power_of_the_witness, power_of_the_only_current_copy)
+
+ONCE_ON_TWO_HOSTS = (
+    power_of_the_master,
+    power_of_a_standby,
+    frozen_daemon_and_guard,
+    power_of_the_witness,
+    power_of_the_only_current_copy,
+)
+ONCE_ON_THREE_NODES = tuple(fault for fault in ON_THREE_NODES if fault not in ONCE_ON_TWO_HOSTS)
+"""Together, these two have each kind of fault once."""

@@ -10,7 +10,6 @@ import time
 from collections import Counter
 from dataclasses import replace
 from random import Random
-from statistics import median
 from typing import TYPE_CHECKING
 
 import pytest
@@ -31,6 +30,9 @@ if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
 pytestmark = pytest.mark.lab
+
+LONG = [pytest.mark.long(piece="repetitions"), pytest.mark.timeout(3600)]
+ONCE = [pytest.mark.slow, pytest.mark.timeout(1500)]
 
 DIAGNOSIS = """\
 coroctl postgresql status 2>&1
@@ -59,10 +61,9 @@ def stored_on(lab: Lab, name: str, port: int = 5432) -> set[int]:
 
 def must_be_safe(lab: Lab, writers: Writers, name: str) -> None:
     """Fail if the database on that node lacks an acknowledged row, or if two servers have acknowledged rows at once."""
-    rows = list(writers.rows)
-    lost = {row.number for row in rows} - stored_on(lab, name)
+    writers.must_not_overlap()
+    lost = {row.number for row in list(writers.rows)} - stored_on(lab, name)
     must_hold(not lost, f"{name} lacks the acknowledged rows {sorted(lost)}")
-    must_hold(not overlaps(rows), f"two servers at once: {overlaps(rows)[:5]}")
 
 
 def strike(database: Database, schedule: Sequence[Callable[[Database], None]]) -> None:
@@ -81,7 +82,7 @@ def strike(database: Database, schedule: Sequence[Callable[[Database], None]]) -
     print(f"{len(schedule)} faults: {dict(Counter(fault.__name__ for fault in schedule))}")
     print(f"{len(rows)} numbered rows on {len({row.timeline for row in rows})} timelines")
     print(f"{copies - len(database.standbys)} new copies")
-    print(f"failovers: median {median(database.downtimes_s):.1f} s, at most {max(database.downtimes_s):.1f} s")
+    print(f"failovers: {', '.join(f'{downtime_s:.1f} s' for downtime_s in database.downtimes_s)}")
 
 
 def must_all_have_every_row(database: Database) -> None:
@@ -107,13 +108,15 @@ def test_no_commit_is_lost_with_a_lagging_successor_or_a_primary_that_runs_on(la
     must_all_have_every_row(database)
 
 
-@pytest.mark.slow
-@pytest.mark.timeout(3600)
 @pytest.mark.parametrize(
     ("lab", "kinds", "count"),
-    [(False, faults.ON_THREE_NODES, 30), (True, faults.ON_TWO_HOSTS, 20)],
+    [
+        pytest.param(False, faults.ONCE_ON_THREE_NODES, len(faults.ONCE_ON_THREE_NODES), marks=ONCE, id="three-nodes"),
+        pytest.param(True, faults.ONCE_ON_TWO_HOSTS, len(faults.ONCE_ON_TWO_HOSTS), marks=ONCE, id="two-hosts"),
+        pytest.param(False, faults.ON_THREE_NODES, 30, marks=LONG, id="30-on-three-nodes"),
+        pytest.param(True, faults.ON_TWO_HOSTS, 20, marks=LONG, id="20-on-two-hosts"),
+    ],
     indirect=["lab"],
-    ids=["three-nodes", "two-hosts"],
 )
 def test_no_commit_is_lost_in_random_faults_and_a_backup_rolls_forward(lab: Lab, kinds, count: int) -> None:
     seed = int(os.environ.get("COROCTL_SEED", time.time()))

@@ -11,6 +11,7 @@ from tests.lab.corolistener.cluster import Cluster
 from tests.lab.corolistener.replicated.test_faults import must_be_safe
 from tests.lab.corolistener.replicated.writers import Writers
 from tests.lab.corolistener.survivor import WAIT_S, alarms, bring_back, once_accepted, replace
+from tests.safety import must_hold
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1200)]
 
@@ -38,7 +39,7 @@ def test_a_standby_accepts_writes_alone_and_is_synchronous_again_with_three_node
 
         bring_back(lab, survivor, master, other)
         replace(lab, survivor, master)
-        assert "failover.two-voters" in alarms(lab, survivor)
+        lab.until(lambda: "failover.two-voters" in alarms(lab, survivor), 60, "the alarm about two voters")
         replace(lab, survivor, other)
         wait_synchronous(lab, survivor)
         lab.kill(survivor)
@@ -61,5 +62,7 @@ def test_the_survivor_mounts_the_shared_disk_and_starts_the_vms(make_lab):
 
         lab.until(lambda: len(running(survivor)) == 3, WAIT_S, "all VMs")
         bring_back(lab, survivor, master, other)
-        assert (cluster.wait_holder(), running(master), running(other)) == (survivor, [], [])
+        twice = running(master) + running(other)
+        must_hold(not twice, f"the lost nodes run {twice}, as {survivor} does")
+        assert cluster.wait_holder() == survivor
         checker.report().must_be_clean()

@@ -46,6 +46,11 @@ def wait_alarm(lab, words):
     return wait_for(lab, lambda found: any(words in one["text"] for one in found["alarms"]), words)
 
 
+def wait_output(lab, name, text, *words):
+    """Wait until a command of coroctl on the node prints the text."""
+    lab.until(lambda: text in lab.ask(name, "coroctl", *words).stdout, 60, f"coroctl {words[0]} to say {text!r}")
+
+
 def wait_healthy(lab):
     """Wait until the only alarms are about restarts, load and having two copies. Return master and standby."""
 
@@ -59,6 +64,13 @@ def wait_healthy(lab):
     for name in lab.names:
         master = wait_for(lab, is_healthy, f"no alarm on {name}", name)["mastership"]["master"]
     return f"node{master}", f"node{3 - master}"
+
+
+def wait_rows_on(lab, writers, name):
+    """Wait for commits, which that node must acknowledge. If the other one does, its copy must not be stale."""
+    master = writers.wait_rows().node
+    must_be_safe(lab, writers, master)
+    assert master == name
 
 
 def test_the_other_host_has_every_commit_after_the_master_loses_power(make_lab):
@@ -135,7 +147,7 @@ def test_writes_wait_and_a_stale_host_is_barred(make_lab):
 
         lab.kill(first)
         wait_alarm(lab, f"writes are waiting: there is no working replica on {first}")
-        assert f"coroctl accept-single-copy {second}" in lab.ask("witness", "coroctl", "check").stdout
+        wait_output(lab, "witness", f"coroctl accept-single-copy {second}", "check")
         must_hold(all(row.node == first for row in writers.rows), f"{second} has acknowledged a single copy")
         lab.run("witness", "coroctl", "accept-single-copy", second, "--yes")
         writers.wait_rows(not_on=first, count=20)
@@ -146,7 +158,7 @@ def test_writes_wait_and_a_stale_host_is_barred(make_lab):
         stale = wait_alarm(lab, f"the copy on {first} is stale")
         must_hold(stale["mastership"]["master"] is None, "there is a master, though only the stale copy is online")
         lab.start(second)
-        assert writers.wait_rows().node == second
+        wait_rows_on(lab, writers, second)
         assert wait_healthy(lab) == (second, first)
 
         lab.kill(second)
@@ -170,14 +182,14 @@ def test_with_single_copy_after_s_writes_resume_without_an_operator(make_lab):
         lab.kill(first)
         writers.wait_rows(not_on=first, count=20)
         wait_alarm(lab, f"new commits are only on {second}, as single_copy_after_s allows")
-        assert "was accepted by single_copy_after_s" in lab.run(second, "coroctl", "events")
+        wait_output(lab, second, "was accepted by single_copy_after_s", "events")
 
         lab.kill(second)
         lab.start(first)
         stale = wait_alarm(lab, f"the copy on {first} is stale")
         must_hold(stale["mastership"]["master"] is None, "there is a master, though only the stale copy is online")
         lab.start(second)
-        assert writers.wait_rows().node == second
+        wait_rows_on(lab, writers, second)
         assert wait_healthy(lab) == (second, first)
 
         lab.kill(second)
@@ -205,4 +217,4 @@ def test_the_witness_knows_that_a_shared_disk_needs_fencing(make_lab):
     wait_for(lab, lambda found: found["mastership"]["master"] and not found["alarms"], "a master, and no alarm")
     edit(lab, lambda text: text.replace("fencing: agent", "fencing: none"))
     wait_for(lab, lambda found: "margin.no-fencing" in [one["code"] for one in found["alarms"]], "the alarm")
-    assert "confirm-dead" in lab.ask("witness", "coroctl", "what-if", "--lose", "node1").stdout
+    wait_output(lab, "witness", "confirm-dead", "what-if", "--lose", "node1")

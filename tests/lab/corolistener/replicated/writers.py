@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.lab.host.run import until
 from tests.checker.recorder import now_us
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from tests.checker.client import Client
@@ -76,6 +77,17 @@ class Writers:
         return self
 
     def __exit__(self, *_: object) -> None:
+        """An overlap is a violation even if the test has failed before it could ask."""
+        try:
+            self._end()
+        finally:
+            self.must_not_overlap()
+
+    def must_not_overlap(self) -> None:
+        pairs = overlaps(list(self.rows))
+        must_hold(not pairs, f"two servers at once: {pairs[:5]}")
+
+    def _end(self) -> None:
         self._stop.set()
 
         def ended() -> bool:
