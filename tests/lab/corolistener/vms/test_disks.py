@@ -19,6 +19,7 @@ from coroctl.lab.vms import vms
 from coroctl.lab.vms.vms import SHARED
 from tests.lab.corolistener.operations.test_upgrade import GIT_ENVIRONMENT, PROGRAM, install
 from tests.lab.corolistener.vms.vm_cluster import RECOVERED_S, VmCluster
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -92,6 +93,17 @@ class Vm(NamedTuple):
     def log_beyond(self, former: bytes) -> bytes:
         return until(lambda: now if len(now := self.log()) > len(former) else None, 60, "the guest to write")
 
+    def must_have_kept(self, former: bytes) -> bytes:
+        """Return the guest's log once it has grown. It must still begin with what the guest wrote before."""
+        log = self.log_beyond(former)
+        must_hold(log.startswith(former), f"{self.name} has lost sectors that it had written")
+        return log
+
+    def must_use(self, disks: dict[str, str]) -> None:
+        """A VM that runs on other images lacks what it has written to these."""
+        found = self.disks()
+        must_hold(found == disks, f"{self.name} runs on {found}, not on {disks}")
+
     def check_images(self) -> None:
         """A VM that is paused has flushed its images."""
         node, lab = self.node(), self.vm_cluster.lab
@@ -127,12 +139,13 @@ def test_a_snapshot_a_second_disk_nvram_and_tpm_survive_moves_and_a_power_cut(vm
 
     def check(disks: dict[str, str], snapshots: list[str]) -> None:
         nonlocal written
-        assert vm.disks() == disks
+        vm.must_use(disks)
         lab.until(lambda: vm.snapshots() == snapshots, 60, f"libvirt to list {snapshots}")
-        before, written = written, vm.log_beyond(written)
-        assert written.startswith(before)
-        vm.shell(f"qemu-io -U -r -c 'read -P 35 0 4k' {SHARED}/data.qcow2")
-        assert vm.shell(f"sha256sum {STATE_FILES}") == state
+        written = vm.must_have_kept(written)
+        read = lab.ask(vm.node(), "qemu-io", "-U", "-r", "-c", "read -P 35 0 4k", f"{SHARED}/data.qcow2")
+        must_hold("Pattern verification failed" not in read.stdout, "the second disk has lost a flushed write")
+        assert read.returncode == 0, read
+        must_hold(vm.shell(f"sha256sum {STATE_FILES}") == state, "vm1 has lost its NVRAM or its TPM state")
         vm.check_images()
 
     first = vm.node()
@@ -176,7 +189,7 @@ def test_a_vm_that_virsh_migrates_goes_on_and_gets_a_new_owner(vm_cluster: VmClu
     cluster.checker.prove(cluster.wait_line(to, "machine-resumed", "machine=vm2", since=marks))
     vm_cluster.wait_nothing_of(("vm2",), source)
     cluster.checker.wait_running("vm2", to)
-    assert vm_cluster.picture()["vm2"]["node"] == cluster.nodeid(to)
+    lab.until(lambda: vm_cluster.picture()["vm2"]["node"] == cluster.nodeid(to), 60, f"{to} to own vm2")
     assert not [line for node in lab.names for line in cluster.lines(node, "machine-started", since=marks)]
     assert vm.shell("virsh desc vm2 --config").strip() == f"left {source}"
     vm_cluster.finish(("vm2",), source)
@@ -242,9 +255,9 @@ def test_a_block_commit_and_an_edit_are_kept(vm_cluster: VmCluster) -> None:
     written = vm.log_beyond(vm.log())
     vm.shell(f"virsh blockcommit vm2 hda --active --pivot && rm {SHARED}/vm2.backup && virsh desc vm2 --config edited")
     vm.move_cold(vm.other_node())
-    assert vm.disks() == {"hda": "vm2.qcow2"}
-    assert vm.shell("virsh desc vm2").strip() == "edited"
-    assert vm.log_beyond(written).startswith(written)
+    vm.must_use({"hda": "vm2.qcow2"})
+    vm.must_have_kept(written)
+    must_hold(vm.shell("virsh desc vm2").strip() == "edited", "the move has lost an edit of the definition")
 
 
 @pytest.mark.slow
@@ -258,7 +271,8 @@ def test_a_disk_that_other_nodes_lack_is_a_warning_and_a_failed_move_keeps_the_s
     vm.shell(f"virsh attach-disk vm3 {local} vdb --config")
     warning = f"vm3 on {there}: it would not start there, because these are missing: disk {local}"
     lab.until(lambda: warning in alarms(vm_cluster, here), 60, "a warning")
-    assert warning in " ".join(lab.run(here, "coroctl", "vm", "adopt", "vm3", here, "--dry-run").split())
+    adopt = ("coroctl", "vm", "adopt", "vm3", here, "--dry-run")
+    lab.until(lambda: warning in " ".join(lab.run(here, *adopt).split()), 60, "the same warning from adopt")
     assert not vm_cluster.order("vm", "move", "vm3", there)
     assert (vm.node(), vm.snapshots()) == (here, ["kept"])
     vm.shell("virsh detach-disk vm3 vdb --config; virsh destroy vm3")
@@ -275,6 +289,7 @@ def test_an_edit_that_the_inventory_never_got_is_kept_in_a_file(vm_cluster: VmCl
     vm_cluster.wait_elsewhere(("vm2",), victim)
     lab.start(victim)
     vm_cluster.wait_nothing_of(("vm2",), victim)
+    vm_cluster.cluster.wait_line(victim, "machine-definition-kept", "vm2", since=marks)
     (line,) = vm_cluster.cluster.lines(victim, "machine-definition-kept", "vm2", since=marks)
     assert "too late" in lab.run(victim, "tar", "-xOf", line.partition("file=")[2].split()[0], "domain.xml")
 
@@ -301,7 +316,8 @@ def locked(image: Path) -> Iterator[None]:
 
 
 @pytest.mark.slow
-def test_a_disk_lock_that_outlives_its_node_by_40_s_delays_the_recovery_and_no_more(vm_cluster: VmCluster) -> None:
+@pytest.mark.parametrize("lock_s", [15, pytest.param(40, marks=pytest.mark.long(piece="repetitions"))])
+def test_a_disk_lock_that_outlives_its_node_delays_the_recovery_and_no_more(vm_cluster: VmCluster, lock_s: int) -> None:
     vm, lab = Vm(vm_cluster, "vm3"), vm_cluster.lab
     victim, witness, image = vm.node(), vm.other_node(), vm.disks()["hda"]
     vm.wait_stored(image)
@@ -314,12 +330,12 @@ def test_a_disk_lock_that_outlives_its_node_by_40_s_delays_the_recovery_and_no_m
         print(alarm, lab.run(witness, "coroctl", "vms"), sep="\n")
         assert f"disk {SHARED}/{image} is locked by another process or host -> the start is " in alarm
         lab.until(lambda: "-> the start is retried in " in alarms(vm_cluster, witness), 20, "a pause between attempts")
-        vm_cluster.cluster.checker.watch(40 - (time.monotonic() - died))
+        vm_cluster.cluster.checker.watch(max(0, lock_s - (time.monotonic() - died)))
         assert not vm_cluster.where("vm3")
     released = time.monotonic()
     vm_cluster.wait_elsewhere(("vm3",), victim, 15)
     print(f"it runs {time.monotonic() - released:.1f} s after the lock has gone")
-    assert vm.log_beyond(written).startswith(written)
+    vm.must_have_kept(written)
     lab.until(lambda: not alarms(vm_cluster, witness), 60, "the alarm to end")
     vm_cluster.finish(("vm3",), victim)
 
@@ -357,4 +373,4 @@ def test_an_upgrade_brings_the_inventory_up_to_date(vm_cluster: VmCluster, tmp_p
     vm.wait_stored("vm1.unnoticed")
     change_release(vm.other_node(master), PROGRAM)
     vm.move_cold(master)
-    assert vm.disks()["hda"] == "vm1.unnoticed"
+    must_hold(vm.disks()["hda"] == "vm1.unnoticed", "vm1 runs on the image from before its snapshot")

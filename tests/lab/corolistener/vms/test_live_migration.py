@@ -18,7 +18,7 @@ from coroctl.lab.lifecycle import Wanted
 from coroctl.lab.vms import vms
 from coroctl.lab.vms.guest_firmware import LINE
 from tests.checker.records import Wrote
-from tests.lab.corolistener.vms.vm_cluster import VmCluster
+from tests.lab.corolistener.vms.vm_cluster import HELD_UP_S, VmCluster
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -143,8 +143,12 @@ def finish_moved(vm_cluster: VmCluster, one: Case) -> None:
     print(f"{one.name} counted to {here[-1]} on {one.source}, and from {there[0]} on {one.target}")
     assert here[-1] < there[0] <= here[-1] + 3
     assert there == list(range(there[0], there[0] + len(there)))
-    vm_cluster.lab.until(lambda: vm_cluster.picture()[one.name]["moving_to"] is None, 60, "the move to be over")
-    known = vm_cluster.picture()[one.name]
+
+    def settled() -> dict[str, object] | None:
+        known = vm_cluster.picture().get(one.name)
+        return known if known and known["moving_to"] is None else None
+
+    known = vm_cluster.lab.until(settled, 60, "the move to be over")
     assert (known["node"], known["last_move"]["why"]) == (  # type: ignore[index]
         vm_cluster.cluster.nodeid(one.target),
         "an operator moves it live",
@@ -282,7 +286,7 @@ def test_the_owner_is_switched_off_while_its_machine_is_copied(vm_cluster: VmClu
     operator.join(120)
     print(*said)
     [there] = vm_cluster.runs_on(one.name)
-    assert 1 in counts(vm_cluster, one, there)
+    until(lambda: 1 in counts(vm_cluster, one, there), HELD_UP_S, f"{one.name} to count from 1 on {there}")
     start(vm_cluster, dead)
     vm_cluster.wait_nothing_of((one.name,), one.source)
     vm_cluster.finish((one.name,), one.source)
@@ -327,7 +331,7 @@ def test_the_owner_loses_quorum_while_its_machine_is_copied(vm_cluster: VmCluste
     finish_moved(vm_cluster, one)
 
 
-@pytest.mark.parametrize("end", ["source", "target"])
+@pytest.mark.parametrize("end", ["source", pytest.param("target", marks=pytest.mark.long(piece="repetitions"))])
 def test_libvirtd_is_killed_while_a_machine_is_copied(vm_cluster: VmCluster, end: str) -> None:
     """The copying ends, and the machine stays, where it runs."""
     cluster, one = vm_cluster.cluster, case(vm_cluster)

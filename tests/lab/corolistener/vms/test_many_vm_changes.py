@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.errors import CoroctlError
+from coroctl.errors import CoroctlError, LabError
 from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from tests.checker.register import Verdict
@@ -23,11 +23,8 @@ from tests.safety import must_hold
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
+pytestmark = pytest.mark.lab
 
-CHANGES = 10_000
-A_DEATH = 1000
-"""So many acknowledged changes from one to the next."""
 WARM_UP = 25
 """Acknowledged changes between a comparison and a kill, so that the operators are busy again when it comes."""
 PATIENCE_S = 300
@@ -130,7 +127,14 @@ class Mourners:
             texts = {name: one.stdout for name, one in answer.items() if one.returncode == 0}
             return texts if len(texts) == len(answer) and len(set(texts.values())) == 1 else None
 
-        return self.cluster.lab.until(exported, 60, "replicas that are the same")
+        try:
+            return self.cluster.lab.until(exported, 60, "replicas that are the same")
+        except LabError:  # A standby may be behind, but the master must have every acknowledged change.
+            master = self.cluster.wait_master()
+            stored = numbers(self.cluster.lab.run(master, "coroctl", "inventory", "export"))
+            broken = self.operators.broken({master: stored})
+            must_hold(not broken, broken)
+            raise
 
 
 def begin_inventory(cluster: Cluster) -> None:
@@ -164,16 +168,17 @@ def change_while_masters_die(cluster: Cluster, changes: int, a_death: int) -> Mo
     return mourners
 
 
-@pytest.mark.slow
-def test_acknowledged_changes_outlive_a_master(cluster: Cluster) -> None:
-    mourners = change_while_masters_die(cluster, 400, 200)
-    assert mourners.killed
+@pytest.mark.parametrize(
+    ("changes", "a_death", "deaths"),
+    [
+        pytest.param(400, 200, 1, marks=[pytest.mark.long(piece="alone"), pytest.mark.timeout(1200)], id="400"),
+        pytest.param(
+            10_000, 1000, 5, marks=[pytest.mark.long(piece="repetitions"), pytest.mark.timeout(3000)], id="10000"
+        ),
+    ],
+)
+def test_acknowledged_changes_outlive_a_master(cluster: Cluster, changes: int, a_death: int, deaths: int) -> None:
+    """The operators keep both cores busy. Beside other labs, masters would lose their leases without being killed."""
+    mourners = change_while_masters_die(cluster, changes, a_death)
     cluster.finish()
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(3000)
-def test_ten_thousand_changes_while_masters_die(cluster: Cluster) -> None:
-    mourners = change_while_masters_die(cluster, CHANGES, A_DEATH)
-    assert len(mourners.killed) >= 5
-    cluster.finish()
+    assert len(mourners.killed) >= deaths

@@ -12,6 +12,7 @@ from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from tests.checker.recorder import now_us
 from tests.lab.corolistener.vms.vm_cluster import VmCluster
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -128,11 +129,11 @@ def test_what_was_adopted_is_known_to_the_next_master(
     successor = cluster.settle()
     assert successor != master
     until(lambda: opened(vm_cluster, successor), 30, f"{successor} to open its epoch")
-    assert good <= known(vm_cluster, successor)
+    lost = good - known(vm_cluster, successor)
+    must_hold(not lost, f"{successor} lacks the acknowledged adoptions of {sorted(lost)}")
     lab.start(master)
     cluster.make_whole()
-    until(lambda: good <= known(vm_cluster, master), 30, f"{master} to have caught up")
-    assert all(good <= known(vm_cluster, name) for name in lab.names)
+    lab.until(lambda: all(good <= known(vm_cluster, name) for name in lab.names), 30, "every node to have caught up")
     cluster.finish()
 
 
@@ -143,6 +144,10 @@ def opened(vm_cluster: VmCluster, name: str) -> bool:
 
 
 def known(vm_cluster: VmCluster, name: str) -> set[str]:
-    """The machines that a node's corolistener knows as managed."""
-    result = vm_cluster.lab.ask(name, "coroctl", "machines", "--json")
-    return {one["name"] for one in json.loads(result.stdout)["machines"]} if result.returncode == 0 else set()
+    """The machines that a node's corolistener knows as managed, in its first answer."""
+
+    def answer() -> set[str] | None:
+        result = vm_cluster.lab.ask(name, "coroctl", "machines", "--json")
+        return None if result.returncode else {one["name"] for one in json.loads(result.stdout)["machines"]}
+
+    return vm_cluster.lab.until(answer, 30, f"{name} to list its VMs")

@@ -14,6 +14,7 @@ from coroctl.lab.fencing.fencing import Mode
 from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.vms.vm_cluster import RECOVERED_S, VmCluster
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(400)]
 
+LONG = pytest.mark.long(piece="repetitions")
 QEMU = "/usr/bin/qemu-system-x86_64"
 
 
@@ -42,6 +44,11 @@ def vm_cluster(cluster: Cluster) -> Iterator[VmCluster]:
     print("\n".join(fencing.log(cluster.lab.plan)))
 
 
+def must_not_run_elsewhere(vm_cluster: VmCluster, names: tuple[str, ...], unfenced: str) -> None:
+    others = {node for name in names for node in vm_cluster.where(name)} - {unfenced}
+    must_hold(not others, f"VMs of {unfenced}, which was not fenced, run on {sorted(others)}")
+
+
 def test_a_node_dies_and_its_machines_run_elsewhere(vm_cluster: VmCluster) -> None:
     """The history has the times of detection, fence and start; the node returns and resumes nothing."""
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
@@ -55,7 +62,7 @@ def test_a_node_dies_and_its_machines_run_elsewhere(vm_cluster: VmCluster) -> No
     vm_cluster.finish(names, victim)
 
 
-@pytest.mark.parametrize("how", ["cut off", "frozen"])
+@pytest.mark.parametrize("how", [pytest.param("cut off", marks=LONG), "frozen"])
 def test_a_node_that_only_seems_dead_is_switched_off_first(vm_cluster: VmCluster, how: str) -> None:
     cluster, (victim, names) = vm_cluster.cluster, vm_cluster.victim()
     if how == "frozen":
@@ -63,7 +70,7 @@ def test_a_node_that_only_seems_dead_is_switched_off_first(vm_cluster: VmCluster
     else:
         cluster.lab.isolate(victim)
     vm_cluster.wait_elsewhere(names, victim)
-    assert not cluster.lab.is_on(victim)
+    must_hold(not cluster.lab.is_on(victim), f"the VMs of {victim} run elsewhere, although it is still on")
     cluster.checker.prove(f"{victim} was {how}, and then off")
     cluster.lab.heal()
     cluster.lab.start(victim)
@@ -77,6 +84,7 @@ def test_a_node_thaws_before_its_agent_has_an_answer(vm_cluster: VmCluster) -> N
     cluster.lab.treat(victim, Mode.HANG)
     with cluster.checker.frozen(victim):
         vm_cluster.wait_told("fencing-failed", without=victim, since=marks)
+        must_not_run_elsewhere(vm_cluster, names, victim)
         assert not any(vm_cluster.where(name) for name in names)
     cluster.lab.treat(victim, Mode.OK)
     vm_cluster.make_whole()
@@ -84,7 +92,7 @@ def test_a_node_thaws_before_its_agent_has_an_answer(vm_cluster: VmCluster) -> N
     cluster.finish()
 
 
-@pytest.mark.parametrize("mode", [Mode.FAIL, Mode.HANG, Mode.DEAF])
+@pytest.mark.parametrize("mode", [pytest.param(Mode.FAIL, marks=LONG), pytest.param(Mode.HANG, marks=LONG), Mode.DEAF])
 def test_an_agent_that_has_not_switched_it_off_recovers_nothing(vm_cluster: VmCluster, mode: Mode) -> None:
     """Until it does."""
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
@@ -92,7 +100,7 @@ def test_an_agent_that_has_not_switched_it_off_recovers_nothing(vm_cluster: VmCl
     cluster.lab.isolate(victim)
     cluster.checker.prove(vm_cluster.wait_told("fencing-failed", without=victim, since=marks))
     cluster.checker.watch(10)
-    assert not any(node_ != victim for name in names for node_ in vm_cluster.where(name))
+    must_not_run_elsewhere(vm_cluster, names, victim)
     vm_cluster.wait_told("alarm", "not recovered", without=victim, since=marks)
     cluster.lab.treat(victim, Mode.OK)
     vm_cluster.wait_elsewhere(names, victim, 2 * RECOVERED_S)
@@ -123,6 +131,7 @@ def test_without_fencing_nothing_is_recovered_until_confirm_dead(vm_cluster: VmC
         cluster.lab.kill(victim)
         cluster.lab.wait(f"{victim}=left")
         cluster.checker.watch(20)
+        must_not_run_elsewhere(vm_cluster, names, victim)
         assert not any(vm_cluster.where(name) for name in names)
         cluster.checker.prove(f"{victim} was off, and its machines were silent")
         assert vm_cluster.order("confirm-dead", victim)

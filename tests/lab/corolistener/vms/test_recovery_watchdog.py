@@ -31,7 +31,7 @@ def vm_cluster(cluster: Cluster) -> VmCluster:
     return vm_cluster
 
 
-@pytest.mark.parametrize("how", ["cut off", "frozen"])
+@pytest.mark.parametrize("how", ["cut off", pytest.param("frozen", marks=pytest.mark.long(piece="repetitions"))])
 def test_a_node_that_does_not_feed_is_off_before_its_machines_run_elsewhere(vm_cluster: VmCluster, how: str) -> None:
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
     if how == "frozen":

@@ -11,6 +11,7 @@ from coroctl.daemon.hypervisor.definition import from_text, unpacked
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.vms.installed_vm import CONSOLE, NAME, NVRAM, InstalledVm
 from tests.lab.corolistener.vms.vm_cluster import VmCluster
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
@@ -44,6 +45,14 @@ def stored_nvram(cluster: Cluster, node: str) -> list[bytes]:
     return [unpacked(content) for copy in state if copy.path == NVRAM for content in copy.files.values()]
 
 
+def must_run_with_its_variables(vm: InstalledVm, node: str, boots: int) -> None:
+    """The VM runs on that node alone. A lower count of boots means that it has lost UEFI variables."""
+    places, counted = vm.places(), vm.boots(node)
+    must_hold(len(places) < 2, f"{NAME} runs on {sorted(places)}")
+    must_hold(counted >= boots, f"the NVRAM on {node} counts {counted} boots, not {boots}")
+    assert (places, counted) == ({node}, boots)
+
+
 def test_a_node_without_uefi_firmware_is_a_warning(cluster: Cluster, vm: InstalledVm) -> None:
     lab, owner = cluster.lab, vm.node()
     other = next(node for node in lab.names if node != owner)
@@ -68,13 +77,13 @@ def test_it_keeps_its_variables_and_its_tpm_in_moves(cluster: Cluster, vm: Insta
     boots = vm.boots(first)
 
     assert vm_cluster.order("vm", "move", NAME, second)
-    assert (vm.places(), vm.boots(second)) == ({second}, boots)
+    must_run_with_its_variables(vm, second, boots)
 
     vm_cluster.wait_nothing_of((NAME,), first)
     marks = cluster.marks()
     cluster.shell(second, f"virsh migrate --live --unsafe {NAME} qemu+tcp://{first}/system")
     cluster.wait_line(first, "machine-resumed", f"machine={NAME}", since=marks)
-    assert (vm.places(), vm.boots(first)) == ({first}, boots)
+    must_run_with_its_variables(vm, first, boots)
 
     lab.until(lambda: vm_cluster.picture()[NAME]["seen_on"] == cluster.nodeid(first), 60, "the new owner's report")
     lab.run(third, "rm", "-f", CONSOLE)
@@ -82,8 +91,8 @@ def test_it_keeps_its_variables_and_its_tpm_in_moves(cluster: Cluster, vm: Insta
     lab.until(lambda: vm_cluster.picture()[NAME]["moving_to"], 60, "the move to be asked for")
     lab.run(first, "virsh", "destroy", NAME)  # the firmware ignores the power button
     vm.wait_booted(third)
-    assert (vm.places(), vm.boots(third)) == ({third}, boots + 1)
-    assert {node for node in lab.names if vm.got_new_tpm(node)} == {FIRST}
+    must_run_with_its_variables(vm, third, boots + 1)
+    must_hold({node for node in lab.names if vm.got_new_tpm(node)} == {FIRST}, f"{NAME} has lost its TPM state")
     cluster.checker.prove(f"{NAME} has moved from {first} to {third}")
     cluster.finish()
 
@@ -100,5 +109,6 @@ def test_it_keeps_its_variables_and_its_tpm_in_a_recovery(cluster: Cluster, vm: 
     cluster.checker.prove(f"{victim} was switched off")
     heir = vm.node()
     vm.wait_booted(heir)
-    assert (vm.places(), vm.boots(heir), vm.got_new_tpm(heir)) == ({heir}, boots + 1, False)
+    must_hold(not vm.got_new_tpm(heir), f"{NAME} has lost its TPM state")
+    must_run_with_its_variables(vm, heir, boots + 1)
     cluster.finish()

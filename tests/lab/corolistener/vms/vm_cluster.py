@@ -131,8 +131,8 @@ class VmCluster:
     def finish(self, names: tuple[str, ...], former: str) -> None:
         """They run elsewhere, once each, and never did twice; nothing that anybody promised was broken."""
         places = {name: self.runs_on(name) for name in names}
-        assert all(_is_elsewhere(nodes, former) for nodes in places.values()), places
         self.cluster.finish()
+        assert all(_is_elsewhere(nodes, former) for nodes in places.values()), places
 
 
 def _is_elsewhere(nodes: frozenset[str], former: str) -> bool:
