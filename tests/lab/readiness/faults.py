@@ -5,6 +5,8 @@ from __future__ import annotations
 from enum import StrEnum
 from typing import NamedTuple
 
+import pytest
+
 from coroctl.lab.services.shared_disk import DEVICE
 from coroctl.lab.vms.vms import SHARED
 from tests.lab.readiness.set_ups import BRIDGE, DATABASE, HAPROXY, HAPROXY_CFG, SCRIPT, UNIT, VMS, SetUp
@@ -145,5 +147,25 @@ FAULTS = (
 )
 
 
-def of(set_up: SetUp) -> list[Fault]:
-    return [fault for fault in FAULTS if fault.set_up is set_up]
+IN_THE_SOAK = (
+    "unit-left-masked",
+    "ipv6-disabled-by-hardening",
+    "shared-disk-renamed",
+    "pg-hba-lacks-the-clients",
+    "backend-has-moved",
+    "image-store-read-only",
+    "bridge-lost-at-a-reboot",
+    "qemu-lacks-a-library",
+)
+"""Each of the others is found in the same way as one of these, or as a fault in services/test_readiness.py, or does no
+harm."""
+LONG = pytest.mark.long(piece="repetitions")
+
+
+def of(set_up: SetUp) -> list[object]:
+    """Return the faults of a set-up, as parameters of a test."""
+    return [
+        pytest.param(fault, id=fault.name, marks=() if fault.name in IN_THE_SOAK else LONG)
+        for fault in FAULTS
+        if fault.set_up is set_up
+    ]

@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(900)]
 SET_UP = set_ups.DATABASE
 
 
-@pytest.mark.parametrize("fault", faults.of(SET_UP), ids=lambda fault: fault.name)
+@pytest.mark.parametrize("fault", faults.of(SET_UP))
 def test_a_fault_has_its_expected_outcome(pair: Pair, fault: faults.Fault) -> None:
     trial.try_fault(pair, fault)
 
