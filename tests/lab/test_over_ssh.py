@@ -152,7 +152,9 @@ def line(make_lab: MakeLab, tmp_path: Path) -> Iterator[Line]:
         yield Line(lab, terminal, f"{ssh} coroctl")
 
 
-@pytest.mark.parametrize("size", SIZES)
+@pytest.mark.parametrize(
+    "size", [SIZES[0], *(pytest.param(size, marks=pytest.mark.long(piece="repetitions")) for size in SIZES[1:])]
+)
 def test_usable_over_a_slow_line(line: Line, size: tuple[int, int]) -> None:
     terminal = line.terminal
     terminal.size(*size)

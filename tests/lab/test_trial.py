@@ -31,7 +31,6 @@ AT = "node3"
 """Where the operator sits: never master, never killed."""
 FAILS_S = 5.0
 """A promotion that fails at once ends so soon. The manager is started three times meanwhile."""
-LATER_S = 60.0
 ACTING = ("Priority", "Promote", "Suspend", "Resume", "Confirm dead")
 
 pytestmark = [
@@ -240,13 +239,14 @@ def test_a_promotion_that_fails(console: OperatorConsole) -> None:
     console.quit()
 
 
-def test_the_morning_after(console: OperatorConsole) -> None:
-    """A console that is opened a minute after a failover tells it in a sentence."""
+@pytest.mark.parametrize("later_s", [0, pytest.param(60, marks=pytest.mark.long(piece="repetitions"))])
+def test_the_morning_after(console: OperatorConsole, later_s: int) -> None:
+    """A console that is opened only after a failover tells it in a sentence."""
     lab = console.lab
     lab.kill("node1")
     wait_role(lab, "node2", "M")
     begin = time.monotonic()
-    until(lambda: time.monotonic() - begin >= LATER_S, 2 * LATER_S, "a minute to pass")
+    until(lambda: time.monotonic() - begin >= later_s, 2 * later_s, f"{later_s} s to pass")
     console.open(verdict="AT RISK")
     console.see("told", "node1 is offline", "node1 failed; node2 took over in")
     console.quit()

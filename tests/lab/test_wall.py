@@ -10,7 +10,7 @@ import pytest
 
 from tests import wall_of_labs
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="alone")]
 
 
 @pytest.fixture
