@@ -1,20 +1,19 @@
 """Builds corolistener from its parts: creates them, starts them and stops them, in order, and passes news between them.
 
-Each part has its own module, and `decision/` makes the decisions.
+Each part has its own module, and `decision/` makes the decisions. Any other rule belongs in a pure function elsewhere.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-import errno
 import secrets
 import signal
 import threading
 import time
 from typing import TYPE_CHECKING, Any
 
-from coroctl.daemon import clock, master_resources
+from coroctl.daemon import clock, lifecycle, master_resources
 from coroctl.daemon.config_files.draft import drafted
 from coroctl.daemon.config_files.history import History
 from coroctl.daemon.config_files.worker import Files
@@ -25,7 +24,7 @@ from coroctl.daemon.core_loop import Adapters, CoreLoop
 from coroctl.daemon.corosync_events import Corosync, CorosyncEvent, Gone, Links, Reloaded, View
 from coroctl.daemon.downtime_meter import DowntimeMeter
 from coroctl.daemon.event_log.cluster_events import ClusterEvents
-from coroctl.daemon.facts import facts_of, fenced_by, master_keeps_former, warnings_of
+from coroctl.daemon.facts import facts_of, fenced_by, warnings_of
 from coroctl.daemon.file_in_force import FileInForce
 from coroctl.daemon.inventory.vm_service import VmService
 from coroctl.daemon.master import Master
@@ -36,27 +35,26 @@ from coroctl.daemon.node_info.node_info import NodeInfo
 from coroctl.daemon.node_info.setting_trials import SettingTrials
 from coroctl.daemon.peers.peer_network import PeerNetwork
 from coroctl.daemon.peers.tcp_protocol import About, Question, Reply
-from coroctl.daemon.readiness.watch import Readiness
+from coroctl.daemon.readiness.watch import Readiness, is_unmet_need
 from coroctl.daemon.readiness.wiring import begin_checks
 from coroctl.daemon.realtime import DAEMON_PRIORITY, Realtime, favour_session
 from coroctl.daemon.replica.single_copy import AutomaticSingleCopy
 from coroctl.daemon.replica.watch import ReplicaWatch
 from coroctl.daemon.reporter import Reporter
-from coroctl.daemon.service.client_probe import ClientProbe, is_own_fault
+from coroctl.daemon.service.client_probe import ClientProbe, lease_to_probe
 from coroctl.daemon.service.node_check import NodeCheck, Wanted
 from coroctl.daemon.service.supervisors import GuardLink, Systemd, SystemdProbe
 from coroctl.daemon.state import state_file
 from coroctl.daemon.state.runtime_file import read_run
-from coroctl.daemon.status import fenced_nodes
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.report import status, visible
+from coroctl.daemon.status.shared_alarms import Shared, for_heartbeat
 from coroctl.daemon.vip.service_network import ServiceNetworkWatch, Watched
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision import events
 from coroctl.decision.core import Start
 from coroctl.decision.lease.former_holders import may_mount
 from coroctl.decision.lease.peers import contacts
-from coroctl.decision.lease_types import LeaseState
 from coroctl.decision.replicas import in_force
 
 if TYPE_CHECKING:
@@ -64,19 +62,10 @@ if TYPE_CHECKING:
     from coroctl.daemon.paths import Paths
     from coroctl.daemon.startup_checks import Ready
     from coroctl.daemon.status.replica_report import ReplicaReport
-    from coroctl.decision.actions import Alarm
     from coroctl.decision.settings import Settings
     from coroctl.decision.state import State
     from coroctl.model import NodeId, Role, VirtualIp
 
-BEATS_A_WATCHDOG = 4
-BEAT_AGAIN_S = 0.01
-"""Seconds until a keep-alive is sent again if systemd did not take it: any local user can fill its queue."""
-SHORT_OF = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM})
-END_S = 20
-"""Most seconds that a clean shutdown takes, apart from stopping the service."""
-WARNINGS_US = 3_000_000
-"""Time between two looks at the warnings that go with heartbeats. A new alarm goes with the next heartbeat."""
 COROSYNC_S = 0.3
 """Seconds that the start waits for corosync's first report; a lease that must be renewed cannot wait longer."""
 
@@ -92,8 +81,7 @@ class Daemon:
         self._term = 0
         self._contacts_from: tuple[object, ...] = ()
         """The part of the state from which the contacts were last computed."""
-        self._shared_alarms: dict[Alarm, tuple[float, str]] = {}
-        self._share_at = 0
+        self._shared = Shared()
         self._seen: tuple[object, ...] = ()
         node, self.loop = ready.node, asyncio.get_running_loop()
 
@@ -212,9 +200,8 @@ class Daemon:
         serving = await self.master.serving()
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(self._first_report.wait(), COROSYNC_S)
-        for problem in ("" if self._is_new else known.why, staged.problem, *self.ready.warnings):
-            if problem:
-                self.reporter.note("start", text=problem)
+        for problem in lifecycle.start_problems(known, staged.problem, *self.ready.warnings, is_new=self._is_new):
+            self.reporter.note("start", text=problem)
         self.node_check.configure(Wanted.of(self.file.now.cluster.listener_of(self.ready.node)))
         self.core_loop.begin(
             Start(
@@ -223,7 +210,7 @@ class Daemon:
                 settings=self.file.settings(self.file.now),
                 now=clock.now_us(),
                 draw=secrets.randbits(63),
-                record=None if staged.problem else known.record,
+                record=lifecycle.trusted_record(known, staged.problem),
                 run=run,
                 members=self.view.members if self.view else frozenset(),
                 quorate=bool(self.view and self.view.quorate),
@@ -243,7 +230,7 @@ class Daemon:
         await self.vm_service.begin(state, lost=lost)
         await self.peer_network.begin(self.file.now)
         vip = self.master.resources.vip
-        if vip is not None and state.claim.lease_state is LeaseState.HOLDER and state.role_change.serving:
+        if vip is not None and lifecycle.resumes_serving(state):
             with contextlib.suppress(clock.TooLate):
                 await vip.add(lease_until)
         await master_resources.start(self.master.resources)
@@ -329,7 +316,7 @@ class Daemon:
             self.master.configure(config)
             self._step_master(self.core_loop.state)
             await self.master.configured()
-            self._share_at = 0
+            self._share_soon()
 
     async def _master_configured(self) -> None:
         if self._configuring is not None:
@@ -344,7 +331,7 @@ class Daemon:
         if (source := (state.files, state.disk.wanted)) != self._contacts_from:
             self._contacts_from = source
             self.peer_network.keep(contacts(state))
-        if self.recent_history.alarms != self._shared_alarms or clock.now_us() >= self._share_at:
+        if self._shared.is_due(clock.now_us(), self.recent_history.alarms):
             self._share_alarms()
         if self._sockets.snapshots.watchers:
             seen = (*visible(state), self.peer_network.transport.alarms)
@@ -358,15 +345,15 @@ class Daemon:
         self._step_master(state)
         self.master.stand_by(state)
         self.master.keeper.serves(self.recent_history.service and self.recent_history.service.lease_id)
-        probed = None if master_keeps_former(self) else self.recent_history.lease_of_another(self.ready.node)
-        probed = None if probed is None or is_own_fault(state, probed.node) else probed
+        lease = self.recent_history.lease_of_another(self.ready.node)
+        probed = lease_to_probe(state, lease, self.peer_network.transport.alarms)
         self.client_probe.follow(probed, self.file.now, self.master.resources.config)
         if (runs := self.guard.is_there()) != state.environment.guard_runs:
             self.core_loop.post_event(events.Guard(runs))
         answers = self.master.resources.service is None or self._systemd_probe.answers()
         if answers != state.environment.systemd_answers:
             self.reporter.note("systemd-back" if answers else "systemd-silent")
-            self._share_at = 0
+            self._share_soon()
             self.core_loop.post_event(events.Systemd(answers))
 
     def _step_master(self, state: State) -> None:
@@ -384,37 +371,38 @@ class Daemon:
         return self.peer_network.transport.replicas
 
     def _probed(self, problem: str) -> None:
-        self._share_at = 0
+        self._share_soon()
         if problem:
             self.reporter.note("unreachable", why=problem)
 
     def _drilled(self, failure: str) -> None:
-        self._share_at = 0
+        self._share_soon()
         if failure:
             self.reporter.note("drill-failed", why=failure)
         else:
             self.reporter.note("drill-cleared")
 
     def _checked(self, error: str) -> None:
-        self._share_at = 0
+        self._share_soon()
         if error:
             self.reporter.note("node-check-fails", why=error, failing_ms=round(self.node_check.failing_s * 1000))
         else:
             self.reporter.note("node-check-passes", why=error)
 
     def _found_need(self, code: str, text: str) -> None:
-        self._share_at = 0
-        if text and code != "UNCHECKED":
+        self._share_soon()
+        if is_unmet_need(code, text):
             self.reporter.note("not-ready", why=text)
+
+    def _share_soon(self) -> None:
+        """Have the next step of the core look at the warnings again."""
+        self._shared = Shared()
 
     def _share_alarms(self) -> None:
         """Include this node's alarms and warnings, and whether it has a shared disk, in the next heartbeats."""
         self.peer_network.transport.shared_disks[self.ready.node] = self.master.shared_disk
-        self._shared_alarms, self._share_at = dict(self.recent_history.alarms), clock.now_us() + WARNINGS_US
-        alarms = ((alarm.name, detail) for alarm, (_, detail) in self._shared_alarms.items())
-        # One warning of each code is enough: a heartbeat should fit into one packet.
-        warnings = {one.code: one.about or one.what for one in warnings_of(self)}
-        self.peer_network.transport.set_alarms((*alarms, *warnings.items(), *fenced_nodes.as_alarms(fenced_by(self))))
+        self._shared = Shared.at(clock.now_us(), self.recent_history.alarms)
+        self.peer_network.transport.set_alarms(for_heartbeat(self._shared.alarms, warnings_of(self), fenced_by(self)))
 
     async def _answer(self, question: Question) -> Reply:
         match question.about:
@@ -441,9 +429,8 @@ class Daemon:
 
     def _stop(self) -> None:
         self.reporter.note("stopping")
-        config = self.master.resources.config
         self._systemd.stopping()
-        self._systemd.extend(2 * config.service_stop_s + config.service_kill_ms / 1000 + END_S)
+        self._systemd.extend(lifecycle.stop_limit_s(self.master.resources.config))
         self._tasks.begin(self._leave())
 
     async def _leave(self) -> None:
@@ -451,9 +438,9 @@ class Daemon:
         self.core_loop.post_event(events.Stop())
 
     def _unexpected(self, _loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-        """Log a lack of descriptors or memory: it passes, and the failed call is retried. Any other error is a bug."""
+        """Log a lack of descriptors or memory. Any other error is a bug."""
         error = context.get("exception")
-        if isinstance(error, OSError) and error.errno in SHORT_OF:
+        if lifecycle.is_shortage(error):
             self.reporter.note("short-of-resources", why=error.strerror or "", of=str(context["message"]))
             return
         self.core_loop.fail(error or RuntimeError(str(context.get("message"))))
@@ -461,5 +448,5 @@ class Daemon:
     def _beat(self) -> None:
         """Tell systemd's watchdog that the loop runs, several times per watchdog period."""
         if self._systemd.watchdog_us and not self.core_loop.ended.is_set():
-            usual_s = self._systemd.watchdog_us / 1_000_000 / BEATS_A_WATCHDOG
-            self.loop.call_later(usual_s if self._systemd.alive() else BEAT_AGAIN_S, self._beat)
+            wait_s = lifecycle.next_beat_s(self._systemd.watchdog_us, was_taken=self._systemd.alive())
+            self.loop.call_later(wait_s, self._beat)

@@ -2,18 +2,18 @@
 
 from __future__ import annotations
 
-from enum import Enum
 from typing import TYPE_CHECKING, Protocol
 
 from coroctl import __version__
 from coroctl.catalogue.alarms import reported
-from coroctl.conf.virtual_ips import usable
 from coroctl.daemon.node_config import master_config_of
-from coroctl.daemon.peers.wire_format import NAME_MAX
-from coroctl.daemon.service.unit_checks import Fault
+from coroctl.daemon.replica.single_copy_timer import effective_after_s
 from coroctl.daemon.status import fenced_nodes
-from coroctl.daemon.status.facts import NO_SYSTEMD, DaemonFacts, Votes
-from coroctl.decision.lease_types import NOBODY, Reason
+from coroctl.daemon.status.facts import DaemonFacts, is_told_of_a_disk, votes_of
+from coroctl.daemon.status.node_warnings import DeadMan, Findings, raised
+from coroctl.daemon.status.service_record import last_served
+from coroctl.daemon.status.shared_alarms import served_ips
+from coroctl.decision.lease_types import NOBODY
 from coroctl.model import Mastership, Node, NodeId, NodeStatus, Trouble, VirtualIp
 
 if TYPE_CHECKING:
@@ -41,16 +41,6 @@ if TYPE_CHECKING:
 
 STRANGER_US = 5_000_000
 """How long the last heartbeat from a host that is not in the nodelist is reported."""
-
-
-class DeadMan(Enum):
-    """What silences the virtual IP if this process stops running."""
-
-    NFTABLES = "nftables"
-    LIFETIME = "lifetime"
-    """Only the address's own lifetime: it counts whole seconds, and `ip address change` extends it."""
-    NONE = "none"
-    """No address is configured."""
 
 
 class Observed(Protocol):
@@ -86,13 +76,13 @@ def facts_of(daemon: Observed) -> DaemonFacts:
         file=str(daemon.paths.conf),
         transport=cluster.transport,
         guard=daemon.guard.is_there(),
-        votes=Votes(view.present, view.needed, view.expected, view.ring_id) if view and view.needed else None,
+        votes=votes_of(view),
         statuses=dict.fromkeys(view.left, NodeStatus.LEFT) if view else {},
         with_another_key=daemon.peer_network.with_another_key(),
         reachability=daemon.peer_network.transport.reachability(),
         alarms=daemon.peer_network.transport.alarms,
         replicas=daemon.peer_network.transport.replicas,
-        shared_disk=_is_told_of_a_disk(daemon),
+        shared_disk=is_told_of_a_disk(cluster, daemon.ready.node, view, daemon.peer_network.transport.shared_disks),
         vms=daemon.vm_service.core_loop.summary_json(),
         started=daemon.started,
         program=__version__,
@@ -102,16 +92,11 @@ def facts_of(daemon: Observed) -> DaemonFacts:
     )
 
 
-def _is_told_of_a_disk(daemon: Observed) -> bool:
-    told, online = daemon.peer_network.transport.shared_disks, daemon.view.members if daemon.view else ()
-    return daemon.file.now.cluster.is_witness(daemon.ready.node) and any(told.get(node) for node in online)
-
-
 def _nodes(daemon: Observed) -> Iterator[Node]:
     keys, loads = daemon.peer_network.key_fingerprints(), daemon.node_info.loads.latest(daemon.ready.node)
     for node in daemon.file.now.cluster.nodes:
         if node.nodeid is not None:
-            served = daemon.service_record.served.get(node.nodeid)
+            has_served, served_at = last_served(daemon.service_record.served.get(node.nodeid))
             yield Node(
                 nodeid=node.nodeid,
                 name=node.name,
@@ -119,8 +104,8 @@ def _nodes(daemon: Observed) -> Iterator[Node]:
                 status=NodeStatus.UNKNOWN,
                 addresses=node.addresses,
                 attachments=daemon.peer_network.transport.attachments.get(node.nodeid, ()),
-                has_served=served.term > 0 if served else None,
-                last_served=served.wall_s if served and served.term else None,
+                has_served=has_served,
+                last_served=served_at,
                 skew_ms=daemon.peer_network.transport.skew_ms.get(node.nodeid),
                 key=keys.get(node.nodeid, ""),
                 load=loads.get(node.nodeid),
@@ -128,9 +113,10 @@ def _nodes(daemon: Observed) -> Iterator[Node]:
 
 
 def _mastership(daemon: Observed) -> Mastership:
-    is_witness = daemon.file.now.cluster.is_witness(daemon.ready.node)
+    cluster, state, transport = daemon.file.now.cluster, daemon.core_loop.state, daemon.peer_network.transport
+    is_witness = cluster.is_witness(daemon.ready.node)
     config = master_config_of(daemon.file.now, NOBODY) if is_witness else daemon.master.resources.config
-    ips = _kept_by_master(daemon, config.virtual_ips)
+    ips = served_ips(config.virtual_ips, daemon.recent_history.lease_of_another(daemon.ready.node), transport.alarms)
     first = next(iter(ips), VirtualIp(""))
     return Mastership(
         address=first.with_prefix,
@@ -144,35 +130,8 @@ def _mastership(daemon: Observed) -> Mastership:
         stalls=daemon.core_loop.stalls,
         longest_stall_ms=daemon.core_loop.longest_stall_us // 1000,
         dropped=tuple(daemon.peer_network.dropped().items()),
-        single_copy_after_s=_single_copy_after_s(daemon),
+        single_copy_after_s=effective_after_s(cluster, state.files.settings, transport.speaking_before) if state else 0,
     )
-
-
-def _single_copy_after_s(daemon: Observed) -> int:
-    """Return the key's value if either host would act on it as master, else 0. Earlier releases ignore it."""
-    cluster, state = daemon.file.now.cluster, daemon.core_loop.state
-    if not cluster.has_two_synchronous_copies or state is None or state.files.settings.read_only:
-        return 0
-    earlier = daemon.peer_network.transport.speaking_before(5)
-    return cluster.listener.single_copy_after_s if earlier.isdisjoint(state.files.settings.replicas) else 0
-
-
-def master_keeps_former(daemon: Observed) -> bool:
-    """Return True if another node, the master, warns that it does not have the configured addresses or service."""
-    return not {"FORMER_ADDRESSES", "FORMER_SERVICE"}.isdisjoint(_alarms_of_master(daemon))
-
-
-def _alarms_of_master(daemon: Observed) -> dict[str, str]:
-    lease_id = daemon.recent_history.lease_of_another(daemon.ready.node)
-    alarms = daemon.peer_network.transport.alarms.get(lease_id.node, ()) if lease_id is not None else ()
-    return dict(alarms)
-
-
-def _kept_by_master(daemon: Observed, configured: tuple[VirtualIp, ...]) -> tuple[VirtualIp, ...]:
-    kept = _alarms_of_master(daemon).get("FORMER_ADDRESSES")
-    if kept is None:
-        return configured
-    return usable(kept if len(kept) < NAME_MAX else kept.rpartition(",")[0])  # a heartbeat cuts a long list
 
 
 def fenced_by(daemon: Observed) -> dict[NodeId, int]:
@@ -189,72 +148,39 @@ def warning(code: str, detail: str = "") -> Trouble:
 
 def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:
     """Return this node's warnings, for its own status and for its heartbeats."""
-    resources = daemon.master.resources
-    found = [warning("NETWORK", text) for text in daemon.peer_network.troubles()]
-    if NOBODY in daemon.peer_network.transport.drops.senders("stranger", STRANGER_US):
-        found.append(warning("UNKNOWN_NODE"))
-    found += _about_service(daemon)
-    runners = (daemon.node_check, resources.service_watch, daemon.reporter.hooks)
-    if left := [text for one in runners if one is not None for text in one.left_behind.texts]:
-        found.append(warning("LEFT_BEHIND", "; ".join(left)))
-    if daemon.node_info.drills.failure:
-        found.append(warning("DRILL_FAILED", daemon.node_info.drills.failure))
-    found += [warning(code, text) for code, text in daemon.replica.warnings()]
-    if resources.vip is not None and (conflicts := resources.vip.conflicts()):
-        uses = "; ".join(f"{ip}: {', '.join(macs)}" for ip, macs in conflicts.items())
-        found.append(warning("ADDRESS_CONFLICT", f"another host uses {uses}"))
-    found += _about_service_network(daemon)
-    if (state := daemon.core_loop.state) is not None and not state.environment.systemd_answers:
-        found.append(warning(NO_SYSTEMD))
-    found += [warning(code, text) for code, text in daemon.vm_service.fencing.warnings.items()]
-    found += [warning(code, text) for code, text in daemon.vm_service.fencing.device_warnings().items()]
-    found += [warning(code, text) for code, text in daemon.readiness.warnings.items()]
-    return (*found, *safety_warnings(dead_man_of(resources), guard=daemon.guard.is_there()))
+    warnings = raised(_findings(daemon), daemon.master.resources.config, daemon.core_loop.state)
+    return tuple(warning(code, detail) for code, detail in warnings)
 
 
-def _about_service_network(daemon: Observed) -> Iterator[Trouble]:
-    watch, is_master = daemon.service_network, daemon.recent_history.master() == daemon.ready.node
-    if watch.cut_off:
-        yield warning("CUT_OFF", watch.cut_off)
-    elif watch.unwatched and is_master and not daemon.master.resources.config.ping_target:
-        yield warning("UNWATCHED_NETWORK", watch.unwatched)
-
-
-def _about_service(daemon: Observed) -> Iterator[Trouble]:
-    resources, state = daemon.master.resources, daemon.core_loop.state
-    member = state.files.settings.member(daemon.ready.node) if state is not None else None
-    never_serves = member is not None and member.prio == 0
-    for fault, text in resources.service.problems() if resources.service is not None else ():
-        if fault is not Fault.NOTE and not (fault is Fault.BAD_UNIT and never_serves):
-            yield warning(fault.name, text)
-    if (watch := resources.service_watch) is not None:
-        found = (
-            warning(Fault.UNGUARDED.name, watch.unguarded),
-            warning("SERVICE_CHECK", watch.problem),
-            warning("UNSERVED_ADDRESS", watch.unserved),
-        )
-        yield from (one for one in found if one.about)
-    if daemon.master.standby.problem:
-        yield warning("STANDBY_SERVICE", daemon.master.standby.problem)
-    if state is not None and (error := daemon.node_check.error):
-        is_normal = state.environment.check is Reason.NOT_SELECTED and not state.role_change.serving
-        if not never_serves and not is_normal:
-            yield warning("UNUSABLE_CHECK" if daemon.node_check.is_unusable else "NODE_CHECK", error)
-    if daemon.master.keeps_former_service:
-        runs = f"still runs {resources.config.service}, not" if resources.config.service else "has not started"
-        yield warning("FORMER_SERVICE", f"the master {runs} the configured service")
-    if daemon.master.keeps_former_addresses and state is not None and state.role_change.serving:
-        yield warning("FORMER_ADDRESSES", ", ".join(map(str, resources.config.virtual_ips)) or "none")
-    if (probed := daemon.client_probe.problem).why:
-        yield warning("UNSERVED_ADDRESS" if probed.partly else "UNREACHABLE", probed.why)
-
-
-def safety_warnings(dead_man: DeadMan, *, guard: bool) -> Iterator[Trouble]:
-    """Yield what would not protect the cluster if this process froze."""
-    if dead_man is DeadMan.LIFETIME:
-        yield warning("NO_DEAD_MAN")
-    if not guard:
-        yield warning("NO_GUARD")
+def _findings(daemon: Observed) -> Findings:
+    master, resources, fencing = daemon.master, daemon.master.resources, daemon.vm_service.fencing
+    watch = resources.service_watch
+    runners = (daemon.node_check, watch, daemon.reporter.hooks)
+    return Findings(
+        network=daemon.peer_network.troubles(),
+        hears_unknown_node=NOBODY in daemon.peer_network.transport.drops.senders("stranger", STRANGER_US),
+        units=resources.service.problems() if resources.service is not None else (),
+        unguarded=watch.unguarded if watch is not None else "",
+        service_check=watch.problem if watch is not None else "",
+        unserved=watch.unserved if watch is not None else "",
+        standby_service=master.standby.problem,
+        node_check=daemon.node_check.error,
+        is_check_unusable=daemon.node_check.is_unusable,
+        keeps_former_service=master.keeps_former_service,
+        keeps_former_addresses=master.keeps_former_addresses,
+        probed=daemon.client_probe.problem,
+        left_behind=[text for runner in runners if runner is not None for text in runner.left_behind.texts],
+        drill=daemon.node_info.drills.failure,
+        replica=tuple(daemon.replica.warnings()),
+        conflicts=resources.vip.conflicts() if resources.vip is not None else {},
+        cut_off=daemon.service_network.cut_off,
+        unwatched=daemon.service_network.unwatched,
+        is_master=daemon.recent_history.master() == daemon.ready.node,
+        fencing=(*fencing.warnings.items(), *fencing.device_warnings().items()),
+        readiness=daemon.readiness.warnings,
+        dead_man=dead_man_of(resources),
+        guard_runs=daemon.guard.is_there(),
+    )
 
 
 def dead_man_of(resources: MasterResources) -> DeadMan:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from coroctl.catalogue import reasons
-from coroctl.daemon.facts import DeadMan, safety_warnings, warning
+from coroctl.daemon.facts import warning
 from coroctl.daemon.status.facts import DaemonFacts, Votes
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.report import status, visible
@@ -303,13 +303,12 @@ def test_alarms_until_they_are_over() -> None:
 
 def test_what_is_not_safe_is_said() -> None:
     node = Watched()
-    received = (warning("NETWORK", "a stranger"), *safety_warnings(DeadMan.LIFETIME, guard=False))
+    received = (warning("NETWORK", "a stranger"), warning("NO_DEAD_MAN"), warning("NO_GUARD"))
     safety = node.status(mastership=Mastership(warnings=received), guard=False)["safety"]
     assert safety["warning_codes"] == ["NETWORK", "NO_DEAD_MAN", "NO_GUARD"]
     assert safety["warnings"][0] == "network problem: a stranger"
     assert "nftables is not usable" in safety["warnings"][1]
     assert "the guard is not running" in safety["warnings"][2]
-    assert not list(safety_warnings(DeadMan.NFTABLES, guard=True))
 
 
 def test_transitions_are_the_last_ones() -> None:

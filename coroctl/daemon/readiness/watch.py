@@ -104,5 +104,10 @@ class Readiness:
                 self._changed(code, text)
 
 
+def is_unmet_need(code: str, text: str) -> bool:
+    """Return True if a changed warning names something that this node lacks. A check that could not run does not."""
+    return bool(text) and code != "UNCHECKED"
+
+
 def _has_libvirt() -> bool:
     return any(map(shutil.which, ("libvirtd", "virtqemud")))

@@ -13,10 +13,12 @@ from coroctl.decision.settings import SECOND
 from coroctl.model import Stale
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Callable, Mapping
 
+    from coroctl.conf.cluster import Cluster
     from coroctl.daemon.status.replica_report import ReplicaReport
     from coroctl.decision.replicas.types import DataPosition
+    from coroctl.decision.settings import Settings
     from coroctl.decision.state import StepContext
     from coroctl.model import NodeId
 
@@ -77,3 +79,10 @@ def advanced(wait: Wait | None, absence: Absence | None, now: int) -> Wait | Non
     if absence.position is not None and (highest is None or absence.position > highest):
         return Wait(absence, now)
     return wait._replace(absence=absence._replace(position=highest))
+
+
+def effective_after_s(cluster: Cluster, settings: Settings, speaking_before: Callable[[int], frozenset[NodeId]]) -> int:
+    """Return the key's value if either host would act on it as master, else 0. Earlier releases ignore it."""
+    if not cluster.has_two_synchronous_copies or settings.read_only:
+        return 0
+    return cluster.listener.single_copy_after_s if speaking_before(5).isdisjoint(settings.replicas) else 0

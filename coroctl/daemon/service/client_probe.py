@@ -16,6 +16,7 @@ from coroctl.control.drill.values import NO_PORT
 from coroctl.daemon.netlink import rtnetlink
 from coroctl.daemon.netlink.kernel_threads import ROUTES
 from coroctl.daemon.service import service_watch
+from coroctl.daemon.status.shared_alarms import keeps_former_settings
 from coroctl.daemon.vip.neighbours import is_answered
 from coroctl.decision.lease_types import Reason
 
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from coroctl.daemon.node_config import Loaded, MasterConfig
+    from coroctl.daemon.status.shared_alarms import PeerAlarms
     from coroctl.daemon.worker_thread import Tasks
     from coroctl.decision.lease_types import LeaseId
     from coroctl.decision.state import State
@@ -100,7 +102,14 @@ class ClientProbe:
             self._changed(problem.why)
 
 
-def is_own_fault(state: State, master: NodeId) -> bool:
+def lease_to_probe(state: State, lease: LeaseId | None, alarms: PeerAlarms) -> LeaseId | None:
+    """Return `lease`, that of a master on another node, or None while the probes pause."""
+    if lease is None or keeps_former_settings(lease.node, alarms) or _is_own_fault(state, lease.node):
+        return None
+    return lease
+
+
+def _is_own_fault(state: State, master: NodeId) -> bool:
     """Return True if this node has lost the service network and the master has not: a probe would blame the latter."""
     own, peer = state.environment, state.peers.get(master)
     reason = peer.advertised.reason if peer is not None and peer.advertised is not None else None

@@ -13,6 +13,8 @@ from coroctl.model import Mastership, Node, NodeId, NodeStatus
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from coroctl.conf.cluster import Cluster
+    from coroctl.daemon.corosync_events import View
     from coroctl.daemon.status.replica_report import ReplicaReport
 
 
@@ -65,3 +67,13 @@ class DaemonFacts(NamedTuple):
 
     def node(self, nodeid: NodeId) -> Node:
         return self.nodes.get(nodeid) or Node(nodeid, "", "", NodeStatus.UNKNOWN)
+
+
+def votes_of(view: View | None) -> Votes | None:
+    """Return corosync's votes; None if it does not run, or does not report them."""
+    return Votes(view.present, view.needed, view.expected, view.ring_id) if view and view.needed else None
+
+
+def is_told_of_a_disk(cluster: Cluster, node: NodeId, view: View | None, shared_disks: Mapping[NodeId, bool]) -> bool:
+    """Return True if `node` is a witness, and an online host reports that its service mounts a block device."""
+    return view is not None and cluster.is_witness(node) and any(shared_disks.get(host) for host in view.members)

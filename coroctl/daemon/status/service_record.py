@@ -36,6 +36,13 @@ class Served(NamedTuple):
     wall_s: int = 0
 
 
+def last_served(served: Served | None) -> tuple[bool | None, int | None]:
+    """Return whether a node has ever served, and when it last did. None stands for what is not known."""
+    if served is None:
+        return None, None
+    return served.term > 0, served.wall_s if served.term else None
+
+
 class ServiceReport(NamedTuple):
     """What a heartbeat says about the service."""
 

@@ -6,9 +6,16 @@ from types import SimpleNamespace
 
 from coroctl.daemon.fencing.device_watch import DeviceWatch
 from coroctl.daemon.fencing.fence_conf import Device, Power
-from coroctl.daemon.readiness.watch import Readiness
+from coroctl.daemon.readiness.watch import Readiness, is_unmet_need
 from coroctl.daemon.status import vm_room
 from tests.daemon.virtual_time import virtual_time  # noqa: F401
+
+
+def test_only_a_finding_is_logged_as_an_unmet_need():
+    assert is_unmet_need("NOT_READY", "no such user")
+    assert is_unmet_need("NO_HYPERVISOR", "libvirt is not responding")
+    assert not is_unmet_need("NOT_READY", "")
+    assert not is_unmet_need("UNCHECKED", "the check hangs")
 
 
 def test_a_finding_must_recur_and_a_check_that_fails_or_hangs_is_a_warning():

@@ -1,0 +1,107 @@
+"""The alarms in heartbeats: when they are renewed, what they contain, and what a standby concludes from them."""
+
+import pytest
+
+from coroctl.daemon.peers.wire_format import NAME_MAX
+from coroctl.daemon.service.client_probe import lease_to_probe
+from coroctl.daemon.status.shared_alarms import Shared, for_heartbeat, served_ips
+from coroctl.decision.actions import Alarm
+from coroctl.decision.lease_types import LeaseId, Reason
+from coroctl.decision.settings import SECOND
+from coroctl.decision.state import Environment, Peer
+from coroctl.model import Trouble, VirtualIp
+from tests.decision.build import THREE, TWO, Node, advertised
+
+NOW = 100 * SECOND
+ALARMS = {Alarm.PROMOTION: (1.0, "no such unit")}
+LEASE = LeaseId(4, TWO, 9, 99)
+CONFIGURED = (VirtualIp("10.0.0.200", 24, "eth0"),)
+
+
+def test_warnings_are_looked_at_every_three_seconds():
+    shared = Shared.at(NOW, ALARMS)
+    assert not shared.is_due(NOW + 3 * SECOND - 1, ALARMS)
+    assert shared.is_due(NOW + 3 * SECOND, ALARMS)
+
+
+def test_nothing_shared_is_due_at_once():
+    assert Shared().is_due(0, {})
+
+
+@pytest.mark.parametrize("alarms", [{}, {Alarm.PROMOTION: (1.0, "timeout")}, {**ALARMS, Alarm.STATE_LOST: (2.0, "")}])
+def test_a_change_of_the_alarms_is_due_at_once(alarms):
+    assert Shared.at(NOW, ALARMS).is_due(NOW, alarms)
+
+
+def test_an_alarm_that_is_added_to_the_same_dictionary_is_noticed():
+    alarms = {}
+    shared = Shared.at(NOW, alarms)
+    alarms.update(ALARMS)
+    assert shared.is_due(NOW, alarms)
+
+
+def test_a_heartbeat_has_the_alarms_then_the_last_warning_of_each_code_then_the_fenced_nodes():
+    warnings = (
+        Trouble("network problem", "link 0", code="NETWORK"),
+        Trouble("the guard is not running", code="NO_GUARD"),
+        Trouble("network problem", "link 1", code="NETWORK"),
+    )
+    assert for_heartbeat(ALARMS, warnings, {THREE: 1700}) == (
+        ("PROMOTION", "no such unit"),
+        ("NETWORK", "link 1"),
+        ("NO_GUARD", "the guard is not running"),
+        ("FENCED", "node 3 fenced at 1700"),
+    )
+    assert for_heartbeat({}, (), {}) == ()
+
+
+@pytest.mark.parametrize(
+    ("lease", "sender", "alarm", "ips"),
+    [
+        (LEASE, TWO, ("FORMER_ADDRESSES", "10.0.0.1/24@eth0, fd00::1/64@eth1"), "10.0.0.1/24@eth0 fd00::1/64@eth1"),
+        (LEASE, TWO, ("FORMER_ADDRESSES", "none"), ""),
+        (LEASE, TWO, ("FORMER_SERVICE", "10.0.0.1"), "10.0.0.200/24@eth0"),
+        (LEASE, THREE, ("FORMER_ADDRESSES", "10.0.0.1"), "10.0.0.200/24@eth0"),
+        (None, TWO, ("FORMER_ADDRESSES", "10.0.0.1"), "10.0.0.200/24@eth0"),
+    ],
+)
+def test_a_standby_reports_the_addresses_that_the_master_keeps(lease, sender, alarm, ips):
+    assert list(map(str, served_ips(CONFIGURED, lease, {sender: (alarm,)}))) == ips.split()
+
+
+def test_an_address_that_the_heartbeat_has_cut_short_is_left_out():
+    kept = tuple(VirtualIp(f"10.0.0.{host}", 24, "eth0") for host in range(100, 116))
+    detail = ", ".join(map(str, kept))[:NAME_MAX]
+    assert detail.endswith(", 10.0.0.112/24@et")
+    assert served_ips(CONFIGURED, LEASE, {TWO: (("FORMER_ADDRESSES", detail),)}) == kept[:12]
+
+
+@pytest.mark.parametrize(
+    ("lease", "sender", "code", "probed"),
+    [
+        (LEASE, TWO, "NO_GUARD", LEASE),
+        (LEASE, TWO, "FORMER_ADDRESSES", None),
+        (LEASE, TWO, "FORMER_SERVICE", None),
+        (LEASE, THREE, "FORMER_SERVICE", LEASE),
+        (None, TWO, "NO_GUARD", None),
+    ],
+)
+def test_probes_pause_while_the_master_keeps_former_settings(lease, sender, code, probed):
+    assert lease_to_probe(Node().state, lease, {sender: ((code, "detail"),)}) == probed
+
+
+@pytest.mark.parametrize("fault", [{"cut_off": True}, {"ping": False}, {"carrier": False}])
+@pytest.mark.parametrize(
+    ("peers", "probed"),
+    [
+        ({}, None),
+        ({TWO: Peer(1, 1)}, None),
+        ({TWO: Peer(1, 1, advertised=advertised())}, None),
+        ({THREE: Peer(1, 1, advertised=advertised(reason=Reason.PING))}, None),
+        ({TWO: Peer(1, 1, advertised=advertised(reason=Reason.PING))}, LEASE),
+        ({TWO: Peer(1, 1, advertised=advertised(reason=Reason.CUT_OFF))}, LEASE),
+    ],
+)
+def test_probes_pause_while_this_node_has_lost_the_service_network_and_the_master_has_not(fault, peers, probed):
+    state = Node().state._replace(environment=Environment(**fault), peers=peers)
+    assert lease_to_probe(state, LEASE, {}) == probed
