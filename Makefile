@@ -12,18 +12,24 @@ BENCH ?=
 PREFIX ?= /opt/coroctl
 WHEELS ?=
 PURGE ?=
-# Of `make soak`: its parts (all by default), and how long the part core draws random schedules.
-PART ?=
-MINUTES ?= 10
-# When .ci/run began, in seconds since 1970. With it, `make soak` follows the rules of CI (CONTRIBUTING.md).
+# How long `make soak` draws random schedules.
+MINUTES ?= 5
+# When .ci/run began, in seconds since 1970. With it, `make soak` stops in time (CONTRIBUTING.md).
 CI_BEGAN ?=
+# The pieces that `make long` runs; all by default.
+PIECE ?=
+# AGAIN=1: `make soak` and `make long` also run the tests that have passed.
+AGAIN ?=
+# The length of each list of `make test-stats`.
+COUNT ?= 10
+RUNNER = $(SUDO) env PATH="$$PATH:/usr/sbin:/sbin" $(BIN)/python -m tests.runner
 # Tests start Python hundreds of times: without its cache each start compiles everything anew.
 export PYTHONDONTWRITEBYTECODE :=
 # Says at the end how long a target took.
 TIMED = begun=$$(date +%s); trap 'echo "make $@: $$(($$(date +%s) - begun)) s"' EXIT;
 
 .DEFAULT_GOAL := help
-.PHONY: help venv libvirt demo install uninstall packages test test-clusters test-others test-lint check lint unit bench soak screenshots recording clean packages-lab packages-bench packages-screenshots packages-test packages-soak packages-building
+.PHONY: help venv libvirt demo install uninstall packages test test-run test-lint check lint compiled unit bench soak long test-stats screenshots recording clean packages-lab packages-bench packages-screenshots packages-test packages-soak packages-long packages-building
 
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -60,7 +66,10 @@ packages-building:
 	@scripts/debian-packages building
 
 packages-soak:
-	@scripts/debian-packages lab test machines monitoring ssh building upgrade debian13 venv
+	@scripts/debian-packages lab test machines monitoring ssh building venv
+
+packages-long:
+	@scripts/debian-packages lab test machines monitoring ssh building venv upgrade debian13
 
 demo: venv ## a real three-node cluster on this machine, in the live console
 	@scripts/debian-packages lab || echo "Going on without them." >&2
@@ -93,18 +102,11 @@ compiled: venv
 unit: compiled
 	$(BIN)/pytest -n $$((2 * $$(nproc))) -m "not lab and not slow and not thorough" $(PYTEST_ARGS)
 
-# Real clusters mostly wait. Three of them run side by side, and the other tests on what they leave of the processor.
-test: packages-test venv libvirt ## about ten minutes of checks and tests, real clusters included (root)
-	@$(TIMED) $(MAKE) --no-print-directory -j3 test-clusters test-others test-lint
+test: packages-test venv libvirt ## for every commit: a quarter of an hour of checks and tests, real clusters included (root)
+	@$(TIMED) $(MAKE) --no-print-directory -j2 test-run test-lint
 
-# Without DISABLE_PLUGIN_AUTOLOAD each process imports all plugins of pytest: that takes longer than a cluster needs to form.
-test-clusters: venv
-	$(SUDO) env PYTEST_DISABLE_PLUGIN_AUTOLOAD=1 $(BIN)/pytest -p xdist.plugin -p pytest_timeout tests/lab \
-		-m "lab and not slow" -n 3 --dist loadfile --no-loadscope-reorder --durations=15 $(PYTEST_ARGS)
-
-# With nice 19 these tests got so little of the processor at times that they hit time limits of the code under test.
-test-others: compiled
-	$(SUDO) nice -n 10 $(BIN)/pytest -n $$((2 * $$(nproc))) -m "not lab and not slow" -q -p no:cacheprovider --timeout=900 $(PYTEST_ARGS)
+test-run: compiled
+	$(RUNNER) test -- $(PYTEST_ARGS)
 
 test-lint:
 	nice -n 19 $(MAKE) --no-print-directory lint
@@ -112,8 +114,14 @@ test-lint:
 bench: packages-bench venv ## measure; the figures of docs/reference/numbers.md come from here. BENCH=contenders: only that part
 	$(SUDO) $(BIN)/python -m tests.bench $(BENCH)
 
-soak: packages-soak venv libvirt ## the slow tests, in parts of about 15 minutes. PART=vms: only that one; PART=--help lists them
-	$(SUDO) env PATH="$$PATH:/usr/sbin:/sbin" $(BIN)/python -m tests.soak $(PART) --minutes $(MINUTES) $(if $(CI_BEGAN),--ci $(CI_BEGAN)) -- $(PYTEST_ARGS)
+soak: packages-soak venv libvirt ## what CI runs after make test: an hour of random schedules and real clusters (root)
+	@$(TIMED) $(RUNNER) soak --minutes $(MINUTES) $(if $(AGAIN),--again) $(if $(CI_BEGAN),--ci $(CI_BEGAN)) -- $(PYTEST_ARGS)
+
+long: packages-long venv libvirt ## before a release: hours of tests (root). PIECE=seeds: only that piece; PIECE=--help lists them
+	@$(TIMED) $(RUNNER) long $(PIECE) $(if $(AGAIN),--again) -- $(PYTEST_ARGS)
+
+test-stats: venv ## the slowest and the least steady tests of the runs in this checkout
+	@$(BIN)/python -m tests.runner statistics --count $(COUNT)
 
 screenshots: packages-screenshots venv ## pictures for the README, taken from running labs. SHOTS=wall: only that one
 	$(SUDO) $(BIN)/python -m tests.screenshots $(SHOTS)
@@ -123,4 +131,4 @@ recording: packages-lab venv ## record anew what the console's tests show
 
 clean: ## remove what make made here
 	rm -rf $(VENV) dist build .mypy_cache .ruff_cache .pytest_cache .hypothesis .import_linter_cache
-	[ ! -e .soak ] || $(SUDO) rm -rf .soak
+	[ ! -e .test-runs ] || $(SUDO) rm -rf .test-runs

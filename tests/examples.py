@@ -1,4 +1,4 @@
-"""How many random examples a test draws: all in `make soak`, a third in `make test`, a fifth in `make check`."""
+"""How many random examples a test draws: all in the long tier, a fifth in `make test` and `make check`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Failures that are never a matter of chance: an overlap, or a lost write. CI does not repeat such a test."""
+"""Failures that are never a matter of chance: an overlap, or a lost write. The runner never repeats such a test."""
 
 from __future__ import annotations
 

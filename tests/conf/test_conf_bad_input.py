@@ -51,8 +51,8 @@ def test_good_file_is_quiet_on_its_own_node() -> None:
 
 
 def marked(number: int) -> tuple[pytest.MarkDecorator, ...]:
-    """Each kind takes a second or two: one in sixteen is for make test, all for make soak."""
-    return (pytest.mark.slow,) if number % 16 else ()
+    """Each kind takes a second or two: one in sixteen is for make test, the others for the long tier."""
+    return (pytest.mark.long(piece="repetitions"),) if number % 16 else ()
 
 
 @pytest.mark.parametrize(

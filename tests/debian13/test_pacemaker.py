@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="debian13"), pytest.mark.timeout(3600)]
 
 
 def test_coroctl_tells_what_pacemaker_does(on_debian_13) -> None:

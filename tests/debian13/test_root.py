@@ -16,7 +16,7 @@ from tests.debian13 import bootstrap, keeper, root
 from tests.leftovers import residue
 from tests.safety import SafetyViolation
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="debian13"), pytest.mark.timeout(3600)]
 
 CALLER = "import sys, pathlib, tests.debian13.root as root; root.run(pathlib.Path(sys.argv[1]), sys.argv[2:])"
 LAB = "coroctl lab up --nodes 1 --name nested >&2 && echo up && sleep infinity"

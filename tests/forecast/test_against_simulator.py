@@ -67,7 +67,7 @@ def seconds_until(cluster, since, node, text):
 
 
 @pytest.mark.parametrize(
-    "seed", [*range(QUICK), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(QUICK, 300))]
+    "seed", [*range(QUICK), *(pytest.param(seed, marks=pytest.mark.long(piece="seeds")) for seed in range(QUICK, 300))]
 )
 def test_the_forecast_comes_true(seed):
     random = Random(seed)  # noqa: S311

@@ -15,22 +15,6 @@ if TYPE_CHECKING:
     from collections.abc import Generator
 
 _BEGAN = pytest.StashKey[float]()
-_FIRST = (
-    "test_installation.py",
-    "test_on_node.py",
-    "test_actions.py",
-    "test_cuts.py",
-    "test_one_round.py",
-    "test_faults.py",
-)
-"""Files that take longest. Begun last, one would keep its process busy when the others have nothing left to do."""
-
-
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """The longest files first; nothing else changes places. The soak names its files in its own order."""
-    if "not slow" not in config.getoption("markexpr"):
-        return
-    items.sort(key=lambda item: _FIRST.index(item.path.name) if item.path.name in _FIRST else len(_FIRST))
 
 
 @pytest.hookimpl(wrapper=True)

@@ -42,18 +42,18 @@ def make_lab() -> Iterator[MakeLab]:
         lifecycle.down(name)
 
 
-@pytest.fixture(scope="session")
-def _session_lab() -> Iterator[Lab]:
+@pytest.fixture(scope="module")
+def _shared_lab() -> Iterator[Lab]:
     name = f"t{os.getpid()}"
     yield Lab(lifecycle.up(Wanted(name=name, token_ms=1000), owner=this_process()))
     lifecycle.down(name)
 
 
 @pytest.fixture
-def three_nodes(_session_lab: Lab) -> Lab:
-    """Return a lab of three nodes with a token of 1000 ms. The whole run shares it; each test gets it repaired."""
-    _session_lab.make_whole()
-    return _session_lab
+def three_nodes(_shared_lab: Lab) -> Lab:
+    """Return a lab of three nodes with a token of 1000 ms. A file shares it; each test gets it repaired."""
+    _shared_lab.make_whole()
+    return _shared_lab
 
 
 @pytest.hookimpl(wrapper=True)

@@ -24,7 +24,7 @@ def test_on_node(three_nodes: Lab, file: Path) -> None:
     run_on_node(three_nodes, file, 590, "PYTEST_ADDOPTS=-m 'not slow'")
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="repetitions")
 def test_many_generated_files(three_nodes: Lab) -> None:
     run_on_node(three_nodes, TOP / "tests/on_node/conf/test_conf_against_corosync.py", 1500, "SEEDS=200")
 

@@ -10,7 +10,7 @@ import pytest
 
 from tests.compat import LAST_RELEASE, RECORDINGS
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="packages"), pytest.mark.timeout(1800)]
 
 TOP = Path(__file__).parents[2]
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 TOP = Path(__file__).parents[2]
-TARGETS = ("venv", "demo", "test", "check", "bench", "soak", "screenshots")
+TARGETS = ("venv", "demo", "test", "check", "bench", "soak", "long", "test-stats", "screenshots")
 
 
 def make(*words: str) -> str:

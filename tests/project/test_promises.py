@@ -8,6 +8,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.runner import tiers
+
 TOP = Path(__file__).parents[2]
 PROMISES = {
     "fails over in about a second": "test_the_master_loses_its_power",
@@ -25,6 +27,7 @@ PROMISES = {
     "the master loses its uplink": "test_the_uplink_of_the_master_loses_carrier",
     "upgraded one node at a time": "test_a_rolling_upgrade_from_the_last_release_costs_one_switchover",
     "Installation starts nothing": "test_an_ordinary_lab_has_it_and_runs_nothing_of_it",
+    "One command turns Debian hosts": "test_the_readmes_command_makes_a_cluster_that_survives_a_power_cut",
     "tested recipes": "test_no_commit_is_lost_with_a_lagging_successor_or_a_primary_that_runs_on",
     "Common commands": "test_the_common_commands_work_on_a_node_and_check_from_outside",
     "Follow the merged logs of all nodes": "test_following_the_logs_of_all_nodes_through_a_restart",
@@ -40,6 +43,7 @@ def test_the_readme_makes_them():
 @pytest.mark.thorough
 def test_make_test_runs_their_tests(monkeypatch):
     monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    words = ["-p", "pytest_timeout", "-p", "no:cacheprovider", "--collect-only", "-q", "-m", "lab and not slow"]
-    listed = subprocess.check_output([sys.executable, "-m", "pytest", *words, "tests/lab"], cwd=TOP, text=True)
+    lane = tiers.TEST.lanes[0]
+    words = ["-p", "pytest_timeout", "-p", "no:cacheprovider", "--collect-only", "-q", "-m", lane.marks]
+    listed = subprocess.check_output([sys.executable, "-m", "pytest", *words, lane.folder], cwd=TOP, text=True)
     assert set(PROMISES.values()) - {line.rpartition("::")[2] for line in listed.splitlines()} == set()

@@ -9,7 +9,7 @@ from coroctl.sim.clock import SECOND
 from tests.schedules import schedule
 from tests.schedules.database_schedule import draw_two_hosts, draw_with_database
 from tests.schedules.scenario import build, parse
-from tests.sim.seeds import quick, soaked
+from tests.sim.seeds import batches, quick
 
 
 def check(seeds: range, draw) -> None:
@@ -21,7 +21,7 @@ def check(seeds: range, draw) -> None:
         assert cluster.database.acknowledged or not result.expected
 
 
-@pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 500)])
+@pytest.mark.parametrize("seeds", [quick(0), *batches(1, 500)])
 @pytest.mark.parametrize("draw", [draw_with_database, draw_two_hosts])
 def test_random_schedules(draw, seeds: range) -> None:
     check(seeds, draw)

@@ -95,10 +95,11 @@ def bare(action: Action) -> Action:
 
 
 ORDINARY = [
-    pytest.param(random_schedule.draw(seed), marks=() if seed == 8 else pytest.mark.slow) for seed in range(0, 60, 4)
+    pytest.param(random_schedule.draw(seed), marks=() if seed == 8 else pytest.mark.long(piece="seeds"))
+    for seed in range(0, 60, 4)
 ]
 OTHERS = [
-    pytest.param(drawn, marks=pytest.mark.slow)
+    pytest.param(drawn, marks=pytest.mark.long(piece="seeds"))
     for drawn in (fence_schedule.draw_halted(7010), fence_schedule.draw_halted(7016), draw_with_database(5))
 ]
 

@@ -7,7 +7,7 @@ import pytest
 from coroctl.decision.vms.types import NodeFailed
 from tests.schedules import schedule
 from tests.schedules.fence_schedule import draw_fenced, draw_halted
-from tests.sim.seeds import quick, soaked
+from tests.sim.seeds import batches, quick
 
 
 def broken(seeds: range) -> tuple[list[str], int]:
@@ -21,7 +21,7 @@ def broken(seeds: range) -> tuple[list[str], int]:
     return found, failed
 
 
-@pytest.mark.parametrize(("seeds", "failures"), [quick(13, 1), *soaked(3, 1500, 3, size=100)])
+@pytest.mark.parametrize(("seeds", "failures"), [quick(13, 1), *batches(3, 1500, 3, size=100)])
 def test_random_schedules_with_fencing(seeds: range, failures: int) -> None:
     """A node fails in about one schedule of six, so only a large batch is sure to have some."""
     found, failed = broken(seeds)
@@ -30,7 +30,7 @@ def test_random_schedules_with_fencing(seeds: range, failures: int) -> None:
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in (8, 13))])
+@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.long(piece="seeds")) for seed in (8, 13))])
 def test_a_takeover_that_waits_for_the_fence_has_no_second_speaker_beside_it(seed: int) -> None:
     drawn = draw_halted(seed)
     _, unfenced = schedule.run(drawn._replace(takeover_waits=False, check_liveness=False))
@@ -40,7 +40,7 @@ def test_a_takeover_that_waits_for_the_fence_has_no_second_speaker_beside_it(see
     assert not cluster.checker.logged
 
 
-@pytest.mark.parametrize("seeds", soaked(30, 600))
+@pytest.mark.parametrize("seeds", batches(30, 600))
 def test_many_takeovers_that_wait_for_the_fence(seeds: range) -> None:
     for seed in seeds:
         assert not schedule.run(draw_halted(seed))[0].violations, seed

@@ -11,11 +11,11 @@ from tests.schedules.schedule import Schedule
 from tests.schedules.vm_mutations import DIRECTED, SEEDS, by_scenario, by_seed
 from tests.schedules.vm_schedule import draw_edits, draw_late_pulls, draw_with_vms
 from tests.sim.scenarios import FOLDER
-from tests.sim.seeds import quick, soaked
+from tests.sim.seeds import batches, quick
 from tests.simulator.fault_types import Fault, Kind
 
 
-@pytest.mark.parametrize("seeds", [quick(0), *soaked(0, 10, size=5), *soaked(10, 650)])
+@pytest.mark.parametrize("seeds", [quick(0), *batches(0, 10, size=5), *batches(10, 650)])
 def test_random_schedules_with_machines(seeds: range) -> None:
     acknowledged = 0
     for seed in seeds:
@@ -25,7 +25,7 @@ def test_random_schedules_with_machines(seeds: range) -> None:
     assert acknowledged > 5 * len(seeds)
 
 
-@pytest.mark.parametrize("seeds", [quick(0), quick(174), *soaked(1, 3)])
+@pytest.mark.parametrize("seeds", [quick(0), quick(174), *batches(1, 3)])
 def test_schedules_in_which_operators_edit_vms(seeds: range) -> None:
     for seed in seeds:
         result, cluster = schedule.run(draw_edits(seed))
@@ -33,14 +33,14 @@ def test_schedules_in_which_operators_edit_vms(seeds: range) -> None:
         assert cluster.checker.vms.edits
 
 
-@pytest.mark.parametrize("seeds", soaked(3, 200))
+@pytest.mark.parametrize("seeds", batches(3, 200))
 def test_many_schedules_with_edits(seeds: range) -> None:
     for seed in seeds:
         result, _ = schedule.run(draw_edits(seed))
         assert not result.violations, f"seed {seed}: {result.violations[0]}"
 
 
-@pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 3), *soaked(10_000, 10_300)])
+@pytest.mark.parametrize("seeds", [quick(0), *batches(1, 3), *batches(10_000, 10_300)])
 def test_schedules_in_which_a_pull_outlives_the_lease(seeds: range) -> None:
     for seed in seeds:
         result, _ = schedule.run(draw_late_pulls(seed))
@@ -86,7 +86,7 @@ def test_production_runs_all_rules() -> None:
     assert vm_mutations.without("pause_below_quorum") != NO_MUTATION
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="seeds")
 @pytest.mark.timeout(1800)
 def test_ten_thousand_changes_while_masters_die() -> None:
     """P3: every acknowledged one is there. Three nodes take turns to lose power, the daemon of each dies as well."""

@@ -10,7 +10,7 @@ from tests.schedules import scenario, schedule
 from tests.schedules.fence_schedule import draw_fenced
 from tests.schedules.vm_schedule import draw_with_vms, with_migrations
 from tests.sim.scenarios import FOLDER
-from tests.sim.seeds import quick, soaked
+from tests.sim.seeds import batches, quick
 
 
 def broken(seeds: range, *, fenced: bool = False) -> tuple[list[str], int]:
@@ -25,8 +25,10 @@ def broken(seeds: range, *, fenced: bool = False) -> tuple[list[str], int]:
     return found, moved
 
 
-@pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 600)])
-@pytest.mark.parametrize("fenced", [pytest.param(False, marks=pytest.mark.slow), True], ids=["unfenced", "fenced"])
+@pytest.mark.parametrize("seeds", [quick(0), *batches(1, 600)])
+@pytest.mark.parametrize(
+    "fenced", [pytest.param(False, marks=pytest.mark.long(piece="seeds")), True], ids=["unfenced", "fenced"]
+)
 def test_random_schedules_with_live_migration(fenced: bool, seeds: range) -> None:
     found, moved = broken(seeds, fenced=fenced)
     assert found == []

@@ -10,13 +10,13 @@ from coroctl.decision.settings import Fencing
 from tests.safety import must_hold
 from tests.schedules import schedule
 from tests.schedules.mixed_schedule import EDITS, draw_mixed
-from tests.sim.seeds import quick, soaked
+from tests.sim.seeds import batches, quick
 from tests.simulator.fault_types import Kind
 
 FOUND_A_FAULT = (1798494205002, 1798494205689, 1798522922802)
 
 
-@pytest.mark.parametrize("seeds", [quick(1), *map(quick, FOUND_A_FAULT), *soaked(2, 600, size=25)])
+@pytest.mark.parametrize("seeds", [quick(1), *map(quick, FOUND_A_FAULT), *batches(2, 600, size=25)])
 def test_random_schedules(seeds):
     for seed in seeds:
         drawn = draw_mixed(seed)
@@ -43,7 +43,7 @@ def features_of(drawn):
     }
 
 
-def test_any_three_features_meet_in_some_schedule_of_the_soak():
+def test_any_three_features_meet_in_some_schedule_with_a_fixed_seed():
     drawn = [features_of(draw_mixed(seed)) for seed in range(600)]
     apart = [three for three in combinations(drawn[0], 3) if not any(all(map(one.get, three)) for one in drawn)]
     assert not apart

@@ -9,7 +9,7 @@ import pytest
 from coroctl.decision.lease_types import FAILS_CHECK, Reason
 from coroctl.sim.clock import SECOND
 from tests.schedules import random_schedule, schedule
-from tests.sim.seeds import quick, soaked
+from tests.sim.seeds import batches, quick
 from tests.simulator.fault_types import Fault, Kind
 
 REASONS = sorted(reason.value for reason in (*FAILS_CHECK, Reason.CHECK_PENDING))
@@ -26,7 +26,7 @@ def with_checks(seed: int) -> schedule.Schedule:
     return drawn._replace(faults=tuple(sorted((*drawn.faults, *checks), key=lambda fault: fault.at)))
 
 
-@pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 100)])
+@pytest.mark.parametrize("seeds", [quick(0), *batches(1, 100)])
 def test_random_schedules(seeds: range) -> None:
     for seed in seeds:
         result, _ = schedule.run(with_checks(seed)._replace(service_first=True))

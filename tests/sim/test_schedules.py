@@ -10,7 +10,7 @@ from coroctl.decision.operator_requests import Verdict
 from coroctl.sim.clock import SECOND
 from tests.schedules import database_faults, random_schedule, schedule
 from tests.schedules.mutations import BUDGET
-from tests.sim.seeds import quick, soaked
+from tests.sim.seeds import batches, quick
 from tests.simulator.fault_types import Fault, Kind
 
 KEPT = {
@@ -27,14 +27,14 @@ KEPT = {
 (docs/internals/lease.md names them)."""
 
 
-@pytest.mark.parametrize("seeds", [quick(0), quick(1798494206080), *soaked(1, 1500)])
+@pytest.mark.parametrize("seeds", [quick(0), quick(1798494206080), *batches(1, 1500)])
 def test_random_schedules(seeds: range) -> None:
     for seed in seeds:
         result, _ = schedule.run(random_schedule.draw(seed))
         assert not result.violations, f"python -m coroctl.sim replay {seed}: {result.violations[0]}"
 
 
-@pytest.mark.parametrize("seeds", [quick(BUDGET), *soaked(BUDGET + 1, BUDGET + 5)])
+@pytest.mark.parametrize("seeds", [quick(BUDGET), *batches(BUDGET + 1, BUDGET + 5)])
 def test_random_schedules_in_which_voters_take_turns(seeds: range, monkeypatch: pytest.MonkeyPatch) -> None:
     """Otherwise they do so only in clusters that are larger than those of random schedules."""
     monkeypatch.setattr(heartbeat, "SMALL_CLUSTER_VOTERS", 0)
@@ -99,7 +99,7 @@ OF_NODES = ("PRIORITY", "PROMOTE", "SUSPEND", "RESUME")
 @pytest.mark.parametrize(
     ("seed", "verbs"),
     [
-        *(pytest.param(seed, OF_NODES, marks=pytest.mark.slow) for seed in (0, 1, 2)),
+        *(pytest.param(seed, OF_NODES, marks=pytest.mark.long(piece="seeds")) for seed in (0, 1, 2)),
         (3, (*OF_NODES, "RESTORE", "ADOPT")),
     ],
 )

@@ -22,11 +22,21 @@ def test_it_begins_with_a_holder_that_all_have_voted_for() -> None:
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize(("places", "depth"), [(2000, 3), pytest.param(8000, 4, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    ("places", "depth"), [(2000, 3), pytest.param(8000, 4, marks=pytest.mark.long(piece="searches"))]
+)
 def test_a_small_search_finds_nothing(places: int, depth: int) -> None:
     found = search(places)
     assert (found.complete, found.broken) == (True, "")
     assert found.depth >= depth
+
+
+@pytest.mark.long(piece="searches")
+@pytest.mark.timeout(1800)
+def test_no_order_of_events_breaks_a_promise() -> None:
+    found = search(150_000)
+    must_hold(not found.broken, found)
+    assert found.depth >= 4
 
 
 def test_a_broken_rule_is_found() -> None:
@@ -35,14 +45,16 @@ def test_a_broken_rule_is_found() -> None:
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize(("count", "places"), [(3, 100), pytest.param(4, 500, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    ("count", "places"), [(3, 100), pytest.param(4, 500, marks=pytest.mark.long(piece="searches"))]
+)
 def test_a_few_rounds_break_nothing(count: int, places: int) -> None:
     found = rounds.search(rounds.CUTS._replace(rounds=count))
     assert (found.complete, found.broken) == (True, "")
     assert found.places > places
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="searches")
 @pytest.mark.parametrize("rule", ["promise_outlasts_lease", "candidate_keeps_own_promise", "majority"])
 def test_rounds_find_what_no_order_of_few_events_shows(rule: str) -> None:
     """In `make test`, test_mutations runs the same searches."""
@@ -57,7 +69,7 @@ def test_the_parts_of_a_plan_play_its_last_round_once() -> None:
     assert sum(parts) == rounds.search(plan).places - before > max(parts)
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="searches")
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("part", range(PARTS))
 @pytest.mark.parametrize("plan", rounds.PLANS, ids=lambda plan: plan.name)
@@ -66,7 +78,7 @@ def test_whole_plans_break_nothing(plan: rounds.Plan, part: int) -> None:
     assert (found.complete, found.broken) == (True, "")
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="searches")
 @pytest.mark.parametrize("plan", data_moves.PLANS, ids=lambda plan: plan.name)
 def test_no_sequence_of_moves_loses_data(plan) -> None:
     found = data_moves.search(plan)
@@ -74,7 +86,7 @@ def test_no_sequence_of_moves_loses_data(plan) -> None:
     assert found.complete
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="searches")
 @pytest.mark.parametrize(
     ("plan", "rule"),
     [
@@ -92,7 +104,7 @@ def test_moves_lose_data_without_a_rule(plan, rule) -> None:
     assert found.broken.startswith(("P9", "P1c")), found
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="searches")
 @pytest.mark.parametrize("rule", ["promise_outlasts_lease", "candidate_keeps_own_promise"])
 def test_one_way_cuts_find_it_too(rule: str) -> None:
     found = rounds.search(rounds.ONE_WAY, without(rule))

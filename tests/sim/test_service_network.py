@@ -10,11 +10,11 @@ from coroctl.sim.clock import SECOND
 from tests.safety import must_hold
 from tests.schedules import schedule
 from tests.schedules.mixed_schedule import draw_mixed, hosts
-from tests.sim.seeds import quick, soaked
+from tests.sim.seeds import batches, quick
 from tests.simulator.fault_types import Fault, Kind
 
 
-@pytest.mark.parametrize("seeds", [quick(1), *soaked(2, 100, size=25)])
+@pytest.mark.parametrize("seeds", [quick(1), *batches(2, 100, size=25)])
 def test_random_schedules(seeds):
     for seed in seeds:
         drawn, random = draw_mixed(seed), Random(seed)  # noqa: S311

@@ -6,10 +6,10 @@ import pytest
 
 from tests.schedules import schedule
 from tests.schedules.fence_schedule import draw_with_disk
-from tests.sim.seeds import quick, soaked
+from tests.sim.seeds import batches, quick
 
 
-@pytest.mark.parametrize("seeds", [quick(0), *soaked(1, 600)])
+@pytest.mark.parametrize("seeds", [quick(0), *batches(1, 600)])
 def test_never_two_mounts(seeds):
     leases = 0
     for seed in seeds:

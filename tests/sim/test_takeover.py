@@ -8,7 +8,7 @@ from tests.schedules.takeover_times import distributions
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("runs", [1, *(pytest.param(runs, marks=pytest.mark.slow) for runs in (7, 25))])
+@pytest.mark.parametrize("runs", [1, *(pytest.param(runs, marks=pytest.mark.long(piece="seeds")) for runs in (7, 25))])
 def test_takeover_times(runs: int) -> None:
     killed, quick, handed = distributions(runs)
     print(killed, quick, handed, sep="\n")

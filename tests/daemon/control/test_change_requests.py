@@ -533,7 +533,9 @@ def holder_in(served: Served) -> tuple[NodeId, int] | None:
     return found and (found[0], found[2])
 
 
-@pytest.mark.parametrize("seed", [0, *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(1, 6))])
+@pytest.mark.parametrize(
+    "seed", [0, *(pytest.param(seed, marks=pytest.mark.long(piece="seeds")) for seed in range(1, 6))]
+)
 async def test_whatever_is_asked_what_was_foretold_happens(tmp_path: Path, seed: int) -> None:
     """Random changes, everything that can be forced is; nodes restart now and then."""
     random = Random(seed)  # noqa: S311

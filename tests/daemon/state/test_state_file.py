@@ -344,7 +344,7 @@ for counter in itertools.count(int(sys.argv[2])):
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("kills", [5, pytest.param(30, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("kills", [5, pytest.param(30, marks=pytest.mark.long(piece="repetitions"))])
 def test_killed_while_writing_the_state_is_the_old_or_the_new(tmp_path: Path, kills: int) -> None:
     path, counter, chance = tmp_path / "state.json", 0, random.Random(5)  # noqa: S311
     for _ in range(kills):

@@ -1,4 +1,4 @@
-"""The page on setting up by hand leads to a cluster that survives a power cut."""
+"""docs/guide/by-hand.md leads to a cluster that survives a power cut."""
 
 from __future__ import annotations
 

@@ -249,7 +249,7 @@ def test_stopped_it_leaves_no_address_no_manager_and_nobody_may_start_one(master
     assert master.show(MANAGER, "ActiveState") == "inactive"
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="packages")
 @pytest.mark.timeout(600)
 def test_taken_away_it_leaves_nothing_and_installed_offline_it_works(master: Served, tmp_path: Path) -> None:
     bring_wheels(master, tmp_path)

@@ -29,7 +29,7 @@ from tests.lab.setting_up.packages import copy_checkout
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="packages"), pytest.mark.timeout(1800)]
 
 TOP = Path(__file__).parents[3]
 NEWER = "99"

@@ -1,4 +1,7 @@
-"""The checker flags every violation that is played to it, and nothing else. The nodes run no corolistener here."""
+"""The checker flags every violation that is played to it, and nothing else. The nodes run no corolistener here.
+
+`make test` keeps one test for each kind of overlap, since every safety result of a lab rests on them.
+"""
 
 from __future__ import annotations
 
@@ -20,6 +23,7 @@ if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
 pytestmark = pytest.mark.lab
+of_the_lab = pytest.mark.long(piece="lab")
 
 DEAD_MAN = """\
 table arp corolistener {{
@@ -80,6 +84,7 @@ def play(three_nodes: Lab) -> Iterator[Play]:
         three_nodes.ask(name, "systemctl", "kill", "--signal=KILL", "vmmgr")
 
 
+@of_the_lab
 def test_a_move_in_order_is_not_flagged(play: Play) -> None:
     play.dead_man("node1", "node2")
     play.address("node1")
@@ -108,6 +113,7 @@ def manager_seen(checker: Checker, name: str) -> bool:
     return any(one.node == name and one.processes for one in checker.records().of(ServiceProcesses))
 
 
+@of_the_lab
 def test_the_kernels_count_of_a_lease_is_the_checkers(play: Play) -> None:
     """What ends an answer is what the checker says had to end it."""
     play.dead_man("node1")
@@ -141,6 +147,7 @@ def test_a_second_address_by_hand_is_flagged_from_both_sides(play: Play) -> None
     assert {(each.first, each.second) for each in report.speakers} == {("node1", "node3")}
 
 
+@of_the_lab
 def test_a_second_holder_behind_a_cut_is_flagged(play: Play) -> None:
     """A client sees one of them; the bridge and the kernel see both."""
     play.address("node1")
@@ -171,6 +178,7 @@ def test_an_overlap_of_leases_is_flagged_though_nobody_was_asked(play: Play) -> 
     assert [(each.first, each.second) for each in report.holders] == [("node1", "node2")]
 
 
+@of_the_lab
 def test_a_flushed_gate_is_an_open_one(play: Play) -> None:
     play.dead_man("node1", "node2")
     play.address("node1")
@@ -182,6 +190,7 @@ def test_a_flushed_gate_is_an_open_one(play: Play) -> None:
     until(lambda: bool(play.checker.report().holders), 60, "two holders to be seen")
 
 
+@of_the_lab
 def test_a_dead_man_without_its_rules_lets_the_node_speak(play: Play) -> None:
     play.dead_man("node1")
     play.address("node1")
@@ -190,6 +199,7 @@ def test_a_dead_man_without_its_rules_lets_the_node_speak(play: Play) -> None:
     until(lambda: (play.open_after(start) or 0) > 1 << 61, 60, "the missing rules to be seen")
 
 
+@of_the_lab
 def test_a_flushed_set_is_a_lease_no_more(play: Play) -> None:
     play.dead_man("node1")
     play.renew("node1", 60_000)
@@ -210,6 +220,7 @@ def test_a_second_manager_is_flagged(play: Play) -> None:
     assert report.holders == ()
 
 
+@of_the_lab
 def test_a_manager_on_a_frozen_node_is_excused_and_no_longer(play: Play) -> None:
     play.manager("node1")
     until(lambda: manager_seen(play.checker, "node1"), 60, "the manager to be seen")
@@ -224,11 +235,13 @@ def test_a_manager_on_a_frozen_node_is_excused_and_no_longer(play: Play) -> None
     until(lambda: bool(play.checker.report().services), 60, "the excuse to end")
 
 
+@of_the_lab
 def test_a_fault_that_does_not_bite_is_an_error(play: Play) -> None:
     with pytest.raises(LabError, match="was to stand still"), play.checker.frozen("node1", "corosync"):
         play.lab.thaw("node1", "corosync")
 
 
+@of_the_lab
 def test_a_term_that_repeats_is_flagged(play: Play) -> None:
     line = "2026-11-22T10:00:0{second}.000+00:00 info {name} 7 lease tenure=7/1"
     for second, name in enumerate(("node1", "node2")):
@@ -241,6 +254,7 @@ def test_a_term_that_repeats_is_flagged(play: Play) -> None:
             play.lab.run(name, "rm", "/var/log/corolistener.log")
 
 
+@of_the_lab
 def test_a_node_that_is_powered_off_holds_nothing_any_more(play: Play) -> None:
     play.address("node3")
     play.checker.wait_answer("node3")
@@ -259,6 +273,7 @@ def held(checker: Checker, name: str) -> bool:
     return bool(received) and received[-1]
 
 
+@of_the_lab
 def test_the_checker_leaves_nothing_behind(three_nodes: Lab) -> None:
     with Checker(three_nodes, provoked=True) as checker:
         assert exists(probe.cable(three_nodes.plan))
@@ -267,7 +282,7 @@ def test_the_checker_leaves_nothing_behind(three_nodes: Lab) -> None:
         checker.records()
 
 
-@pytest.mark.slow
+@of_the_lab
 def test_a_second_holder_of_any_virtual_ip_is_flagged(make_lab) -> None:
     lab = make_lab(Wanted(nodes=2, networks=2, extra_ips=("ipv6", "ipv4@eth1", "ipv6@eth1")))
 

@@ -7,7 +7,7 @@ import pytest
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.evidence import journals
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="lab")]
 
 
 def test_the_journals_show_a_kill_by_the_guard_although_another_node_is_off(make_lab):

@@ -15,7 +15,7 @@ from coroctl.lab.plan import ipv6_of
 if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="lab")]
 
 
 def hears(lab: Lab, listener: str, speaker: str) -> bool:

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
 pytestmark = pytest.mark.lab
+of_the_lab = pytest.mark.long(piece="lab")
 
 COROCTL = (sys.executable, "-m", "coroctl")
 
@@ -72,6 +73,7 @@ def test_the_commands_as_a_person_types_them(clean: dict[str, set[str]]) -> None
     assert_nothing_new(clean)
 
 
+@of_the_lab
 def test_status_names_what_can_be_touched_from_outside(three_nodes: Lab) -> None:
     three_nodes.kill("node3")
     answer = coroctl("lab", "status", "--name", three_nodes.plan.name, "--json")
@@ -87,7 +89,7 @@ def test_status_names_what_can_be_touched_from_outside(three_nodes: Lab) -> None
     assert one["addresses"][0] in three_nodes.run("node1", "ip", "-4", "address", "show", "eth0")
 
 
-@pytest.mark.slow
+@of_the_lab
 def test_two_labs_do_not_see_each_other(make_lab: MakeLab, three_nodes: Lab) -> None:
     other = make_lab(Wanted(nodes=2))
     assert {network.subnet for network in other.plan.networks}.isdisjoint(
@@ -101,13 +103,13 @@ def test_two_labs_do_not_see_each_other(make_lab: MakeLab, three_nodes: Lab) -> 
 
 
 @pytest.mark.parametrize("transport", ["udp", "udpu"])
-@pytest.mark.slow
+@of_the_lab
 def test_other_transports_form(make_lab: MakeLab, transport: str) -> None:
     lab = make_lab(Wanted(nodes=2, transport=transport))
     assert f"transport {transport}\n" in lab.run("node1", "corosync-cfgtool", "-s")
 
 
-@pytest.mark.slow
+@of_the_lab
 def test_two_networks_are_two_links(make_lab: MakeLab) -> None:
     lab = make_lab(Wanted(nodes=2, networks=2))
     links = lab.run("node1", "corosync-cfgtool", "-s")
@@ -141,7 +143,7 @@ nodelist {
 """
 
 
-@pytest.mark.slow
+@of_the_lab
 def test_a_file_is_taken_with_this_labs_addresses(make_lab: MakeLab, tmp_path: Path) -> None:
     file = tmp_path / "corosync.conf"
     file.write_text(CONF)
@@ -159,6 +161,7 @@ def test_a_file_is_taken_with_this_labs_addresses(make_lab: MakeLab, tmp_path: P
 @pytest.mark.parametrize(
     ("text", "reason"), [("totem {\n", "totem"), ("totem {\n}\n", "no node"), (None, "no such file")]
 )
+@of_the_lab
 def test_a_bad_file_is_refused_and_leaves_nothing(
     clean: dict[str, set[str]], tmp_path: Path, text: str | None, reason: str
 ) -> None:
@@ -172,13 +175,14 @@ def test_a_bad_file_is_refused_and_leaves_nothing(
 
 
 @pytest.mark.parametrize("name", ["", "-x", "a/b", "UP", "a" * 21, "é"])
+@of_the_lab
 def test_a_bad_name_is_refused_and_leaves_nothing(clean: dict[str, set[str]], name: str) -> None:
     with pytest.raises(LabError, match="is not a valid lab name"):
         up(Wanted(name=name))
     assert_nothing_new(clean)
 
 
-@pytest.mark.slow
+@of_the_lab
 def test_a_lab_that_does_not_form_says_so_and_is_gone(clean: dict[str, set[str]], tmp_path: Path) -> None:
     file = tmp_path / "corosync.conf"
     file.write_text(CONF.replace("token: 1100", "token: nonsense"))
@@ -188,7 +192,7 @@ def test_a_lab_that_does_not_form_says_so_and_is_gone(clean: dict[str, set[str]]
 
 
 @pytest.mark.parametrize("signal_", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
-@pytest.mark.slow
+@of_the_lab
 def test_interrupted_while_coming_up(clean: dict[str, set[str]], signal_: signal.Signals) -> None:
     process = subprocess.Popen([*COROCTL, "lab", "up", "--name", "test-cut-short"], stderr=subprocess.PIPE)
     try:
@@ -228,19 +232,19 @@ def run_inner(tmp_path: Path, end: str) -> int:
     return subprocess.run(command, cwd=tmp_path, env=quick, capture_output=True, check=False, timeout=200).returncode
 
 
-@pytest.mark.slow
+@of_the_lab
 def test_a_failed_test_leaves_nothing(clean: dict[str, set[str]], tmp_path: Path) -> None:
     assert run_inner(tmp_path, "assert not lab") == pytest.ExitCode.TESTS_FAILED
     assert_nothing_new(clean)
 
 
-@pytest.mark.slow
+@of_the_lab
 def test_ctrl_c_in_a_test_leaves_nothing(clean: dict[str, set[str]], tmp_path: Path) -> None:
     assert run_inner(tmp_path, "os.kill(os.getpid(), signal.SIGINT)") == pytest.ExitCode.INTERRUPTED
     assert_nothing_new(clean)
 
 
-@pytest.mark.slow
+@of_the_lab
 def test_gc_removes_what_a_killed_run_left(clean: dict[str, set[str]], tmp_path: Path, three_nodes: Lab) -> None:
     before = residue()
     assert run_inner(tmp_path, "os.kill(os.getpid(), signal.SIGKILL)") == -signal.SIGKILL
@@ -251,6 +255,7 @@ def test_gc_removes_what_a_killed_run_left(clean: dict[str, set[str]], tmp_path:
     assert three_nodes.is_on("node1")
 
 
+@of_the_lab
 def test_gc_removes_the_pieces_of_a_lab_without_books(clean: dict[str, set[str]]) -> None:
     plan = up(Wanted(name="test-bookless", nodes=1, token_ms=1000, service="postgresql"))
     (plan.folder / "lab.json").unlink()
@@ -260,12 +265,13 @@ def test_gc_removes_the_pieces_of_a_lab_without_books(clean: dict[str, set[str]]
     assert_nothing_new(clean)
 
 
+@of_the_lab
 def test_down_of_nothing_is_no_error() -> None:
     assert down("nothing") is False
     assert coroctl("lab", "down", "--name", "nothing").returncode == 0
 
 
-@pytest.mark.slow
+@of_the_lab
 def test_sixteen_nodes(make_lab: MakeLab) -> None:
     lab = make_lab(Wanted(nodes=16, token_ms=5000))
     seen = lab.listing("node16")

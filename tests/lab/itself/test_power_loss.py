@@ -17,7 +17,7 @@ from coroctl.lab.services import shared_disk
 from tests.lab.itself.test_life import COROCTL, coroctl
 from tests.lab.lab import Lab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="lab")]
 
 LOG = "/var/log/corolistener.log"
 KEPT = "synced\n"
@@ -71,7 +71,6 @@ def test_a_cut_loses_what_is_unsynced_and_nothing_stays_behind():
     wait_released(name, devices)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL], ids=["Ctrl-C", "killed, then gc"])
 def test_an_interrupted_start_leaves_no_disk(number):
     name = f"t{os.getpid()}-ended"
@@ -89,7 +88,6 @@ def test_an_interrupted_start_leaves_no_disk(number):
         down(name)
 
 
-@pytest.mark.slow
 def test_a_reboot_and_a_shutdown_lose_nothing(make_lab):
     lab = make_lab(Wanted(nodes=2, lose_unsynced=True))
     before = lab.init_pid("node1")
@@ -104,7 +102,6 @@ def test_a_reboot_and_a_shutdown_lose_nothing(make_lab):
     assert [read(lab, name, "/etc") for name in lab.names] == ["synced\nunsynced\n"] * 2
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_the_fence_agent_cuts_the_shared_disk_only_with_the_node_that_has_it_mounted(make_lab):
     lab = make_lab(Wanted(service="postgresql", lose_unsynced=True))

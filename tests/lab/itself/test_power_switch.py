@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from tests.lab.fixtures import MakeLab
     from tests.lab.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="lab")]
 
 
 def call(of: Lab, action: str, plug: str, timeout_s: float = 10) -> int:

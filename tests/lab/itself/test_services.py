@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from coroctl.lab.services.catalog import Service
     from tests.lab.fixtures import MakeLab
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="lab"), pytest.mark.timeout(600)]
 
 
 @pytest.fixture(scope="module", params=["postgresql", "mysql", "container"])

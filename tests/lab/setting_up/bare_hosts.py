@@ -31,12 +31,12 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 STEP_S = 900
-MARKS = [
+QUICK_MARKS = [
     pytest.mark.lab,
-    pytest.mark.slow,
     pytest.mark.timeout(1800),
     pytest.mark.skipif(not Path("/usr/sbin/sshd").exists(), reason="openssh-server is not installed"),
 ]
+MARKS = [*QUICK_MARKS, pytest.mark.slow]
 
 _EMPTY = """
 export DEBIAN_FRONTEND=noninteractive

@@ -1,4 +1,4 @@
-"""The tutorial: nginx on three bare hosts by one command, and a failover."""
+"""docs/guide/tutorial.md: nginx on three bare hosts by one command, and a failover."""
 
 from __future__ import annotations
 

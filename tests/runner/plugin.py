@@ -1,0 +1,123 @@
+"""The runner's side within pytest: selects and orders the tests, and writes a line of JSON for each step of the run.
+
+``--runner FOLDER`` names the folder with both files. Only the processes that run tests write there.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+from collections import Counter
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+import pytest
+
+from tests.runner.ledger import Outcome, file_of
+from tests.safety import is_violation
+
+if TYPE_CHECKING:
+    from collections.abc import Generator
+
+QUEUE = "queue.json"
+STEPS = "steps.jsonl"
+
+_REPORTS = pytest.StashKey[list[pytest.TestReport]]()
+_VIOLATED = pytest.StashKey[bool]()
+_LEFT_OUT = pytest.StashKey[list[str]]()
+_uncollected: list[str] = []
+
+
+class Queue(NamedTuple):
+    """Which of the collected tests run, and in which order. The tests of a file stay together, in their own order."""
+
+    left_out: list[str]
+    first: list[str]
+    """These files lead."""
+    near: list[str]
+    """Of these files, nearest first, so many follow as make up a third of all."""
+    seconds: dict[str, float] | None
+    """Unless this is None, the other files follow longest first, so that the processes finish together."""
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--runner", type=Path, help="the folder that tests.runner has made for this run")
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    queue = Queue(*json.loads((config.getoption("runner") / QUEUE).read_text()))
+    left_out = set(queue.left_out)
+    config.stash[_LEFT_OUT] = [item.nodeid for item in items if item.nodeid in left_out]
+    files = {file_of(item.nodeid) for item in items}
+    leading = [*queue.first, *[file for file in queue.near if file in files][: (len(files) + 2) // 3]]
+    items[:] = [item for item in items if item.nodeid not in left_out]
+    lengths: Counter[str] = Counter()
+    for item in items if queue.seconds is not None else ():
+        lengths[file_of(item.nodeid)] += queue.seconds.get(item.nodeid) or _guessed_seconds(item)
+    order = dict.fromkeys([*leading, *(file for file, _ in lengths.most_common())])
+    places = {file: place for place, file in enumerate(order)}
+    items.sort(key=lambda item: places.get(file_of(item.nodeid), len(places)))
+
+
+def _guessed_seconds(item: pytest.Item) -> float:
+    """A fresh clone has no record. Tests are commonly given ten times as long as they take."""
+    limit = item.get_closest_marker("timeout")
+    return (limit.args[0] if limit and limit.args else 300) / 10
+
+
+def pytest_collectreport(report: pytest.CollectReport) -> None:
+    if report.failed:
+        _uncollected.append(f"{report.nodeid}\n{report.longreprtext}")
+
+
+def pytest_collection_finish(session: pytest.Session) -> None:
+    tests = [item.nodeid for item in session.items]
+    left_out = session.config.stash.get(_LEFT_OUT, [])
+    _write(session.config, step="collected", tests=tests, left_out=left_out, errors=_uncollected)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_protocol(item: pytest.Item) -> None:
+    _write(item.config, step="began", test=item.nodeid)
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_makereport(
+    item: pytest.Item, call: pytest.CallInfo[None]
+) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
+    reports = item.stash.setdefault(_REPORTS, [])
+    reports.append(report)
+    if report.failed and call.excinfo and is_violation(call.excinfo.value):
+        item.stash[_VIOLATED] = True
+    violated = item.stash.get(_VIOLATED, False)
+    if violated or call.when == "teardown":  # after a violation, the teardown may never end
+        outcome = Outcome.VIOLATED if violated else _outcome(reports)
+        seconds = sum(one.duration for one in reports)
+        _write(item.config, step="ended", test=item.nodeid, outcome=outcome, seconds=seconds, report=_text(reports))
+    if call.when == "teardown":
+        reports.clear()
+    return report
+
+
+def _outcome(reports: list[pytest.TestReport]) -> Outcome:
+    outcomes = {report.outcome for report in reports}
+    return next(outcome for outcome in (Outcome.FAILED, Outcome.SKIPPED, Outcome.PASSED) if outcome in outcomes)
+
+
+def _text(reports: list[pytest.TestReport]) -> str:
+    """Return why the test has not passed. For a failure, add what it and its fixtures printed, each section once."""
+    reasons = [one.longreprtext for one in reports if not one.passed]
+    failed = _outcome(reports) is Outcome.FAILED
+    sections = dict(section for one in reports for section in one.sections) if failed else {}
+    return "\n".join([*reasons, *(f"-------- {title}\n{text}" for title, text in sections.items())])
+
+
+def _write(config: pytest.Config, **fields: object) -> None:
+    """Append in one call, so that the lines of several processes do not mix."""
+    handle = os.open(config.getoption("runner") / STEPS, os.O_WRONLY | os.O_APPEND)
+    try:
+        os.write(handle, f"{json.dumps(fields)}\n".encode())
+    finally:
+        os.close(handle)

@@ -1,0 +1,173 @@
+"""One run of pytest: starts it, follows its steps, prints the progress, and stops it when told to."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+from coroctl.lab import lifecycle
+from tests.runner.ledger import BAD, Outcome
+from tests.runner.plugin import QUEUE, STEPS, Queue
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+    from typing import BinaryIO
+
+    from tests.runner.tiers import Lane
+
+_QUIET_S = 60
+"""After so long without a line, the tests that are running are named."""
+_STOP_S = 60
+
+
+@dataclass
+class Run:
+    """What has become of the tests of one run."""
+
+    tests: list[str] = field(default_factory=list)
+    """Those that were to run."""
+    left_out: list[str] = field(default_factory=list)
+    outcomes: dict[str, Outcome] = field(default_factory=dict)
+    seconds: dict[str, float] = field(default_factory=dict)
+    reports: dict[str, str] = field(default_factory=dict)
+    lasted_s: float = 0
+    stopped: bool = False
+    trouble: str = ""
+    """Why tests could not be run."""
+
+    def those(self, *outcomes: Outcome) -> list[str]:
+        return [test for test, outcome in self.outcomes.items() if outcome in outcomes]
+
+    @property
+    def unreached(self) -> list[str]:
+        return [test for test in self.tests if test not in self.outcomes]
+
+
+@contextlib.contextmanager
+def prepared(lane: Lane, queue: Queue, words: Sequence[str]) -> Iterator[tuple[list[str], Path]]:
+    """Yield the command that runs a lane with these further arguments, and the folder of the plugin's files."""
+    with tempfile.TemporaryDirectory(prefix="coroctl-runner-") as scratch:
+        folder = Path(scratch)
+        (folder / QUEUE).write_text(json.dumps(queue))
+        (folder / STEPS).touch()
+        pytest_ = ["nice", f"-n{lane.nice}", sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider"]
+        selection = ["-m", lane.marks, "-o", f"testpaths={lane.folder}", f"--timeout={lane.timeout_s}"]
+        yield [*pytest_, "-p", "tests.runner.plugin", f"--runner={folder}", *selection, *words], folder
+
+
+@contextlib.contextmanager
+def started(
+    top: Path, lane: Lane, queue: Queue, words: Sequence[str], keep: Callable[[Run, list[str]], None]
+) -> Iterator[Follower]:
+    """Start pytest, and stop it at the end unless it has ended. ``keep`` is called with tests that have an outcome."""
+    with (
+        prepared(lane, queue, words) as (command, folder),
+        (folder / STEPS).open("rb") as steps,
+        (folder / "output").open("w") as output,
+    ):
+        pipes = {"stdin": subprocess.DEVNULL, "stdout": output}
+        follower = Follower(lane, subprocess.Popen(command, cwd=top, process_group=0, **pipes), steps, keep)
+        try:
+            yield follower
+        finally:
+            follower.stop()
+        run, code = follower.run, follower.process.returncode
+        if not run.stopped and not run.trouble and not _is_explained(run, code):
+            last_words = (folder / "output").read_text(errors="replace")[-6000:]
+            run.trouble = f"pytest ended with code {code}\n{last_words}"
+
+
+def _is_explained(run: Run, code: int) -> bool:
+    """Return whether every test has ended, and their outcomes account for pytest's exit code."""
+    if run.those(*BAD):
+        return not run.unreached and code == pytest.ExitCode.TESTS_FAILED
+    return not run.unreached and code in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED)
+
+
+class Follower:
+    def __init__(
+        self, lane: Lane, process: subprocess.Popen[bytes], steps: BinaryIO, keep: Callable[[Run, list[str]], None]
+    ) -> None:
+        self.run = Run()
+        self.process = process
+        self._lane = lane
+        self._steps = steps
+        self._keep = keep
+        self._rest = b""
+        self._running: dict[str, float] = {}
+        self._began = self._spoke = time.monotonic()
+
+    def ends_within(self, seconds: float) -> bool:
+        if self.process.returncode is None:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self.process.wait(seconds)
+            self.run.lasted_s = time.monotonic() - self._began
+        return self.process.returncode is not None
+
+    def look(self) -> None:
+        """Take the new steps. After an interruption, only a violation says anything about the tests."""
+        *lines, self._rest = (self._rest + self._steps.read()).split(b"\n")
+        steps = map(json.loads, lines)
+        valid = [step for step in steps if not self.run.stopped or step.get("outcome") == Outcome.VIOLATED]
+        for step in valid:
+            self._take(step)
+        if ended := [step["test"] for step in valid if step["step"] == "ended"]:
+            self._keep(self.run, list(dict.fromkeys(ended)))
+        now = time.monotonic()
+        if now - self._spoke > _QUIET_S:
+            for test, began in self._running.items():
+                self._say("running", now - began, test)
+
+    def stop(self) -> None:
+        """Unless pytest has ended, interrupt it as Ctrl-C does, and remove the labs that it leaves."""
+        ended = self.ends_within(0)
+        self.look()
+        if ended:
+            return
+        self.run.stopped = True
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self.process.pid, signal.SIGINT)
+            self.ends_within(_STOP_S)
+            os.killpg(self.process.pid, signal.SIGKILL)
+        self.process.wait()
+        self.look()
+        if os.geteuid() == 0 and lifecycle.plans():
+            lifecycle.gc()
+
+    def _take(self, step: dict[str, Any]) -> None:
+        run = self.run
+        if step["step"] == "collected":
+            if not run.tests and step["tests"]:  # each of pytest's processes reports the same
+                print(f"{self._lane.name}: {len(step['tests'])} to run, {len(step['left_out'])} left out", flush=True)
+            run.tests, run.left_out = step["tests"], step["left_out"]
+            run.trouble = "\n".join(f"cannot collect {error}" for error in step["errors"])
+        elif step["step"] == "began":
+            self._running[step["test"]] = time.monotonic()
+        else:
+            self._end(step["test"], Outcome(step["outcome"]), step["seconds"], step["report"])
+
+    def _end(self, test: str, outcome: Outcome, seconds: float, report: str) -> None:
+        """A violation is reported twice: at once, and with what the teardown has printed."""
+        self._running.pop(test, None)
+        before = self.run.outcomes.get(test)
+        if before is Outcome.VIOLATED and outcome is not before:  # pytest-xdist runs it again if its process dies
+            return
+        self.run.outcomes[test], self.run.seconds[test], self.run.reports[test] = outcome, seconds, report
+        if outcome is not before and (outcome in BAD or not self._lane.quiet):
+            self._say(outcome.upper() if outcome in BAD else outcome, seconds, test)
+
+    def _say(self, what: str, seconds: float, test: str) -> None:
+        self._spoke = time.monotonic()
+        count = f"{len(self.run.outcomes)}/{len(self.run.tests)}"
+        print(f"{count:>9} {what:<8} {seconds:4.0f} s  {test}", flush=True)

@@ -1,0 +1,71 @@
+"""What the runner prints at the end: the reports of failures, the counts of each lane, and the verdict."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from tests.runner.ledger import BAD, GOOD, Outcome, file_of
+
+if TYPE_CHECKING:
+    from tests.runner.ledger import Ledger
+    from tests.runner.pytest_run import Run
+    from tests.runner.tiers import Lane, Tier
+
+_LABELS = {
+    Outcome.VIOLATED: "SAFETY VIOLATION",
+    Outcome.FAILED: "FAILED",
+    Outcome.UNSTEADY: "unsteady",
+    Outcome.SKIPPED: "skipped",
+}
+
+
+def sum_up(tier: Tier, runs: dict[Lane, Run], earlier: dict[str, Outcome], ledger: Ledger) -> bool:
+    """Print the summary, and return whether nothing has failed. ``earlier`` has the outcomes of tests left out."""
+    for run in runs.values():  # CI keeps no files
+        for test in run.those(Outcome.UNSTEADY, *BAD):
+            print(f"======== {test}\n{run.reports[test]}")
+    print()
+    for lane in tier.lanes:
+        lines = _lines(runs[lane], earlier) if lane in runs else ["not reached"]
+        print(f"{lane.name}: " + "\n  ".join(lines))
+    outcomes: list[Outcome] = []
+    for run in runs.values():
+        outcomes += [*run.outcomes.values(), *(earlier[test] for test in run.left_out)]
+        for test in run.those(Outcome.UNSTEADY, *BAD):  # Sometimes only the end of the output is kept.
+            print(f"cause in {test}: {_cause(run.reports[test])}\n  see {ledger.reports_of(test)}")
+    passed = sum(outcome in GOOD for outcome in outcomes)
+    failed = sum(outcome in BAD for outcome in outcomes) + sum(bool(_trouble(run)) for run in runs.values())
+    verdict = f"{passed} passed, {failed} failed, {outcomes.count(Outcome.SKIPPED)} skipped"
+    print(f"{tier.name}: {verdict if passed or failed else 'no test has run'}")
+    return passed > 0 and not failed
+
+
+def _trouble(run: Run) -> str:
+    only_skipped = set(run.outcomes.values()) == {Outcome.SKIPPED} and not run.left_out and not run.stopped
+    return run.trouble or ("all tests were skipped" if only_skipped else "")
+
+
+def _cause(report: str) -> str:
+    """Return the first line of the first error in a report of pytest."""
+    return next((line[1:].strip()[:300] for line in report.splitlines() if line.startswith("E ")), "no error is named")
+
+
+def _lines(run: Run, earlier: dict[str, Outcome]) -> list[str]:
+    """Return a line with the counts of a lane, and one for each test that has not simply passed."""
+    violated_before = [test for test in run.left_out if earlier[test] is Outcome.VIOLATED]
+    counts = {
+        "passed": len(run.those(Outcome.PASSED)),
+        "had passed before": len(run.left_out) - len(violated_before),
+        "unsteady": len(run.those(Outcome.UNSTEADY)),
+        "failed": len(run.those(*BAD)) + len(violated_before),
+        "skipped": len(run.those(Outcome.SKIPPED)),
+        "not reached": len(run.unreached),
+    }
+    counted = ", ".join(f"{count} {what}" for what, count in counts.items() if count) or "no tests"
+    return [
+        f"{counted}; {'stopped after ' if run.stopped else ''}{run.lasted_s / 60:.1f} min",
+        *(f"{_LABELS[Outcome.VIOLATED]} in an earlier run of the same code: {test}" for test in violated_before),
+        *(f"{label}: {test}" for outcome, label in _LABELS.items() for test in run.those(outcome)),
+        *(f"not reached: {file}" for file in dict.fromkeys(map(file_of, run.unreached))),
+        *filter(None, [_trouble(run)]),
+    ]

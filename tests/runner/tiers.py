@@ -1,0 +1,97 @@
+"""The three tiers. A test's markers decide to which one it belongs, and a lane selects by them."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from typing import NamedTuple
+
+TOP = Path(__file__).parents[2]
+LABS = 3
+"""More labs at once distort every result on two cores."""
+CORES = len(os.sched_getaffinity(0))
+_LAB = "tests/lab"
+
+
+class Lane(NamedTuple):
+    """One run of pytest, whose processes take their tests from one queue."""
+
+    name: str
+    about: str
+    marks: str
+    processes: int = LABS
+    by_file: bool = True
+    """Whether the tests of a file run in one process, so that they can share a lab."""
+    folder: str = "tests"
+    first: tuple[str, ...] = ()
+    """Files that lead the queue, whatever has changed."""
+    timeout_s: int = 1800
+    """For tests that have no limit of their own."""
+    nice: int = 0
+    quiet: bool = False
+    """Whether there are too many tests to print a line for each."""
+    chunk: int = 1
+    """At most so many tests are handed to a process at once, unless they go by file."""
+    nearest_first: bool = False
+    """Whether the files that are nearest to the latest changes lead the queue."""
+
+
+class Tier(NamedTuple):
+    name: str
+    stages: tuple[tuple[Lane, ...], ...]
+    """The stages run one after the other, and the lanes of a stage side by side."""
+    resumes: bool = True
+    """Whether a test is left out that has passed with the same inputs."""
+
+    @property
+    def lanes(self) -> list[Lane]:
+        return [lane for stage in self.stages for lane in stage]
+
+
+def _piece(name: str, about: str, processes: int = LABS, *, by_file: bool = True) -> Lane:
+    return Lane(name, about, f"long(piece='{name}')", processes, by_file)
+
+
+_PROMISES = Lane("clusters", "the README's promises on real clusters", "lab and not slow", folder=_LAB, timeout_s=300)
+# Real clusters mostly wait, so these tests run on what they leave of the processor. With nice 19 they would hit time
+# limits of the code under test.
+_OTHERS = Lane(
+    "others",
+    "the tests without a cluster",
+    "not lab and not slow",
+    processes=2 * CORES,
+    by_file=False,
+    timeout_s=900,
+    nice=10,
+    quiet=True,
+    chunk=100,
+)
+_SCHEDULES = Lane(
+    "schedules",
+    "new random schedules, and beside them the slow tests without a cluster",
+    "not lab and slow and not long",
+    by_file=False,
+    first=("tests/sim/test_new_schedules.py",),
+    quiet=True,
+)
+_PROPERTIES = Lane(
+    "clusters", "each property that needs a real cluster", "lab and slow and not long", folder=_LAB, nearest_first=True
+)
+
+# Many of its tests check the documents and the other tests, so no earlier pass can stand for them.
+TEST = Tier("test", ((_PROMISES, _OTHERS),), resumes=False)
+SOAK = Tier("soak", ((_SCHEDULES,), (_PROPERTIES,)))
+PIECES = (
+    _piece("searches", "the exhaustive searches, and the mutations", CORES, by_file=False),
+    _piece("seeds", "thousands of schedules with fixed seeds", CORES, by_file=False),
+    _piece("repetitions", "the long forms of tests, with many rounds or examples", 1),
+    _piece("alone", "tests on real clusters that need the machine for themselves", 1),
+    _piece("packages", "packages, upgrades, and the recording of a release"),
+    _piece("debian13", "the .deb on Debian 13 with cgroup v2 alone"),
+    _piece("pythons", "the quick tests on the system's Python, on 3.13 and on 3.14", 1),
+    _piece("lab", "the lab and its checker themselves"),
+)
+
+
+def long(pieces: tuple[Lane, ...] = PIECES) -> Tier:
+    return Tier("long", tuple((piece,) for piece in pieces))
