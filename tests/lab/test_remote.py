@@ -107,7 +107,7 @@ def test_a_change_names_who_asked_and_is_unknown_if_the_connection_is_lost(make_
     assert sum(" asked " in line for line in lab.log(master)) == 1
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="packages")
 def test_a_change_through_the_former_release(make_lab, tmp_path):
     archive = ["git", "-C", str(PROGRAM.parent), "archive", FORMER_RELEASE, "coroctl"]
     found = subprocess.run(archive, env=GIT_ENVIRONMENT, capture_output=True, check=False)

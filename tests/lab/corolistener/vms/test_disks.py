@@ -340,7 +340,7 @@ def test_a_disk_lock_that_outlives_its_node_delays_the_recovery_and_no_more(vm_c
     vm_cluster.finish(("vm3",), victim)
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="packages")
 def test_an_upgrade_brings_the_inventory_up_to_date(vm_cluster: VmCluster, tmp_path: Path) -> None:
     """The owner is upgraded first: nodes of the former release decode what it reports, and store what it has read."""
     vm, lab, cluster = Vm(vm_cluster, "vm1"), vm_cluster.lab, vm_cluster.cluster
