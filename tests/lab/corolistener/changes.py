@@ -56,13 +56,50 @@ class Files:
         return {name: sha256(self.file(name)).hexdigest() for name in self.cluster.lab.names}
 
     def wait_same(self, *names: str, beyond: int = 0, timeout_s: float = 60) -> None:
-        """Until these nodes (all by default) have one file, of a version beyond that one."""
+        """Until these nodes (all by default) have one file, of a version beyond that one.
+
+        SafetyViolation if they stay with different files of one version.
+        """
         wanted = names or self.cluster.lab.names
 
         def same() -> bool:
             return len({self.file(name) for name in wanted}) == 1 and self.version(wanted[0]) > beyond
 
-        until(same, timeout_s, f"one file on {', '.join(wanted)}")
+        try:
+            until(same, timeout_s, f"one file on {', '.join(wanted)}")
+        except LabError:
+            versions = [read_cluster(Document.parse(file)).config_version for file in set(map(self.file, wanted))]
+            must_hold(len(set(versions)) == len(versions), f"several files of one version: {self.digests()}")
+            raise
+
+    def agreed_priorities(self) -> dict[str, dict[str, str]]:
+        """Return `priorities` of each node as soon as all are equal: a new master may be raising its own."""
+
+        def agreed() -> dict[str, dict[str, str]] | None:
+            held = {name: self.priorities(name) for name in self.cluster.lab.names}
+            first, *others = held.values()
+            return held if all(other == first for other in others) else None
+
+        self.wait_same()
+        return until(agreed, 60, "the same priorities on all nodes")
+
+    def insist_priority(self, name: str, *acknowledged: int) -> None:
+        """Wait until all files give a former standby one of these priorities. SafetyViolation if no file does.
+
+        The largest priority counts as well, because a standby that becomes master raises its own.
+        """
+        nodeid, names = str(self.cluster.nodeid(name)), self.cluster.lab.names
+
+        def kept(at: str) -> bool:
+            others = {node: int(prio) for node, prio in self.priorities(at).items()}
+            own = others.pop(nodeid)
+            return own in acknowledged or own > max(others.values())
+
+        try:
+            until(lambda: all(map(kept, names)), 60, f"the new priority of {name} to be in all files")
+        except LabError:
+            must_hold(any(map(kept, names)), f"the acknowledged priority {acknowledged} of {name} is in no file")
+            raise
 
     def versions(self) -> dict[int, set[str]]:
         """Every version that any node has had from the cluster, or has now, with the files of that number.

@@ -179,6 +179,32 @@ class Cluster:
         what = f"the manager to {'run' if running else 'end'} on {name}"
         until(lambda: self.service_on(name) is running, timeout_s, what)
 
+    def wait_no_address(self, name: str, timeout_s: float = 60) -> None:
+        until(lambda: not self.has_address(name), timeout_s, f"the virtual IP to leave {name}")
+
+    def wait_output(self, name: str, words: str, *command: str, timeout_s: float = 60) -> str:
+        """Repeat a command on the node until it prints these words, and return its output."""
+        printed = ""
+
+        def prints() -> bool:
+            nonlocal printed
+            printed = self.lab.ask(name, *command).stdout
+            return words in printed
+
+        try:
+            self.lab.until(prints, timeout_s, f"`{' '.join(command)}` on {name} to print {words!r}")
+        except LabError:
+            print(printed)
+            raise
+        return printed
+
+    def wait_fencing_failed(self, name: str, *words: str, since: dict[str, int]) -> str:
+        """Return the line in which the node logs that. SafetyViolation if it has taken the virtual IP regardless."""
+        try:
+            return self.wait_line(name, "fencing-failed", *words, since=since)
+        finally:
+            must_hold(not self.has_address(name), f"{name} has the virtual IP, although no node was fenced")
+
     # What the nodes wrote
 
     def log(self, name: str) -> list[str]:

@@ -38,6 +38,15 @@ def alarms(lab: Lab, name: str) -> dict[str, str]:
     return lab.until(answered, 30, f"an answer from corosync on {name}")
 
 
+def wait_alarm(lab: Lab, name: str, code: str, words: str = "") -> None:
+    """Wait until the node has an alarm whose code begins with `code`, and whose text has these words."""
+
+    def raised() -> bool:
+        return any(found.startswith(code) and words in text for found, text in alarms(lab, name).items())
+
+    lab.until(raised, 60, f"the alarm {code} on {name}")
+
+
 def bring_back(lab: Lab, survivor: str, *lost: str) -> None:
     """Boot the lost nodes, and wait until they have corosync's quorum, and yet are barred from the lease."""
     current = lab.snapshot(survivor)["configuration"]["current"]
