@@ -21,7 +21,7 @@ PARTS = {
     "explain": "explain on a million lines",
     "incidents": "a week and ten weeks of 16 nodes, from log lines to incidents",
     "why": "faults on real labs, and the cause that coroctl why names for each",
-    "failover": "power failures under the lab's checker, and what an idle daemon costs",
+    "failover": "power failures and switchovers under the lab's checker, and what an idle daemon costs",
     "lifetime": "how late the kernel removes an address whose lifetime has ended",
     "recovery": "the recovery of 5,000 VMs",
     "forecast": "a forecast for 16 nodes and 500 VMs",

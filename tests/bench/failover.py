@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import time
+from contextlib import contextmanager
 from dataclasses import replace
 from statistics import median
 from typing import TYPE_CHECKING, NamedTuple
@@ -59,19 +60,47 @@ class Idle(NamedTuple):
     pss_mib: float
 
 
-def failovers(wanted: Wanted, rounds: int = ROUNDS) -> tuple[list[Takeover], dict[str, Idle]]:
-    """Kill the master so often, each time with all nodes back; and what the daemons cost before the first time."""
+@contextmanager
+def _cluster(wanted: Wanted) -> Iterator[Cluster]:
     name = f"bench{os.getpid()}f"
     try:
         lab = Lab(labs.up(replace(wanted, name=name, listener=True), owner=this_process()))
         with Checker(lab) as checker:
-            cluster = Cluster(lab, checker)
-            master = cluster.make_whole()
-            slave = next(one for one in lab.names if one != master)
-            idle = {"master": _idle(cluster, master), "slave": _idle(cluster, slave)}
-            return [_takeover(cluster) for _ in range(rounds)], idle
+            yield Cluster(lab, checker)
     finally:
         labs.down(name)
+
+
+def failovers(wanted: Wanted, rounds: int = ROUNDS) -> tuple[list[Takeover], dict[str, Idle]]:
+    """Kill the master so often, each time with all nodes back; and what the daemons cost before the first time."""
+    with _cluster(wanted) as cluster:
+        master = cluster.make_whole()
+        slave = next(one for one in cluster.lab.names if one != master)
+        idle = {"master": _idle(cluster, master), "slave": _idle(cluster, slave)}
+        return [_takeover(cluster) for _ in range(rounds)], idle
+
+
+def switchovers(rounds: int = ROUNDS) -> list[float]:
+    """Pass the role from node to node with `coroctl priority`, and return each downtime in ms."""
+    with _cluster(Wanted(token_ms=1000)) as cluster:
+        cluster.make_whole()
+        return [_switchover(cluster) for _ in range(rounds)]
+
+
+def _switchover(cluster: Cluster) -> float:
+    lab, master = cluster.lab, cluster.settle()
+    after = lab.names.index(master) + 1
+    target, asked_at = (*lab.names, *lab.names)[after : after + 2]
+    cluster.wait_eligible(target)
+    cluster.checker.mark()
+    prio = max(cluster.priorities().values()) + 1
+    lab.run(asked_at, "coroctl", "priority", target, str(prio), "--yes", timeout_s=90)
+    cluster.checker.wait_answer(target)
+    cluster.settle()
+    silence_ms = cluster.checker.report().silence_ms
+    # A daemon postpones a second hand-over to the same node (L13). A restart makes it forget the first.
+    lab.run(master, "systemctl", "restart", "corolistener", timeout_s=60)
+    return silence_ms
 
 
 def _idle(cluster: Cluster, name: str) -> Idle:
@@ -107,12 +136,19 @@ def table(rounds: int = ROUNDS) -> list[tuple[str, str, str, str]]:
     usual, idle = failovers(Wanted(), rounds)
     quick, _ = failovers(SHORT, rounds)
     several, idle_with_several = failovers(SEVERAL, rounds)
+    moves = switchovers(rounds)
     idle["master with three addresses"] = idle_with_several["master"]
     ratio = median(one.silence_ms for one in several) / median(one.silence_ms for one in usual)
     rows = [
         _row("master killed, address answers from the next", usual, "< 1400 ms"),
         _row("the same with lease_ms 800, heartbeat_ms 160", quick, "< 1200 ms"),
         _row(f"the slowest of two IPv4 addresses and one IPv6 address: {ratio:.2f} of one address", several, "< 1.1"),
+        (
+            f"switchover with coroctl priority; 3 nodes, median of {len(moves)}, from outside",
+            f"{median(moves):.0f} ms",
+            f"largest {max(moves):.0f} ms",
+            "< 100 ms",
+        ),
     ]
     rows += [
         (

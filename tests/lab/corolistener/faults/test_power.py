@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from statistics import median
 from typing import TYPE_CHECKING
 
 import pytest
@@ -16,7 +15,6 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.lab
 
 TAKEOVER_MS = 2500
-ROUNDS = 20
 
 
 @pytest.fixture(scope="module")
@@ -39,11 +37,3 @@ def power_off(cluster: Cluster) -> float:
 
 def test_the_master_loses_its_power(cluster: Cluster) -> None:
     assert power_off(cluster) <= TAKEOVER_MS
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(1800)
-def test_a_failover_takes_2500_ms_in_the_median_of_20(cluster: Cluster) -> None:
-    silences = [power_off(cluster) for _ in range(ROUNDS)]
-    print(f"silence: median {median(silences):.0f} ms, longest {max(silences):.0f} ms")
-    assert median(silences) <= TAKEOVER_MS

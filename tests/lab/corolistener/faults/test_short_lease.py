@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from statistics import median
 from typing import TYPE_CHECKING
 
 import pytest
 
 from coroctl.lab.lifecycle import Wanted
-from tests.lab.corolistener.faults.test_power import ROUNDS, power_off
+from tests.lab.corolistener.faults.test_power import power_off
 
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
@@ -26,10 +25,3 @@ def wanted() -> Wanted:
 
 def test_the_master_loses_its_power(cluster: Cluster) -> None:
     assert power_off(cluster) <= TAKEOVER_MS
-
-
-@pytest.mark.timeout(1800)
-def test_a_failover_takes_1200_ms_in_the_median_of_20(cluster: Cluster) -> None:
-    silences = [power_off(cluster) for _ in range(ROUNDS)]
-    print(f"silence: median {median(silences):.0f} ms, longest {max(silences):.0f} ms")
-    assert median(silences) <= TAKEOVER_MS

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 import re
-from statistics import median
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from coroctl.lab.host.run import until
+from tests.lab.corolistener.changes import Files
 
 if TYPE_CHECKING:
     import subprocess
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.lab
 
 HAND_OVER_MS = 100
-ROUNDS = 20
 CONF = "/etc/corosync/corosync.conf"
 
 
@@ -100,6 +99,7 @@ def test_a_priority_moves_the_master_and_everybody_knows_who_did_it(cluster: Clu
     marks = cluster.marks()
     largest = max(cluster.priorities().values())
     printed = succeed(cluster, asked_at, "priority", target, str(largest + 50))
+    Files(cluster).insist_priority(target, largest + 50)
     assert f"{target} is master" in printed
     assert cluster.settle() == target
     assert cluster.priorities()[target] == largest + 50
@@ -114,24 +114,6 @@ def test_a_priority_moves_the_master_and_everybody_knows_who_did_it(cluster: Clu
         assert not cluster.lines(name, "configuration-not-loaded", since=marks)
     cluster.checker.prove(cluster.wait_line(master, "hand-over", since=marks))
     cluster.finish(silence_ms=HAND_OVER_MS, answered=(master, target))
-
-
-@pytest.mark.slow
-def test_median_silence_of_a_priority(cluster: Cluster) -> None:
-    """Round and round. Each former master forgets whom it had handed over to: again so soon would be put off (L13)."""
-    silences = []
-    for _ in range(ROUNDS):
-        master = cluster.settle()
-        after = cluster.lab.names.index(master) + 1
-        target, asked_at = (*cluster.lab.names, *cluster.lab.names)[after : after + 2]
-        cluster.checker.mark()
-        succeed(cluster, asked_at, "priority", target, str(max(cluster.priorities().values()) + 1))
-        cluster.settle()
-        cluster.checker.prove(f"the master moved from {master} to {target}")
-        silences.append(cluster.finish(answered=(master, target)).silence_ms)
-        cluster.lab.run(master, "systemctl", "restart", "corolistener", timeout_s=60)
-    print(f"silence: median {median(silences):.0f} ms, longest {max(silences):.0f} ms")
-    assert median(silences) <= HAND_OVER_MS
 
 
 def without_warning(cluster: Cluster, asked_at: str, target: str) -> dict[str, Any] | None:
@@ -177,8 +159,10 @@ def test_two_operators_at_once(cluster: Cluster) -> None:
     assert done, printed
     assert set(codes.values()) <= {"0", "4"}, printed
     assert len(done) == 2 or "changed since you looked" in printed or "another" in printed
-    assert cluster.priorities()[target] in done
-    assert len(files(cluster)) == 1
+    shown, texts = cluster.priorities()[target], files(cluster)
+    Files(cluster).insist_priority(target, *done)
+    assert shown in done
+    assert len(texts) == 1
     assert cluster.settle() == master
 
 
@@ -202,6 +186,7 @@ def test_who_answers_late_is_refused(cluster: Cluster) -> None:
     cluster.shell(asked_at, f"echo {target} > /tmp/keys")
     code = until(lambda: cluster.lab.ask(asked_at, "cat", "/tmp/code").stdout.strip() or None, 60, "the answer")
     assert code == "4"
+    Files(cluster).insist_priority(target, 8)
     assert "nothing was changed: changed since you looked" in " ".join(screen().split())
     cluster.shell(asked_at, "kill $(cat /tmp/holds)")
     assert cluster.priorities()[target] == 8
