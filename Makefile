@@ -22,7 +22,8 @@ PIECE ?=
 AGAIN ?=
 # The length of each list of `make test-stats`.
 COUNT ?= 10
-RUNNER = $(SUDO) env PATH="$$PATH:/usr/sbin:/sbin" $(BIN)/python -m tests.runner
+IF_AGAIN = $(if $(filter-out 0 no,$(AGAIN)),--again)
+RUNNER = $(SUDO) env PATH="$$PATH:/usr/sbin:/sbin" $(if $(CI),CI=$(CI)) $(BIN)/python -m tests.runner
 # Tests start Python hundreds of times: without its cache each start compiles everything anew.
 export PYTHONDONTWRITEBYTECODE :=
 # Says at the end how long a target took.
@@ -95,8 +96,9 @@ lint: venv
 	$(BIN)/lint-imports
 
 # Python keeps the compiled tests. Without this, each of the parallel processes would compile all of them for itself.
+# The run that follows reports a file that cannot be collected.
 compiled: venv
-	@$(BIN)/pytest --collect-only -q -m "not lab and not slow" -p no:cacheprovider >/dev/null
+	@$(BIN)/pytest --collect-only -q -m "not lab and not slow" -p no:cacheprovider >/dev/null || true
 
 # Many tests wait for something: two at a time for each core.
 unit: compiled
@@ -115,10 +117,10 @@ bench: packages-bench venv ## measure; the figures of docs/reference/numbers.md 
 	$(SUDO) $(BIN)/python -m tests.bench $(BENCH)
 
 soak: packages-soak venv libvirt ## what CI runs after make test: an hour of random schedules and real clusters (root)
-	@$(TIMED) $(RUNNER) soak --minutes $(MINUTES) $(if $(AGAIN),--again) $(if $(CI_BEGAN),--ci $(CI_BEGAN)) -- $(PYTEST_ARGS)
+	@$(TIMED) $(RUNNER) soak --minutes $(MINUTES) $(IF_AGAIN) $(if $(CI_BEGAN),--ci $(CI_BEGAN)) -- $(PYTEST_ARGS)
 
 long: packages-long venv libvirt ## before a release: hours of tests (root). PIECE=seeds: only that piece; PIECE=--help lists them
-	@$(TIMED) $(RUNNER) long $(PIECE) $(if $(AGAIN),--again) -- $(PYTEST_ARGS)
+	@$(TIMED) $(RUNNER) long $(PIECE) $(IF_AGAIN) -- $(PYTEST_ARGS)
 
 test-stats: venv ## the slowest and the least steady tests of the runs in this checkout
 	@$(BIN)/python -m tests.runner statistics --count $(COUNT)

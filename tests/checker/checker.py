@@ -73,6 +73,7 @@ class Checker:
                 stdin=subprocess.PIPE,
                 stdout=self._output,
                 env={**os.environ, "PYTHONPATH": str(_CHECKOUT)},
+                process_group=0,  # It must outlive Ctrl-C, for the report. It ends with its standard input.
             )
             until(self._watches, _START_S, f"the checker to watch lab {self.plan.name}")
         except BaseException:  # Ctrl-C and a test's end, too: nothing may stay behind
@@ -91,8 +92,6 @@ class Checker:
 
     def _close_books(self) -> None:
         """Print the report. An overlap is a failure even if the test never asks, or has failed before it could."""
-        if self._recorder is None or self._recorder.poll() is not None:
-            return
         report = self.report()
         print(f"The checker's report:\n{report}", file=sys.stderr)
         if not self.provoked:

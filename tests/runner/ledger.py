@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import sqlite3
 import time
+import zlib
 from contextlib import closing, contextmanager
 from enum import StrEnum
 from typing import TYPE_CHECKING, NamedTuple
@@ -66,7 +67,7 @@ class Ledger:
 
     def entries(self) -> list[Entry]:
         """Return the entries, the oldest first. This needs no right to write."""
-        if not self._file.exists():
+        if not self._file.exists() or not self._file.stat().st_size:
             return []
         with closing(sqlite3.connect(self._file, timeout=60)) as database:
             rows = database.execute("SELECT * FROM runs ORDER BY rowid").fetchall()
@@ -92,14 +93,14 @@ class Ledger:
         with self._writing() as database:
             database.execute(_FORGET)
 
-    def reports_of(self, test: str) -> Path:
-        return self.folder / "failures" / f"{re.sub(r'[^A-Za-z0-9_.]+', '-', test.removeprefix('tests/'))[-200:]}.txt"
-
-    def keep_report(self, test: str, report: str) -> None:
-        file = self.reports_of(test)
-        file.parent.mkdir(parents=True, exist_ok=True)
-        with file.open("a", errors="replace") as kept:
-            kept.write(f"======== {test}, {time.strftime('%F %T')}\n{report}\n")
+    def keep_report(self, began: float, test: str, report: str, *, repeated: bool = False) -> Path:
+        """Write the report of an attempt into the folder of its run, and return the file."""
+        folder = self.folder / "failures" / time.strftime("%Y-%m-%d-%H%M%S", time.localtime(began))
+        name = re.sub(r"[^A-Za-z0-9_.]+", "-", test.removeprefix("tests/"))[-180:].strip("-")
+        file = folder / f"{name}-{zlib.crc32(test.encode()):08x}{'.repeated' if repeated else ''}.txt"
+        folder.mkdir(parents=True, exist_ok=True)
+        file.write_text(f"{test}\n{report}\n", errors="replace")
+        return file
 
     @contextmanager
     def _writing(self) -> Iterator[sqlite3.Connection]:

@@ -1,6 +1,6 @@
 """The runner's side within pytest: selects and orders the tests, and writes a line of JSON for each step of the run.
 
-``--runner FOLDER`` names the folder with both files. Only the processes that run tests write there.
+``--runner FOLDER`` names the folder with both files.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ import json
 import os
 from collections import Counter
 from pathlib import Path
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import pytest
 
@@ -25,7 +25,7 @@ STEPS = "steps.jsonl"
 _REPORTS = pytest.StashKey[list[pytest.TestReport]]()
 _VIOLATED = pytest.StashKey[bool]()
 _LEFT_OUT = pytest.StashKey[list[str]]()
-_uncollected: list[str] = []
+_uncollected: list[pytest.CollectReport] = []
 
 
 class Queue(NamedTuple):
@@ -67,38 +67,59 @@ def _guessed_seconds(item: pytest.Item) -> float:
 
 
 def pytest_collectreport(report: pytest.CollectReport) -> None:
-    if report.failed:
-        _uncollected.append(f"{report.nodeid}\n{report.longreprtext}")
+    if not report.passed:
+        _uncollected.append(report)
 
 
 def pytest_collection_finish(session: pytest.Session) -> None:
-    tests = [item.nodeid for item in session.items]
-    left_out = session.config.stash.get(_LEFT_OUT, [])
-    _write(session.config, step="collected", tests=tests, left_out=left_out, errors=_uncollected)
+    _write(
+        session.config,
+        step="collected",
+        tests=[item.nodeid for item in session.items],
+        left_out=session.config.stash.get(_LEFT_OUT, []),
+        # Alone, such a test may draw other examples, and pass although it has found a fault.
+        unrepeatable=[item.nodeid for item in session.items if item.get_closest_marker("hypothesis")],
+        skipped_files=[report.nodeid for report in _uncollected if report.skipped],
+        errors=[f"{report.nodeid}\n{report.longreprtext}" for report in _uncollected if report.failed],
+    )
 
 
-@pytest.hookimpl(tryfirst=True)
-def pytest_runtest_protocol(item: pytest.Item) -> None:
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """If the test is interrupted, let its own fixtures judge what they have seen: pytest would not report that."""
     _write(item.config, step="began", test=item.nodeid)
+    try:
+        return (yield)
+    except KeyboardInterrupt:
+        call = pytest.CallInfo.from_call(lambda: item.session._setupstate.teardown_exact(item.parent), "teardown")
+        if call.excinfo and is_violation(call.excinfo.value):
+            _write_outcome(item.config, item.nodeid, Outcome.VIOLATED, 0, str(call.excinfo.getrepr()), ended=True)
+        raise
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    """Write a failure at once, since the teardown may never end, and again with what the teardown has printed."""
     report = yield
     reports = item.stash.setdefault(_REPORTS, [])
     reports.append(report)
     if report.failed and call.excinfo and is_violation(call.excinfo.value):
         item.stash[_VIOLATED] = True
-    violated = item.stash.get(_VIOLATED, False)
-    if violated or call.when == "teardown":  # after a violation, the teardown may never end
-        outcome = Outcome.VIOLATED if violated else _outcome(reports)
-        seconds = sum(one.duration for one in reports)
-        _write(item.config, step="ended", test=item.nodeid, outcome=outcome, seconds=seconds, report=_text(reports))
-    if call.when == "teardown":
+    if (ended := call.when == "teardown") or report.failed:
+        outcome = Outcome.VIOLATED if item.stash.get(_VIOLATED, False) else _outcome(reports)
+        seconds = sum(phase.duration for phase in reports)
+        _write_outcome(item.config, item.nodeid, outcome, seconds, _text(reports), ended=ended)
+    if ended:
         reports.clear()
     return report
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_handlecrashitem(crashitem: str, report: pytest.TestReport, sched: Any) -> None:
+    """A process of pytest-xdist has died in this test."""
+    _write_outcome(sched.config, crashitem, Outcome.FAILED, 0, f"E   {report.longreprtext}", ended=True)
 
 
 def _outcome(reports: list[pytest.TestReport]) -> Outcome:
@@ -112,6 +133,12 @@ def _text(reports: list[pytest.TestReport]) -> str:
     failed = _outcome(reports) is Outcome.FAILED
     sections = dict(section for one in reports for section in one.sections) if failed else {}
     return "\n".join([*reasons, *(f"-------- {title}\n{text}" for title, text in sections.items())])
+
+
+def _write_outcome(
+    config: pytest.Config, test: str, outcome: Outcome, seconds: float, report: str, *, ended: bool
+) -> None:
+    _write(config, step="outcome", test=test, outcome=outcome, seconds=seconds, report=report, ended=ended)
 
 
 def _write(config: pytest.Config, **fields: object) -> None:

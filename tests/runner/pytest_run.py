@@ -38,6 +38,10 @@ class Run:
     tests: list[str] = field(default_factory=list)
     """Those that were to run."""
     left_out: list[str] = field(default_factory=list)
+    unrepeatable: list[str] = field(default_factory=list)
+    skipped_files: list[str] = field(default_factory=list)
+    running: dict[str, float] = field(default_factory=dict)
+    """The tests that have begun and not ended, and for how many seconds they have run."""
     outcomes: dict[str, Outcome] = field(default_factory=dict)
     seconds: dict[str, float] = field(default_factory=dict)
     reports: dict[str, str] = field(default_factory=dict)
@@ -105,7 +109,7 @@ class Follower:
         self._steps = steps
         self._keep = keep
         self._rest = b""
-        self._running: dict[str, float] = {}
+        self._beginnings: dict[str, float] = {}
         self._began = self._spoke = time.monotonic()
 
     def ends_within(self, seconds: float) -> bool:
@@ -122,46 +126,48 @@ class Follower:
         valid = [step for step in steps if not self.run.stopped or step.get("outcome") == Outcome.VIOLATED]
         for step in valid:
             self._take(step)
-        if ended := [step["test"] for step in valid if step["step"] == "ended"]:
-            self._keep(self.run, list(dict.fromkeys(ended)))
+        if judged := [step["test"] for step in valid if step["step"] == "outcome"]:
+            self._keep(self.run, list(dict.fromkeys(judged)))
         now = time.monotonic()
+        self.run.running = {test: now - began for test, began in self._beginnings.items()}
         if now - self._spoke > _QUIET_S:
-            for test, began in self._running.items():
-                self._say("running", now - began, test)
+            for test, seconds in self.run.running.items():
+                self._say("running", seconds, test)
 
     def stop(self) -> None:
-        """Unless pytest has ended, interrupt it as Ctrl-C does, and remove the labs that it leaves."""
+        """Unless pytest has ended, interrupt it as Ctrl-C does. Remove the labs that its processes have left."""
         ended = self.ends_within(0)
         self.look()
-        if ended:
-            return
-        self.run.stopped = True
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(self.process.pid, signal.SIGINT)
-            self.ends_within(_STOP_S)
-            os.killpg(self.process.pid, signal.SIGKILL)
-        self.process.wait()
-        self.look()
-        if os.geteuid() == 0 and lifecycle.plans():
+        if not ended:
+            self.run.stopped = True
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self.process.pid, signal.SIGINT)
+                self.ends_within(_STOP_S)
+                os.killpg(self.process.pid, signal.SIGKILL)
+            self.process.wait()
+            self.look()
+        if self.process.returncode != pytest.ExitCode.OK and os.geteuid() == 0 and lifecycle.plans():
             lifecycle.gc()
 
     def _take(self, step: dict[str, Any]) -> None:
         run = self.run
         if step["step"] == "collected":
             if not run.tests and step["tests"]:  # each of pytest's processes reports the same
-                print(f"{self._lane.name}: {len(step['tests'])} to run, {len(step['left_out'])} left out", flush=True)
+                print(f"{self._lane.name}: {len(step['tests'])} to run", flush=True)
             run.tests, run.left_out = step["tests"], step["left_out"]
+            run.unrepeatable, run.skipped_files = step["unrepeatable"], step["skipped_files"]
             run.trouble = "\n".join(f"cannot collect {error}" for error in step["errors"])
         elif step["step"] == "began":
-            self._running[step["test"]] = time.monotonic()
+            self._beginnings[step["test"]] = time.monotonic()
         else:
-            self._end(step["test"], Outcome(step["outcome"]), step["seconds"], step["report"])
+            if step["ended"]:
+                self._beginnings.pop(step["test"], None)
+            self._judge(step["test"], Outcome(step["outcome"]), step["seconds"], step["report"])
 
-    def _end(self, test: str, outcome: Outcome, seconds: float, report: str) -> None:
-        """A violation is reported twice: at once, and with what the teardown has printed."""
-        self._running.pop(test, None)
+    def _judge(self, test: str, outcome: Outcome, seconds: float, report: str) -> None:
+        """An outcome never improves, although pytest-xdist runs a test again whose process has died."""
         before = self.run.outcomes.get(test)
-        if before is Outcome.VIOLATED and outcome is not before:  # pytest-xdist runs it again if its process dies
+        if before in BAD and outcome not in (before, Outcome.VIOLATED):
             return
         self.run.outcomes[test], self.run.seconds[test], self.run.reports[test] = outcome, seconds, report
         if outcome is not before and (outcome in BAD or not self._lane.quiet):

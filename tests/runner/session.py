@@ -53,6 +53,8 @@ class Session:
         standing = self._ledger.standing(self._inputs)
         self._settled = {test: outcome for test, outcome in standing.items() if outcome in settled}
         self._runs: dict[Lane, Run] = {}
+        self._report_files: dict[str, Path] = {}
+        self._persistent = 0
 
     def collect(self) -> bool:
         """Let pytest list the tests that would run, in their order. Return whether all files could be collected."""
@@ -70,7 +72,7 @@ class Session:
             if not self._must_stop(deadlines.queue):
                 self._run_stage(stage, deadlines.queue)
                 self._repeat_failures(stage, deadlines.repetitions)
-        return sum_up(self._tier, self._runs, self._settled, self._ledger)
+        return sum_up(self._tier, self._runs, self._settled, self._report_files)
 
     def _queue(self, lane: Lane) -> Queue:
         texts = {file: self._checkout.text(file) for file in self._inputs if file.startswith(f"{lane.folder}/")}
@@ -90,18 +92,19 @@ class Session:
             self._follow(followers, deadline)
 
     def _repeat_failures(self, lanes: Sequence[Lane], deadline: float) -> None:
-        persistent = 0
         failures = [(lane, test) for lane in lanes for test in self._runs[lane].those(Outcome.FAILED)]
         for lane, test in failures:
-            if persistent == _PERSISTENT or self._must_stop(deadline):
+            if self._persistent == _PERSISTENT or self._must_stop(deadline):
                 return
             run = self._runs[lane]
+            if test in run.unrepeatable:
+                continue
             others = [other for other in (*run.tests, *run.left_out) if other != test]
             alone = lane._replace(name="repeating alone", nice=0, quiet=False)
             words, keep = (file_of(test), *self._options), partial(self._keep_repetition, run)
             with pytest_run.started(self._top, alone, Queue(others, [], [], None), words, keep) as follower:
                 self._follow([follower], deadline)
-            persistent += run.outcomes[test] in BAD
+            self._persistent += run.outcomes[test] in BAD
 
     def _follow(self, followers: list[Follower], deadline: float) -> None:
         while followers and not self._must_stop(deadline):
@@ -115,17 +118,17 @@ class Session:
         self._note(run, tests)
         for test in tests:
             if run.outcomes[test] in BAD:
-                self._ledger.keep_report(test, run.reports[test])
+                self._report_files[test] = self._ledger.keep_report(self._began, test, run.reports[test])
 
     def _keep_repetition(self, run: Run, repetition: Run, tests: list[str]) -> None:
         for test in tests:
             outcome = repetition.outcomes[test]
             if outcome is Outcome.PASSED:
                 run.outcomes[test], run.seconds[test] = Outcome.UNSTEADY, repetition.seconds[test]
-                self._note(run, [test])
             elif outcome in BAD:
                 run.outcomes[test], run.reports[test] = outcome, repetition.reports[test]
-                self._keep(run, [test])
+                self._report_files[test] = self._ledger.keep_report(self._began, test, run.reports[test], repeated=True)
+            self._note(run, [test])
 
     def _note(self, run: Run, tests: list[str]) -> None:
         def entry(test: str) -> Entry:

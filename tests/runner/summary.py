@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 from tests.runner.ledger import BAD, GOOD, Outcome, file_of
 
 if TYPE_CHECKING:
-    from tests.runner.ledger import Ledger
+    from pathlib import Path
+
     from tests.runner.pytest_run import Run
     from tests.runner.tiers import Lane, Tier
 
@@ -19,7 +20,7 @@ _LABELS = {
 }
 
 
-def sum_up(tier: Tier, runs: dict[Lane, Run], earlier: dict[str, Outcome], ledger: Ledger) -> bool:
+def sum_up(tier: Tier, runs: dict[Lane, Run], earlier: dict[str, Outcome], report_files: dict[str, Path]) -> bool:
     """Print the summary, and return whether nothing has failed. ``earlier`` has the outcomes of tests left out."""
     for run in runs.values():  # CI keeps no files
         for test in run.those(Outcome.UNSTEADY, *BAD):
@@ -32,7 +33,7 @@ def sum_up(tier: Tier, runs: dict[Lane, Run], earlier: dict[str, Outcome], ledge
     for run in runs.values():
         outcomes += [*run.outcomes.values(), *(earlier[test] for test in run.left_out)]
         for test in run.those(Outcome.UNSTEADY, *BAD):  # Sometimes only the end of the output is kept.
-            print(f"cause in {test}: {_cause(run.reports[test])}\n  see {ledger.reports_of(test)}")
+            print(f"cause in {test}: {_cause(run.reports[test])}\n  see {report_files[test]}")
     passed = sum(outcome in GOOD for outcome in outcomes)
     failed = sum(outcome in BAD for outcome in outcomes) + sum(bool(_trouble(run)) for run in runs.values())
     verdict = f"{passed} passed, {failed} failed, {outcomes.count(Outcome.SKIPPED)} skipped"
@@ -66,6 +67,8 @@ def _lines(run: Run, earlier: dict[str, Outcome]) -> list[str]:
         f"{counted}; {'stopped after ' if run.stopped else ''}{run.lasted_s / 60:.1f} min",
         *(f"{_LABELS[Outcome.VIOLATED]} in an earlier run of the same code: {test}" for test in violated_before),
         *(f"{label}: {test}" for outcome, label in _LABELS.items() for test in run.those(outcome)),
+        *(f"skipped: {file}" for file in run.skipped_files),
+        *(f"stopped after {seconds:.0f} s: {test}" for test, seconds in run.running.items() if run.stopped),
         *(f"not reached: {file}" for file in dict.fromkeys(map(file_of, run.unreached))),
         *filter(None, [_trouble(run)]),
     ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import textwrap
 from typing import TYPE_CHECKING
@@ -36,7 +37,7 @@ class Project:
         self.top, self._capsys = top, capsys
         self.ledger = Ledger(top / FOLDER)
         (top / "tests").mkdir()
-        (top / "pytest.ini").write_text("[pytest]\nmarkers =\n slow\n lab\n")
+        (top / "pytest.ini").write_text("[pytest]\nmarkers =\n slow\n lab\n hypothesis\n")
         (top / ".gitignore").write_text(f"ran\n{FOLDER}\n__pycache__\n")
         self.git("init", "-q")
 
@@ -83,9 +84,9 @@ def test_a_failure_keeps_its_report_spoils_no_later_test_and_is_all_that_runs_ag
     assert "FAILED: tests/test_one.py::test_first" in printed
     assert printed.endswith("soak: 2 passed, 1 failed, 0 skipped\n")
     assert project.ran().count("first") == 2
-    (report,) = (project.ledger.folder / "failures").iterdir()
-    assert str(report) in printed
-    assert report.read_text().count("the checker's report") == 2
+    repeated, first = sorted(project.ledger.folder.glob("failures/*/*"))
+    assert str(repeated) in printed
+    assert all("the checker's report" in report.read_text() for report in (first, repeated))
 
     (project.top / "CHANGELOG.md").write_text("News")
     green, printed = project.run(two="def test_third(): assert runs('third')")
@@ -167,9 +168,52 @@ def test_ci_stops_in_time_to_repeat_a_failure_and_says_what_it_did_not_reach(pro
     green, printed = project.run(((ALL,), (ALL._replace(name="later"),)), clock, one=tests)
     assert green == (minute == 72)
     assert f"all: {counts}, 1 not reached; stopped after" in printed
+    assert re.search(r"stopped after \d+ s: tests/test_one.py::test_endless", printed)
     assert "not reached: tests/test_one.py\nlater: not reached" in printed
     assert project.run()[0]
     assert [project.ran().count(name) for name in ("chance", "quick", "endless")] == [2, 1, 2]
+
+
+@pytest.mark.parametrize("processes", [1, 2])
+@pytest.mark.parametrize(
+    ("teardown", "body", "verdict"),
+    [
+        ("runs('endless'); signal.pause()", "assert False", "FAILED"),
+        ("must_hold(False, 'two masters')", "runs('endless'); signal.pause()", "SAFETY VIOLATION"),
+    ],
+)
+def test_a_stop_hides_nothing_that_a_running_test_has_found(project, processes, teardown, body, verdict):
+    def clock():
+        return 81 * 60 if "endless" in project.ran() else 0
+
+    tests = f"""
+        @pytest.fixture
+        def checker():
+            yield
+            {teardown}
+        def test_it(checker): {body}
+    """
+    green, printed = project.run(((ALL._replace(processes=processes),),), clock, one=tests)
+    assert not green
+    assert f"{verdict}: tests/test_one.py::test_it" in printed
+
+
+def test_a_test_whose_process_dies_has_failed_and_is_repeated(project):
+    green, printed = project.run(((ALL._replace(processes=2),),), one="def test_it(): runs('it') > 1 or os._exit(1)")
+    assert green
+    assert "unsteady: tests/test_one.py::test_it" in printed
+    assert "crashed" in printed
+
+
+def test_a_counterexample_of_hypothesis_is_final(project):
+    green, _ = project.run(one="@pytest.mark.hypothesis\ndef test_it(): assert runs('it') > 1")
+    assert (green, project.ran()) == (False, ["it"])
+
+
+def test_a_skipped_file_is_named(project):
+    green, printed = project.run(one="def test_it(): pass", two="pytest.importorskip('nothing_of_that_name')")
+    assert green
+    assert "skipped: tests/test_two.py" in printed
 
 
 def test_ctrl_c_keeps_the_passes_and_blames_no_test(project):

@@ -25,7 +25,7 @@ class Lane(NamedTuple):
     folder: str = "tests"
     first: tuple[str, ...] = ()
     """Files that lead the queue, whatever has changed."""
-    timeout_s: int = 1800
+    timeout_s: int = 900
     """For tests that have no limit of their own."""
     nice: int = 0
     quiet: bool = False
@@ -49,7 +49,7 @@ class Tier(NamedTuple):
 
 
 def _piece(name: str, about: str, processes: int = LABS, *, by_file: bool = True) -> Lane:
-    return Lane(name, about, f"long(piece='{name}')", processes, by_file)
+    return Lane(name, about, f"long(piece='{name}')", processes, by_file, timeout_s=1800)
 
 
 _PROMISES = Lane("clusters", "the README's promises on real clusters", "lab and not slow", folder=_LAB, timeout_s=300)
@@ -61,7 +61,6 @@ _OTHERS = Lane(
     "not lab and not slow",
     processes=2 * CORES,
     by_file=False,
-    timeout_s=900,
     nice=10,
     quiet=True,
     chunk=100,
