@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from itertools import pairwise
-from statistics import median
 from typing import TYPE_CHECKING
 
 from tests.checker import histories, proof
@@ -23,7 +22,7 @@ def cut_power(cluster: Cluster, master: str, _round: int) -> None:
 
 
 def cut_network(cluster: Cluster, master: str, round_: int) -> None:
-    """The master keeps its carrier in every other round."""
+    """The master keeps its carrier in even rounds, and loses it in odd ones."""
     (cluster.lab.unplug if round_ % 2 else cluster.lab.isolate)(master)
     cluster.unreachable(next(name for name in cluster.on() if name != master), master)
 
@@ -41,12 +40,12 @@ def promote(cluster: Cluster, master: str, _round: int) -> None:
 FAULTS = (promote, cut_power, cut_network)
 
 
-def write_through_faults(cluster: Cluster, rounds: int) -> None:
+def write_through_faults(cluster: Cluster, rounds: int, first_round: int = 0) -> None:
     """Apply each fault ``rounds`` times. Fail on two servers, on two mounts, or if an acknowledged row is lost."""
     checker = cluster.checker
     pauses: dict[str, list[float]] = {}
     with Writer(checker.client) as writer:
-        for round_ in range(rounds):
+        for round_ in range(first_round, first_round + rounds):
             for fault in FAULTS:
                 master = cluster.make_whole()
                 cluster.wait_hold_offs()
@@ -59,7 +58,7 @@ def write_through_faults(cluster: Cluster, rounds: int) -> None:
     lost = [row for row in writer.acknowledged if row.number not in stored]
     print(f"{len(writer.acknowledged)} rows acknowledged, {len(stored)} stored, {len(lost)} lost")
     for name, each in pauses.items():
-        print(f"{name}: no write for {median(each):.1f} s in the median, {max(each):.1f} s at most")
+        print(f"{name}: no write for {max(each):.1f} s at most")
     must_hold(not lost, f"acknowledged and lost: {lost}")
     report = cluster.finish()
     # "Never two" means something only if the checker saw the server and the mount behind every row.

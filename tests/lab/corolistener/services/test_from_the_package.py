@@ -27,8 +27,6 @@ if TYPE_CHECKING:
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1800)]
 
-ROUNDS = 5
-
 packages = test_packages.packages
 
 
@@ -69,7 +67,11 @@ def initialise(lab: Lab, service: Service) -> None:
 
 
 @pytest.mark.parametrize("name", ["mariadb", "postgresql", "container"])
-def test_no_row_is_lost_in_five_faults_of_each_kind(packages: dict[str, Path], make_lab: MakeLab, name: str) -> None:
+@pytest.mark.parametrize("rounds", [1, pytest.param(5, marks=pytest.mark.long(piece="repetitions"))])
+def test_no_row_is_lost_in_faults_of_each_kind(
+    packages: dict[str, Path], make_lab: MakeLab, name: str, rounds: int
+) -> None:
+    """It begins with the network cut that takes the carrier away; test_one_round.py has the other one."""
     lab = make_lab(Wanted(service=name, lose_unsynced=True))
     edit(lab, without_corolistener)
     install(lab, packages["deb"])
@@ -78,4 +80,4 @@ def test_no_row_is_lost_in_five_faults_of_each_kind(packages: dict[str, Path], m
         for unit in SERVICES[name].units.split():
             lab.run(lab.names[-1], "systemctl", "start", unit, timeout_s=120)
         initialise(lab, SERVICES[name])
-        write_through_faults(Cluster(lab, checker), ROUNDS)
+        write_through_faults(Cluster(lab, checker), rounds, first_round=1)

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
+
 import pytest
 
 from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.cluster import CONF
 from tests.lab.recipes.page import wait_check
+from tests.safety import must_hold
 
 pytestmark = pytest.mark.lab
 
@@ -39,7 +42,11 @@ def wanted():
 
 
 def order(cluster, name):
-    return cluster.lab.ask(name, "cat", "/run/order").stdout.split()
+    """Return the starts and ends of the node's units. None may have started while the other one ran."""
+    noted = cluster.lab.ask(name, "cat", "/run/order").stdout.split()
+    at_once = {"+standby", "+service"} in map(set, pairwise(word for word in noted if word != "ip"))
+    must_hold(not at_once, f"the service and the standby service ran at once on {name}: {noted}")
+    return noted
 
 
 def runs(cluster, name):
@@ -76,7 +83,8 @@ def test_standby_and_service_take_turns_and_never_overlap(cluster):
     promote(cluster, "node2")
     wait_standbys(cluster, "node2")
     assert order(cluster, "node1") == CYCLE[-2:]
-    assert cluster.lab.ask("node2", "systemctl", "start", "replica").returncode
+    refused = cluster.lab.ask("node2", "systemctl", "start", "replica").returncode
+    assert refused, order(cluster, "node2")
     cluster.lab.isolate("node2")
     cluster.checker.prove("node2 is isolated")
     until(lambda: runs(cluster, "node2"), 60, "the standby service after the lost lease", every_s=0.2)
@@ -109,8 +117,8 @@ def test_a_failure_is_a_warning_and_is_retried(cluster):
 def test_a_stop_that_hangs_is_killed(cluster):
     cluster.shell("node3", "touch /run/hangs")
     promote(cluster, "node3")
-    assert cluster.lines("node3", "manager", "did not stop within 5 s")
-    assert not runs(cluster, "node3")
+    must_hold(not runs(cluster, "node3"), "the standby service still runs on the master")
+    cluster.wait_line("node3", "manager", "did not stop within 5 s")
     cluster.shell("node3", "rm /run/hangs")
 
 

@@ -1,4 +1,4 @@
-"""The service's units and its clients, as the other nodes and the verdict see them. The tests build on each other."""
+"""The service's units and its clients, as the other nodes and the verdict see them."""
 
 from __future__ import annotations
 
@@ -6,8 +6,9 @@ import pytest
 
 from coroctl.lab.host.run import run, until
 from coroctl.lab.lifecycle import Wanted
-from tests.lab.corolistener.cluster import PORT
+from tests.lab.corolistener.cluster import CONF, PORT
 from tests.lab.recipes.page import wait_check
+from tests.safety import must_hold
 
 pytestmark = pytest.mark.lab
 
@@ -16,7 +17,7 @@ cd /etc/systemd/system
 printf '[Mount]\\nWhat=tmpfs\\nWhere=/srv/data\\nType=tmpfs\\n' > srv-data.mount
 printf '[Unit]\\nWants=db.service\\n' > app.target
 ln -s vmmgr.service db.service
-mkdir vmmgr.service.d
+mkdir -p vmmgr.service.d
 cat > vmmgr.service.d/override.conf <<END
 [Unit]
 RequiresMountsFor=/srv/data
@@ -38,6 +39,25 @@ def mounted(cluster):
     return [name for name in cluster.on() if not cluster.lab.ask(name, "mountpoint", "-q", "/srv/data").returncode]
 
 
+def configure_target(cluster):
+    for name in cluster.lab.names:
+        cluster.shell(name, UNITS)
+    cluster.edit(lambda text: text.replace("service: vmmgr.service", "service: app.target"))
+
+
+@pytest.fixture
+def _with_target(cluster):
+    """The master runs app.target, which only a switchover starts."""
+    master = cluster.settle()
+    if "app.target" not in cluster.lab.run(master, "cat", CONF):
+        following = cluster.best(without=master)
+        configure_target(cluster)
+        wait_check(cluster.lab, following, 1, "the master still runs vmmgr.service")
+        cluster.lab.run(master, "coroctl", "promote", following, "--yes", timeout_s=90)
+        assert cluster.settle() == following
+        cluster.checker.mark()
+
+
 def test_a_first_start_goes_to_the_largest_priority_and_raises_no_alarm(cluster):
     assert cluster.settle() == "node1"
     assert not [line for name in cluster.lab.names for line in cluster.log(name) if "state" in line and "alarm" in line]
@@ -47,9 +67,7 @@ def test_a_target_with_an_alias_and_a_mount_runs_on_the_master_alone(cluster):
     master = cluster.settle()
     following = cluster.best(without=master)
     (third,) = set(cluster.lab.names) - {master, following}
-    for name in cluster.lab.names:
-        cluster.shell(name, UNITS)
-    cluster.edit(lambda text: text.replace("service: vmmgr.service", "service: app.target"))
+    configure_target(cluster)
     assert "0 errors, 0 warnings" in cluster.lab.run(master, "coroctl", "conf", "lint")
     wait_check(cluster.lab, third, 1, "the master still runs vmmgr.service")
     cluster.lab.run(master, "coroctl", "promote", following, "--yes", timeout_s=90)
@@ -58,17 +76,21 @@ def test_a_target_with_an_alias_and_a_mount_runs_on_the_master_alone(cluster):
     until(
         lambda: gate in cluster.lab.run(third, "systemctl", "show", "-P", "DropInPaths", "app.target"), 60, "the gate"
     )
-    assert cluster.lab.ask(third, "systemctl", "start", "db.service").returncode
-    assert mounted(cluster) == [following]
+    refused = cluster.lab.ask(third, "systemctl", "start", "db.service").returncode
+    mounts = mounted(cluster)
+    must_hold(len(mounts) < 2, f"/srv/data is mounted on {mounts}")
+    assert refused
+    assert mounts == [following]
     cluster.checker.prove(f"a start on {third} was refused")
     cluster.finish(answered=(master, following))
 
 
+@pytest.mark.usefixtures("_with_target")
 def test_a_stopped_guard_comes_back_kills_the_service_and_lets_it_clean_up(cluster):
     master = cluster.settle()
     following = cluster.best(without=master)
     cluster.shell(master, "rm -f /run/cleaned; systemctl stop corolistener-guard || true")
-    until(lambda: cluster.main_pid(master, "corolistener-guard"), 60, "the guard to run again")
+    until(lambda: cluster.main_pid(master, "corolistener-guard") != 0, 60, "the guard to run again")
     cluster.lab.freeze(master, "corolistener")
     cluster.checker.prove(f"the daemon of {master} is frozen")
     cluster.checker.wait_answer(following)
@@ -112,16 +134,20 @@ def test_a_service_that_cannot_start_again_moves_at_once(cluster):
     master = cluster.settle()
     following, marks = cluster.best(without=master), cluster.marks()
     cluster.shell(master, "mv /etc/coroctl-lab/vmmgr.py /root/; systemctl kill -s KILL vmmgr.service")
-    cluster.checker.wait_answer(following)
+    try:
+        cluster.checker.wait_answer(following)
+        cluster.wait_line(master, "step-error", since=marks)
+    finally:
+        cluster.shell(master, "mv /root/vmmgr.py /etc/coroctl-lab/")
     errors = cluster.lines(master, "step-error", since=marks)
-    assert errors
     assert all("exit code 2" in line for line in errors), "it has waited for the port"
 
 
 def test_a_bad_unit_does_not_end_the_daemon(cluster):
     master = cluster.settle()
     slave = next(name for name in cluster.lab.names if name != master)
-    cluster.shell(slave, "printf '[Service]\\nExecCondition=\\n' > /etc/systemd/system/vmmgr.service.d/z.conf")
+    folder = "/etc/systemd/system/vmmgr.service.d"
+    cluster.shell(slave, f"mkdir -p {folder}; printf '[Service]\\nExecCondition=\\n' > {folder}/z.conf")
     cluster.shell(slave, "systemctl daemon-reload; systemctl restart corolistener")
     wait_check(cluster.lab, master, 1, f"{slave}: the service cannot run here: vmmgr.service ignores")
     assert "ignores" in cluster.lab.run(slave, "coroctl", "conf", "lint")
