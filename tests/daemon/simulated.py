@@ -29,6 +29,7 @@ from coroctl.sim.world.cluster import edited
 from coroctl.sources.corolistener.client import Client
 from coroctl.workers.forecast import predict
 from tests.daemon.control.control_sockets import FakeNodeInfo
+from tests.safety import must_hold
 from tests.simulator import Cluster
 from tests.simulator.cluster import restored
 from tests.virtual_time import VirtualTime
@@ -228,10 +229,12 @@ async def simulated(
         finally:
             going.cancel()
             await asyncio.gather(going, return_exceptions=True)
-            for served in cluster.served.values():
-                await served.sockets.close()
-                assert await served.event_log.close()
-            assert not cluster.checker.violations, cluster.checker.violations
+            try:
+                for served in cluster.served.values():
+                    await served.sockets.close()
+                    assert await served.event_log.close()
+            finally:  # Threads and real sockets make each run a little different.
+                must_hold(not cluster.checker.violations, cluster.checker.violations)
 
 
 def _settled(cluster: Nodes) -> bool:

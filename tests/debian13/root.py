@@ -12,6 +12,7 @@ from coroctl.errors import LabError
 from coroctl.interpreter import command
 from coroctl.lab import installation
 from coroctl.lab.host.run import attempt
+from tests import violation_exit
 from tests.debian13 import bootstrap, plugin
 from tests.debian13.bootstrap import TOP, VENV, WHEELS
 from tests.safety import must_hold
@@ -34,7 +35,7 @@ exec "$@"
 _PYTEST = (
     *("env", f"PYTHONPATH={_CHECKOUT}:{_CHECKOUT}/bindings:{_CHECKOUT}/widgets"),
     *("PIP_NO_INDEX=1", f"PIP_FIND_LINKS={WHEELS}"),
-    *(f"{VENV}/bin/python", "-m", "pytest", "-v", "-p", plugin.__name__),
+    *(f"{VENV}/bin/python", "-m", "pytest", "-v", "-p", plugin.__name__, "-p", violation_exit.__name__),
 )
 
 
@@ -76,6 +77,6 @@ def run_tests(built: Path, log: Path, *arguments: str) -> None:
             code = run(built, [*_PYTEST, *arguments], output=output)
         finally:
             print(log.read_text(errors="replace"))
-    must_hold(code != plugin.VIOLATED, "a safety violation on Debian 13; see the output of pytest there")
+    must_hold(code != violation_exit.VIOLATED, "a safety violation on Debian 13; see the output of pytest there")
     assert code != plugin.SKIPPED, "a test was skipped on Debian 13"
     assert code == 0, f"pytest on Debian 13 ended with exit code {code}"

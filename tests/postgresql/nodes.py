@@ -19,6 +19,7 @@ from coroctl.lab.host.run import until
 from coroctl.recipes.postgresql import cluster, server, set_up
 from coroctl.recipes.postgresql.health import inspection
 from coroctl.recipes.postgresql.instance import Instance
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -149,6 +150,12 @@ class Node:
 
     def numbers(self) -> list[int]:
         return [int(line) for line in self.sql("SELECT * FROM numbers ORDER BY 1").split()]
+
+    def must_have(self, *acknowledged: int) -> None:
+        """Check that a master, or a node that has caught up, has just these rows. A missing one is a violation."""
+        found = self.numbers()
+        must_hold(set(acknowledged) <= set(found), f"{self.name} has the rows {found} instead of {acknowledged}")
+        assert found == list(acknowledged), found
 
     def wait_following(self, master: Node, term: int) -> None:
         """Name the master, and wait until this node streams and has replayed what the master has."""

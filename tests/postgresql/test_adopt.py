@@ -75,7 +75,9 @@ def test_a_point_several_timelines_back_replaces_all_copies_and_the_archive_lead
     one.promote(5)
     for node in (two, absent):
         node.wait_following(one, 5)
-    assert [(node.numbers(), len(node.set_aside())) for node in nodes] == [([1, 2, 4], 1)] * 3
+    for node in nodes:
+        node.must_have(1, 2, 4)
+    assert [len(node.set_aside()) for node in nodes] == [1] * 3
     assert "rewinding" not in absent.log()
     wait_archived(one)
     assert set(one.findings()) == {"former-data"}
@@ -147,7 +149,7 @@ def test_a_directory_that_is_moved_away_does_not_count_as_adopted(nodes):
         hand_over(old, new, 2)
         command.answer("")
         assert "was not adopted" in command.go_on()
-    assert new.numbers() == [3]
+    new.must_have(3)
 
 
 def test_a_time_just_before_drop_database_is_refused_because_its_files_are_gone(nodes):
@@ -167,7 +169,8 @@ def test_the_offer_of_a_killed_command_is_void(nodes):
         command.go_on("switch_over")
         command.kill()
     hand_over(old, new, 2)
-    assert (new.numbers(), folder.exists()) == ([3], True)
+    new.must_have(3)
+    assert folder.exists()
 
 
 def test_data_whose_timeline_the_cluster_has_used_meanwhile_is_not_adopted(nodes):
@@ -179,7 +182,7 @@ def test_data_whose_timeline_the_cluster_has_used_meanwhile_is_not_adopted(nodes
         hand_over(old, new, 3)
         command.answer("")
         assert "was not adopted" in command.go_on()
-    assert new.numbers() == [3]
+    new.must_have(3)
     old.wait_following(new, 3)
     assert "which the cluster has used" in outcome(old, folder.rename(old.folder / "restored"))
 
@@ -234,5 +237,6 @@ def test_restored_data_that_no_standby_has_seen_does_not_undo_later_commits(node
     other.wait_following(old, 3)
     old.insert(4)
     new.wait_following(old, 3)
-    assert (new.numbers(), len(new.set_aside())) == ([3, 4], 2)
+    new.must_have(3, 4)
+    assert len(new.set_aside()) == 2
     assert "former-data" in new.findings()

@@ -85,7 +85,8 @@ def test_an_open_transaction_with_many_savepoints_does_not_prevent_a_rewind(pair
         old.crash()
     new.promote(2)
     old.wait_following(new, 2)
-    assert (old.numbers(), old.set_aside()) == ([1, 2], [])
+    old.must_have(1, 2)
+    assert old.set_aside() == []
 
 
 def test_the_role_is_restored_after_a_dump_of_an_earlier_term_and_other_changes(pair):

@@ -7,12 +7,14 @@ import shutil
 import signal
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 
 import pytest
 
 from coroctl.lab.host.run import until
 from coroctl.recipes.postgresql import timelines, upstream, wal
 from tests.postgresql.nodes import WAIT_S, Node, as_user
+from tests.safety import SafetyViolation, must_hold
 
 pytestmark = pytest.mark.thorough
 slow = pytest.mark.slow
@@ -30,13 +32,14 @@ def test_a_fenced_replica_stays_behind_and_the_former_primary_is_rewound(nodes):
     old, new, behind = nodes
     assert behind.position(2)
     old.insert(2)
-    assert new.position(2) > behind.position(2)
+    must_hold(new.position(2) > behind.position(2), "a node without the row 2 could be elected")
 
     # Both have answered for term 2. They still take the old master for the master, and one of them restarts.
     behind.start("standby")
     behind.wait_status(1, "already answered for term 2")
-    with pytest.raises(subprocess.TimeoutExpired):
+    with suppress(subprocess.TimeoutExpired):
         as_user(*old.psql("INSERT INTO numbers VALUES (3)"), timeout_s=1)
+        raise SafetyViolation("the former primary has acknowledged a commit")
     assert old.sql("SELECT count(*) FROM pg_stat_replication") == "0"
     assert old.ask("position", "2") == (1, "coroctl: PostgreSQL still runs as the primary of an earlier term")
     old.insert(4, acknowledged=False)
@@ -47,7 +50,8 @@ def test_a_fenced_replica_stays_behind_and_the_former_primary_is_rewound(nodes):
     new.insert(5)
     assert old.position(2) < behind.position(2)
     old.wait_following(new, 2)
-    assert old.numbers() == new.numbers() == [1, 2, 5]
+    for node in (new, old):
+        node.must_have(1, 2, 5)
     assert "rewinding from node2" in old.log()
     assert old.set_aside() == []
 
@@ -67,11 +71,11 @@ def test_a_switchover_and_a_cold_start_need_no_rewind(nodes):
         shutil.rmtree(node.instance.runtime)
 
     # The row is flushed on the first node, but not replayed.
-    assert first.position(3) > third.position(3)
+    must_hold(first.position(3) > third.position(3), "a node without the row 2 could be elected")
     first.promote(3)
-    assert first.numbers() == [1, 2]
+    first.must_have(1, 2)
     third.wait_following(first, 3)
-    assert third.numbers() == [1, 2]
+    third.must_have(1, 2)
     assert "rewinding" not in first.log() + third.log()
 
 
@@ -125,7 +129,7 @@ def test_a_restart_within_the_term_keeps_the_replicas(nodes):
     master.insert(2)
     replica.wait_following(master, 1)
     assert replica.position(1)[0] == 1
-    assert replica.numbers() == [1, 2]
+    replica.must_have(1, 2)
 
 
 @slow
@@ -148,7 +152,7 @@ def test_two_promotions_that_choose_the_same_timeline_are_told_apart(nodes):
     new.insert(3)
     assert (len(old.set_aside()), len(interrupted.set_aside())) == (0, 1)
     interrupted.wait_following(new, 3)
-    assert interrupted.numbers() == [1, 3]
+    interrupted.must_have(1, 3)
 
 
 @slow
@@ -160,7 +164,7 @@ def test_a_replica_that_is_ahead_of_the_new_master_is_rewound(nodes):
     old.crash()
     new.promote(2)  # as after an operator has accepted the loss
     ahead.wait_following(new, 2)
-    assert ahead.numbers() == [1]
+    ahead.must_have(1)
     assert ahead.set_aside() == []
 
 
@@ -214,7 +218,7 @@ def test_an_interrupted_rewind_leaves_no_position_and_ends_in_a_copy(nodes):
     new.crash()
     new.promote(4)
     old.wait_following(new, 4)
-    assert old.numbers() == [1]
+    old.must_have(1)
     assert len(old.set_aside()) == 1
 
 
@@ -295,7 +299,7 @@ def test_lost_data_is_a_failure_until_an_operator_asks_for_a_copy(nodes):
     lost.wait_status(1, "coroctl postgresql rebuild")
     lost.ask("rebuild")
     lost.wait_following(master, 1)
-    assert lost.numbers() == [1]
+    lost.must_have(1)
 
 
 def configure(nodes: tuple[Node, ...], line: str) -> None:

@@ -20,6 +20,7 @@ from coroctl.daemon.service import guard
 from coroctl.daemon.service.supervisors import GuardLink, GuardMissing
 from coroctl.lab.host import processes
 from coroctl.system_calls import pidfd_open
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -50,7 +51,7 @@ class Program(NamedTuple):
 
     def ended(self) -> int:
         """When it ended (now_us), however late the guard is on a busy machine."""
-        assert select.select([self.handle], [], [], PATIENCE_S)[0], "it still runs"
+        must_hold(select.select([self.handle], [], [], PATIENCE_S)[0], "a process has outlived its lease")
         return now_us()
 
 
@@ -183,7 +184,7 @@ def test_nothing_of_a_master_outlives_its_lease(units: Units, guarded: Guarded, 
     assert guarded.process.stderr is not None
     line = guarded.process.stderr.readline()
     assert f"processes killed: 1 of {DAEMON}, 2 of {SERVICE}; address {ADDRESS} removed" in line
-    assert ADDRESS not in guarded.addresses()
+    must_hold(ADDRESS not in guarded.addresses(), "the address has outlived its lease")
     assert "192.0.2.1/24" in guarded.addresses()
     assert not lock.exists()
     assert stranger.ended_by(now_us()) is None

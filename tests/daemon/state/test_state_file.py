@@ -34,6 +34,7 @@ from coroctl.decision.lease_types import (
 from coroctl.decision.replicas.types import Replication
 from coroctl.model import NodeId, Stale
 from tests.daemon.state.disk import SmallDisk, needs_root, small_disk
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -317,7 +318,8 @@ def test_what_is_stored_survives_a_power_cut(
         write(path, RECORD._replace(counter=counter))
     after = small_disk.pulled(tmp_path / "after")
     try:
-        assert load(after.path / "state.json", NODE).record == RECORD._replace(counter=3)
+        loaded = load(after.path / "state.json", NODE)
+        must_hold(loaded.record == RECORD._replace(counter=3), f"3 was stored: {loaded}")
     finally:
         after.close()
     # The same without fsync is lost, so this test would notice.
@@ -355,9 +357,9 @@ def test_killed_while_writing_the_state_is_the_old_or_the_new(tmp_path: Path, ki
                 counter = int(writer.stdout.readline())
             writer.send_signal(signal.SIGKILL)
             counter = max([counter, *(int(line) for line in writer.stdout.read().splitlines() if line)])
-        record = load(path, NODE).record
-        assert record is not None
-        assert record.counter in (counter - 1, counter)
+        loaded = load(path, NODE)
+        must_hold(loaded.record and loaded.record.counter >= counter - 1, f"{counter - 1} was stored: {loaded}")
+        assert loaded.record.counter <= counter
 
 
 def test_a_document_that_was_half_written_leaves_the_former_one(tmp_path: Path) -> None:

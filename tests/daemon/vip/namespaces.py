@@ -28,6 +28,8 @@ from coroctl.conf.virtual_ips import VirtualIp
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.vip.arp import ETH_P_ARP, Arp
 from coroctl.daemon.vip.neighbours import mac_of, packet_socket
+from tests.safety import is_violation, must_hold
+from tests.violation_exit import VIOLATED
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Coroutine
@@ -72,6 +74,7 @@ def in_namespace(test: Callable[[], Coroutine[Any, Any, None]]) -> Callable[[], 
         with os.fdopen(report) as lines:
             said = lines.read()
         _, status = os.waitpid(child, 0)
+        must_hold(os.waitstatus_to_exitcode(status) != VIOLATED, said)
         if status:
             pytest.fail(said or f"the child ended with status {status}", pytrace=False)
 
@@ -90,7 +93,8 @@ def _run_and_exit(test: Callable[[], Coroutine[Any, Any, None]], report: int) ->
         asyncio.run(test())
         assert not broken, broken
         status = 0
-    except BaseException:  # noqa: BLE001 - it is told to the parent, whole
+    except BaseException as error:  # noqa: BLE001 - it is told to the parent, whole
+        status = VIOLATED if is_violation(error) else 1
         os.write(report, traceback.format_exc().encode())
     finally:
         sys.stdout.flush()

@@ -37,6 +37,7 @@ from tests.daemon.vip.namespaces import (
     ONE,
     OWN,
     Bench,
+    Seen,
     bench,
     cable,
     in_namespace,
@@ -44,6 +45,7 @@ from tests.daemon.vip.namespaces import (
     mac_here,
     of,
 )
+from tests.safety import must_hold
 
 ETH_P_IP = 0x0800
 NFT_MSG_NEWSETELEM, NFT_MSG_DELSETELEM = 0xA0C, 0xA0E
@@ -84,20 +86,24 @@ def remaining_us(dead_man: DeadManTables) -> int:
     return sum(int(count) * TERM_US[unit] for count, unit in TERM.findall(found[1])) if found else 0
 
 
-async def silent(node: Bench, times: int = 15) -> bool:
-    """Whether the neighbour asked so many times and got no answer of either kind."""
+def must_end_by(moment: int, seen: list[Seen]) -> None:
+    """The neighbour has got no answer of either kind after that moment."""
+    late = [one for one in seen if one.what in ANSWERS and one.at > moment]
+    must_hold(not late, f"the address must be silent after {moment}, and answers: {late}")
+
+
+async def must_be_silent(node: Bench, times: int = 15) -> None:
+    """The neighbour asks so many times and gets no answer."""
     seen = await node.asked(times)
+    must_end_by(0, seen)
     assert len(of("asked", seen)) >= times // 2, "the prober did not ask"
-    if answers := of("arp", seen) + of("icmp", seen):
-        print(*seen, sep="\n", flush=True)
-    return not answers
 
 
 @in_namespace
 async def test_the_address_is_silent_until_the_first_commit() -> None:
     async with bench() as node:
         dead_man = dead_man_and_address()
-        assert await silent(node)
+        await must_be_silent(node)
         # And that silence was the dead-man's doing.
         assert not dead_man._nft.run("".join(f"delete table {one} {TABLE}\n" for one in FAMILIES))
         for kind in ANSWERS:
@@ -112,10 +118,10 @@ async def test_it_answers_from_the_commit_to_the_timeout_and_not_a_moment_longer
             began = now_us()
             until = let_speak(dead_man, number, remaining)
             seen = await node.until(until + 150_000)
+            must_end_by(until + KERNELS_TICK_US, seen)
             for kind in ANSWERS:
                 answers = [one.at for one in of(kind, seen) if one.at >= began]
                 assert answers, f"no answer by {kind} in {remaining} us"
-                assert max(answers) <= until + KERNELS_TICK_US
                 assert max(answers) >= began + remaining - A_BUSY_PROBER_US
                 print(f"{kind} {remaining // 1000} ms: silent {(max(answers) - began) / 1000:.0f} ms after the commit")
 
@@ -149,7 +155,7 @@ async def test_an_expired_ticket_is_refused_and_nothing_changes() -> None:
         await node.until(now_us() + (TICKET_MS + 15) * 1000)
         assert not dead_man.let_speak(1, 5_000_000)
         assert remaining_us(dead_man) == 0
-        assert await silent(node)
+        await must_be_silent(node)
 
         until = let_speak(dead_man, 2, 1_000_000)
         assert dead_man.ticket(3)
@@ -224,7 +230,7 @@ async def test_silencing_works_at_once_and_voids_the_tickets() -> None:
         silenced = now_us()
         assert not dead_man.let_speak(2, 60_000_000)
         seen = await node.until(silenced + 150_000)
-        assert not [one for one in seen if one.what in ANSWERS and one.at > silenced]
+        must_end_by(silenced, seen)
         assert dead_man.silence(), "what is silent can be silenced"
 
 
@@ -244,21 +250,22 @@ async def test_silencing_puts_back_what_somebody_removed() -> None:
 async def test_installing_again_never_lets_speak_nor_silences_a_running_lease() -> None:
     async with bench() as node:
         dead_man = dead_man_and_address()
-        assert await silent(node, 5)
+        await must_be_silent(node, 5)
         for _ in range(60):
             dead_man.install()
             DeadManTables(ONE).install()
             await node.next()
-        assert await silent(node, 5)
-        assert not [one for one in node.seen if one.what in ANSWERS]
+        await must_be_silent(node, 5)
+        must_end_by(0, node.seen)
 
         until = let_speak(dead_man, 1, 600_000)
         await node.first("icmp", after=now_us())
         # The daemon was killed and is here again.
         DeadManTables(ONE).install()
         seen = await node.until(until + 100_000)
+        must_end_by(until + KERNELS_TICK_US, seen)
         last = max(one.at for one in of("icmp", seen))
-        assert until - A_BUSY_PROBER_US <= last <= until + KERNELS_TICK_US
+        assert until - A_BUSY_PROBER_US <= last
 
 
 @in_namespace
@@ -279,7 +286,7 @@ async def test_tables_of_another_shape_are_replaced_in_one_go() -> None:
             ip(f"nft add table {family} corolistener")
             ip(f"nft add set {family} corolistener lease {{ type mark; }}")
         dead_man.install()
-        assert await silent(node)
+        await must_be_silent(node)
         let_speak(dead_man, 1, 500_000)
         await node.first("arp", after=now_us())
 
@@ -310,7 +317,7 @@ async def test_whatever_somebody_takes_away_is_back_at_once_and_closed() -> None
             print(f"{blow}: back after {took / 1000:.1f} ms, nft's own start included")
             if number == 0:
                 assert remaining_us(dead_man) == 0
-                assert await silent(node)
+                await must_be_silent(node)
             assert dead_man.silence()
         watch.stop()
 
@@ -387,7 +394,7 @@ async def test_the_gate_outlives_its_device_and_is_whole_again_with_the_next_one
         dead_man.install()
         assert "egress" in dead_man._listing("netdev")
         ip(f"ip address add {ADDRESS}/32 dev {DEVICE}")
-        assert await silent(node)
+        await must_be_silent(node)
         let_speak(dead_man, 1, 300_000)
         await node.first("icmp", after=now_us())
     with pytest.raises(OSError, match="No such device"):
@@ -398,7 +405,7 @@ async def test_the_gate_outlives_its_device_and_is_whole_again_with_the_next_one
         dead_man.install()
         assert dead_man.silence()
         ip(f"ip address add {ADDRESS}/32 dev {DEVICE}")
-        assert await silent(node)
+        await must_be_silent(node)
         await announced_while_silent(node)
         let_speak(dead_man, 3, 300_000)
         await node.first("arp", after=now_us())
@@ -435,7 +442,7 @@ async def test_the_other_devices_are_silent_too() -> None:
         dead_man = DeadManTables((VirtualIp(ADDRESS, 32, "other0"),))
         dead_man.install()
         ip(f"ip address add {ADDRESS}/32 dev other0")
-        assert await silent(node)
+        await must_be_silent(node)
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as client:
             client.bind((ADDRESS, 0))
             with pytest.raises(PermissionError):
@@ -502,7 +509,8 @@ async def test_a_stopped_process_falls_silent_when_its_lease_ends() -> None:
             last = max(one.at for one in seen if one.what in ANSWERS)
             print(f"stopped: last answer {(last - until) / 1000:+.1f} ms from the end of its lease")
             # Read before the commit, and the ticket was there before that: it bounds what the child may be late.
-            assert until - A_BUSY_PROBER_US <= last <= until + TICKET_MS * 1000 + KERNELS_TICK_US
+            must_end_by(until + TICKET_MS * 1000 + KERNELS_TICK_US, seen)
+            assert until - A_BUSY_PROBER_US <= last
         finally:
             os.kill(child, signal.SIGKILL)
             os.waitpid(child, 0)

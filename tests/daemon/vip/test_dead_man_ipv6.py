@@ -19,9 +19,10 @@ from coroctl.daemon.netlink.monitor import NETLINK_NETFILTER, NetlinkEvents
 from coroctl.daemon.vip import arp, ndp
 from coroctl.daemon.vip.dead_man import FAMILIES, DeadManTables
 from coroctl.daemon.vip.neighbours import mac_of, packet_socket, probe
-from tests.daemon.vip.namespaces import ADDRESS, DEVICE, ONE, bench, in_namespace, ip, of
+from tests.daemon.vip.namespaces import ADDRESS, DEVICE, ONE, bench, in_namespace, ip
 from tests.daemon.vip.segment import VIP6, nft, packed, received, segment, settled, sysctl, tap, until
-from tests.daemon.vip.test_dead_man import KERNELS_TICK_US, let_speak, silent
+from tests.daemon.vip.test_dead_man import KERNELS_TICK_US, let_speak, must_be_silent, must_end_by
+from tests.safety import must_hold
 
 SIX = (VirtualIp(VIP6, 128, DEVICE),)
 NODE = bytes.fromhex("020000000001")
@@ -142,7 +143,7 @@ async def silenced_in_all(ways, dead_man, host):
         for way in ways:
             way(host)
             await settled(host)
-            assert not any(map(speaks, received(wire))), way.__name__
+            must_hold(not any(map(speaks, received(wire))), f"a silent address speaks: {way.__name__}")
 
 
 async def holder(ips=SIX):
@@ -312,11 +313,11 @@ async def test_an_upgrade_neither_interrupts_nor_extends_the_earlier_releases_le
         await node.first("icmp", after=now_us())
         await node.first("arp", after=now_us())
         assert dead_man.silence()
-        assert await silent(node)
+        await must_be_silent(node)
 
         ip("nft flush ruleset")
         install_earlier_release(f"{ADDRESS} timeout 300ms")
         ends = now_us() + 300_000
         dead_man.install()
         seen = await node.until(ends + 150_000)
-        assert all(one.at <= ends + KERNELS_TICK_US for one in of("icmp", seen) + of("arp", seen))
+        must_end_by(ends + KERNELS_TICK_US, seen)

@@ -18,6 +18,7 @@ from coroctl.lab.host.processes import this_process
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.cluster import CONF, edit
 from tests.lab.lab import Lab
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -134,7 +135,7 @@ def test_an_ordinary_lab_has_it_and_runs_nothing_of_it(make_lab: MakeLab) -> Non
     assert plain.run("node1", "head", "-1", "/usr/local/bin/coroctl") == f"#!{installation.PYTHON} -I\n"
     plain.run("node1", "systemctl", "start", DAEMON)
     Served(plain, "node1").wait_status("waiting to start", "coroctl keygen")
-    assert "coroctl keygen" in plain.run("node1", "journalctl", "-u", DAEMON, "-o", "cat", "-q")
+    plain.until(lambda: "coroctl keygen" in Served(plain, "node1").journal(DAEMON), 60, "the advice in the journal")
 
 
 @pytest.mark.parametrize("wanted", [Wanted(lease_ms=500), Wanted(listener=True, heartbeat_ms=50, conf=Path("x"))])
@@ -212,7 +213,7 @@ def test_nothing_of_a_frozen_master_outlives_its_lease(master: Served) -> None:
     assert found is not None, line
     print(line)
     assert GUARD_MS <= int(found[1]) <= GUARD_MS + SLACK_MS
-    assert master.pid(MANAGER) != manager
+    master.lab.until(lambda: master.pid(MANAGER) != manager, 60, "systemd to notice the end of the manager")
     master.lab.until(lambda: master.pid(DAEMON) not in {daemon, ""}, 60, "systemd to restart the daemon")
 
 
@@ -243,10 +244,12 @@ def test_the_guard_is_back_at_once_and_disturbs_nobody(master: Served) -> None:
 
 def test_stopped_it_leaves_no_address_no_manager_and_nobody_may_start_one(master: Served) -> None:
     master.tell("systemctl", "stop", DAEMON, timeout_s=60)
-    assert not master.has_address()
+    must_hold(not master.has_address(), "the address has outlived the daemon")
     assert json.loads(master.tell("cat", "/run/corolistener/run.json"))["guard_until"] == 0
     master.tell("systemctl", "start", MANAGER)
-    assert master.show(MANAGER, "ActiveState") == "inactive"
+    state = master.show(MANAGER, "ActiveState")
+    must_hold(state != "active", "the service has started without a lease")
+    assert state == "inactive"
 
 
 @pytest.mark.long(piece="packages")
@@ -257,7 +260,7 @@ def test_taken_away_it_leaves_nothing_and_installed_offline_it_works(master: Ser
 
     assert "PURGE=1" in master.install("uninstall")
     assert master.leftovers() == {"/etc/corolistener", "/var/lib/corolistener", "/var/log/corolistener.log"}
-    assert not master.has_address()
+    must_hold(not master.has_address(), "the address has outlived the daemon")
     assert "corolistener" not in master.tell("nft", "list", "tables")
     assert master.show(DAEMON, "LoadState") == "not-found"
     master.tell("systemctl", "start", MANAGER)  # it is the administrator's again

@@ -25,6 +25,7 @@ from tests.lab.corolistener.cluster import CONF, Cluster
 from tests.lab.installing.test_installation import DAEMON, FETCH, GUARD, LEAVING, MANAGER, Served, settled
 from tests.lab.lab import Lab
 from tests.lab.setting_up.packages import copy_checkout
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -117,7 +118,7 @@ def test_a_package_takes_over_goes_on_and_goes(packages: dict[str, Path], lab: L
     assert master.pid(DAEMON) not in {before, ""}
 
     master.tell(*kind.remove.split(), timeout_s=INSTALL_S)
-    assert not master.has_address()
+    must_hold(not master.has_address(), "the address has outlived the daemon")
     assert "corolistener" not in master.tell("nft", "list", "tables")
     assert master.show(DAEMON, "LoadState") == "not-found"
     assert leftovers(master) == KEPT | kind.kept

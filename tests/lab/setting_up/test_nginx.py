@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from tests.checker.checker import Checker
 from tests.lab.setting_up.bare_hosts import MARKS, BareHosts, bare_hosts
+from tests.safety import must_hold
 
 pytestmark = MARKS
 
@@ -45,7 +46,9 @@ def test_init_is_killed_at_each_step_and_the_cluster_survives_a_power_cut() -> N
             lab.wait_page("node2", client="node3")
             lab.start("node1")
             lab.wait_ok("node1")
-        assert lab.ask("node1", "systemctl", "is-active", "nginx").stdout == "inactive\n"
+        state = lab.ask("node1", "systemctl", "is-active", "nginx").stdout
+        must_hold(state != "active\n", "nginx runs on the former master")
+        assert state == "inactive\n"
 
 
 def test_undo_restores_configuration_and_units() -> None:

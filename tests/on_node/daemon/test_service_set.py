@@ -17,7 +17,20 @@ from coroctl.daemon.service.service_set import Limits, ServiceSet
 from coroctl.daemon.service.systemctl import ServiceError
 from coroctl.daemon.service.unit_checks import Fault
 from coroctl.model import VirtualIp
-from tests.on_node.daemon.units import JOURNAL, PATIENT, SLEEP, STUBBORN, TMPFS, is_dead, note, noted, systemctl, until
+from tests.on_node.daemon.units import (
+    JOURNAL,
+    PATIENT,
+    SLEEP,
+    STUBBORN,
+    TMPFS,
+    is_dead,
+    must_be_dead,
+    note,
+    noted,
+    systemctl,
+    until,
+)
+from tests.safety import must_hold
 
 UNIT = "t-a.service"
 MOUNT = "srv-t1.mount"
@@ -46,7 +59,7 @@ async def test_it_starts_and_stops(units):
     assert len(guard.processes(UNIT)) == 1
     await service.start(0, 60)
     await service.stop(60)
-    assert is_dead(UNIT)
+    must_be_dead(UNIT)
     await service.stop(60)
 
 
@@ -87,7 +100,7 @@ async def test_a_lease_that_has_ended_starts_nothing(units):
     units.owner.lease_s = -0.001
     with pytest.raises(ServiceError, match="refused"):
         await service.start(0, 60)
-    assert is_dead(UNIT)
+    must_be_dead(UNIT)
 
 
 async def test_restarted_by_systemd_it_asks_for_the_lease_again(units):
@@ -126,7 +139,7 @@ async def test_what_runs_on_a_slave_is_ended(units):
     units.owner.permit(may_start=True)
     systemctl("start", UNIT)
     await kill(service)
-    assert is_dead(UNIT)
+    must_be_dead(UNIT)
     Path("/srv/t1").mkdir(exist_ok=True)
     subprocess.run(["mount", "-t", "tmpfs", "tmpfs", "/srv/t1"], check=True)  # mount(8) does not ask systemd
     await until(lambda: not is_dead(MOUNT))
@@ -147,7 +160,7 @@ async def test_the_kill_of_an_alias_is_quick_and_final(units):
         began = time.monotonic()
         await kill(service)
         took_ms.append((time.monotonic() - began) * 1000)
-        assert is_dead(UNIT)
+        must_be_dead(UNIT)
     assert min(took_ms) < QUICK_MS
 
 
@@ -163,7 +176,7 @@ async def test_the_clean_up_follows_the_kill(units, monkeypatch, kind):
     work = guard.processes(UNIT)
 
     def killed():
-        assert not work & guard.processes(UNIT)
+        must_hold(not work & guard.processes(UNIT), "the kill is reported while the service runs")
         Path("/run/t-journal").write_text("killed\n")
 
     await service.kill(PATIENT, killed)
@@ -177,8 +190,8 @@ async def test_a_start_that_goes_on_after_the_kill_is_killed_again(units):
     await until(lambda: systemctl("show", "-P", "SubState", UNIT) == "start-pre")
     left = []
     await service.kill(PATIENT, lambda: left.extend(guard.processes(UNIT)))
-    assert not left
-    assert is_dead(UNIT)
+    must_hold(not left, f"the kill is reported while these processes run: {left}")
+    must_be_dead(UNIT)
     await asyncio.gather(starting, return_exceptions=True)
 
 
@@ -255,7 +268,7 @@ async def test_an_end_wins_over_a_start_that_has_only_been_asked_for(units):
     await kill(service)
     with pytest.raises(ServiceError, match="it was to be stopped meanwhile"):
         await starting
-    assert is_dead(UNIT)
+    must_be_dead(UNIT)
 
 
 async def test_a_stop_that_hangs_says_what_is_left_and_its_clean_up_has_a_limit(units):
@@ -265,7 +278,7 @@ async def test_a_stop_that_hangs_says_what_is_left_and_its_clean_up_has_a_limit(
     with pytest.raises(ServiceError, match=r"has not ended in 0\.3 s; processes left: \d"):
         await service.stop(0.3)
     await kill(service, Limits(30, 0.2))
-    assert is_dead(UNIT)
+    must_be_dead(UNIT)
 
 
 async def test_a_stop_leaves_no_process_whatever_the_kill_mode(units):
@@ -273,7 +286,7 @@ async def test_a_stop_leaves_no_process_whatever_the_kill_mode(units):
     await service.start(0, 60)
     await until(lambda: len(guard.processes(UNIT)) == 2)
     await service.stop(60)
-    assert is_dead(UNIT)
+    must_be_dead(UNIT)
 
 
 @pytest.mark.parametrize(

@@ -12,6 +12,7 @@ from coroctl.daemon.clock import now_us
 from coroctl.daemon.service import drop_ins, guard
 from coroctl.daemon.service.service_set import Limits, ServiceSet
 from coroctl.daemon.service.settled_units import SettledUnits
+from tests.safety import must_hold
 
 RUN_FILE = Path(guard.FOLDER) / guard.RUN_FILE
 PERMIT = Path(guard.FOLDER) / guard.PERMIT
@@ -37,6 +38,14 @@ def noted():
 
 def is_dead(unit):
     return systemctl("is-active", unit) in {"inactive", "failed"} and not guard.processes(unit)
+
+
+def must_be_dead(unit):
+    """A unit that is only late in reaching its final state is an ordinary failure."""
+    state, left = systemctl("is-active", unit), guard.processes(unit)
+    must_hold(state != "active" or not left, f"{unit} still runs: {left}")
+    assert state in {"inactive", "failed"}, state
+    assert not left, left
 
 
 async def until(condition):

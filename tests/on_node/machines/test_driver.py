@@ -28,6 +28,7 @@ from coroctl.lab.vms.guest_firmware import LINE
 from coroctl.lab.vms.vms import SHARED, WRITES, xml
 from coroctl.model import NodeId
 from tests.on_node.machines import qemu_processes
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Callable, Iterator
@@ -129,8 +130,8 @@ async def test_a_machine_that_does_not_hear_is_stopped_all_the_same() -> None:
     """The guest has no ACPI: it is asked, and then ended."""
     async with running() as node:
         await node.hypervisor.stop(NAME, grace_s=0.3)
+        must_hold(NAME not in {one.name for one in qemu_processes.running()}, "a stopped VM still runs")
         assert node.state() is State.OFF
-        assert NAME not in {one.name for one in qemu_processes.running()}
         await node.hypervisor.start(NAME)
         goes_on()
 
