@@ -198,12 +198,11 @@ def test_a_quorum_device_votes_and_goes(votes: Votequorum) -> None:
     try:
         votes.qdevice_poll("disk", cast_vote=True, ring_id=ring_id)
         votes.qdevice_master_wins("disk", allow=True)
-        info = votes.getinfo(0)
-        assert info.qdevice_name == "disk"
-        assert info.flags & DEVICE_SERVES == DEVICE_SERVES
+        assert votes.getinfo(0).qdevice_name == "disk"
+        until(lambda: votes.getinfo(0).flags & DEVICE_SERVES == DEVICE_SERVES)
         votes.qdevice_master_wins("disk", allow=False)
         votes.qdevice_poll("disk", cast_vote=False, ring_id=ring_id)
-        assert votes.getinfo(0).flags & DEVICE_SERVES == InfoFlags.QDEVICE_REGISTERED | InfoFlags.QDEVICE_ALIVE
+        until(lambda: votes.getinfo(0).flags & DEVICE_SERVES == InfoFlags.QDEVICE_REGISTERED | InfoFlags.QDEVICE_ALIVE)
 
         with pytest.raises(CorosyncError) as raised:
             votes.qdevice_poll("disk", cast_vote=True, ring_id=ring_id._replace(seq=1))
@@ -215,4 +214,4 @@ def test_a_quorum_device_votes_and_goes(votes: Votequorum) -> None:
         until(lambda: votes.getinfo(0).qdevice_name == "router")
     finally:
         votes.qdevice_unregister(votes.getinfo(0).qdevice_name)
-    assert not votes.getinfo(0).flags & DEVICE_SERVES
+    until(lambda: not votes.getinfo(0).flags & DEVICE_SERVES)
