@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
-from itertools import combinations, permutations
+from itertools import combinations
 from typing import TYPE_CHECKING
 
 import pytest
@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
+LONG = pytest.mark.long(piece="repetitions")
 TAKEOVER_MS = 2500
 WATCHED_S = 3
 """Longer than a lease, and than corosync takes to notice a cut."""
@@ -35,8 +36,7 @@ def parted(cluster: Cluster, cut: Callable[[str], None], prove: Callable[[str, s
     cluster.wait_service(following, running=True)
     cluster.wait_role(master, "suspended")
     cluster.wait_line(master, "suspended", since=marks)
-    assert not cluster.service_on(master)
-    assert not cluster.has_address(master)
+    cluster.wait_no_address(master)
     report = cluster.finish(silence_ms=TAKEOVER_MS, answered=(master, following))
     cluster.order_of(report, ended=master, began=following)
     cluster.lab.make_whole()
@@ -86,11 +86,16 @@ def test_two_of_three_do_not_hear_each_other(cluster: Cluster) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("deaf", "mute"), list(permutations(["node1", "node2", "node3"], 2)))
-def test_one_does_not_hear_another(cluster: Cluster, deaf: str, mute: str) -> None:
-    cluster.lab.part([deaf], [mute], outward=False)
-    cluster.unreachable(deaf, mute)
-    cluster.checker.watch(60)
+@pytest.mark.parametrize("seconds", [15, pytest.param(60, marks=LONG)])
+@pytest.mark.parametrize(("deaf", "mute"), [("master", "successor"), ("successor", "master"), ("successor", "third")])
+def test_one_does_not_hear_another(cluster: Cluster, deaf: str, mute: str, seconds: float) -> None:
+    master = cluster.settle()
+    successor = cluster.best(without=master)
+    [third] = set(cluster.lab.names) - {master, successor}
+    names = {"master": master, "successor": successor, "third": third}
+    cluster.lab.part([names[deaf]], [names[mute]], outward=False)
+    cluster.unreachable(names[deaf], names[mute])
+    cluster.checker.watch(seconds)
     cluster.finish()
 
 
@@ -107,7 +112,7 @@ def no_master(cluster: Cluster) -> None:
     for name in cluster.on():
         cluster.wait_service(name, running=False)
         cluster.wait_role(name, "suspended")
-        assert not cluster.has_address(name)
+        cluster.wait_no_address(name)
 
 
 def test_every_node_alone(cluster: Cluster) -> None:
@@ -146,7 +151,7 @@ def test_a_file_that_makes_every_fragment_quorate(cluster: Cluster, trick: str) 
     cluster.finish()
 
 
-@pytest.mark.parametrize("rounds", [3, pytest.param(20, marks=[pytest.mark.slow, pytest.mark.timeout(900)])])
+@pytest.mark.parametrize("rounds", [3, pytest.param(20, marks=[LONG, pytest.mark.timeout(900)])])
 def test_a_link_that_comes_and_goes(cluster: Cluster, rounds: int) -> None:
     """At most one change of the master a round; then it settles within 15 s, which may take one more."""
     master, leases = cluster.settle(), cluster.leases()

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.lab
 
+LONG = pytest.mark.long(piece="repetitions")
 SHORT_S = 5
 TAKEOVER_MS = 2500
 """Most of it is no silence: the frozen master's address answers until its lease has run out."""
@@ -37,20 +38,13 @@ def freeze(cluster: Cluster, what: str, seconds: float) -> str:
     return cluster.settle()
 
 
-@pytest.mark.parametrize("seconds", [SHORT_S])
+@pytest.mark.parametrize("seconds", [SHORT_S, pytest.param(16, marks=pytest.mark.slow), pytest.param(60, marks=LONG)])
 def test_corosync_is_frozen(cluster: Cluster, seconds: float) -> None:
     freeze(cluster, "corosync", seconds)
     cluster.finish()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seconds", [16, 60])
-def test_corosync_is_frozen_for_longer(cluster: Cluster, seconds: float) -> None:
-    freeze(cluster, "corosync", seconds)
-    cluster.finish()
-
-
-@pytest.mark.parametrize("seconds", [SHORT_S])
+@pytest.mark.parametrize("seconds", [SHORT_S, pytest.param(15, marks=pytest.mark.slow), pytest.param(60, marks=LONG)])
 def test_the_daemon_is_frozen(cluster: Cluster, seconds: float) -> None:
     master = cluster.settle()
     following = cluster.best(without=master)
@@ -61,24 +55,6 @@ def test_the_daemon_is_frozen(cluster: Cluster, seconds: float) -> None:
     assert cluster.settle() == following
     report = cluster.finish(silence_ms=TAKEOVER_MS, answered=(master, following))
     cluster.order_of(report, ended=master, began=following)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("seconds", [15, 60])
-def test_the_daemon_is_frozen_for_longer(cluster: Cluster, seconds: float) -> None:
-    freeze(cluster, "corolistener", seconds)
-    cluster.finish()
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(1800)
-def test_the_daemon_is_frozen_at_any_moment(cluster: Cluster) -> None:
-    """Between deciding and acting, too: where it stood is chance, so many times, with the seed printed."""
-    chance = drawn()
-    for _ in range(30):
-        cluster.checker.watch(chance.uniform(0, 1))
-        freeze(cluster, "corolistener", chance.uniform(0.5, 4))
-    cluster.finish()
 
 
 def test_the_whole_node_is_frozen(cluster: Cluster) -> None:
@@ -97,17 +73,26 @@ def test_the_whole_node_is_frozen(cluster: Cluster) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seconds", [16, 60])
+@pytest.mark.parametrize("seconds", [16, pytest.param(60, marks=LONG)])
 def test_the_whole_node_is_frozen_for_longer(cluster: Cluster, seconds: float) -> None:
     freeze(cluster, "all", seconds)
     cluster.finish()
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(1800)
-def test_the_whole_node_is_frozen_at_any_moment(cluster: Cluster) -> None:
+@pytest.mark.parametrize(
+    ("what", "rounds"),
+    [
+        ("corolistener", 3),
+        ("all", 2),
+        pytest.param("corolistener", 30, marks=[LONG, pytest.mark.timeout(1800)]),
+        pytest.param("all", 20, marks=[LONG, pytest.mark.timeout(1800)]),
+    ],
+)
+def test_the_master_is_frozen_at_any_moment(cluster: Cluster, what: str, rounds: int) -> None:
+    """Between deciding and acting, too. The moments are random, and the seed is printed."""
     chance = drawn()
-    for _ in range(20):
+    for _ in range(rounds):
         cluster.checker.watch(chance.uniform(0, 1))
-        freeze(cluster, "all", chance.uniform(0.5, 4))
+        freeze(cluster, what, chance.uniform(0.5, 4))
     cluster.finish()

@@ -31,6 +31,9 @@ FAULTS = {
     "heard by nobody": partial(test_cuts.test_one_way, inward=False),
     "each pair cut": test_cuts.test_two_of_three_do_not_hear_each_other,
 }
+IN_THE_SOAK = ("master powered off", "daemon frozen 5 s", "isolated")
+"""One for each way in which the addresses leave a master: with the node, by the guard, and by the daemon."""
+LONG = pytest.mark.long(piece="repetitions")
 
 
 @pytest.fixture(scope="module")
@@ -43,7 +46,9 @@ def test_all_addresses_leave_a_frozen_node(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("fault", FAULTS)
+@pytest.mark.parametrize(
+    "fault", [fault if fault in IN_THE_SOAK else pytest.param(fault, marks=LONG) for fault in FAULTS]
+)
 def test_no_address_overlaps(cluster, fault):
     FAULTS[fault](cluster)
     cluster.checker.wait_answer(cluster.settle())
@@ -61,7 +66,8 @@ def test_all_addresses_leave_a_master_whose_ipv6_is_disabled(cluster):
     cluster.checker.prove(run([*sysctl, "net.ipv6.conf.eth0.disable_ipv6=1"]).strip())
     try:
         cluster.checker.wait_answer(following)
-        assert any("IPv6 is disabled there" in line for line in cluster.log(master)[marks[master] :])
+        cause = "IPv6 is disabled there"
+        cluster.lab.until(lambda: any(cause in line for line in cluster.log(master)[marks[master] :]), 60, repr(cause))
         cluster.lab.run(third, *ping)
         cluster.finish(answered=(master, following))
     finally:

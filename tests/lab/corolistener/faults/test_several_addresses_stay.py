@@ -22,5 +22,6 @@ def test_the_masters_daemon_is_killed(cluster):
     test_kills.test_the_masters_daemon_is_killed(cluster)
 
 
+@pytest.mark.long(piece="repetitions")
 def test_the_daemon_is_frozen_for_less_than_a_lease(cluster):
     test_kills.test_the_daemon_is_frozen_for_less_than_a_lease(cluster)
