@@ -50,9 +50,13 @@ STEPS = {
 POWER, DAEMON = "power", "daemon"
 RISE = 1000
 """A new master raises its own priority by 1: a value of this test is no other one's."""
-
-
-CASES = [pytest.param(step, dies, id=f"{step}, {dies}") for step in STEPS for dies in (DAEMON, POWER)]
+LONG = pytest.mark.long(piece="repetitions")
+CASES = [
+    pytest.param(step, dies, id=f"{step}, {dies}", marks=() if dies == POWER or step == "committed" else LONG)
+    for step in STEPS
+    for dies in (DAEMON, POWER)
+]
+"""The soak cuts the power at each step, and kills the daemon at one."""
 
 
 @pytest.mark.parametrize(("step", "dies"), CASES)
@@ -78,7 +82,6 @@ def test_the_master_dies_in_the_middle_of_a_change(cluster: Cluster, step: str, 
     change = asked.end()
     cluster.settle()
     cluster.make_whole()
-    files.wait_same()
     judge(files, change, before)
     cluster.finish()
 
@@ -104,9 +107,9 @@ def end(cluster: Cluster, master: str, dies: str) -> None:
 
 def judge(files: Files, change: Change, before: str) -> None:
     """P3, and nothing in between: the priority is the old one or the new one."""
-    held = {name: files.priorities(name) for name in files.cluster.lab.names}
+    held = files.agreed_priorities()
     print(f"answered {change.verdict.value}; priority {before}, asked for {change.value}, is {held}")
     broken = violations([change], held)
     must_hold(not broken, broken)
-    assert {row[change.key] for row in held.values()} in ({before}, {change.value})
     files.insist_one_file_a_version()
+    assert {row[change.key] for row in held.values()} in ({before}, {change.value})

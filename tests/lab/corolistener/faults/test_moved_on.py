@@ -15,6 +15,8 @@ from tests.lab.corolistener.changes import Asking, Files
 
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
+    from tests.lab.fixtures import MakeLab
+    from tests.lab.lab import Lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -23,10 +25,10 @@ WATCHED_S = 5
 """Longer than a lease and the time for which a started node does not vote."""
 
 
-def lab_of(*sizes: int) -> pytest.MarkDecorator:
+@pytest.fixture
+def listening_lab(make_lab: MakeLab, nodes: int) -> Lab:
     """Each test gets a lab of its own, because it leaves the cluster changed."""
-    labs = [pytest.param(Wanted(token_ms=1000, nodes=size), id=f"{size} nodes") for size in sizes]
-    return pytest.mark.parametrize("wanted", labs, scope="module")
+    return make_lab(Wanted(nodes=nodes, listener=True))
 
 
 def settle_in_time(cluster: Cluster, since: int) -> str:
@@ -38,7 +40,7 @@ def settle_in_time(cluster: Cluster, since: int) -> str:
     return master
 
 
-@lab_of(3, 5)
+@pytest.mark.parametrize("nodes", [3, pytest.param(5, marks=pytest.mark.long(piece="repetitions"))])
 def test_the_new_master_dies_before_the_old_one_is_back(cluster: Cluster) -> None:
     """The new master has raised its priority. Half of the nodes that are left have that file, half the former one."""
     files = Files(cluster)
@@ -64,7 +66,7 @@ def test_the_new_master_dies_before_the_old_one_is_back(cluster: Cluster) -> Non
     cluster.finish()
 
 
-@lab_of(6)
+@pytest.mark.parametrize("nodes", [6])
 def test_a_node_comes_back_after_half_of_the_cluster_was_removed(cluster: Cluster) -> None:
     """It knows only the list of all six."""
     files = Files(cluster)
@@ -91,7 +93,7 @@ def test_a_node_comes_back_after_half_of_the_cluster_was_removed(cluster: Cluste
     cluster.finish(silence_ms=200, answered=(master,))
 
 
-@lab_of(5)
+@pytest.mark.parametrize("nodes", [5])
 def test_new_nodes_that_get_the_file_first_elect_nobody(cluster: Cluster) -> None:
     """Two nodes become five. The new ones are a majority by the new file, which the two old ones do not have yet."""
     files, new = Files(cluster), ("node5", "node4", "node3")
@@ -126,7 +128,7 @@ def remove(cluster: Cluster, name: str) -> None:
     cluster.lab.until(removed, 120, f"{name} to be removed")
 
 
-@lab_of(4)
+@pytest.mark.parametrize("nodes", [4])
 def test_a_vote_moves_while_the_masters_corosync_hangs(cluster: Cluster) -> None:
     """Then a cut: one half is a majority by the votes that the master has loaded, the other one by the new votes."""
     master = cluster.settle()
@@ -147,7 +149,7 @@ def test_a_vote_moves_while_the_masters_corosync_hangs(cluster: Cluster) -> None
     cluster.finish()
 
 
-@lab_of(3)
+@pytest.mark.parametrize("nodes", [3])
 def test_a_file_edited_everywhere_counts_though_its_version_was_not_raised(cluster: Cluster) -> None:
     """One node gets three votes of five. Without that, the two others would be a majority."""
     master = cluster.settle()

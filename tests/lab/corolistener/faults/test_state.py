@@ -132,7 +132,7 @@ def damaged(cluster: Cluster, name: str, script: str) -> None:
 @pytest.mark.parametrize(
     "script",
     [
-        f"truncate -s -20 {STATE}",
+        pytest.param(f"truncate -s -20 {STATE}", marks=pytest.mark.long(piece="repetitions")),
         f"for at in 40 {SLOT + 40}; do printf X | dd of={STATE} bs=1 seek=$at conv=notrunc status=none; done",
         f"rm {STATE}",
     ],
