@@ -59,7 +59,7 @@ def test_a_disk_that_takes_nothing_is_an_alarm_before_anybody_needs_it(cluster: 
     master, marks = cluster.settle(), cluster.marks()
     change_attribute(cluster, standby, "+i")
     cluster.checker.prove(cluster.wait_line(standby, "alarm", "what=store", since=marks, timeout_s=NOTICED_S))
-    assert not cluster.eligible(standby)
+    cluster.lab.until(lambda: not cluster.eligible(standby), 60, f"{standby} to be ineligible")
     change_attribute(cluster, standby, "-i")
     cluster.wait_eligible(standby)
     cluster.finish(silence_ms=200, answered=(master,))

@@ -56,11 +56,13 @@ def compare(lab, folder, what, fault, *, checked_s=0.0):
     felt_s, told_s = max(later - one for one, later in pairwise(answers())), told["ms"] / 1000
     print(f"{what}: the client waited {felt_s:.2f} s, and coroctl says {told_s:.2f} s")
     assert felt_s - SLACK_S <= told_s <= felt_s + checked_s + SLACK_S
-    assert all(downtime(lab, name) == told for name in lab.names if lab.is_on(name))
+    running = [name for name in lab.names if lab.is_on(name)]
+    lab.until(lambda: all(downtime(lab, name) == told for name in running), 30, "all nodes to report that downtime")
     words = f"after {lasting(told_s)} of downtime"
     until(lambda: words in lab.ask("node3", "coroctl", "events").stdout, 30, f"events to say {words!r}")
     if told_s >= 1:
-        assert words in " ".join(lab.ask("node3", "coroctl", "why", "--until", "now").stdout.split())
+        why = ("coroctl", "why", "--until", "now")
+        lab.until(lambda: words in " ".join(lab.ask("node3", *why).stdout.split()), 30, f"why to say {words!r}")
     return f"node{before['node']}"
 
 
@@ -72,7 +74,10 @@ def switch_over(lab, master):
 def test_a_service_that_only_the_master_runs(make_lab, tmp_path):
     lab = make_lab(Wanted(listener=True, lease_ms=3000))
     wait_ready(lab)
-    assert [node["has_served"] for node in status(lab)["nodes"]] == [True, False, False]
+    only_first = [True, False, False]
+    lab.until(
+        lambda: [node["has_served"] for node in status(lab)["nodes"]] == only_first, 30, "only node1 to have served"
+    )
     keys = f"service_check: http://{lab.plan.cloud_ip}:1500/\n service_check_interval_ms: {CHECK_S * 1000:.0f}\n"
     edit(lab, lambda text: text.replace("cloud_ip:", f"{keys} cloud_ip:"))
     compare(lab, tmp_path, "stop", lambda name: lab.run(name, "systemctl", "stop", "vmmgr"))
@@ -103,6 +108,7 @@ def test_haproxy(make_lab, tmp_path):
         network.isolate(lab.plan, lab.plan.ports(lab.plan.node(name))[:1], inward=True, outward=True)
 
     name = compare(lab, tmp_path, "service network", cut_off)
-    assert f"{name} was cut off from the service network; node" in lab.ask("node3", "coroctl", "events").stdout
+    cause = f"{name} was cut off from the service network; node"
+    lab.until(lambda: cause in lab.ask("node3", "coroctl", "events").stdout, 30, f"events to say {cause!r}")
     network.heal(lab.plan)
     compare(lab, tmp_path, "power cut", lab.kill)

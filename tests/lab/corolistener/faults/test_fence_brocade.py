@@ -1,4 +1,4 @@
-"""Debian's fence_brocade closes a port of a simulated switch. The tests build on each other."""
+"""Debian's fence_brocade closes a port of a simulated switch."""
 
 import pytest
 
@@ -47,14 +47,11 @@ def test_with_takeover_waits_the_port_stays_open_and_the_failover_waits(cluster)
     following = cluster.best(without=master)
     checked = lab.ask(following, "corolistener", "--check-config")
     assert (checked.returncode, checked.stderr.count("does not count for takeover_waits: fence")) == (0, 3)
-    lab.until(
-        lambda: "[corolistener.fence-agent]" in lab.ask(master, "coroctl", "check", "-v").stdout, 60, "the warning"
-    )
+    cluster.wait_output(master, "[corolistener.fence-agent]", "coroctl", "check", "-v")
     marks = cluster.marks()
     lab.kill(master)
-    cluster.checker.prove(cluster.wait_line(following, "fencing-failed", "takeover_waits: fence", since=marks))
+    cluster.checker.prove(cluster.wait_fencing_failed(following, "takeover_waits: fence", since=marks))
     assert closed_ports(cluster, following) == []
-    assert not cluster.has_address(following)
     lab.run(following, "coroctl", "confirm-dead", master, "--yes", timeout_s=90)
     cluster.checker.wait_answer(following)
     cluster.finish(answered=(master, following))

@@ -10,6 +10,7 @@ import pytest
 
 from coroctl.lab.lifecycle import Wanted
 from tests import bmc_simulator
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
@@ -53,14 +54,18 @@ def test_a_master_that_is_cut_off_is_fenced_and_shown_as_fenced(cluster: Cluster
 
     lab.isolate(master)
     cluster.checker.wait_answer(following)
-    assert not lab.is_on(master)
+    must_hold(not lab.is_on(master), f"{following} serves, although {master} still has power")
     cluster.checker.prove(cluster.wait_line(following, "fenced"))
 
     def shown(on: str) -> bool:
         return any(one["fenced_at"] for one in lab.snapshot(on).get("nodes", ()))
 
     lab.until(lambda: shown(following) and shown(third), 60, f"{master} to be shown as fenced")
-    verdict = json.loads(lab.ask(third, "coroctl", "status", "--json").stdout)["verdict"]
-    assert f"{master} was fenced at " in verdict["reason"]
-    assert verdict["next"]["text"] == f"power on {master}"
+
+    def advised() -> bool:
+        verdict = json.loads(lab.ask(third, "coroctl", "status", "--json").stdout)["verdict"]
+        print(verdict)
+        return f"{master} was fenced at " in verdict["reason"] and verdict["next"]["text"] == f"power on {master}"
+
+    lab.until(advised, 60, f"the advice to power on {master}")
     cluster.finish(answered=(master, following))

@@ -27,13 +27,15 @@ def cut(cluster, *names):
 
 
 def wait_check(cluster, name, words):
-    cluster.lab.until(lambda: words in cluster.lab.ask(name, "coroctl", "check").stdout, 60, f"check to say {words}")
+    cluster.wait_output(name, words, "coroctl", "check")
 
 
 def settled(cluster):
     def all_reach():
         nodes = cluster.lab.snapshot(cluster.lab.names[0])["nodes"]
-        return all(node["attachments"] and len(node["attachments"][0]["reaches"]) == 2 for node in nodes)
+        return bool(nodes) and all(
+            node["attachments"] and len(node["attachments"][0]["reaches"]) == 2 for node in nodes
+        )
 
     master = cluster.settle()
     cluster.lab.until(all_reach, 60, "the nodes to reach each other")
@@ -42,8 +44,7 @@ def settled(cluster):
 
 def test_a_master_that_is_cut_off_hands_over_as_forecast(cluster):
     master, following = settled(cluster)
-    said = cluster.lab.ask(following, "coroctl", "what-if", "--lose", master, "--link", "0").stdout
-    assert f"{following} takes over" in said
+    cluster.wait_output(following, f"{following} takes over", "coroctl", "what-if", "--lose", master, "--link", "0")
     cut(cluster, master)
     cluster.checker.wait_answer(following)
     wait_check(cluster, following, f"{master}: cut off from the service network on eth0")

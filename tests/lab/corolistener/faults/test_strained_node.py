@@ -62,6 +62,7 @@ def test_a_slow_master_that_loses_its_lease_cleans_up(cluster, fault):
         must_hold(not Path(f"/proc/{lab.init_pid(master)}/root/proc/{service}").exists(), "the old service is alive")
         until(lambda: not lab.ask(master, "test", "-e", "/run/cleaned").returncode, 60, "the clean-up to end")
     finally:
+        cluster.checker.report()._replace(services=()).must_be_safe()
         cluster.shell(master, f"rm /usr/sbin/systemctl {UNITS}/vmmgr.service.d/clean.conf; systemctl daemon-reload")
 
 
@@ -137,6 +138,6 @@ def test_a_returning_node_gets_a_file_that_was_installed_by_hand_from_the_only_o
     lab.start(returns)
     cluster.checker.prove(f"{returns} has returned, and {master} is off")
     cluster.settle()
-    assert "was replaced" in lab.run(returns, "journalctl", "-b", "-u", "corolistener-fetch")
+    cluster.wait_output(returns, "was replaced", "journalctl", "-b", "-u", "corolistener-fetch")
     assert not cluster.lines(returns, "alarm", "what=minority", since=marks)
     cluster.finish()

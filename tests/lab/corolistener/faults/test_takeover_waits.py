@@ -9,6 +9,7 @@ import pytest
 from coroctl.lab.fencing.fencing import Mode
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.cluster import CONF
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
@@ -34,13 +35,13 @@ def test_the_next_master_waits_until_the_former_one_is_fenced(cluster: Cluster) 
     cluster.lab.treat(master, Mode.FAIL)
     cluster.lab.isolate(master)
     cluster.unreachable(master, following)
-    cluster.wait_line(following, "fencing-failed", since=marks)
+    cluster.wait_fencing_failed(following, since=marks)
     assert not cluster.checker.answering()
-    assert cluster.lines(following, "alarm", "the failover waits", since=marks)
+    cluster.wait_line(following, "alarm", "the failover waits", since=marks)
     cluster.lab.treat(master, Mode.OK)
     cluster.checker.wait_answer(following)
-    assert not cluster.lab.is_on(master)
-    assert cluster.lines(following, "fenced", since=marks)
+    must_hold(not cluster.lab.is_on(master), f"{following} serves, although {master} still has power")
+    cluster.wait_line(following, "fenced", since=marks)
     cluster.finish(answered=(master, following))
 
 

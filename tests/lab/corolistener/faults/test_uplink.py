@@ -56,8 +56,8 @@ def test_the_uplink_of_the_master_loses_carrier(cluster: Cluster) -> None:
     cluster.lab.wait(f"quorate@{master}")
     cluster.checker.wait_answer(following)
     assert cluster.settle() == following
-    assert not cluster.lines(master, "lease-lost", since=marks)
     cluster.wait_line(master, "hand-over", since=marks)
+    assert not cluster.lines(master, "lease-lost", since=marks)
     cluster.finish(silence_ms=HAND_OVER_MS, answered=(master, following))
 
 
