@@ -1,4 +1,4 @@
-"""Debian's HAProxy, set up as docs/guide/haproxy.md says. The tests build on each other."""
+"""Debian's HAProxy, set up as docs/guide/haproxy.md says."""
 
 from __future__ import annotations
 
@@ -59,10 +59,14 @@ def test_with_haproxy_dead_on_the_master_and_the_next_node_the_third_serves_with
     page.wait_check(lab, "node3", 1, "node_check fails", "Connection refused")
     assert "suspended" not in lab.run("node1", "cat", CONF)
     assert "failing_ms=" in lab.run("node1", "cat", "/var/log/corolistener.log")
-    why = " ".join(lab.run("node3", "coroctl", "why").split())
-    # The two checks run at their own times. If node2's fails later, node2 is master for a moment.
-    assert re.search("node[23] took over in [1-9]", why)
-    assert re.findall(r"(node\d) takes over from", why)[-1] == "node3"
+
+    def is_explained():
+        """The two checks run at their own times. If node2's fails later, node2 is master for a moment."""
+        print(why := " ".join(lab.run("node3", "coroctl", "why").split()))
+        successors = re.findall(r"(node\d) takes over from", why)
+        return re.search("node[23] took over in [1-9]", why) and successors[-1:] == ["node3"]
+
+    until(is_explained, 30, "why to name the takeover by node3", every_s=1)
 
 
 def test_a_master_that_hangs_stays_until_another_node_passes(lab):

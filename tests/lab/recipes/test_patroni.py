@@ -1,4 +1,4 @@
-"""Debian's Patroni and etcd, set up as docs/guide/patroni.md says. The tests build on each other."""
+"""Debian's Patroni and etcd, set up as docs/guide/patroni.md says."""
 
 from __future__ import annotations
 
@@ -55,7 +55,8 @@ def test_the_page_leads_to_a_cluster_without_alarms(lab):
     assert primary in lab.run("node1", *page.command("patroni", "patronictl").split())
     wait_primary(lab, "node1", primary)
     page.wait_check(lab, replicas[0], 0, "SERVING")
-    assert page.barred(lab, primary) == {primary: None, **dict.fromkeys(replicas, "not-selected")}
+    reasons = {primary: None, **dict.fromkeys(replicas, "not-selected")}
+    lab.until(lambda: page.barred(lab, primary) == reasons, 60, f"the reasons {reasons}")
     refused = lab.ask(primary, "coroctl", "promote", replicas[0], "--yes")
     assert (refused.returncode, "node_check" in refused.stdout + refused.stderr) == (4, True)
 
@@ -68,6 +69,7 @@ def test_the_virtual_ip_follows_a_switchover(lab):
 
 def test_the_virtual_ip_waits_for_patroni_after_a_power_failure(lab):
     primary, following, third = wait_roles(lab)
+    wait_primary(lab, third, primary)
     assert query(lab, third, "INSERT INTO numbers VALUES (1) RETURNING number") == "1"
     marks = len(lab.log(third))
     lab.kill(primary)

@@ -9,8 +9,7 @@ import pytest
 
 from tests.lab.installing.test_setting_up import TOP
 from tests.lab.recipes import page
-from tests.lab.recipes.test_postgresql_replicated import RECIPE, SECRET, sql, wait_for_databases
-from tests.safety import must_hold
+from tests.lab.recipes.test_postgresql_replicated import RECIPE, SECRET, must_return, sql, wait_for_databases
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -52,7 +51,7 @@ def set_up_backups(lab: Lab) -> None:
 
 
 def wait_archiving(lab: Lab, master: str) -> None:
-    lab.until(lambda: sql(lab, master, "SHOW archive_command"), 60, "a standby to have the new timeline")
+    lab.until(lambda: sql(lab, master, "SHOW archive_command") != "", 60, "a standby to have the new timeline")
 
 
 def wait_archived(lab: Lab, master: str) -> None:
@@ -61,13 +60,7 @@ def wait_archived(lab: Lab, master: str) -> None:
 
 
 def must_have(lab: Lab, rows: str) -> None:
-    wait_for_databases(lab)
-
-    def read() -> set[str]:
-        return {sql(lab, name, "SELECT string_agg(id::text, ' ' ORDER BY id) FROM orders") for name in lab.names}
-
-    lab.until(lambda: len(read()) == 1, 60, "the same rows on all nodes")
-    must_hold(read() == {rows}, f"the nodes have {read()}, not {rows}")
+    must_return(lab, "SELECT string_agg(id::text, ' ' ORDER BY id) FROM orders", rows)
 
 
 def test_a_dropped_table_is_restored_on_all_nodes_and_survives_a_failover(lab: Lab) -> None:

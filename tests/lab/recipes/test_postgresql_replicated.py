@@ -39,6 +39,18 @@ def wait_for_databases(lab: Lab) -> None:
         lab.until(lambda name=name: not lab.ask(name, "coroctl", "postgresql", "status").returncode, 120, name)
 
 
+def must_return(lab: Lab, query: str, rows: str) -> None:
+    """The primary must have these rows at once. Then wait until the standbys have them, too."""
+    wait_for_databases(lab)
+
+    def primary() -> str | None:
+        return next((name for name in lab.names if sql(lab, name, "SELECT pg_is_in_recovery()") == "f"), None)
+
+    found = sql(lab, lab.until(primary, 60, "a primary"), query)
+    must_hold(found == rows, f"the primary has {found!r}, not {rows!r}")
+    lab.until(lambda: all(sql(lab, name, query) == rows for name in lab.names), 60, "the same rows on all nodes")
+
+
 @pytest.fixture(scope="module")
 def lab() -> Iterator[Lab]:
     with page.lab_with(RECIPE, set_up=False) as made:
@@ -52,7 +64,7 @@ def lab() -> Iterator[Lab]:
 
 def test_the_first_database_is_kept_and_the_others_are_set_aside(lab: Lab) -> None:
     page.wait_check(lab, "node1", 0)
-    assert [sql(lab, name, "TABLE origin") for name in lab.names] == ["node1"] * 3
+    must_return(lab, "TABLE origin", "node1")
     aside = [lab.run(name, "find", "/var/lib/postgresql", "-name", "main.replaced-*").split() for name in lab.names]
     assert list(map(len, aside)) == [0, 1, 1]
     assert "password" not in lab.run("node1", "cat", "/etc/corosync/corosync.conf")
@@ -100,11 +112,4 @@ def test_the_set_up_and_the_last_commit_survive_a_power_cut_of_all_nodes(lab: La
         assert lab.run(name, "systemctl", "is-enabled", "corolistener") == "enabled\n"
         lab.run(name, "systemctl", "start", "corolistener", timeout_s=120)
     page.wait_check(lab, "node1", 0)
-    wait_for_databases(lab)
-
-    def read() -> set[str]:
-        return {sql(lab, name, "TABLE origin ORDER BY node") for name in lab.names}
-
-    lab.until(lambda: len(read()) == 1, 60, "the same rows on all nodes")
-    rows = read()
-    must_hold(rows == {"last\nnode1"}, f"an acknowledged row is lost: {rows}")
+    must_return(lab, "TABLE origin ORDER BY node", "last\nnode1")

@@ -1,4 +1,4 @@
-"""One command reboots five nodes with VMs and a replicated PostgreSQL, while a client writes."""
+"""One command reboots all nodes of a cluster with VMs and a replicated PostgreSQL, while a client writes."""
 
 from __future__ import annotations
 
@@ -33,9 +33,16 @@ def places(lab):
     return {name: sorted(lab.run(name, "virsh", "list", "--name").split()) for name in lab.names}
 
 
-def test_a_rolling_reboot_restarts_no_vm_and_loses_no_row(make_lab):
-    wanted = Wanted(nodes=5, listener=True, lease_ms=2000, service="postgresql-replicated", fencing="agent")
-    lab = make_lab(replace(wanted, vms=6, adopt=True, ssh=True))
+@pytest.mark.parametrize(
+    ("nodes", "vm_count"),
+    [
+        pytest.param(3, 2, id="three-nodes"),
+        pytest.param(5, 6, id="five-nodes", marks=pytest.mark.long(piece="repetitions")),
+    ],
+)
+def test_a_rolling_reboot_restarts_no_vm_and_loses_no_row(make_lab, nodes, vm_count):
+    wanted = Wanted(nodes=nodes, listener=True, lease_ms=2000, service="postgresql-replicated", fencing="agent")
+    lab = make_lab(replace(wanted, vms=vm_count, adopt=True, ssh=True))
     page.wait_check(lab, "node1", 0)
     booted, placed = boots(lab), places(lab)
     words = ["--host", "node2", "maintenance", "--all", "--yes", "--timeout", "240"]
