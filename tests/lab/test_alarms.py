@@ -56,16 +56,28 @@ def hears(lab: Lab, name: str, other: str) -> bool:
     return any(one["name"] == other and one["heard_ms"] is not None for one in told["nodes"])
 
 
+@pytest.fixture(autouse=True)
+def _all_heard(lab: Lab) -> None:
+    lab.until(lambda: hears(lab, "node1", "node2") and hears(lab, "node1", "node3"), 60, "node1 to hear the others")
+
+
 def test_a_one_way_cut_is_named_by_who_sees_both_ends(lab: Lab) -> None:
     lab.until(lambda: kinds(lab, "node1") == set(), 60, "a cluster that is well")
-    well = lab.ask("node1", "coroctl", "check", "--ignore", "starved")
-    assert (well.returncode, well.stdout[:13]) == (0, "COROCTL OK - ")
+
+    def passes() -> subprocess.CompletedProcess[str] | None:
+        check = lab.ask("node1", "coroctl", "check", "--ignore", "starved")
+        return None if check.returncode else check
+
+    assert lab.until(passes, 60, "check to pass").stdout.startswith("COROCTL OK - ")
 
     lab.part(["node2"], ["node3"], outward=False)
     lab.until(lambda: "cut" in kinds(lab, "node1"), 60, "the cut to be told")
-    cut = lab.ask("node1", "coroctl", "check", "-v")
-    assert "one-way network fault: node2 receives no heartbeats from node3" in cut.stdout
-    assert cut.returncode in {1, 2}
+
+    def names_the_cut() -> subprocess.CompletedProcess[str] | None:
+        check = lab.ask("node1", "coroctl", "check", "-v")
+        return check if "one-way network fault: node2 receives no heartbeats from node3" in check.stdout else None
+
+    assert lab.until(names_the_cut, 60, "check to name the cut").returncode in {1, 2}
 
     lab.heal()
     lab.until(lambda: kinds(lab, "node1") == set(), 90, "a cluster that is well again")
@@ -100,7 +112,6 @@ def test_a_file_beside_the_one_that_another_node_has_loaded(lab: Lab) -> None:
 
 
 def test_what_is_said_of_a_node_without_power_and_of_one_without_corolistener(lab: Lab) -> None:
-    lab.until(lambda: hears(lab, "node1", "node3"), 60, "node1 to hear node3")
     lab.run("node2", "systemctl", "stop", "corolistener")
     lab.kill("node3")
     lab.wait("node3=left")

@@ -41,8 +41,8 @@ def test_one_left_then_two(three_nodes: Lab) -> None:
     assert (code, rows) == (0, {one: "joined 100", two: "joined 40", three: "left 10"})
     three_nodes.kill("node2")
     three_nodes.wait("node2=left@node1")
-    code, rows, _ = rows_of(three_nodes, "node1")
-    assert (code, rows) == (2, {one: "joined 100", two: "left 40", three: "left 10"})
+    inquorate = (2, {one: "joined 100", two: "left 40", three: "left 10"})
+    three_nodes.until(lambda: rows_of(three_nodes, "node1")[:2] == inquorate, 30, f"the listing {inquorate}")
 
 
 def test_never_seen_is_absent(three_nodes: Lab) -> None:

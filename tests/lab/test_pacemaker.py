@@ -30,7 +30,8 @@ def lab() -> Iterator[Lab]:
 
 
 def test_what_pacemaker_knows_is_told(lab: Lab) -> None:
-    assert "web is running on: node" in lab.run("node1", "crm_resource", "--resource", "web", "--locate")
+    locate = ("crm_resource", "--resource", "web", "--locate")
+    lab.until(lambda: "web is running on: node" in lab.run("node1", *locate), 60, "web to run again after its failure")
     status = json.loads(lab.run("node1", "coroctl", "status", "--json"))
     assert status["manager"]["facts"]["DC"] == lab.run("node1", "crmadmin", "--dc_lookup", "--quiet").strip()
     check = lab.ask("node1", "coroctl", "check", "-v")
@@ -81,11 +82,12 @@ def test_check_is_never_ok_while_pacemaker_does_not_do_its_job(new_cluster: Lab)
     expect(2, "DOWN, Pacemaker starts no resources: fencing is enabled, but no fence device is configured |")
     run("crm_attribute --name stonith-enabled --update false; crm_resource --wait")
     expect(0, "QUORATE")
-    assert "(promoted)" in lab.run("node1", "coroctl", "status")
+    lab.until(lambda: "(promoted)" in lab.run("node1", "coroctl", "status"), 60, "db to be promoted")
 
     run("for node in node2 node3; do crm_resource --ban -r mail -N $node; done; crm_resource --wait")
     expect(1, "if node1 fails, mail would stay down", "mail is banned from node2, node3")
-    assert "mail would stay down" in lab.ask("node1", "coroctl", "ok-to-stop", "node1").stdout
+    ok_to_stop = ("coroctl", "ok-to-stop", "node1")
+    lab.until(lambda: "mail would stay down" in lab.ask("node1", *ok_to_stop).stdout, 60, "ok-to-stop to name mail")
     run("crm_resource --clear -r mail")
 
     run("crm_attribute --name stop-all-resources --update true; crm_resource --wait")

@@ -100,10 +100,13 @@ def reasons(lab: Lab) -> list[str]:
 
 
 def test_root_sees_corosyncs_word_and_the_roles(lab: Lab) -> None:
-    answer = status(lab.ask("node2", "coroctl", "status", "--json"))
+    def with_reasons() -> dict[str, Any] | None:
+        shown = status(lab.ask("node2", "coroctl", "status", "--json"))
+        return shown if [node["reason"] for node in shown["nodes"]] == ["", *["node1 holds the lease"] * 2] else None
+
+    answer = lab.until(with_reasons, 30, "both standbys to say that node1 holds the lease")
     assert answer["source"] == "corosync"
     assert [node["role"] for node in answer["nodes"]] == ["master", "slave", "slave"]
-    assert [node["reason"] for node in answer["nodes"]] == ["", *["node1 holds the lease"] * 2]
     mastership = answer["mastership"]
     assert (mastership["master"], mastership["lease"]["holder"], mastership["dead_man"]) == (1, 1, "nftables")
     assert 0 < mastership["lease"]["remaining_ms"] <= 2000
@@ -207,17 +210,25 @@ def test_the_machines_of_other_nodes(lab: Lab) -> None:
 
 
 def test_logs_of_other_nodes(lab: Lab) -> None:
-    own = {name: lab.run(name, "tail", "-n", "3", "/var/log/corolistener.log").splitlines() for name in lab.names}
-    assert as_user(lab, MEMBER, "coroctl", "log", "--node", "node1", "-n", "3").stdout.splitlines() == own["node1"]
+    def read_logs() -> dict[str, list[str]]:
+        return {name: lab.run(name, "cat", "/var/log/corolistener.log").splitlines() for name in lab.names}
+
+    def while_nothing_is_logged() -> tuple[dict[str, list[str]], str, subprocess.CompletedProcess[str]] | None:
+        own = read_logs()
+        tail = as_user(lab, MEMBER, "coroctl", "log", "--node", "node1", "-n", "3").stdout
+        merged = lab.ask("node2", "coroctl", "log", "--all-nodes", "-n", "9")
+        return (own, tail, merged) if read_logs() == own else None
+
+    own, tail, merged = lab.until(while_nothing_is_logged, 60, "a pause in the logs")
+    assert tail.splitlines() == own["node1"][-3:]
     assert lab.ask("node2", "coroctl", "log", "corosync", "--node", "3", "--grep", "TOTEM").stdout
-    merged = lab.ask("node2", "coroctl", "log", "--all-nodes", "-n", "9")
     assert (merged.returncode, merged.stderr) == (0, "")
     received = [line.split(" | ") for line in merged.stdout.splitlines()]
     assert len(received) == 9
     assert [line for _, line in received] == sorted((line for _, line in received), key=lambda line: line.split()[0])
     for name in lab.names:
         lines = [line for label, line in received if label == name]
-        assert lines == lab.run(name, "cat", "/var/log/corolistener.log").splitlines()[-len(lines) :] or not lines
+        assert lines == own[name][-len(lines) :] or not lines
 
 
 def test_a_node_that_does_not_tell_its_log_holds_nobody_up(lab: Lab) -> None:

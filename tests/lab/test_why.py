@@ -22,8 +22,13 @@ pytestmark = pytest.mark.lab
 def test_a_node_without_corolistener_reads_its_journal(three_nodes):
     three_nodes.kill("node3")
     three_nodes.wait("node3=left@node1")
-    answer = json.loads(three_nodes.run("node1", "coroctl", "why", "node3", "--json"))
-    assert (answer["incidents"][0]["end"], sorted(answer["missing"])) == (None, ["node2", "node3"])
+
+    def with_open_incident():
+        answer = json.loads(three_nodes.run("node1", "coroctl", "why", "node3", "--json"))
+        return answer if answer["incidents"] and answer["incidents"][0]["end"] is None else None
+
+    answer = three_nodes.until(with_open_incident, 30, "why to show that node3 is still gone")
+    assert sorted(answer["missing"]) == ["node2", "node3"]
 
 
 @pytest.mark.slow
