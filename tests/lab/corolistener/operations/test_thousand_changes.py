@@ -1,4 +1,4 @@
-"""A thousand changes asked of all nodes while nodes crash, freeze and are cut off; the answers are true."""
+"""Up to a thousand changes asked of all nodes while nodes crash, freeze and are cut off; the answers are true."""
 
 from __future__ import annotations
 
@@ -24,22 +24,24 @@ if TYPE_CHECKING:
 
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(900)]
 
-CHANGES = 1000
-FEWEST_OK = 150
+LONG = [pytest.mark.long(piece="repetitions"), pytest.mark.timeout(1800)]
 FROM, STEP = 1000, 100
 """Requests ask for multiples: what lies between is what a master has given itself, below what was there before."""
 REST_S = 4.0
 
 
 class Operators:
-    """One at each node, who ask until enough has been asked for. Each request has a value of its own."""
+    """One at each node, who ask until `end` is called. Each request has a value of its own."""
 
-    def __init__(self, cluster: Cluster, seed: int) -> None:
+    def __init__(self, cluster: Cluster, seed: int, wanted: int) -> None:
         self.cluster = cluster
         self.changes: list[Change] = []
         self.enough = threading.Event()
+        """Set when `wanted` requests have been answered."""
+        self._wanted = wanted
+        self._stop = threading.Event()
         self._lock = threading.Lock()
         self._asked = 0
         self._threads = [
@@ -50,17 +52,17 @@ class Operators:
             thread.start()
 
     def end(self) -> None:
-        self.enough.set()
+        self._stop.set()
         for thread in self._threads:
             thread.join()
 
     def _run(self, name: str, chance: random.Random) -> None:
-        while not self.enough.is_set():
+        while not self._stop.is_set():
             with suppress(CoroctlError):
                 if self._ask(name, chance) is Verdict.OK:
                     continue
             # Refused, nobody there, nobody who could carry it out: a person would try again in a moment, too.
-            self.enough.wait(chance.uniform(0.05, 0.4))
+            self._stop.wait(chance.uniform(0.05, 0.4))
 
     def _ask(self, name: str, chance: random.Random) -> Verdict:
         asking = Asking(self.cluster, name)
@@ -73,7 +75,7 @@ class Operators:
         change = asking.set_priority(f"{number}-{time.time_ns()}", node, number)
         with self._lock:
             self.changes.append(change)
-            if len(self.changes) >= CHANGES:
+            if len(self.changes) >= self._wanted:
                 self.enough.set()
         return change.verdict
 
@@ -116,8 +118,9 @@ class Misfortune:
         self.chance = chance
         self.done: Counter[str] = Counter()
 
-    def strike(self, over: threading.Event) -> None:
-        faults: tuple[Callable[[str, threading.Event], None], ...] = (
+    def strike(self, enough: threading.Event) -> None:
+        """Cause each kind of fault once, and then random ones until `enough` is set."""
+        faults: tuple[Callable[[str], None], ...] = (
             self._power,
             self._daemon_killed,
             self._corosync_killed,
@@ -125,65 +128,71 @@ class Misfortune:
             self._node_frozen,
             self._cut,
         )
-        while not over.is_set():
-            fault = self.chance.choice(faults)
-            fault(self.chance.choice(self.cluster.lab.names), over)
+        due = self.chance.sample(faults, len(faults))
+        while due or not enough.is_set():
+            fault = due.pop() if due else self.chance.choice(faults)
+            fault(self.chance.choice(self.cluster.lab.names))
             self.done[fault.__name__.strip("_")] += 1
-            over.wait(self.chance.uniform(1, REST_S))
+            self._wait(1, REST_S)
 
-    def _power(self, name: str, over: threading.Event) -> None:
+    def _wait(self, shortest_s: float, longest_s: float) -> None:
+        self.cluster.checker.watch(self.chance.uniform(shortest_s, longest_s))
+
+    def _power(self, name: str) -> None:
         self.cluster.lab.kill(name)
-        over.wait(self.chance.uniform(1, 5))
+        self._wait(1, 5)
         self.cluster.lab.start(name)
 
-    def _daemon_killed(self, name: str, _over: threading.Event) -> None:
+    def _daemon_killed(self, name: str) -> None:
         self._kill(name, "corolistener")
 
-    def _corosync_killed(self, name: str, _over: threading.Event) -> None:
+    def _corosync_killed(self, name: str) -> None:
         self._kill(name, "corosync")
 
     def _kill(self, name: str, what: str) -> None:
         with suppress(CoroctlError):  # it was between two lives
             self.cluster.lab.kill_processes(name, what)
 
-    def _daemon_frozen(self, name: str, over: threading.Event) -> None:
+    def _daemon_frozen(self, name: str) -> None:
         with suppress(CoroctlError), self.cluster.checker.frozen(name, "corolistener"):
-            over.wait(self.chance.uniform(0.5, 4))
+            self._wait(0.5, 4)
 
-    def _node_frozen(self, name: str, over: threading.Event) -> None:
+    def _node_frozen(self, name: str) -> None:
         with self.cluster.checker.frozen(name):
-            over.wait(self.chance.uniform(0.5, 5))
+            self._wait(0.5, 5)
 
-    def _cut(self, name: str, over: threading.Event) -> None:
+    def _cut(self, name: str) -> None:
         self.cluster.lab.isolate(name, outward=self.chance.random() < 0.8)
-        over.wait(self.chance.uniform(0.5, 8))
+        self._wait(0.5, 8)
         self.cluster.lab.heal()
 
 
-def test_a_thousand_changes(cluster: Cluster) -> None:
+@pytest.mark.parametrize(("changes", "fewest_ok"), [(200, 30), pytest.param(1000, 150, marks=LONG)])
+def test_the_answers_to_changes_are_true(cluster: Cluster, changes: int, fewest_ok: int) -> None:
     seed = time.time_ns()
     print(f"seed {seed}")
     files = Files(cluster)
     files.wait_same()
-    watch, operators = Watch(files), Operators(cluster, seed)
+    watch, operators = Watch(files), Operators(cluster, seed, changes)
     misfortune = Misfortune(cluster, random.Random(seed))  # noqa: S311
     try:
-        misfortune.strike(operators.enough)
-    finally:
-        operators.end()
+        try:
+            misfortune.strike(operators.enough)
+        finally:
+            operators.end()
         cluster.make_whole()
-        files.wait_same(timeout_s=60)
+        held = files.agreed_priorities()
+    finally:
         watch.end()
+        forked = {version: found for version, found in watch.versions.items() if len(found) > 1}
+        must_hold(not forked, f"several files of one version: {forked}")
     verdicts = Counter(change.verdict for change in operators.changes)
     print(f"{dict(misfortune.done)}; answers { ({one.value: count for one, count in verdicts.items()}) }")
     for fault, count in misfortune.done.items():
         cluster.checker.prove(f"{count} x {fault}")
-    held = {name: files.priorities(name) for name in cluster.lab.names}
     broken = violations([*operators.changes, *raises(held)], held, watch.seen)
     must_hold(not broken, broken)
-    forked = {version: found for version, found in watch.versions.items() if len(found) > 1}
-    must_hold(not forked, f"several files of one version: {forked}")
-    assert verdicts[Verdict.OK] >= FEWEST_OK
+    assert verdicts[Verdict.OK] >= fewest_ok
     cluster.finish()
 
 
