@@ -13,6 +13,7 @@ from coroctl.conf.virtual_ips import written
 from coroctl.control.preflight import SILENCE_MS
 from coroctl.interpreter import command
 from coroctl.lab import ssh
+from tests.lab.corolistener.changes import settled_master
 from tests.lab.corolistener.cluster import CONF
 from tests.lab.corolistener.faults.test_several_addresses import SEVERAL
 from tests.lab.corolistener.operations.test_upgrade import install, unpack
@@ -35,6 +36,12 @@ def conf(cluster, *words, code=0):
 
 def passes(cluster, key, value):
     return not cluster.lab.ask("node2", "coroctl", "conf", "set", key, value, "--dry-run").returncode
+
+
+@pytest.fixture(autouse=True)
+def _accepts_changes(cluster):
+    settled_master(cluster)
+    cluster.lab.until(lambda: passes(cluster, "service_restarts", "3"), 60, "the last change to end")
 
 
 def test_addresses_are_added_without_a_switchover_and_leave_a_frozen_master(cluster, monkeypatch):
@@ -70,14 +77,12 @@ def test_an_added_address_is_probed_before_the_role_moves(cluster):
     wait_check(cluster.lab, master, 1, f"{added}: port 1500 does not answer")
     cluster.lab.run(master, "nft", "delete table inet wall")
     conf(cluster, "set", "virtual-ip", ips, "--force", "drops", "--yes")
-    drill = ("coroctl", "drill", "--dry-run", "-v")
-    cluster.lab.until(lambda: "is reached from" in cluster.lab.ask(master, *drill).stdout, 60, "the probes to pass")
+    cluster.wait_output(master, "is reached from", "coroctl", "drill", "--dry-run", "-v")
     assert cluster.leases() == leases
 
 
 def test_what_would_fail_on_a_host_is_refused(cluster):
     ips, spare = written(cluster.lab.plan.virtual_ips), f"{cluster.ip.rpartition('.')[0]}.177"
-    cluster.lab.until(lambda: passes(cluster, "service_restarts", "3"), 60, "the last change to end")
     before = cluster.shell("node1", f"cat {CONF}")
     for key, value, text in (
         ("virtual-ip", f"{ips},{spare}@eth7", "eth7 is missing"),
@@ -112,7 +117,7 @@ def test_a_forced_address_that_the_master_cannot_add_is_a_failure_that_restore_u
     done = subprocess.run(command("coroctl", *words), env=environment, capture_output=True, text=True, check=False)
     assert (done.returncode, f"{master} keeps its former virtual IPs" in done.stderr) == (1, True), done
     cluster.checker.prove(done.stderr)
-    assert "cloud_ip was set to" in cluster.lab.run("node2", "coroctl", "events")
+    cluster.wait_output("node2", "cloud_ip was set to", "coroctl", "events")
     conf(cluster, "restore", str(number), "--yes")
     cluster.best(without=master)
     cluster.finish(answered=(master,))
@@ -128,7 +133,7 @@ def test_a_first_service_is_an_alarm_until_a_master_has_started_it(cluster):
         lab.run(first, "coroctl", "resume", name, "--yes", timeout_s=120)
     conf(cluster, "set", "service", "vmmgr.service", "--yes")
     wait_check(lab, first, 1, "the master has not started the configured service")
-    assert "no other node can probe" in lab.ask(first, "coroctl", "drill", "--dry-run").stdout
+    cluster.wait_output(first, "no other node can probe", "coroctl", "drill", "--dry-run")
     lab.run(first, "coroctl", "promote", second, "--yes", timeout_s=120)
     cluster.wait_service(second, running=True)
     lab.until(lambda: "configured service" not in lab.ask(first, "coroctl", "status").stdout, 60, "the alarm to end")

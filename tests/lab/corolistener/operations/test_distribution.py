@@ -14,8 +14,9 @@ from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from tests.checker.recorder import now_us
 from tests.checker.register import Verdict
-from tests.lab.corolistener.changes import Asking, Files
+from tests.lab.corolistener.changes import Asking, Files, settled_master
 from tests.lab.corolistener.cluster import CONF
+from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -36,9 +37,11 @@ def wanted() -> Wanted:
 
 @pytest.fixture
 def files(cluster: Cluster) -> Files:
-    """All nodes have one file at the beginning."""
+    """At the beginning, all nodes have loaded one file, and the master accepts changes."""
     files = Files(cluster)
+    settled_master(cluster)
     files.wait_same()
+    until(lambda: all(current(cluster, name) for name in cluster.lab.names), 60, "all nodes to have loaded the file")
     return files
 
 
@@ -49,14 +52,13 @@ def hand_edit(cluster: Cluster, name: str, script: str) -> None:
 
 def corosync_exits(cluster: Cluster, name: str) -> list[str]:
     """What systemd has said, since the node's last boot, of corosync's ends."""
-    lines = cluster.lab.run(name, "journalctl", "-b", "-u", "corosync", "-o", "cat", "--no-pager").splitlines()
-    assert any("ready to provide service" in line for line in lines)
-    return [line for line in lines if "exit" in line.lower()]
+    journal = cluster.wait_output(name, "ready to provide service", "journalctl", "-b", "-u", "corosync", "-o", "cat")
+    return [line for line in journal.splitlines() if "exit" in line.lower()]
 
 
-def fetched(cluster: Cluster, name: str) -> str:
-    """What was said, since the node's last boot, before its corosync started."""
-    return cluster.lab.run(name, "journalctl", "-b", "-u", "corolistener-fetch", "-o", "cat", "--no-pager")
+def wait_fetch_said(cluster: Cluster, name: str, words: str) -> None:
+    """Wait for words of the unit that has run, since the node's last boot, before its corosync started."""
+    cluster.wait_output(name, words, "journalctl", "-b", "-u", "corolistener-fetch", "-o", "cat")
 
 
 def test_the_old_master_comes_back_with_the_file_that_a_failover_made(cluster: Cluster, files: Files) -> None:
@@ -74,7 +76,7 @@ def test_the_old_master_comes_back_with_the_file_that_a_failover_made(cluster: C
     cluster.wait_role(old, "S", timeout_s=40)
     assert len(set(files.digests().values())) == 1
     assert corosync_exits(cluster, old) == []
-    assert "is loaded by a majority" in fetched(cluster, old)
+    wait_fetch_said(cluster, old, "is loaded by a majority")
     assert cluster.settle() == following
     files.insist_one_file_a_version()
     cluster.finish()
@@ -97,6 +99,7 @@ def test_a_node_that_was_cut_off_during_three_changes_catches_up(cluster: Cluste
     assert files.version(away) == before
     cluster.lab.heal()
     began = now_us()
+    files.insist_priority(other, 5)
     files.wait_same(beyond=before + 2)
     print(f"{away} had the file {cluster.checker.own_s(began):.2f} s after the cut had ended")
     loaded = until(lambda: current(cluster, away), 60, f"{away} to have loaded it")
@@ -193,6 +196,7 @@ def test_a_former_file_becomes_the_next_version(cluster: Cluster, files: Files) 
     assert f"node {node}: prio: 3 -> {was}" in looked["difference"]
     assert asking.told()["configuration"]["loaded"]["version"] == former.version + 1
     assert "done after" in cluster.lab.run(slave, "coroctl", *restore, "--yes")
+    files.insist_priority(slave, int(was))
     until(lambda: current(cluster, slave) == former.version + 2, 60, f"{slave} to have loaded it")
     assert files.priorities(master)[str(node)] == was
     assert cluster.shell(slave, f"readlink {CONF}; stat -c '%u:%g %a' {CONF}.real").split() == [
@@ -220,16 +224,17 @@ def test_a_node_is_not_added_while_a_member_does_not_answer(cluster: Cluster, fi
     assert (outcome.verdict, "stored" in outcome.why) == ("refused", True), outcome
     cluster.checker.prove(cluster.wait_line(master, "withdrawn", since=marks))
     cluster.lab.heal()
+    must_hold(all(b"name: node9" not in files.file(name) for name in before), "the refused node is in a file")
     assert files.digests() == before
 
     cluster.lab.wait("formed")
     until(lambda: ok(asking, "node-add", 9, added), 60, "the node to be added")
     files.wait_same(beyond=seen.version)
     asking.wait_loaded(seen.version + 1)
-    assert "name: node9" in files.file(away).decode()
+    must_hold(b"name: node9" in files.file(away), "the acknowledged addition is lost")
     until(lambda: ok(asking, "node-remove", 9, {}), 60, "the node to be removed")
     files.wait_same(beyond=seen.version + 1)
-    assert "name: node9" not in files.file(away).decode()
+    must_hold(b"name: node9" not in files.file(away), "the acknowledged removal is lost")
     files.insist_one_file_a_version()
     cluster.settle()
     cluster.finish()
@@ -255,8 +260,9 @@ def test_a_cluster_that_is_powered_on_has_one_file_before_any_corosync_runs(clus
         node.switch_on(cluster.lab.plan, cluster.lab.plan.node(name))
     for name in cluster.lab.names:
         node.wait_booted(cluster.lab.plan, cluster.lab.plan.node(name))
+    files.insist_priority(missed, 6)
     cluster.settle()
-    assert f"{CONF} was replaced" in fetched(cluster, missed)
+    wait_fetch_said(cluster, missed, f"{CONF} was replaced")
     assert files.version(missed) > version
     files.wait_same()
     for name in cluster.lab.names:

@@ -14,6 +14,7 @@ import pytest
 from coroctl.interpreter import command
 from coroctl.lab import ssh
 from coroctl.lab.lifecycle import Wanted
+from tests.lab.corolistener.changes import Asking, Files
 from tests.lab.corolistener.operations.test_upgrade import install, unpack
 from tests.lab.recipes.page import wait_check
 
@@ -29,9 +30,17 @@ def wanted():
 
 @pytest.fixture(autouse=True)
 def _as_it_was_found(cluster):
+    for name in cluster.lab.names:
+        cluster.wait_eligible(name)
+    wait_accepted(cluster)
     before = cluster.settle(), cluster.priorities()
     yield
     assert (cluster.settle(), cluster.priorities()) == before
+
+
+def wait_accepted(cluster):
+    dry_run = ("coroctl", "drill", "--dry-run")
+    cluster.lab.until(lambda: not cluster.lab.ask("node1", *dry_run).returncode, 60, "a drill to be accepted")
 
 
 def drill(lab, at, *words):
@@ -48,7 +57,10 @@ def results(rows):
 def configure(cluster, key, value):
     line = f"\n  {key}: {value}" if value else ""
     cluster.edit(lambda text: re.sub(r"cloud_ip: .*", rf"\g<0>{line}", re.sub(rf" *{key}: .*\n", "", text)))
-    cluster.lab.until(lambda: not cluster.lab.ask("node1", "coroctl", "drill", "--dry-run").returncode, 60, "the file")
+    version = Files(cluster).version("node1")
+    for name in cluster.lab.names:
+        Asking(cluster, name).wait_loaded(version)
+    wait_accepted(cluster)
 
 
 @pytest.mark.parametrize("failback", ["on", "off"])
@@ -59,6 +71,7 @@ def test_each_standby_serves_in_turn(cluster, failback):
     assert (code, results(rows)) == (0, [("node2", "passed"), ("node3", "passed"), ("node1", "passed")])
     assert all(one["downtime_ms"] > 0 for one in rows.values())
     assert cluster.checker.report().answered == ("node1", "node2", "node3", "node1")
+    configure(cluster, "failback", "")
 
 
 def test_a_firewall_fails_the_drill_and_check_warns_until_one_passes(cluster):
@@ -114,7 +127,11 @@ def over_ssh(cluster, *words, **streams):
     return subprocess.Popen(words, env=environment, text=True, start_new_session=True, **streams)
 
 
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP], ids=lambda one: one.name)
+@pytest.mark.parametrize(
+    "number",
+    [signal.SIGINT, pytest.param(signal.SIGTERM, marks=pytest.mark.long(piece="repetitions")), signal.SIGHUP],
+    ids=lambda one: one.name,
+)
 def test_a_signal_to_a_drill_over_ssh_puts_the_service_back(cluster, number):
     with over_ssh(cluster, "drill", "--yes", stdout=subprocess.PIPE) as run:
         cluster.wait_role("node2", "M")

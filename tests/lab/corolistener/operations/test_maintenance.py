@@ -13,6 +13,7 @@ import pytest
 from coroctl.interpreter import command
 from coroctl.lab import ssh
 from coroctl.lab.lifecycle import Wanted
+from tests.lab.corolistener.changes import Files
 from tests.lab.corolistener.cluster import CONF
 from tests.lab.corolistener.operations.test_upgrade import install, unpack
 from tests.lab.recipes.page import wait_check
@@ -77,7 +78,7 @@ def test_with_a_former_release_a_run_over_ssh_keeps_its_claim_until_it_is_killed
             second = coroctl(cluster, "node2", *ALL, "true")
             assert (second.returncode, f"process {first.pid} of" in second.stderr) == (4, True), second
             assert cluster.shell("node1", f"cat {CONF}") == file
-            assert "its command was started" in coroctl(cluster, "node3", "maintenance").stdout
+            cluster.wait_output("node3", "its command was started", "coroctl", "maintenance")
         finally:
             first.kill()
     third = coroctl(cluster, "node2", *ALL, "true")
@@ -90,7 +91,7 @@ def test_with_failback_the_advised_switchover_puts_a_new_address_into_use(cluste
         alarms = json.loads(coroctl(cluster, "node1", "status", "--json").stdout)["alarms"]
         return next((one["todo"] for one in alarms if one["code"] == "configuration.former-addresses"), "")
 
-    cluster.settle()
+    Files(cluster).wait_same()
     first = re.search(r"cloud_ip: ([0-9.]+)", cluster.shell("node1", f"cat {CONF}"))[1]
     second = f"{first.rpartition('.')[0]}.177"
     # Another prefix length needs the switchover; a further address alone would not.

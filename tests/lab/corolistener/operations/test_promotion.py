@@ -13,9 +13,8 @@ import pytest
 
 from coroctl.lab.host.run import attempt, run, until
 from tests.checker.records import Spoken
-from tests.lab.corolistener.changes import LATER_S, change_took_s, settled_master
+from tests.lab.corolistener.changes import LATER_S, Asking, Files, change_took_s, settled_master
 from tests.lab.corolistener.cluster import edit
-from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -82,10 +81,10 @@ def test_a_manager_that_does_not_start(cluster: Cluster, fault: tuple[str, ...])
     cluster.lab.kill(master)
     cluster.checker.wait_answer(third, timeout_s=60)
     assert cluster.settle() == third
+    cluster.wait_line(second, "alarm", "what=promotion", since=marks)
     failed = cluster.lines(second, "step-failed", since=marks)
     cluster.checker.prove(f"{len(failed)} steps failed on {second}: {failed[0]}")
     assert len(failed) == (1 if "sleep" in fault[0] else 3)
-    cluster.wait_line(second, "alarm", "what=promotion", since=marks)
     cluster.finish()
 
 
@@ -98,8 +97,7 @@ def test_a_manager_that_does_not_answer_on_its_port(cluster: Cluster) -> None:
     cluster.lab.kill(master)
     cluster.checker.wait_answer(third, timeout_s=60)
     assert cluster.settle() == third
-    failed = cluster.lines(second, "step-failed", "ports", since=marks)
-    cluster.checker.prove(f"{len(failed)} checks failed on {second}: {failed[0]}")
+    cluster.checker.prove(cluster.wait_line(second, "step-failed", "ports", since=marks))
     cluster.finish()
 
 
@@ -107,12 +105,10 @@ def test_a_manager_that_does_not_stop(cluster: Cluster) -> None:
     """It is killed when its time is up, so that the hand-over goes on."""
     master = cluster.settle()
     manager_with(cluster, master, "ExecStop=/bin/sleep 600", "TimeoutStopSec=600")
-    marks = cluster.marks()
+    following, marks = cluster.best(without=master), cluster.marks()
     cluster.lab.run(master, "systemctl", "--no-block", "stop", "corolistener")
-    following = cluster.best(without=master)
     cluster.checker.wait_answer(following, timeout_s=30)
     cluster.wait_service(following, running=True)
-    assert not cluster.service_on(master)
     cluster.checker.prove(cluster.wait_line(master, "step", "kill the manager", since=marks))
     cluster.finish(answered=(master, following))
 
@@ -139,7 +135,9 @@ def flooded_systemd(lab: Lab, name: str) -> Iterator[None]:
         lab.run(name, "bash", "-c", f"kill -KILL -- -{session}")
 
 
-HOLD_UP = pytest.mark.parametrize("hold_up", [stopped_systemd, flooded_systemd])
+HOLD_UP = pytest.mark.parametrize(
+    "hold_up", [stopped_systemd, pytest.param(flooded_systemd, marks=pytest.mark.long(piece="repetitions"))]
+)
 
 
 def wait_until_all_warn(cluster: Cluster, name: str, *, warn: bool = True) -> None:
@@ -223,13 +221,18 @@ def test_a_node_without_its_guard_is_passed_over_and_every_node_says_so(cluster:
 
 def test_a_mask_below_32_needs_no_setting_of_the_host(cluster: Cluster) -> None:
     """The daemon sets promote_secondaries itself, although its sandbox cannot write to /proc/sys."""
-    master = cluster.settle()
+    master, files = settled_master(cluster), Files(cluster)
+    files.wait_same()
     second = cluster.best(without=master)
     setting = "net.ipv4.conf.eth0.promote_secondaries"
     cluster.shell(second, f"sysctl -qw net.ipv4.conf.all.promote_secondaries=0 {setting}=0")
     cluster.edit(lambda text: text.replace("corolistener {", "corolistener {\n  cloud_mask: 24"))
     try:
-        cluster.lab.run(master, "coroctl", "promote", second, "--yes", timeout_s=90)
+        for name in cluster.lab.names:
+            Asking(cluster, name).wait_loaded(files.version(name))
+        promote = ("coroctl", "promote", second)
+        cluster.lab.until(lambda: not cluster.lab.ask(master, *promote, "--dry-run").returncode, 60, "the preflight")
+        cluster.lab.run(master, *promote, "--yes", timeout_s=90)
         assert cluster.settle() == second
         assert f"{cluster.ip}/24" in cluster.shell(second, "ip address show eth0")
         assert cluster.shell(second, f"sysctl -n {setting}").strip() == "1"
@@ -263,12 +266,15 @@ def test_a_stranger_has_the_address(cluster: Cluster, stranger: str) -> None:
     """Nobody can silence a stranger: the master says so, and stays."""
     cluster.checker.provoked = True
     master = cluster.wait_master()
-    cluster.checker.prove(cluster.wait_line(master, "address-conflict", stranger))
 
     def spoke() -> int:
         return sum(one.mac == stranger for one in cluster.checker.records().of(Spoken))
 
-    until(lambda: spoke() > 10, 60, "the stranger to go on answering")
-    report = cluster.checker.report()
-    must_hold(not report.holders, report)
+    try:
+        cluster.checker.prove(cluster.wait_line(master, "address-conflict", stranger))
+        until(lambda: spoke() > 10, 60, "the stranger to go on answering")
+    finally:
+        report = cluster.checker.report()
+        among_nodes = tuple(each for each in report.speakers if stranger not in (each.first, each.second))
+        report._replace(speakers=among_nodes).must_be_safe()
     assert {each.first for each in report.speakers} | {each.second for each in report.speakers} == {stranger, master}

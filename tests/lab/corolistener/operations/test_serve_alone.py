@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from coroctl.lab.lifecycle import Wanted
-from tests.lab.corolistener.survivor import WAIT_S, alarms, bring_back, once_accepted, replace
+from tests.lab.corolistener.survivor import WAIT_S, bring_back, once_accepted, replace, wait_alarm
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(900)]
 
@@ -36,17 +36,17 @@ def test_a_suspended_survivor_serves_and_the_cluster_grows_back(cluster):
     lab.start(survivor)
     assert "the only node already" in once_accepted(lab, survivor, *command)
     assert cluster.wait_holder() == survivor
-    assert "was made the only node" in lab.run(survivor, "coroctl", "events")
-    assert any(code.startswith("margin") for code in alarms(lab, survivor))
+    cluster.wait_output(survivor, "was made the only node", "coroctl", "events")
+    wait_alarm(lab, survivor, "margin")
 
     bring_back(lab, survivor, master, other)
-    assert "is ignored by" in alarms(lab, master)["master.none"]
+    wait_alarm(lab, master, "master.none", "is ignored by")
     assert "was removed" in lab.ask(master, "coroctl", "serve-alone", other, survivor, "--yes").stderr
     leases = cluster.leases()
     once_accepted(lab, survivor, "node", "add", "mistake", lab.plan.node(master).addresses[0])
     once_accepted(lab, survivor, "node", "remove", "mistake")
     replace(lab, survivor, master)
-    assert f"losing {survivor} stops" in alarms(lab, survivor)["failover.two-voters"]
+    wait_alarm(lab, survivor, "failover.two-voters", f"losing {survivor} stops")
     replace(lab, survivor, other)
     assert cluster.leases() == leases
     lab.kill(survivor)

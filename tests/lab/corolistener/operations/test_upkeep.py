@@ -126,14 +126,16 @@ def test_the_ruleset_is_flushed_while_the_daemon_is_frozen(cluster: Cluster) -> 
     with cluster.checker.frozen(master):
         frozen = now_us()
         cluster.lab.run(master, "nft", "flush", "ruleset")
-        cluster.checker.wait_answer(following)
-        until(lambda: not cluster.has_address(master), 60, f"the address of {master} to end")
-        report = cluster.checker.report()
+        try:
+            cluster.checker.wait_answer(following)
+            cluster.wait_no_address(master)
+        finally:
+            report = cluster.checker.report()
+            must_hold(sum(each.interval.length_us for each in report.holders) <= LAST_S * 1e6, report)
     print(report)
     gone = [one.moment for one in cluster.checker.records().of(Held) if one.node == master][-1]
     print(f"the address was gone {(gone - frozen) / 1e6:.2f} s after the freeze")
     assert gone - frozen <= (LEASE_S + LAST_S) * 1e6
-    must_hold(sum(each.interval.length_us for each in report.holders) <= LAST_S * 1e6, report)
     cluster.make_whole()
 
 
@@ -175,10 +177,12 @@ def test_a_change_does_not_wait_for_a_node_whose_corosync_is_stopped(cluster: Cl
     prio, last = min((prio, name) for name, prio in cluster.priorities().items())
     lab.run(last, "systemctl", "stop", "corosync")
     until(lambda: last not in lab.run(master, "corosync-quorumtool", "-l"), 60, "the node to leave")
-    said = lab.run(master, "coroctl", "priority", last, "2" if prio == 1 else "1", "--yes", timeout_s=90)
+    changed = 2 if prio == 1 else 1
+    said = lab.run(master, "coroctl", "priority", last, str(changed), "--yes", timeout_s=90)
     assert any(line.split()[:1] == [last] and " old " in line for line in said.splitlines()), said
     cluster.checker.prove(said)
     lab.run(last, "systemctl", "start", "corosync", timeout_s=60)
+    Files(cluster).insist_priority(last, changed)
     cluster.wait_eligible(last)
     cluster.finish(answered=(master,))
 
