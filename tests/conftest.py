@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.runner.tiers import PIECES
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
@@ -38,7 +40,10 @@ WITHOUT_CLOCK = ("conf", "decision", "sim")
 
 def pytest_itemcollected(item: pytest.Item) -> None:
     """A test of the long tier is also slow, so that ``-m "not slow"`` selects the tests of `make test`."""
-    if item.get_closest_marker("long"):
+    if long := item.get_closest_marker("long"):
+        pieces = [piece.name for piece in PIECES]
+        if long.kwargs.get("piece") not in pieces:
+            raise pytest.UsageError(f"{item.nodeid}: the marker long needs piece=, one of {', '.join(pieces)}")
         item.add_marker(pytest.mark.slow)
 
 

@@ -59,6 +59,8 @@ def tier_of(args: argparse.Namespace) -> tiers.Tier:
 def main(words: list[str]) -> int:
     ours = words[: words.index("--")] if "--" in words else words
     args, options = parser().parse_args(ours), words[len(ours) + 1 :]
+    if any(option.startswith("-m") for option in options):
+        parser().error("-m would replace the markers that select the tier; narrow it with -k, or with a path")
     if args.verb == "statistics":
         ledger = Ledger(tiers.TOP / FOLDER)
         lines = [*statistics.slowest(ledger, args.count), *statistics.least_steady(ledger, args.count)]

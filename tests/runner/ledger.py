@@ -16,14 +16,14 @@ if TYPE_CHECKING:
 
 FOLDER = ".test-runs"
 _KEPT_RUNS = 30
-"""So many outcomes of a test are kept. Older ones go, except for safety violations."""
+"""So many outcomes of a test are kept."""
 _TABLE = """
 CREATE TABLE IF NOT EXISTS runs (
     began REAL, tier TEXT, test TEXT, inputs TEXT, outcome TEXT, seconds REAL, UNIQUE (test, began)
 )
 """
 _FORGET = f"""
-DELETE FROM runs WHERE outcome != 'violated' AND rowid IN (
+DELETE FROM runs WHERE rowid IN (
     SELECT rowid FROM (SELECT rowid, row_number() OVER (PARTITION BY test ORDER BY rowid DESC) AS age FROM runs)
     WHERE age > {_KEPT_RUNS}
 )
@@ -60,6 +60,12 @@ def file_of(test: str) -> str:
     return test.partition("::")[0]
 
 
+def _name(test: str) -> str:
+    """Return a file name for a test. The checksum tells apart parameters that differ only in punctuation."""
+    words = re.sub(r"[^A-Za-z0-9_.]+", "-", test.removeprefix("tests/"))[-180:].strip("-")
+    return f"{words}-{zlib.crc32(test.encode()):08x}"
+
+
 class Ledger:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -74,12 +80,15 @@ class Ledger:
         return [Entry(*fields, Outcome(outcome), seconds) for *fields, outcome, seconds in rows]
 
     def standing(self, inputs: dict[str, str]) -> dict[str, Outcome]:
-        """Return the last outcome of each test whose file had these inputs then. Nothing replaces a violation."""
-        outcomes: dict[str, Outcome] = {}
-        for entry in self.entries():
-            if entry.inputs == inputs.get(file_of(entry.test)) and outcomes.get(entry.test) is not Outcome.VIOLATED:
-                outcomes[entry.test] = entry.outcome
-        return outcomes
+        """Return the last outcome of each test whose file had these inputs then."""
+        return {
+            entry.test: entry.outcome for entry in self.entries() if entry.inputs == inputs.get(file_of(entry.test))
+        }
+
+    def violations(self) -> dict[str, Path]:
+        """Return the tests whose violation stands, with its report. It stands until somebody removes that file."""
+        reports = sorted(self.folder.glob("violations/*/*.txt"))
+        return {report.read_text(errors="replace").partition("\n")[0]: report for report in reports}
 
     def last_passes(self) -> dict[str, Entry]:
         return {entry.test: entry for entry in self.entries() if entry.outcome in GOOD}
@@ -93,14 +102,15 @@ class Ledger:
         with self._writing() as database:
             database.execute(_FORGET)
 
-    def keep_report(self, began: float, test: str, report: str, *, repeated: bool = False) -> Path:
-        """Write the report of an attempt into the folder of its run, and return the file."""
-        folder = self.folder / "failures" / time.strftime("%Y-%m-%d-%H%M%S", time.localtime(began))
-        name = re.sub(r"[^A-Za-z0-9_.]+", "-", test.removeprefix("tests/"))[-180:].strip("-")
-        file = folder / f"{name}-{zlib.crc32(test.encode()):08x}{'.repeated' if repeated else ''}.txt"
+    def keep_report(self, entry: Entry, report: str, *, attempt: int) -> None:
+        """Write the report of a failed attempt into the folder of its run."""
+        kind = "violations" if entry.outcome is Outcome.VIOLATED else "failures"
+        folder = self.folder / kind / time.strftime("%Y-%m-%d-%H%M%S", time.localtime(entry.began))
         folder.mkdir(parents=True, exist_ok=True)
-        file.write_text(f"{test}\n{report}\n", errors="replace")
-        return file
+        (folder / f"{_name(entry.test)}.{attempt}.txt").write_text(f"{entry.test}\n{report}\n", errors="replace")
+
+    def last_report(self, test: str) -> Path | None:
+        return self.violations().get(test) or max(self.folder.glob(f"failures/*/{_name(test)}.*"), default=None)
 
     @contextmanager
     def _writing(self) -> Iterator[sqlite3.Connection]:

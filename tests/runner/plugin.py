@@ -48,6 +48,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     queue = Queue(*json.loads((config.getoption("runner") / QUEUE).read_text()))
     left_out = set(queue.left_out)
+    items[:] = {item.nodeid: item for item in items}.values()  # A repetition may name its file a second time.
     config.stash[_LEFT_OUT] = [item.nodeid for item in items if item.nodeid in left_out]
     files = {file_of(item.nodeid) for item in items}
     leading = [*queue.first, *[file for file in queue.near if file in files][: (len(files) + 2) // 3]]

@@ -49,11 +49,11 @@ class Session:
         self._ledger = Ledger(top / FOLDER)
         self._checkout = Checkout(top)
         self._inputs = self._checkout.inputs()
-        settled = (Outcome.VIOLATED, *GOOD) if tier.resumes else (Outcome.VIOLATED,)
-        standing = self._ledger.standing(self._inputs)
-        self._settled = {test: outcome for test, outcome in standing.items() if outcome in settled}
+        standing = self._ledger.standing(self._inputs) if tier.resumes else {}
+        self._failed_before = {test for test, outcome in standing.items() if outcome is Outcome.FAILED}
+        self._settled = {test: outcome for test, outcome in standing.items() if outcome in GOOD}
+        self._settled |= dict.fromkeys(self._ledger.violations(), Outcome.VIOLATED)
         self._runs: dict[Lane, Run] = {}
-        self._report_files: dict[str, Path] = {}
         self._persistent = 0
 
     def collect(self) -> bool:
@@ -68,11 +68,14 @@ class Session:
     def run(self, deadlines: Deadlines) -> bool:
         """Run what the deadlines leave time for, and print the summary. Return whether nothing has failed."""
         self._ledger.forget_old()
-        for stage in self._tier.stages:
-            if not self._must_stop(deadlines.queue):
-                self._run_stage(stage, deadlines.queue)
-                self._repeat_failures(stage, deadlines.repetitions)
-        return sum_up(self._tier, self._runs, self._settled, self._report_files)
+        try:
+            for stage in self._tier.stages:
+                if not self._must_stop(deadlines.queue):
+                    self._run_stage(stage, deadlines.queue)
+                    self._repeat_failures(stage, deadlines.repetitions)
+        finally:  # also after Ctrl-C
+            green = sum_up(self._tier, self._runs, self._settled, self._ledger)
+        return green
 
     def _queue(self, lane: Lane) -> Queue:
         texts = {file: self._checkout.text(file) for file in self._inputs if file.startswith(f"{lane.folder}/")}
@@ -115,10 +118,10 @@ class Session:
         return self._clock() > deadline or any(run.those(Outcome.VIOLATED) for run in self._runs.values())
 
     def _keep(self, run: Run, tests: list[str]) -> None:
-        self._note(run, tests)
         for test in tests:
-            if run.outcomes[test] in BAD:
-                self._report_files[test] = self._ledger.keep_report(self._began, test, run.reports[test])
+            if run.outcomes[test] is Outcome.PASSED and test in self._failed_before:
+                run.outcomes[test], run.reports[test] = Outcome.UNSTEADY, "E   it has failed in an earlier run"
+        self._note(run, tests, attempt=1)
 
     def _keep_repetition(self, run: Run, repetition: Run, tests: list[str]) -> None:
         for test in tests:
@@ -127,15 +130,16 @@ class Session:
                 run.outcomes[test], run.seconds[test] = Outcome.UNSTEADY, repetition.seconds[test]
             elif outcome in BAD:
                 run.outcomes[test], run.reports[test] = outcome, repetition.reports[test]
-                self._report_files[test] = self._ledger.keep_report(self._began, test, run.reports[test], repeated=True)
-            self._note(run, [test])
+        self._note(run, tests, attempt=2)
 
-    def _note(self, run: Run, tests: list[str]) -> None:
-        def entry(test: str) -> Entry:
+    def _note(self, run: Run, tests: list[str], *, attempt: int) -> None:
+        entries = []
+        for test in tests:
             inputs = self._inputs.get(file_of(test), "")
-            return Entry(self._began, self._tier.name, test, inputs, run.outcomes[test], run.seconds[test])
-
-        self._ledger.note([entry(test) for test in tests])
+            entries.append(Entry(self._began, self._tier.name, test, inputs, run.outcomes[test], run.seconds[test]))
+            if run.outcomes[test] in BAD:
+                self._ledger.keep_report(entries[-1], run.reports[test], attempt=attempt)
+        self._ledger.note(entries)
 
 
 def _has_ended_after_a_look(follower: Follower) -> bool:

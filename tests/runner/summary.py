@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING
 
 from tests.runner.ledger import BAD, GOOD, Outcome, file_of
 
 if TYPE_CHECKING:
-    from pathlib import Path
-
+    from tests.runner.ledger import Ledger
     from tests.runner.pytest_run import Run
     from tests.runner.tiers import Lane, Tier
 
@@ -20,7 +20,7 @@ _LABELS = {
 }
 
 
-def sum_up(tier: Tier, runs: dict[Lane, Run], earlier: dict[str, Outcome], report_files: dict[str, Path]) -> bool:
+def sum_up(tier: Tier, runs: dict[Lane, Run], earlier: dict[str, Outcome], ledger: Ledger) -> bool:
     """Print the summary, and return whether nothing has failed. ``earlier`` has the outcomes of tests left out."""
     for run in runs.values():  # CI keeps no files
         for test in run.those(Outcome.UNSTEADY, *BAD):
@@ -29,16 +29,22 @@ def sum_up(tier: Tier, runs: dict[Lane, Run], earlier: dict[str, Outcome], repor
     for lane in tier.lanes:
         lines = _lines(runs[lane], earlier) if lane in runs else ["not reached"]
         print(f"{lane.name}: " + "\n  ".join(lines))
-    outcomes: list[Outcome] = []
+    outcomes: dict[str, Outcome] = {}
     for run in runs.values():
-        outcomes += [*run.outcomes.values(), *(earlier[test] for test in run.left_out)]
+        outcomes |= {test: earlier[test] for test in run.left_out} | run.outcomes
         for test in run.those(Outcome.UNSTEADY, *BAD):  # Sometimes only the end of the output is kept.
-            print(f"cause in {test}: {_cause(run.reports[test])}\n  see {report_files[test]}")
-    passed = sum(outcome in GOOD for outcome in outcomes)
-    failed = sum(outcome in BAD for outcome in outcomes) + sum(bool(_trouble(run)) for run in runs.values())
-    verdict = f"{passed} passed, {failed} failed, {outcomes.count(Outcome.SKIPPED)} skipped"
-    print(f"{tier.name}: {verdict if passed or failed else 'no test has run'}")
-    return passed > 0 and not failed
+            print(f"cause in {test}: {_cause(run.reports[test])}\n  see {ledger.last_report(test)}")
+    for test, report in ledger.violations().items():
+        if test in outcomes:
+            print(f"When the cause of the violation is mended, remove {report}")
+    counts = Counter(outcomes.values())
+    passed, failed = sum(counts[outcome] for outcome in GOOD), sum(counts[outcome] for outcome in BAD)
+    errors = sum(bool(_trouble(run)) for run in runs.values())
+    verdict = f"{passed} passed, {failed} failed, {counts[Outcome.SKIPPED]} skipped"
+    verdict += f", {errors} errors" if errors else ""
+    verdict += f"; of those that passed, {counts[Outcome.UNSTEADY]} unsteady" if counts[Outcome.UNSTEADY] else ""
+    print(f"{tier.name}: {verdict if passed or failed or errors else 'no test of this tier has run'}")
+    return passed > 0 and not failed and not errors
 
 
 def _trouble(run: Run) -> str:
@@ -65,7 +71,7 @@ def _lines(run: Run, earlier: dict[str, Outcome]) -> list[str]:
     counted = ", ".join(f"{count} {what}" for what, count in counts.items() if count) or "no tests"
     return [
         f"{counted}; {'stopped after ' if run.stopped else ''}{run.lasted_s / 60:.1f} min",
-        *(f"{_LABELS[Outcome.VIOLATED]} in an earlier run of the same code: {test}" for test in violated_before),
+        *(f"{_LABELS[Outcome.VIOLATED]} in an earlier run: {test}" for test in violated_before),
         *(f"{label}: {test}" for outcome, label in _LABELS.items() for test in run.those(outcome)),
         *(f"skipped: {file}" for file in run.skipped_files),
         *(f"stopped after {seconds:.0f} s: {test}" for test, seconds in run.running.items() if run.stopped),

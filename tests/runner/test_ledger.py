@@ -37,9 +37,9 @@ def test_the_least_steady_are_those_that_fail_by_chance_most_often(tmp_path):
     ]
 
 
-def test_old_outcomes_go_but_a_violation_stands_for_the_same_inputs(tmp_path):
-    ledger = ledger_of(tmp_path, overlap="violated" + " passed" * 40, broken="passed failed")
+def test_old_outcomes_go_and_the_last_one_stands_for_the_same_inputs(tmp_path):
+    ledger = ledger_of(tmp_path, mended="failed" + " passed" * 40, broken="passed failed")
     ledger.forget_old()
-    assert len(ledger.entries()) == 1 + 30 + 2
-    assert ledger.standing({"f.py": "same"}) == {"f.py::overlap": Outcome.VIOLATED, "f.py::broken": Outcome.FAILED}
-    assert ledger.standing({"f.py": "mended"}) == {}
+    assert len(ledger.entries()) == 30 + 2
+    assert ledger.standing({"f.py": "same"}) == {"f.py::mended": Outcome.PASSED, "f.py::broken": Outcome.FAILED}
+    assert ledger.standing({"f.py": "other"}) == {}

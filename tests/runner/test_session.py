@@ -84,14 +84,14 @@ def test_a_failure_keeps_its_report_spoils_no_later_test_and_is_all_that_runs_ag
     assert "FAILED: tests/test_one.py::test_first" in printed
     assert printed.endswith("soak: 2 passed, 1 failed, 0 skipped\n")
     assert project.ran().count("first") == 2
-    repeated, first = sorted(project.ledger.folder.glob("failures/*/*"))
+    first, repeated = sorted(project.ledger.folder.glob("failures/*/*"))
     assert str(repeated) in printed
     assert all("the checker's report" in report.read_text() for report in (first, repeated))
 
     (project.top / "CHANGELOG.md").write_text("News")
     green, printed = project.run(two="def test_third(): assert runs('third')")
     assert green
-    assert "all: 2 passed, 1 had passed before;" in printed
+    assert "all: 1 passed, 1 had passed before, 1 unsteady;" in printed
     assert project.ran()[-2:] in (["first", "third"], ["third", "first"])
 
 
@@ -106,7 +106,7 @@ def test_a_chance_failure_is_repeated_after_all_lanes_and_is_named_with_its_evid
     assert project.ran()[2:] == ["chance"]
     assert "unsteady: tests/test_one.py::test_chance[a::b [c]]" in printed
     assert "AssertionError: bad luck" in printed.splitlines()[-3]
-    assert printed.endswith("soak: 3 passed, 0 failed, 0 skipped\n")
+    assert printed.endswith("soak: 3 passed, 0 failed, 0 skipped; of those that passed, 1 unsteady\n")
 
     assert project.run((lanes,), resumes=False)[0]
     assert project.ran().count("other") == 2
@@ -121,8 +121,7 @@ def test_repetitions_end_when_three_tests_have_failed_twice(project):
     assert printed.endswith("soak: 0 passed, 5 failed, 0 skipped\n")
 
 
-@pytest.mark.parametrize("resumes", [True, False])
-def test_a_safety_violation_ends_the_run_even_behind_another_error_and_stands_until_the_code_changes(project, resumes):
+def test_a_safety_violation_ends_the_run_even_behind_another_error_and_stands_until_its_report_is_removed(project):
     tests = """
         @pytest.fixture
         def hanging_lab():
@@ -136,16 +135,20 @@ def test_a_safety_violation_ends_the_run_even_behind_another_error_and_stands_un
                 raise TimeoutError
     """
     stages = ((ALL._replace(marks="not slow"),), (ALL._replace(name="later", marks="slow"),))
-    green, printed = project.run(stages, resumes=resumes, one=tests, two="@pytest.mark.slow\ndef test_other(): pass")
+    green, printed = project.run(stages, one=tests, two="@pytest.mark.slow\ndef test_other(): pass")
     assert not green
     assert "SAFETY VIOLATION: tests/test_one.py::test_overlap" in printed
-    assert printed.splitlines()[-3].endswith("SafetyViolation: two masters")
+    assert printed.splitlines()[-4].endswith("SafetyViolation: two masters")
     assert "later: not reached" in printed
 
-    green, printed = project.run(stages, resumes=resumes)
+    (project.top / "notes.txt").write_text("Another input")
+    green, printed = project.run(stages, resumes=False)
     assert (green, project.ran().count("overlap")) == (False, 1)
-    assert "SAFETY VIOLATION in an earlier run of the same code: tests/test_one.py::test_overlap" in printed
+    assert "SAFETY VIOLATION in an earlier run: tests/test_one.py::test_overlap" in printed
     assert "later: 1 passed" in printed
+
+    (project.top / re.search(r"is mended, remove (.*)", printed)[1]).unlink()
+    assert project.run(stages)[0]
 
 
 def test_a_violation_in_the_repetition_counts_as_one(project):
@@ -216,7 +219,7 @@ def test_a_skipped_file_is_named(project):
     assert "skipped: tests/test_two.py" in printed
 
 
-def test_ctrl_c_keeps_the_passes_and_blames_no_test(project):
+def test_ctrl_c_keeps_the_passes_and_blames_no_test(project, capsys):
     def clock():
         if "endless" in project.ran():
             raise KeyboardInterrupt
@@ -224,6 +227,7 @@ def test_ctrl_c_keeps_the_passes_and_blames_no_test(project):
 
     with pytest.raises(KeyboardInterrupt):
         project.run(clock=clock, one="def test_quick(): pass\ndef test_endless(): runs('endless'); signal.pause()")
+    assert "all: 1 passed, 1 not reached; stopped" in capsys.readouterr().out
     assert [(entry.test, entry.outcome) for entry in project.ledger.entries()] == [
         ("tests/test_one.py::test_quick", "passed")
     ]
@@ -248,7 +252,7 @@ def test_the_files_nearest_to_the_change_lead_and_the_others_go_longest_first(pr
         ("import nothing_of_that_name", 2, (), "No module named 'nothing_of_that_name'"),
         ("def test_gone(): os._exit(0)", 1, (), "pytest ended with code 0"),
         ("def test_absent(): pytest.skip()", 1, (), "all tests were skipped"),
-        ("def test_it(): pass", 1, ("-k", "typo"), "no test has run"),
+        ("def test_it(): pass", 1, ("-k", "typo"), "no test of this tier has run"),
         ("def test_it(): pass", 1, ("--typo",), "pytest ended with code 4"),
         ("def test_chance(): assert runs('x') > 1\ndef test_it(): pass", 1, ("-x",), "1 not reached"),
     ],

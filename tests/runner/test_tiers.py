@@ -42,6 +42,7 @@ def test_every_test_is_in_one_lane_and_every_lane_has_a_test():
     ("words", "reason"),
     [
         (["long", "seeds,seed"], "there is no piece 'seed'; the pieces are searches, "),
+        (["soak", "--", "-m", "lab"], "-m would replace the markers"),
         (["long", ","], "there is no piece ''"),
         (["soak", "--minutes", "0"], "invalid minutes value: '0'"),
         (["soak", "--minutes", "nan"], "invalid minutes value: 'nan'"),

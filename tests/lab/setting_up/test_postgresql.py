@@ -1,4 +1,4 @@
-"""PostgreSQL on two bare hosts with a witness: no acknowledged row is lost, whichever hosts are replaced."""
+"""docs/guide/postgresql.md on two bare hosts with a witness: no acknowledged row is lost, whichever hosts go."""
 
 from __future__ import annotations
 
