@@ -1,4 +1,4 @@
-"""The recipe postgresql-replicated under faults, while clients write.
+"""The recipe postgresql-replicated under faults, while clients write. Backups follow docs/guide/postgresql-backups.md.
 
 COROCTL_SEED repeats the choices of a random run, and COROCTL_LEASE_MS gives a busy host a longer lease.
 """
