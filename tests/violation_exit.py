@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 VIOLATED = 70
 
-_SEEN = pytest.StashKey[bool]()
+_violations: list[str] = []
 
 
 @pytest.hookimpl(wrapper=True)
@@ -22,11 +22,16 @@ def pytest_runtest_makereport(
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
     if report.failed and call.excinfo and is_violation(call.excinfo.value):
-        item.session.stash[_SEEN] = True
+        report.violated = True  # pytest-xdist passes it on to its controller
         item.session.shouldfail = "a safety violation"  # A later test that hangs would hide it.
     return report
 
 
+def pytest_runtest_logreport(report: pytest.TestReport) -> None:
+    if getattr(report, "violated", False):
+        _violations.append(report.nodeid)
+
+
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    if _SEEN in session.stash:
+    if _violations:
         session.exitstatus = VIOLATED

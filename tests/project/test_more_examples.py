@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-import subprocess
 import sys
 
 import pytest
 
-from tests.runner.tiers import TOP
+from tests.pythons.quick import run_tests
 
 pytestmark = [pytest.mark.long(piece="repetitions"), pytest.mark.timeout(3600)]
 
 
+@pytest.mark.hypothesis  # so that the runner does not repeat it with other examples
 def test_the_properties_hold_for_all_examples() -> None:
-    pytest_ = [sys.executable, "-m", "pytest", "-q", "-n", "2", "-p", "no:cacheprovider", "-m", "hypothesis"]
-    assert subprocess.run(["setpriv", "--pdeathsig", "TERM", *pytest_], cwd=TOP, check=False).returncode == 0
+    run_tests(sys.executable, "hypothesis and not long")

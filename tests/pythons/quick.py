@@ -8,6 +8,9 @@ from pathlib import Path
 
 import pytest
 
+from tests import violation_exit
+from tests.safety import must_hold
+
 TOP = Path(__file__).parents[2]
 QUICK = "not lab and not slow and not thorough"
 
@@ -37,6 +40,13 @@ def run_quick_tests(base: str, folder: Path, version: str = "3") -> None:
     """Fail unless they pass on the Python `base`, which has that version. Their output is the caller's."""
     name = subprocess.check_output([base, "--version"], text=True).strip()
     assert name.startswith(f"Python {version}.")
-    pytest_ = [environment(base, folder), "-m", "pytest", "-q", "-n", "2", "-p", "no:cacheprovider", "-m", QUICK]
+    run_tests(environment(base, folder), QUICK)
+
+
+def run_tests(python: Path | str, marks: str) -> None:
+    """Fail unless the tests with these marks pass on that Python. A safety violation among them is one here, too."""
+    plugins = ["-p", "no:cacheprovider", "-p", violation_exit.__name__]
+    pytest_ = [python, "-m", "pytest", "-q", "-n", "2", *plugins, "-m", marks]
     code = subprocess.run(["setpriv", "--pdeathsig", "TERM", *pytest_], cwd=TOP, check=False).returncode
-    assert code == 0, f"pytest on {name} ended with exit code {code}"
+    must_hold(code != violation_exit.VIOLATED, "a safety violation; see the output of pytest")
+    assert code == 0, f"pytest on {python} ended with exit code {code}"

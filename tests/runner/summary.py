@@ -36,7 +36,7 @@ def sum_up(tier: Tier, runs: dict[Lane, Run], earlier: dict[str, Outcome], ledge
             print(f"cause in {test}: {_cause(run.reports[test])}\n  see {ledger.last_report(test)}")
     for test, report in ledger.violations().items():
         if test in outcomes:
-            print(f"When the cause of the violation is mended, remove {report}")
+            print(f"When the cause of the violation is fixed, remove {report}")
     counts = Counter(outcomes.values())
     passed, failed = sum(counts[outcome] for outcome in GOOD), sum(counts[outcome] for outcome in BAD)
     errors = sum(bool(_trouble(run)) for run in runs.values())

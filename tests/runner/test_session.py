@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 import subprocess
+import sys
 import textwrap
 from typing import TYPE_CHECKING
 
 import pytest
 
+from tests import violation_exit
 from tests.runner import statistics
 from tests.runner.ledger import FOLDER, Ledger
 from tests.runner.session import Deadlines, Session
@@ -147,7 +149,7 @@ def test_a_safety_violation_ends_the_run_even_behind_another_error_and_stands_un
     assert "SAFETY VIOLATION in an earlier run: tests/test_one.py::test_overlap" in printed
     assert "later: 1 passed" in printed
 
-    (project.top / re.search(r"is mended, remove (.*)", printed)[1]).unlink()
+    (project.top / re.search(r"is fixed, remove (.*)", printed)[1]).unlink()
     assert project.run(stages)[0]
 
 
@@ -261,3 +263,11 @@ def test_a_run_whose_tests_do_not_run_has_failed(project, text, processes, optio
     green, printed = project.run(((ALL._replace(processes=processes),),), options=options, one=text)
     assert not green
     assert reason in printed
+
+
+@pytest.mark.parametrize("processes", [0, 1])
+def test_the_exit_code_of_a_nested_pytest_tells_of_a_violation(project, processes):
+    project.write(one="def test_it(): must_hold(False, 'two masters')")
+    words = ["-p", "xdist.plugin", "-p", violation_exit.__name__, f"-n{processes}"]
+    ended = subprocess.run([sys.executable, "-m", "pytest", *words], cwd=project.top, check=False)
+    assert ended.returncode == violation_exit.VIOLATED
