@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 FOLDER = ".test-runs"
 _KEPT_RUNS = 30
-"""So many outcomes of a test are kept."""
+"""This many outcomes of a test are kept."""
 _TABLE = """
 CREATE TABLE IF NOT EXISTS runs (
     began REAL, tier TEXT, test TEXT, inputs TEXT, outcome TEXT, seconds REAL, UNIQUE (test, began)

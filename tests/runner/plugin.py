@@ -1,6 +1,6 @@
 """The runner's side within pytest: selects and orders the tests, and writes a line of JSON for each step of the run.
 
-``--runner FOLDER`` names the folder with both files.
+``--runner FOLDER`` names the folder with queue.json, which it reads, and steps.jsonl.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Queue(NamedTuple):
     first: list[str]
     """These files lead."""
     near: list[str]
-    """Of these files, nearest first, so many follow as make up a third of all."""
+    """These are in order of nearness to the change. The first ones follow, up to a third of all files."""
     seconds: dict[str, float] | None
     """Unless this is None, the other files follow longest first, so that the processes finish together."""
 

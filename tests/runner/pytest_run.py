@@ -154,6 +154,7 @@ class Follower:
         if step["step"] == "collected":
             if not run.tests and step["tests"]:  # each of pytest's processes reports the same
                 print(f"{self._lane.name}: {len(step['tests'])} to run", flush=True)
+                self._spoke = time.monotonic()
             run.tests, run.left_out = step["tests"], step["left_out"]
             run.unrepeatable, run.skipped_files = step["unrepeatable"], step["skipped_files"]
             run.trouble = "\n".join(f"cannot collect {error}" for error in step["errors"])

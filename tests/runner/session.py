@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 _LOOK_S = 0.2
 _PERSISTENT = 3
-"""When so many tests have failed twice, something is broken, and no further test is repeated."""
+"""When this many tests have failed twice, something is broken, and no further test is repeated."""
 
 
 class Deadlines(NamedTuple):

@@ -31,7 +31,7 @@ class Lane(NamedTuple):
     quiet: bool = False
     """Whether there are too many tests to print a line for each."""
     chunk: int = 1
-    """At most so many tests are handed to a process at once, unless they go by file."""
+    """At most this many tests are handed to a process at once, unless they go by file."""
     nearest_first: bool = False
     """Whether the files that are nearest to the latest changes lead the queue."""
 

@@ -179,9 +179,6 @@ class Cluster:
         what = f"the manager to {'run' if running else 'end'} on {name}"
         until(lambda: self.service_on(name) is running, timeout_s, what)
 
-    def wait_no_address(self, name: str, timeout_s: float = 60) -> None:
-        until(lambda: not self.has_address(name), timeout_s, f"the virtual IP to leave {name}")
-
     def wait_output(self, name: str, words: str, *command: str, timeout_s: float = 60) -> str:
         """Repeat a command on the node until it prints these words, and return its output."""
         printed = ""

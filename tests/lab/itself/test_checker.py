@@ -1,6 +1,6 @@
 """The checker flags every violation that is played to it, and nothing else. The nodes run no corolistener here.
 
-`make test` keeps one test for each kind of overlap, since every safety result of a lab rests on them.
+`make test` keeps the tests of a second address, lease and service, since most safety results of a lab rest on them.
 """
 
 from __future__ import annotations

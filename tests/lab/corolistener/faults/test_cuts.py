@@ -36,7 +36,8 @@ def parted(cluster: Cluster, cut: Callable[[str], None], prove: Callable[[str, s
     cluster.wait_service(following, running=True)
     cluster.wait_role(master, "suspended")
     cluster.wait_line(master, "suspended", since=marks)
-    cluster.wait_no_address(master)
+    assert not cluster.service_on(master)
+    assert not cluster.has_address(master)
     report = cluster.finish(silence_ms=TAKEOVER_MS, answered=(master, following))
     cluster.order_of(report, ended=master, began=following)
     cluster.lab.make_whole()
@@ -112,7 +113,7 @@ def no_master(cluster: Cluster) -> None:
     for name in cluster.on():
         cluster.wait_service(name, running=False)
         cluster.wait_role(name, "suspended")
-        cluster.wait_no_address(name)
+        assert not cluster.has_address(name)
 
 
 def test_every_node_alone(cluster: Cluster) -> None:

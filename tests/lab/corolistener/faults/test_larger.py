@@ -35,7 +35,7 @@ def test_a_split(cluster: Cluster) -> None:
     else:
         for name in cluster.lab.names:
             cluster.wait_role(name, "suspended")
-            cluster.wait_no_address(name)
+            assert not cluster.has_address(name)
     for name in smaller:
         cluster.wait_role(name, "suspended")
     cluster.finish()

@@ -139,6 +139,7 @@ def test_a_first_service_is_an_alarm_until_a_master_has_started_it(cluster):
     lab.until(lambda: "configured service" not in lab.ask(first, "coroctl", "status").stdout, 60, "the alarm to end")
 
 
+@pytest.mark.long(piece="packages")
 def test_a_node_of_an_earlier_release_is_named(cluster, tmp_path):
     lab, words = cluster.lab, ("coroctl", "conf", "set", "service_restarts", "3", "--dry-run")
     lab.run("node3", "systemctl", "stop", "corolistener", "corolistener-guard", timeout_s=60)

@@ -57,7 +57,7 @@ def corosync_exits(cluster: Cluster, name: str) -> list[str]:
 
 
 def wait_fetch_said(cluster: Cluster, name: str, words: str) -> None:
-    """Wait for words of the unit that has run, since the node's last boot, before its corosync started."""
+    """Wait until corolistener-fetch, which runs before corosync, has logged these words since the last boot."""
     cluster.wait_output(name, words, "journalctl", "-b", "-u", "corolistener-fetch", "-o", "cat")
 
 

@@ -160,6 +160,7 @@ def test_a_console_whose_terminal_hangs_up_puts_the_service_back(cluster):
     assert cluster.checker.report().answered == ("node1", "node2", "node1")
 
 
+@pytest.mark.long(piece="packages")
 def test_a_standby_of_an_earlier_release_passes_with_an_unknown_downtime(cluster, tmp_path):
     cluster.lab.run("node3", "systemctl", "stop", "corolistener", "corolistener-guard", timeout_s=60)
     install(cluster, "node3", unpack("75a06356", tmp_path))

@@ -61,6 +61,7 @@ def test_a_run_over_ssh_whose_host_stays_off_is_cancelled_as_advised_and_another
     assert rebooted.returncode == 0, rebooted
 
 
+@pytest.mark.long(piece="packages")
 def test_with_a_former_release_a_run_over_ssh_keeps_its_claim_until_it_is_killed(cluster, tmp_path):
     lab, began = cluster.lab, tmp_path / "began"
     lab.run("node3", "systemctl", "stop", "corolistener", "corolistener-guard", timeout_s=60)

@@ -1,4 +1,4 @@
-"""node2 runs a release that knows neither node_check nor replica_position. The tests build on each other."""
+"""node2 runs a release that knows neither node_check nor replica_position."""
 
 from __future__ import annotations
 

@@ -128,7 +128,7 @@ def test_the_ruleset_is_flushed_while_the_daemon_is_frozen(cluster: Cluster) -> 
         cluster.lab.run(master, "nft", "flush", "ruleset")
         try:
             cluster.checker.wait_answer(following)
-            cluster.wait_no_address(master)
+            until(lambda: not cluster.has_address(master), 60, f"the address of {master} to end")
         finally:
             report = cluster.checker.report()
             must_hold(sum(each.interval.length_us for each in report.holders) <= LAST_S * 1e6, report)

@@ -96,7 +96,8 @@ class Vm(NamedTuple):
     def must_have_kept(self, former: bytes) -> bytes:
         """Return the guest's log once it has grown. It must still begin with what the guest wrote before."""
         log = self.log_beyond(former)
-        must_hold(log.startswith(former), f"{self.name} has lost sectors that it had written")
+        # A copy of an image in use may count sectors that it has read before they were written.
+        must_hold(log.startswith(former.rstrip(b"\0")), f"{self.name} has lost sectors that it had written")
         return log
 
     def must_use(self, disks: dict[str, str]) -> None:
