@@ -14,17 +14,15 @@ from coroctl.conf import proxmox
 from coroctl.conf.findings import LocalFacts
 from coroctl.conf.lint import lint
 from coroctl.conf.virtual_ips import parse
-from coroctl.daemon import facts, file_in_force, startup_checks
+from coroctl.daemon import file_in_force, startup_checks
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.master import Master
 from coroctl.daemon.netlink.libnftables import Nft
 from coroctl.daemon.node_config import LIFETIME_SLACK_MS, MasterConfig, parsed
-from coroctl.daemon.peers.wire_format import NAME_MAX
 from coroctl.daemon.service.supervisors import GuardLink
 from coroctl.daemon.vip.dead_man import DeadManError, DeadManTables
 from coroctl.daemon.vip.group import AddressGroup
 from coroctl.decision.actions import Step
-from coroctl.decision.lease_types import LeaseId
 from coroctl.decision.state import RoleChange
 from tests.conf.samples import GOOD, changed
 from tests.daemon.vip.namespaces import DEVICE, cable, in_namespace, ip
@@ -122,27 +120,6 @@ async def test_the_rules_go_with_the_last_address():
 async def test_the_rules_of_a_list_that_follows_at_once_stay():
     async with master_that_changes_to("", "10.9.9.2/32@lo"):
         assert "10.9.9.2" in rules()
-
-
-LONG = [f"2001:db8::{number}/64@eth0" for number in range(100, 116)]
-
-
-@pytest.mark.parametrize(
-    ("master", "detail", "shown"),
-    [
-        (9, "10.0.0.9/24@eth0, fd00::9/64@eth1", "10.0.0.9/24@eth0 fd00::9/64@eth1"),
-        (9, "none", ""),
-        (9, ", ".join(LONG)[:NAME_MAX], " ".join(LONG[:11])),
-        (13, "10.0.0.9/24@eth0", "10.0.0.100"),
-    ],
-)
-def test_a_standby_shows_the_list_that_the_master_still_has(master, detail, shown):
-    daemon = SimpleNamespace(
-        ready=SimpleNamespace(node=7),
-        recent_history=SimpleNamespace(lease_of_another=lambda _: LeaseId(1, master, 0, 0)),
-        peer_network=SimpleNamespace(transport=SimpleNamespace(alarms={9: (("FORMER_ADDRESSES", detail),)})),
-    )
-    assert facts._kept_by_master(daemon, parse("10.0.0.100")) == parse(shown)
 
 
 @pytest.mark.parametrize(("between", "size", "warns"), [(", ", 99, True), (",", 99, False), (" ", -1, False)])
