@@ -59,6 +59,8 @@ class Watch:
         self._real = RealService(plan, node, plan.service) if plan.service else None
         self._waited = 0
         group = _hierarchy() / plan.cgroup(node)
+        self._freezer = str(group / "cgroup.freeze")
+        self._is_cut = False
         self._pressure = Pressure(str(group / "cpu.pressure"))
         self._group = str(group / "payload/system.slice" / service / "cgroup.procs")
 
@@ -124,7 +126,7 @@ class Watch:
         if self._real and self._real.mounted() != self._mounted:
             self._mounted = not self._mounted
             self._emit(Mounted(now_us(), self._node.name, self._mounted))
-        processes = self._real.processes() if self._real else _processes(self._group)
+        processes = self._service_processes()
         if processes != self._processes:
             self._processes = processes
             self._emit(ServiceProcesses(now_us(), self._node.name, processes))
@@ -134,6 +136,16 @@ class Watch:
         if waited - self._waited >= _LEAST_WAIT_US:
             self._emit(Starved(now_us(), self._node.name, waited - self._waited))
             self._waited = waited
+
+    def _service_processes(self) -> int:
+        """Return how many processes of the service can still run.
+
+        A power cut freezes the node's control group, and kills its processes before it thaws the group. They execute
+        nothing from the first of these moments on, although a busy host takes seconds to remove them.
+        """
+        found = self._real.processes() if self._real else _processes(self._group)
+        self._is_cut = found > 0 and (self._is_cut or _read(self._freezer) == b"1\n")
+        return 0 if self._is_cut else found
 
 
 class Pressure:

@@ -235,6 +235,25 @@ def test_a_manager_on_a_frozen_node_is_excused_and_no_longer(play: Play) -> None
     until(lambda: bool(play.checker.report().services), 60, "the excuse to end")
 
 
+def test_a_node_runs_no_manager_during_a_slow_power_cut_and_is_watched_after_it(play: Play, monkeypatch) -> None:
+    """On a busy host, the lab takes seconds from freezing the node to the end of its processes."""
+
+    def take_over_first(*_: object) -> None:
+        monkeypatch.undo()
+        play.manager("node2")
+        until(lambda: manager_seen(play.checker, "node2"), 60, "the other manager to be seen")
+
+    play.manager("node1")
+    until(lambda: manager_seen(play.checker, "node1"), 60, "the manager to be seen")
+    monkeypatch.setattr("coroctl.lab.host.network.remove_cables", take_over_first)
+    play.lab.kill("node1")
+    report = play.checker.report()
+    assert (report.services, report.excused) == ((), ())
+    play.lab.start("node1")
+    play.manager("node1")
+    until(lambda: bool(play.checker.report().services), 60, "two managers to be seen")
+
+
 @of_the_lab
 def test_a_fault_that_does_not_bite_is_an_error(play: Play) -> None:
     with pytest.raises(LabError, match="was to stand still"), play.checker.frozen("node1", "corosync"):
