@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from typing import TYPE_CHECKING
 
 import pytest
@@ -10,6 +11,7 @@ from coroctl.lab.host.processes import this_process
 from coroctl.lab.lifecycle import plans
 from tests.lab.evidence import events, journals, stamp
 from tests.lab.lab import Lab
+from tests.safety import is_violation
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -26,7 +28,9 @@ def pytest_runtest_makereport(
     began = item.stash.setdefault(_BEGAN, call.start)
     if report.failed:
         labs = [Lab(plan) for plan in plans() if plan.owner == this_process()]
-        mark = f"{stamp(call.start)} ======== the test's {call.when} begins"
-        report.sections.append(("Events of the cluster's nodes during this test", events(labs, began, mark)))
-        report.sections.append(("Journals of the cluster's nodes during this test", journals(labs, began)))
+        whole = call.excinfo is not None and is_violation(call.excinfo.value)  # It may lie minutes back.
+        boot_s = call.start - time.time() + time.clock_gettime(time.CLOCK_BOOTTIME)
+        mark = f"{stamp(call.start)} ======== the test's {call.when} begins, at {boot_s:.3f} on the checker's clock"
+        logs = {"Events": events(labs, began, mark, whole=whole), "Journals": journals(labs, began, whole=whole)}
+        report.sections += [(f"{kind} of the cluster's nodes during this test", text) for kind, text in logs.items()]
     return report

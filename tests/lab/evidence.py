@@ -18,23 +18,27 @@ _UNITS = [f"--unit={name}" for name in ("corosync", "corolistener", "corolistene
 _JOURNAL_S = 10
 
 
-def events(labs: Iterable[Lab], since: float, *marks: str) -> str:
+def events(labs: Iterable[Lab], since: float, *marks: str, whole: bool = False) -> str:
     """Return the events of all nodes by time. Each of `marks` is a further line that begins with a `stamp`."""
     lines = [line for lab in labs for name in lab.names for line in lab.log(name) if line >= stamp(since)]
-    return "\n".join(sorted([*lines, *marks])[-_MOST:])
+    return "\n".join(_last(sorted([*lines, *marks]), whole=whole))
 
 
-def journals(labs: Iterable[Lab], since: float) -> str:
+def journals(labs: Iterable[Lab], since: float, *, whole: bool = False) -> str:
     """Return each node's journal. Unlike the events, it has tracebacks, the guard's kills and corosync's stalls."""
-    return "\n".join(f"{name}:\n{_journal(lab, name, since)}" for lab in labs for name in lab.names)
+    return "\n".join(f"{name}:\n{_journal(lab, name, since, whole=whole)}" for lab in labs for name in lab.names)
 
 
-def _journal(lab: Lab, name: str, since: float) -> str:
+def _journal(lab: Lab, name: str, since: float, *, whole: bool) -> str:
     command = ("journalctl", "--utc", "--output=short-precise", f"--since=@{int(since)}", *_UNITS)
     try:
-        return "\n".join(lab.run(name, *command, timeout_s=_JOURNAL_S).splitlines()[-_MOST:])
+        return "\n".join(_last(lab.run(name, *command, timeout_s=_JOURNAL_S).splitlines(), whole=whole))
     except LabError as error:
         return f"no journal: {error}"
+
+
+def _last(lines: list[str], *, whole: bool) -> list[str]:
+    return lines if whole else lines[-_MOST:]
 
 
 def stamp(moment: float) -> str:
