@@ -153,7 +153,7 @@ def code_blocks(page: Path) -> str:
 
 @pytest.mark.parametrize("page", [tutorial.PAGE, tutorial.BY_HAND], ids=lambda page: page.name)
 def test_a_tutorial_is_valid_shell(page: Path) -> None:
-    """tests/lab/setting_up/ runs the pages, but only in `make soak`."""
+    """Lab tests run the pages, but not in `make test`."""
     text = page.read_text()
     steps = [step for step in tutorial.steps(text) if isinstance(step, tutorial.Commands)]
     assert len(steps) == text.count("```sh")

@@ -84,6 +84,7 @@ PIECES = (
     _piece("searches", "the exhaustive searches, and the mutations", CORES, by_file=False),
     _piece("seeds", "thousands of schedules with fixed seeds", CORES, by_file=False),
     _piece("repetitions", "the long forms of tests, with many rounds or examples", 1),
+    _piece("variants", "further ways to set a cluster up, for which the soak has no time"),
     _piece("alone", "tests on real clusters that need the machine for themselves", 1),
     _piece("packages", "packages, upgrades, and the recording of a release"),
     _piece("debian13", "the .deb on Debian 13 with cgroup v2 alone"),

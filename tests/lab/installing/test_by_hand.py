@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+import pytest
+
 from tests import tutorial
 from tests.lab.setting_up import pages
 from tests.lab.setting_up.bare_hosts import MARKS, bare_hosts
@@ -15,6 +17,7 @@ if TYPE_CHECKING:
 pytestmark = MARKS
 
 
+@pytest.mark.long(piece="variants")
 def test_the_page_works_as_printed(tmp_path: Path) -> None:
     with bare_hosts() as lab:
         assert pages.follow(lab, tutorial.BY_HAND, copy_checkout(tmp_path)) == []

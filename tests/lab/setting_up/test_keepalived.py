@@ -51,6 +51,7 @@ def test_a_pair_moves_from_keepalived_and_back():
         assert "corolistener" not in "".join(hosts.shell("nft list tables"))
 
 
+@pytest.mark.long(piece="variants")
 def test_a_notify_script_that_acts_is_neither_dropped_nor_run_beside_the_master():
     with keepalived_pair() as (hosts, answers):
         conf = hosts.path("node2", "/etc/keepalived/keepalived.conf")
@@ -69,6 +70,7 @@ def test_a_notify_script_that_acts_is_neither_dropped_nor_run_beside_the_master(
         assert {one.strip() for one in hosts.shell(_STATE, *PAIR)} == {"active active enabled"}
 
 
+@pytest.mark.long(piece="variants")
 def test_a_service_that_ran_on_both_hosts_returns_to_keepalived_on_the_standby_first():
     with keepalived_pair() as (hosts, answers):
         hosts.shell(_DROP_CHECK, *PAIR)
@@ -78,6 +80,7 @@ def test_a_service_that_ran_on_both_hosts_returns_to_keepalived_on_the_standby_f
         assert {one.strip() for one in hosts.shell(_STATE, *PAIR)} == {"active active enabled"}
 
 
+@pytest.mark.long(piece="variants")
 def test_a_service_that_requires_a_mount_returns_to_keepalived_the_slow_way():
     with keepalived_pair() as (hosts, answers):
         hosts.shell(f"{_DROP_CHECK}\n{_REQUIRE_MOUNT}", *PAIR)
@@ -91,6 +94,7 @@ def test_a_service_that_requires_a_mount_returns_to_keepalived_the_slow_way():
         assert {one.strip() for one in hosts.shell(_STATE, *PAIR)} == {"active active enabled"}
 
 
+@pytest.mark.long(piece="variants")
 def test_going_back_fails_if_the_service_does_not_start_and_undo_completes_it():
     with keepalived_pair() as (hosts, answers):
         hosts.shell(_DROP_CHECK, *PAIR)

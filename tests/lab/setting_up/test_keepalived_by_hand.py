@@ -5,7 +5,7 @@ import pytest
 from tests.lab.setting_up.bare_hosts import STEP_S
 from tests.lab.setting_up.keepalived_pair import CHECK, NOTIFIED, NOTIFY, PAIR, gaps, keepalived_pair, servers, settled
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="variants"), pytest.mark.timeout(1200)]
 
 _NODE = "node {{\nname: node{0}\nnodeid: {0}\nring0_addr: {1}\n}}\n"
 _COROSYNC = "totem {\nversion: 2\ncluster_name: web\n}\nquorum {\nprovider: corosync_votequorum\n}\nnodelist {\n%s}\n"

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+import pytest
+
 from coroctl.lab import disk, installation
 from coroctl.lab.host.run import run
 from coroctl.lab.lifecycle import Wanted
@@ -48,6 +50,7 @@ def check_rows(client: Client, writer: Writer) -> None:
     must_hold(not lost, f"these rows are lost: {sorted(lost)}")
 
 
+@pytest.mark.long(piece="variants")
 def test_no_row_is_lost_by_power_cuts_a_reinstalled_host_or_growing_from_one_node() -> None:
     with bare_hosts(5) as lab:
         set_up(lab)

@@ -66,8 +66,17 @@ def initialise(lab: Lab, service: Service) -> None:
         lab.run(name, "sync", "-f", "/etc")
 
 
-@pytest.mark.parametrize("name", ["mariadb", "postgresql", "container"])
-@pytest.mark.parametrize("rounds", [1, pytest.param(5, marks=pytest.mark.long(piece="repetitions"))])
+@pytest.mark.parametrize(
+    ("name", "rounds"),
+    [
+        ("mariadb", 1),
+        *(pytest.param(name, 1, marks=pytest.mark.long(piece="variants")) for name in ("postgresql", "container")),
+        *(
+            pytest.param(name, 5, marks=pytest.mark.long(piece="repetitions"))
+            for name in ("mariadb", "postgresql", "container")
+        ),
+    ],
+)
 def test_no_row_is_lost_in_faults_of_each_kind(
     packages: dict[str, Path], make_lab: MakeLab, name: str, rounds: int
 ) -> None:
