@@ -33,7 +33,7 @@ class Queue(NamedTuple):
 
     left_out: list[str]
     first: list[str]
-    """These files lead."""
+    """The files that lead the queue, whatever has changed."""
     near: list[str]
     """These are in order of nearness to the change. The first ones follow, up to a third of all files."""
     seconds: dict[str, float] | None

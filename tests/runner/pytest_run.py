@@ -36,7 +36,7 @@ class Run:
     """What has become of the tests of one run."""
 
     tests: list[str] = field(default_factory=list)
-    """Those that were to run."""
+    """The tests that pytest has selected, without those that are left out."""
     left_out: list[str] = field(default_factory=list)
     unrepeatable: list[str] = field(default_factory=list)
     skipped_files: list[str] = field(default_factory=list)
