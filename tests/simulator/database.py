@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from coroctl.decision.events import CaughtUp, PositionFailed, PositionRead, Synchronous
 from coroctl.decision.replicas import in_force
 from coroctl.decision.replicas.types import Commits, ConfirmedMaster, DataPosition
-from coroctl.sim.clock import MS
+from coroctl.sim.clock import MS, SECOND
 
 if TYPE_CHECKING:
     from coroctl.model import NodeId
@@ -23,6 +23,10 @@ BEAT_US = 100 * MS
 POSITION_US = 60 * MS
 REBUILD_US = 1500 * MS
 """How long a rewind or a copy takes, during which the node has no usable copy."""
+NOTICE_US = SECOND
+"""Within this time, a daemon learns that a peer is back, or that a standby lags."""
+ANSWER_US = 2 * SECOND
+"""A copy counts as reachable if its program reads the position within this time."""
 
 
 class Record(NamedTuple):
@@ -48,6 +52,10 @@ class Copy:
         self.rebuilt_at = 0
         self.lags_until = self.fails_until = 0
         self.position_us = POSITION_US
+        self.lag_known_from = 0
+        """As a master: from when on its daemon knows that no standby follows; 0 while one does, or it cannot tell."""
+        self.kept_alone: set[Record] = set()
+        """As a master: the commits that it knew to be on no other copy when it could last decide to stay."""
 
     def drop(self) -> None:
         self.had.update(self.log or ())
@@ -55,6 +63,12 @@ class Copy:
 
     def position(self) -> DataPosition | None:
         return None if self.log is None else DataPosition(self.log[-1].term if self.log else 0, len(self.log))
+
+
+def is_awake(sim_node: Node) -> bool:
+    """Return whether the node's daemon runs, may send, and handles events without delay."""
+    is_delayed = sim_node.frozen or sim_node.all_frozen or sim_node.turn_us
+    return sim_node.state is not None and sim_node.state.instance.counter_stored and not is_delayed
 
 
 class Database:
@@ -69,6 +83,8 @@ class Database:
         """Commits that the next master may lack: an operator has given up a copy that had them."""
         self.asynchronous: set[Record] = set()
         """Commits that were acknowledged while k was 0."""
+        self.contacts: dict[tuple[NodeId, NodeId, int], int] = {}
+        """Since when a node can get the position of another one, from that incarnation of its daemon."""
         cluster.timeline.after(BEAT_US, self.beat)
 
     def copy(self, sim_node: Node) -> Copy:
@@ -102,14 +118,50 @@ class Database:
             return
         copy.opened, copy.rebuilt_at, copy.log = master.term, 0, copy.log or ()
         lost = self.acknowledged - set(copy.log)
-        if missing := lost - self.given_up - self.asynchronous:
+        if missing := lost - self.given_up - (self.asynchronous - self.within_reach(sim_node)):
             self.cluster.checker.violated("P9", f"{sim_node.node} serves without {len(missing)} acknowledged commits")
         elif lost:
             sim_node.note(f"{len(lost)} acknowledged commits are given up")
             self.acknowledged -= lost
         self.given_up.clear()
+        copy.lag_known_from, copy.kept_alone = 0, set()
         self.write(copy)
         self.newest = (master.term, frozenset(copy.log))
+
+    def within_reach(self, holder: Node) -> set[Record]:
+        """Return what a new master must have even with k = 0.
+
+        That is what a master has left behind when it handed over, and what the copies have that the holder could
+        reach all through its lease.
+        """
+        if holder.state is None:
+            return set()
+        claim, former = holder.state.claim, holder.state.voter_state.given_up
+        found: set[Record] = set()
+        if claim.former_has_stopped and former is not None and former.node in self.copies:
+            found |= self.copies[former.node].kept_alone.intersection(self.copies[former.node].log or ())
+        self.note_contacts()
+        for (asker, node, _), since in self.contacts.items():
+            is_copy = node in self.copy(holder).commits.copies
+            if asker == holder.node and is_copy and since + NOTICE_US <= holder.clock.true(claim.since):
+                found.update(self.copies[node].log or ())
+        return found
+
+    def note_contacts(self) -> None:
+        network, now, sim_nodes = self.cluster.network, self.cluster.timeline.now, self.cluster.sim_nodes
+        awake = [] if network.loss or network.late else [one for one in sim_nodes.values() if is_awake(one)]
+        answering = [one for one in awake if self.has_status(one) and self.copy(one).position_us <= ANSWER_US]
+        pairs = ((asker.node, one.node, one.incarnation) for asker in awake for one in answering if one is not asker)
+        self.contacts = {pair: self.contacts.get(pair, now) for pair in pairs if network.hears(*pair[:2])}
+
+    def note_lag(self, primary: Node, *, is_followed: bool) -> None:
+        copy, now = self.copy(primary), self.cluster.timeline.now
+        if is_followed or not self.has_status(primary) or not is_awake(primary):
+            copy.lag_known_from, copy.kept_alone = 0, set()
+        elif not copy.lag_known_from:
+            copy.lag_known_from = now + NOTICE_US
+        elif now >= copy.lag_known_from and copy.log and primary.state and not primary.state.role_change.demoting:
+            copy.kept_alone.add(copy.log[-1])
 
     def published(self, sim_node: Node) -> ConfirmedMaster | None:
         """Return the master that the node's environment file has named last: a standby goes on following that one."""
@@ -152,7 +204,10 @@ class Database:
                 flushed[master.node].add(standby.node)
             is_known = master is not None and follows and self.has_status(self.cluster.sim_nodes[master.node])
             self.report_caught_up(standby, master.term if master is not None and is_known else 0)
+        if self.asynchronous:
+            self.note_contacts()
         for node, primary in primaries.items():
+            self.note_lag(primary, is_followed=bool(flushed[node]))
             commits = self.copy(primary).commits
             if len(flushed[node].intersection(commits.copies)) < commits.sync:
                 continue
