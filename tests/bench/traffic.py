@@ -11,8 +11,8 @@ from hashlib import sha256
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.daemon.peers.datagrams import stamped
-from coroctl.daemon.peers.encryption import HEADER_SIZE
-from coroctl.daemon.peers.wire_format import LAST_FORMAT, ForPeople
+from coroctl.daemon.peers.encryption import HEADER_SIZE, VERSION
+from coroctl.daemon.peers.wire_format import ForPeople
 from coroctl.decision.events import Heard
 from coroctl.decision.lease_types import Identity
 from coroctl.sim.clock import SECOND
@@ -65,7 +65,7 @@ class Weighed(Cluster):
         if isinstance(event, Heard) and self.timeline.now >= SETTLED_US:
             self.heartbeats += 1
             for_people = ForPeople((), tuple(self.sim_nodes))
-            self.weight += AROUND + len(stamped(writable(event.heartbeat), for_people, LAST_FORMAT))
+            self.weight += AROUND + len(stamped(writable(event.heartbeat), for_people, VERSION))
         super().post(source, node, event)
 
 

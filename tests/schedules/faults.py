@@ -154,13 +154,6 @@ def mad_term(cluster: Cluster, fault: Fault) -> None:
     cluster.sim_nodes[NodeId(fault.node)].mad_term = True
 
 
-def protocol_2(cluster: Cluster, fault: Fault) -> None:
-    """Make a node look to the others as if it was not upgraded yet."""
-    sim_node = cluster.sim_nodes[NodeId(fault.node)]
-    sim_node.protocol_2 = True
-    later(cluster, fault, setattr, sim_node, "protocol_2", False)
-
-
 def busy(cluster: Cluster, fault: Fault) -> None:
     """Make every step that the daemon begins wait so many milliseconds for the event loop."""
     sim_node = cluster.sim_nodes[NodeId(fault.node)]
@@ -586,7 +579,6 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.FREEZE_ALL_WITHIN: within,
     Kind.OFF_WITHIN: within,
     Kind.MAD_TERM: mad_term,
-    Kind.PROTOCOL_2: protocol_2,
     Kind.BUSY: busy,
     Kind.STATE_LOST: state_lost,
     Kind.STATE_OLD: state_old,

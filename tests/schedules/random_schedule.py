@@ -286,7 +286,7 @@ def upgrade(random: Random, _: int, __: int, nodes: int) -> list[Fault]:
     order = random.sample(range(1, nodes + 1), nodes)
     found = []
     for node, moment in zip(order, moments, strict=True):
-        found += [Fault(0, Kind.PROTOCOL_2, node, moment), Fault(moment, Kind.STOP, node, SECOND)]
+        found.append(Fault(moment, Kind.STOP, node, SECOND))
     return found
 
 

@@ -11,12 +11,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.events import ConfigurationLoaded, FileFailed, Heard
-from coroctl.decision.lease_types import NOBODY, FormerHolders, Identity
+from coroctl.decision.events import ConfigurationLoaded, FileFailed
+from coroctl.decision.lease_types import NOBODY, Identity
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
 from coroctl.decision.operator_requests import ChangeKind, Edit, Request, Verdict
-from coroctl.decision.release_0_1 import from_release_0_1, to_release_0_1
-from coroctl.decision.replicas.types import NO_STATUS
 from coroctl.decision.settings import Member, Settings
 from coroctl.decision.vms.mutation_flags import NO_MUTATION as NO_VM_MUTATION
 from coroctl.decision.vms.mutation_flags import MutationFlags as VmMutationFlags
@@ -37,7 +35,6 @@ if TYPE_CHECKING:
 
     from coroctl.decision.actions import EditFile, FetchFile, LoadFile, Log
     from coroctl.decision.events import Event
-    from coroctl.decision.lease_types import AdvertisedState
     from coroctl.decision.operator_requests import Answer
     from coroctl.sim.world.node import SimNode
 
@@ -157,9 +154,6 @@ class Cluster(cluster.Cluster):
         target = self.sim_nodes.get(node)
         if target is None:
             return
-        if (source.protocol_2 or target.protocol_2) and isinstance(event, Heard) and event is not source.spoken:
-            advertised = through(event.heartbeat.advertised)
-            event = Heard(event.heartbeat._replace(advertised=advertised))
         if self.clones:
             others = [sim_node for sim_node in self.clones if sim_node.node == node and sim_node.powered]
             reached = [one for one in (target, *others) if self.network.passes(source.place, one.place)]
@@ -327,15 +321,6 @@ def summed_up(sim_node: Node) -> str:
     return (
         f"{sim_node.node} {environment.role.value} prio {member.prio if member else 0} term {state.voter_state.term}"
         f" {sim_node.loaded} {reason}{' speaks' if speaks else ''}"
-    )
-
-
-def through(advertised: AdvertisedState) -> AdvertisedState:
-    """Return what arrives of an advertised state when two nodes use protocol version 2."""
-    identity, _digest, _votes, staged, proposal = to_release_0_1(advertised)
-    decided, accepted, proposed = from_release_0_1(identity, staged, proposal)
-    return advertised._replace(
-        decided=decided, loaded=None, staged=accepted, proposal=proposed, former=FormerHolders(), replica=NO_STATUS
     )
 
 

@@ -36,7 +36,6 @@ class Kind(Enum):
     STATE_OLD = "state-old"
     CLONE = "clone"
     MAD_TERM = "mad-term"
-    PROTOCOL_2 = "protocol-2"
     BUSY = "busy"
     ISOLATE = "isolate"
     ISOLATE_PROPOSER = "isolate-proposer"

@@ -61,8 +61,6 @@ class Node(SimNode):
         """What happens just before the next proposal is sent."""
         self.mad_term = False
         """Whether the next heartbeat names the highest term that a datagram can hold."""
-        self.protocol_2 = False
-        """Whether the daemon sends and understands only the protocol of release 0.1."""
         self.turn_us = 0
         """How long each step that the daemon begins waits for the event loop."""
         self.waiting = 0

@@ -3,6 +3,11 @@
 A received datagram becomes an event for the core only if a listed node encrypted it, it came from an address of that
 node, it is no replay, and it can be decoded. All others are counted, with one warning per sender. The core decides
 which incarnation of a sender counts. Nothing here blocks, and no datagram from a stranger raises an exception.
+
+Two daemons use the newest protocol version that both understand. Until a daemon has heard a peer, it sends *opening*
+heartbeats in its oldest version. They lack a part of its state, so the core does not get them. Instead, both sides
+repeat their last heartbeat at once in the common version, which costs one round trip. A repeated heartbeat is as safe
+as one that the network has delayed. It is no opening and changes the version only once, so the exchange ends.
 """
 
 from __future__ import annotations
@@ -10,12 +15,12 @@ from __future__ import annotations
 import struct
 import time
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.peers.codec import WireError, decode
 from coroctl.daemon.peers.drop_counters import DropCounter
-from coroctl.daemon.peers.encryption import OLDEST, Opened, Opener, Reason, Rejected, Sealer, Type, read_header
+from coroctl.daemon.peers.encryption import OLDEST, VERSION, Opened, Opener, Reason, Rejected, Sealer, Type, read_header
 from coroctl.daemon.peers.reachability import ReachabilityTracker
 from coroctl.daemon.peers.replay_window import Freshness, ReplayFilter
 from coroctl.daemon.peers.udp_sockets import Links, Target, numeric
@@ -23,7 +28,6 @@ from coroctl.daemon.peers.wire_format import (
     ALARMS_MAX,
     ANSWER,
     FOR_PEOPLE,
-    LAST_FORMAT,
     NAME_MAX,
     REQUEST,
     ForPeople,
@@ -43,10 +47,27 @@ if TYPE_CHECKING:
     from coroctl.decision.operator_requests import Answer, Request
     from coroctl.model import Attachment, NodeId
 
+    OpenNetwork = Callable[
+        [Callable[[bytes, str, int], None], Callable[[int, str], None], Callable[[str], None]], "Network"
+    ]
+    """Takes the arguments of `Links`."""
+
 STRANGERS_US = 20_000
 """Minimum microseconds between two answers to nodes that are not listed here."""
 _WALL = struct.Struct(">q")
 """The sender's wall clock in milliseconds since 1970; it precedes each heartbeat."""
+
+
+class Network(Protocol):
+    """What carries the datagrams: `udp_sockets.Links`, or a simulation."""
+
+    def configure(self, own: Sequence[str], port: int, peers: Iterable[tuple[int, Target]], /) -> None: ...
+
+    def send(self, link: int, target: Target, datagram: bytes, /) -> str: ...
+
+    def missing(self) -> Mapping[int, str]: ...
+
+    def close(self) -> None: ...
 
 
 class Transport:
@@ -60,22 +81,28 @@ class Transport:
         incarnation: int,
         post_event: Callable[[Event], None],
         warn: Callable[[NodeId, str], None],
+        *,
+        links: OpenNetwork = Links,
+        clock: Callable[[], int] = now_us,
+        newest: int = VERSION,
     ) -> None:
         """The first key encrypts. `warn(node, text)`: NOBODY is any unlisted sender, `local` is this node."""
         self._local = local
+        self._clock = clock
+        self._newest = newest
         self._cluster_name = cluster_name
         self._incarnation = incarnation
         self._post_event = post_event
-        self._sealer = Sealer(keys[0], cluster_name, local, incarnation)
+        self._sealer = Sealer(keys[0], cluster_name, local, incarnation, newest)
         self._opener = Opener(keys, cluster_name)
         self._replay_filter = ReplayFilter()
-        self.drops = DropCounter(warn)
-        self.links = Links(self._arrived, self._link_trouble, self._receiving_failed)
+        self.drops = DropCounter(warn, clock)
+        self.links = links(self._arrived, self._link_trouble, self._receiving_failed)
         self._targets: dict[NodeId, tuple[tuple[int, Target], ...]] = {}
         self._owners: dict[str, NodeId] = {}
         self._versions: dict[NodeId, int] = {}
         """The protocol version in which to send to each node, once that node was heard."""
-        self._spoken: Heartbeat | None = None
+        self._spoken: tuple[Heartbeat, ForPeople] | None = None
         self._port = 0
         self._answered_at = 0
         self._own_alarms: tuple[tuple[str, str], ...] = ()
@@ -129,14 +156,14 @@ class Transport:
         """Send a heartbeat to all nodes but those in `left_out`, on every link. Nodes outside `whole`, if given, get
         only their own message IDs.
         """
-        self._spoken = heartbeat
         nodes = [node for node in self._targets if node not in left_out]
         others = [] if whole is None else [node for node in nodes if node not in whole]
-        hears, has_disk = self._reachability.lately(now_us()), self.shared_disks.get(self._local)
+        hears, has_disk = self._reachability.lately(self._clock()), self.shared_disks.get(self._local)
         attachments = self.attachments.get(self._local, ())
         for_people = ForPeople(
             self._own_alarms, hears, self.replicas.get(self._local), has_disk, attachments, self.service
         )
+        self._spoken = heartbeat, for_people
         everybody = [node for node in nodes if node not in others]
         self._send(everybody, Type.HEARTBEAT, partial(stamped, heartbeat, for_people))
         for node in others:
@@ -154,10 +181,10 @@ class Transport:
         self._send((to,), Type.ANSWER, lambda _version: encode_answer(answer))
 
     def reachability(self) -> Mapping[NodeId, Mapping[NodeId, int]]:
-        return self._reachability.rows(self._local, now_us())
+        return self._reachability.rows(self._local, self._clock())
 
     def heard_within(self, us: int) -> tuple[NodeId, ...]:
-        return self._reachability.lately(now_us(), us)
+        return self._reachability.lately(self._clock(), us)
 
     def _usable(self, node: NodeId, addresses: Sequence[str], port: int) -> Iterable[tuple[int, Target]]:
         for link, address in enumerate(addresses):
@@ -200,12 +227,33 @@ class Transport:
             return
         match self._replay_filter.judge(opened.sender, opened.incarnation, opened.counter, link):
             case Freshness.NEW:
-                self._versions[opened.sender] = opened.common_version
-                self._pass_on(opened, source)
+                self._take(opened, source)
             case Freshness.DUPLICATE:
                 self.drops.count(opened.sender, Freshness.DUPLICATE.value)
             case Freshness.REPLAYED:
                 self._drop(opened.sender, source, Rejected(Reason.REPLAYED))
+
+    def _take(self, opened: Opened, source: str) -> None:
+        """Handle a new and authentic datagram of a listed node.
+
+        The version follows the last datagram, because a node may be downgraded. If that was a late one from a dead
+        incarnation, the next one corrects it.
+        """
+        sender, common = opened.sender, min(opened.newest, self._newest)
+        if common < OLDEST:
+            self._versions[sender] = OLDEST
+            self._drop(sender, source, Rejected(Reason.TOO_OLD, f"protocol {common}; {OLDEST} or later is needed"))
+            return
+        is_opening = opened.type is Type.HEARTBEAT and opened.version < common
+        has_changed = common != self._versions.get(sender, OLDEST)
+        self._versions[sender] = common
+        if (is_opening or has_changed) and self._spoken is not None:
+            self._send((sender,), Type.HEARTBEAT, partial(stamped, *self._spoken))
+        if is_opening:
+            self.key_fingerprints[sender] = opened.key_id.hex()
+            self._reachability.take(sender, None, self._clock())
+        else:
+            self._pass_on(opened, source)
 
     def _answer_stranger(self, datagram: bytes, source: str, link: int) -> None:
         """Report the decided entry (C2) to a node that has this cluster's key but is not listed here.
@@ -213,21 +261,21 @@ class Transport:
         Such a node uses another configuration file. Without this answer, nodes that were given a new file first could
         elect a master of their own.
         """
-        now, header = now_us(), read_header(datagram)
+        now, header = self._clock(), read_header(datagram, self._newest)
         if self._spoken is None or now < self._answered_at + STRANGERS_US or isinstance(header, Rejected):
             return
         if header.type is not Type.HEARTBEAT or header.sender in self._targets:
             return
         opened = self._opener.open(header, datagram)
-        if isinstance(opened, Opened):
+        if isinstance(opened, Opened) and opened.newest >= OLDEST:
             self._answered_at = now
-            body = partial(stamped, self._spoken, ForPeople())
-            answer = self._sealed(Type.HEARTBEAT, body, opened.common_version)
+            body = partial(stamped, self._spoken[0], ForPeople())
+            answer = self._sealed(Type.HEARTBEAT, body, min(opened.newest, self._newest))
             self.links.send(link, numeric(source, self._port), answer)
 
     def _opened(self, datagram: bytes, source: str) -> Opened | Rejected:
         """Check and decrypt a datagram. The cheapest checks come first, so that a flood of junk costs little."""
-        header = read_header(datagram)
+        header = read_header(datagram, self._newest)
         if isinstance(header, Rejected):
             return header
         if header.sender not in {self._owners.get(source), self._local}:
@@ -254,7 +302,7 @@ class Transport:
         sender = opened.sender
         self.skew_ms[sender] = wall_ms - _wall_ms()
         self.key_fingerprints[sender] = opened.key_id.hex()
-        self._reachability.take(sender, for_people.hears, now_us())
+        self._reachability.take(sender, for_people.hears, self._clock())
         self.attachments[sender] = for_people.attachments
         if for_people.shared_disk is not None:
             self.shared_disks[sender] = for_people.shared_disk
@@ -289,10 +337,7 @@ def _decoded(opened: Opened) -> tuple[Event, tuple[int, ForPeople] | None]:
         case Type.HEARTBEAT:
             if len(opened.body) < _WALL.size:
                 raise WireError("wall clock", "there is none")
-            if opened.version > OLDEST:
-                for_people, at = FOR_PEOPLE[min(opened.version, LAST_FORMAT)].read(opened.body, _WALL.size)
-            else:
-                for_people, at = ForPeople(hears=None), _WALL.size
+            for_people, at = FOR_PEOPLE[opened.version].read(opened.body, _WALL.size)
             heartbeat = decode_heartbeat(opened.body[at:], opened.version)
             if (heartbeat.sender, heartbeat.incarnation) != (opened.sender, opened.incarnation):
                 raise WireError("sender", "differs from the authenticated header")
@@ -308,8 +353,7 @@ def _decoded(opened: Opened) -> tuple[Event, tuple[int, ForPeople] | None]:
 
 def stamped(heartbeat: Heartbeat, for_people: ForPeople, version: int) -> bytes:
     """Return the body of a heartbeat's datagram: wall clock, information for people, and heartbeat."""
-    header = FOR_PEOPLE[min(version, LAST_FORMAT)].write(for_people) if version > OLDEST else b""
-    return _WALL.pack(_wall_ms()) + header + encode_heartbeat(heartbeat, version)
+    return _WALL.pack(_wall_ms()) + FOR_PEOPLE[version].write(for_people) + encode_heartbeat(heartbeat, version)
 
 
 def _wall_ms() -> int:

@@ -20,7 +20,8 @@ QUIET_US = 60_000_000
 
 
 class DropCounter:
-    def __init__(self, warn: Callable[[NodeId, str], None]) -> None:
+    def __init__(self, warn: Callable[[NodeId, str], None], clock: Callable[[], int] = now_us) -> None:
+        self._clock = clock
         self._warn = warn
         self.counts: dict[tuple[NodeId | str, str], int] = {}
         """By source and kind; a send that failed counts as `send` and the name of its errno."""
@@ -36,14 +37,14 @@ class DropCounter:
         """Count a problem, and warn unless the node had the same one lately. All strangers count as one: NOBODY."""
         self.count(who, what)
         key = (NOBODY if isinstance(who, str) else who, what)
-        now, last = now_us(), self._last.get(key)
+        now, last = self._clock(), self._last.get(key)
         self._last[key] = now
         if last is None or now - last > QUIET_US:
             self._warn(key[0], text)
 
     def senders(self, what: str, within_us: int) -> frozenset[NodeId]:
         """Return the nodes that have had this problem within that time."""
-        since = now_us() - within_us
+        since = self._clock() - within_us
         return frozenset(node for (node, kind), at in self._last.items() if kind == what and at >= since)
 
     def well(self, who: NodeId, what: str) -> None:

@@ -5,9 +5,8 @@ sender has its own key, derived from the cluster's key, the cluster's name, the 
 a random number drawn at the sender's start, and a counter that no incarnation repeats. The random number protects a
 node that repeats an incarnation by bad luck, after it lost its state file or was cloned.
 
-Each datagram names the newest protocol version that its sender understands, in the upper bits of the counter. Two
-daemons use the newest version that both understand, and the oldest one until they have heard each other. The header is
-the same in all versions.
+Each datagram names the newest protocol version that its sender understands, in the upper bits of the counter. The
+header is the same in all versions.
 
 This module does not check whether a sender may send a datagram, nor whether the datagram was seen before.
 """
@@ -30,11 +29,12 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 
-VERSION = 5
-"""The newest protocol version that this daemon understands. Since 3, heartbeats name the decided configuration.
-Since 4, they have more reasons, and the positions of replicas. Since 5, entries say where the commits are."""
-OLDEST = 2
-"""The oldest protocol version that this daemon uses: that of release 0.1, whose datagrams name no newest version."""
+VERSION = 6
+"""The newest protocol version that this daemon understands."""
+OLDEST = 4
+"""The oldest protocol version whose heartbeats this daemon reads and writes."""
+_FIRST = 2
+"""The first version with this header. Its datagrams name no newest version. Daemons of versions 4 and 5 open in it."""
 
 DATA_MAX = 1 << 20
 """Maximum bytes of data in one blob."""
@@ -77,6 +77,7 @@ class Reason(Enum):
     TRAILING = "it has bytes beyond its end"
     NOT_OURS = "it is not from a corolistener"
     VERSION = "it has an unknown protocol version"
+    TOO_OLD = "its sender runs a release that is too old"
     TYPE = "it has an unknown type"
     OTHER_CLUSTER = "it is from a cluster of another name"
     KEY_MISMATCH = "key mismatch"
@@ -115,9 +116,9 @@ class Opened(NamedTuple):
     key_id: bytes
 
     @property
-    def common_version(self) -> int:
-        """The newest protocol version that both the sender and this daemon understand."""
-        return max(OLDEST, min(VERSION, self.counter >> _NEWEST_SHIFT))
+    def newest(self) -> int:
+        """The newest protocol version that the sender understands."""
+        return max(self.version, self.counter >> _NEWEST_SHIFT)
 
 
 class SealError(CoroctlError):
@@ -127,12 +128,12 @@ class SealError(CoroctlError):
 class Sealer:
     """Encrypt what one incarnation of this node sends. A process creates only one Sealer, or nonces might repeat."""
 
-    def __init__(self, key: Key, cluster_name: str, sender: NodeId, incarnation: int) -> None:
+    def __init__(self, key: Key, cluster_name: str, sender: NodeId, incarnation: int, newest: int = VERSION) -> None:
         self._cluster_name = cluster_name
         self._sender = sender
         self._incarnation = incarnation
         self._drawn = secrets.token_bytes(4)
-        self._counter = VERSION << _NEWEST_SHIFT
+        self._counter = newest << _NEWEST_SHIFT
         self.change_key(key)
 
     def change_key(self, key: Key) -> None:
@@ -201,15 +202,15 @@ class Opener:
         return f"its key has the fingerprint {key_id.hex()}, here is {ours}"
 
 
-def read_header(datagram: bytes) -> Header | Rejected:
+def read_header(datagram: bytes, newest: int = VERSION) -> Header | Rejected:
     """Parse the clear header of a datagram. Trust none of it before the datagram is decrypted."""
     if len(datagram) < _PREFIX.size:
         return Rejected(Reason.SHORT, f"{len(datagram)} bytes")
     magic, version = _PREFIX.unpack_from(datagram)
     if magic != _MAGIC:
         return Rejected(Reason.NOT_OURS)
-    if not OLDEST <= version <= VERSION:
-        return Rejected(Reason.VERSION, f"{version}; this daemon understands {OLDEST} to {VERSION}")
+    if not _FIRST <= version <= newest:
+        return Rejected(Reason.VERSION, f"{version}; this daemon understands {OLDEST} to {newest}")
     if len(datagram) < HEADER_SIZE + _TAG_SIZE:
         return Rejected(Reason.SHORT, f"{len(datagram)} bytes")
     _, _, code, length, sender, *rest = _HEADER.unpack_from(datagram)

@@ -27,6 +27,7 @@ from coroctl.daemon.peers.codec import (
     decode,
     optional,
 )
+from coroctl.daemon.peers.encryption import OLDEST, VERSION
 from coroctl.daemon.peers.vm_status_format import VmStatusFormat
 from coroctl.daemon.status.replica_report import ReplicaReport
 from coroctl.daemon.status.service_record import LastAnswer, Served, ServiceReport
@@ -45,11 +46,11 @@ from coroctl.decision.lease_types import (
     Weights,
 )
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
-from coroctl.decision.release_0_1 import FormerProposal, FormerStaged, from_release_0_1, to_release_0_1
 from coroctl.decision.replicas.types import NO_STATUS, DataPosition, Reading, ReplicaStatus, Replication
 from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Seen, VmStatus, Wait, WaitsFor
 from coroctl.model import Attachment, Downtime, NodeId, ReplicaHealth, Stale
 
+VERSIONS = range(OLDEST, VERSION + 1)
 NODES_MAX = 1024
 LISTS_MAX = 64
 ALARMS_MAX = 16
@@ -68,7 +69,7 @@ VOTES = Number("I", 0, 2**32 - 1)
 DURATION = Number("I", 0, 2**32 - 1)
 """Microseconds: at most 71 minutes. No setting allows more than an hour."""
 COUNT = Number("Q", 0, 2**63 - 1)
-VERSION = Number("Q", 0, 2**64 - 1)
+CONFIG_VERSION = Number("Q", 0, 2**64 - 1)
 """A configuration's version: corosync accepts any 64-bit value."""
 VALUE = Number("q", -(2**63), 2**63 - 1)
 PRIO = Number("I", 0, 1_000_000)
@@ -77,15 +78,12 @@ LEASE_STATE = Choice(
     LeaseState.VOTER, LeaseState.STORING, LeaseState.CANDIDATE, LeaseState.HOLDER, LeaseState.RELEASING
 )
 REASON = Choice(*Reason)
-_REASONS = tuple(Reason)
-REASONS_SINCE_3 = frozenset(_REASONS[_REASONS.index(Reason.NO_GUARD) :])
-REASONS_SINCE_4 = frozenset(_REASONS[_REASONS.index(Reason.CHECK_PENDING) : _REASONS.index(Reason.CUT_OFF)])
 VERB = Choice(*ChangeKind)
 VERDICT = Choice(Verdict.OK, Verdict.REFUSED, Verdict.UNKNOWN)
 
 LEASE_ID = Numbers(LeaseId, term=COUNT, node=NODE, boot=COUNT, nonce=COUNT)
 BALLOT = Numbers(Ballot, term=COUNT, incarnation=COUNT, number=COUNT)
-IDENTITY = Record(Identity, version=VERSION, digest=Digest())
+IDENTITY = Record(Identity, version=CONFIG_VERSION, digest=Digest())
 WEIGHTS: Rising[tuple[NodeId, int]] = Rising(Numbers(tuple, node=NODE, votes=VOTES), NODES_MAX)
 SPANS: Rising[tuple[NodeId, NodeId]] = Rising(Numbers(tuple, first=NODE, last=NODE), NODES_MAX)
 
@@ -204,39 +202,39 @@ VM_STATUS: Sparse[VmStatus] = Sparse(
     ),
     EMPTY,
 )
-COMMON: dict[str, Codec[Any]] = {
-    "lease_state": LEASE_STATE,
-    "lease_id": optional(LEASE_ID),
-    "lease_us": DURATION,
-    "promise_us": DURATION,
-    "vote": optional(LEASE_ID),
-    "vote_promise_us": DURATION,
-    "term": COUNT,
-    "pre_vote": ANYBODY,
-    "reason": optional(REASON),
-    "prio": PRIO,
-    "given_up": optional(LEASE_ID),
-    "handed_to": ANYBODY,
-}
-"""The fields with which AdvertisedState begins in every protocol version."""
 DATA_POSITION = optional(Numbers(DataPosition, data_term=COUNT, offset=COUNT))
-REPLICA_STATUS = Record(
-    ReplicaStatus,
-    asks=FLAG,
-    confirmed=FLAG,
-    waits_for=Several(NODE, NODES_MAX),
-    reading=optional(Record(Reading, term=COUNT, position=DATA_POSITION)),
-    able=FLAG,
-    caught_up=COUNT,
-    compares=FLAG,
-)
 
 
-def _advertised(entry: Record[Entry], replica: Codec[ReplicaStatus]) -> Record[AdvertisedState]:
-    """Return the fields of AdvertisedState since protocol version 3."""
+def _replica_status(version: int) -> Record[ReplicaStatus]:
+    return Record(
+        ReplicaStatus,
+        asks=FLAG,
+        confirmed=FLAG,
+        waits_for=Several(NODE, NODES_MAX),
+        reading=optional(Record(Reading, term=COUNT, position=DATA_POSITION)),
+        able=FLAG,
+        caught_up=COUNT,
+        compares=FLAG,
+        in_doubt=FLAG if version >= 6 else Absent(default=False),
+    )
+
+
+def _advertised(version: int) -> Record[AdvertisedState]:
+    entry = ENTRY if version >= 5 else ENTRY_4
     return Record(
         AdvertisedState,
-        **COMMON,
+        lease_state=LEASE_STATE,
+        lease_id=optional(LEASE_ID),
+        lease_us=DURATION,
+        promise_us=DURATION,
+        vote=optional(LEASE_ID),
+        vote_promise_us=DURATION,
+        term=COUNT,
+        pre_vote=ANYBODY,
+        reason=optional(REASON),
+        prio=PRIO,
+        given_up=optional(LEASE_ID),
+        handed_to=ANYBODY,
         identity=IDENTITY,
         decided=entry,
         loaded=optional(entry),
@@ -246,16 +244,31 @@ def _advertised(entry: Record[Entry], replica: Codec[ReplicaStatus]) -> Record[A
         proposal=optional(Record(Proposal, entry=entry, source=NODE)),
         vm_status=VM_STATUS,
         former=FORMER,
-        replica=replica,
+        replica=Sparse(_replica_status(version), NO_STATUS),
     )
 
 
-class CurrentFormat:
-    """Codec for AdvertisedState in this release's format. If `staged` equals `decided`, a flag stands for it."""
+def _known_to(version: int, value: AdvertisedState) -> AdvertisedState:
+    """Return a state without what that protocol version cannot express, so that it has only one encoding there."""
+    if version < 6:
+        value = value._replace(replica=value.replica._replace(in_doubt=False))
+    if version < 5:
+        if value.reason is Reason.CUT_OFF:  # It ends within a round of pings; until then, the rank must agree.
+            value = value._replace(reason=Reason.NO_SYSTEMD)
+        staged = value.staged and value.staged._replace(replication=None)
+        value = value._replace(decided=value.decided._replace(replication=None), staged=staged)
+    return value
 
-    _codec = _advertised(ENTRY, Sparse(REPLICA_STATUS, NO_STATUS))
+
+class AdvertisedFormat:
+    """Codec for AdvertisedState in one protocol version. If `staged` equals `decided`, a flag stands for it."""
+
+    def __init__(self, version: int) -> None:
+        self._version = version
+        self._codec = _advertised(version)
 
     def write(self, value: AdvertisedState) -> bytes:
+        value = _known_to(self._version, value)
         decided = value.staged == value.decided
         return FLAG.write(decided) + self._codec.write(value._replace(staged=None) if decided else value)
 
@@ -267,45 +280,18 @@ class CurrentFormat:
         return value._replace(staged=value.decided) if decided else value, at
 
 
-class Format4(CurrentFormat):
-    """Codec for AdvertisedState in protocol version 4."""
-
-    _codec = _advertised(ENTRY_4, Sparse(REPLICA_STATUS, NO_STATUS))
-
-    def write(self, value: AdvertisedState) -> bytes:
-        if value.reason is Reason.CUT_OFF:  # It ends within a round of pings; until then, the rank must agree.
-            value = value._replace(reason=Reason.NO_SYSTEMD)
-        # Two entries that differ only in `replication` are the same there.
-        staged = value.staged and value.staged._replace(replication=None)
-        return super().write(value._replace(decided=value.decided._replace(replication=None), staged=staged))
-
-
-def known_to_3(value: AdvertisedState) -> AdvertisedState:
-    """Replace a reason that protocol 3 cannot decode by one that bars the same: the address, but not the lease."""
-    return value._replace(reason=Reason.PROMOTION_FAILED) if value.reason in REASONS_SINCE_4 else value
-
-
-class Format3(Format4):
-    """Codec for AdvertisedState in protocol version 3."""
-
-    _codec = _advertised(ENTRY_4, Absent(NO_STATUS))
-
-    def write(self, value: AdvertisedState) -> bytes:
-        return super().write(known_to_3(value))
-
-
 ALARMS: Several[tuple[str, str]] = Several(Record(tuple, code=Text(NAME_MAX), detail=Text(NAME_MAX)), ALARMS_MAX)
 
 
 class ForPeople(NamedTuple):
-    """Information for people that precedes each heartbeat since protocol version 3. Safety never depends on it."""
+    """Information for people that precedes each heartbeat. Safety never depends on it."""
 
     alarms: tuple[tuple[str, str], ...] = ()
     """Codes and details of what is wrong on the sender's node."""
     hears: tuple[NodeId, ...] | None = ()
     """The nodes that the sender has heard within the last second; None if the sender does not report them."""
     replica: ReplicaReport | None = None
-    """Since protocol version 4. A standby measures its lag by the master's report; that can only delay a switchover."""
+    """A standby measures its lag by the master's report; that can only delay a switchover."""
     shared_disk: bool | None = None
     """Since protocol version 5: whether the sender's service mounts a block device. A witness cannot see that."""
     attachments: tuple[Attachment, ...] = ()
@@ -342,7 +328,7 @@ def _for_people(version: int) -> Recurring[ForPeople]:
             ForPeople,
             alarms=ALARMS,
             hears=NODES,
-            replica=optional(REPLICA_REPORT) if version >= 4 else Absent(None),
+            replica=optional(REPLICA_REPORT),
             shared_disk=optional(FLAG) if version >= 5 else Absent(None),
             attachments=Several(ATTACHMENT, LISTS_MAX) if version >= 5 else Absent(()),
             service=optional(SERVICE_REPORT) if version >= 5 else Absent(None),
@@ -350,49 +336,7 @@ def _for_people(version: int) -> Recurring[ForPeople]:
     )
 
 
-FOR_PEOPLE = {version: _for_people(version) for version in (3, 4, 5)}
-"""By protocol version, as in `HEARTBEATS`."""
-
-
-class FormerFormat:
-    """Codec for AdvertisedState in the format of release 0.1. Remove it with `coroctl.decision.release_0_1`."""
-
-    _codec: Record[tuple[Any, ...]] = Record(
-        tuple,
-        **COMMON,
-        identity=IDENTITY,
-        voters_digest=COUNT,
-        former=Several(WEIGHTS, LISTS_MAX),
-        serving=FLAG,
-        stopping=FLAG,
-        staged=optional(Record(FormerStaged, ballot=BALLOT, identity=optional(IDENTITY))),
-        proposal=optional(
-            Record(
-                FormerProposal,
-                ballot=BALLOT,
-                base=IDENTITY,
-                identity=optional(IDENTITY),
-                source=NODE,
-                committed=FLAG,
-            )
-        ),
-        vm_status=VM_STATUS,
-    )
-
-    def write(self, value: AdvertisedState) -> bytes:
-        if value.reason in REASONS_SINCE_3:
-            value = value._replace(reason=Reason.PROMOTION_FAILED)
-        *state, staged, proposal = to_release_0_1(value)
-        common = value[: len(COMMON)]
-        return self._codec.write((*common, *state, value.serving, value.stopping, staged, proposal, value.vm_status))
-
-    def read(self, data: bytes, at: int) -> tuple[AdvertisedState, int]:
-        row, at = self._codec.read(data, at)
-        *common, identity, _digest, _votes, serving, stopping, staged, proposal, stock = row
-        decided, accepted, proposed = from_release_0_1(identity, staged, proposal)
-        return AdvertisedState._make(
-            (*common, identity, decided, None, serving, stopping, accepted, proposed, stock, FormerHolders(), NO_STATUS)
-        ), at
+FOR_PEOPLE = {version: _for_people(version) for version in VERSIONS}
 
 
 def _heartbeat(advertised: Codec[AdvertisedState]) -> Record[Heartbeat]:
@@ -407,17 +351,10 @@ def _heartbeat(advertised: Codec[AdvertisedState]) -> Record[Heartbeat]:
     )
 
 
-HEARTBEATS = {
-    2: _heartbeat(FormerFormat()),
-    3: _heartbeat(Format3()),
-    4: _heartbeat(Format4()),
-    5: _heartbeat(CurrentFormat()),
-}
-"""Heartbeat formats by protocol version. A version that is missing here has the format of the version before it."""
-LAST_FORMAT = max(HEARTBEATS)
+HEARTBEATS = {version: _heartbeat(AdvertisedFormat(version)) for version in VERSIONS}
 
 ADDRESSED: Record[tuple[LeaseId, int]] = Record(tuple, lease_id=LEASE_ID, incarnation=COUNT)
-SEEN = Record(Identity, version=VERSION, digest=Text(ID_MAX))
+SEEN = Record(Identity, version=CONFIG_VERSION, digest=Text(ID_MAX))
 """The configuration identity in a request. The client supplies it and may be wrong, so the digest is any text."""
 EDIT = Record(
     Edit, verb=VERB, node=ANYBODY, value=VALUE, request=Text(ID_MAX), actor=Text(ACTOR_MAX), text=Text(TEXT_MAX)
@@ -435,14 +372,14 @@ REQUEST = Record(
 ANSWER = Record(Answer, id=Text(ID_MAX), verdict=VERDICT, why=Text(WHY_MAX))
 
 
-def encode_heartbeat(heartbeat: Heartbeat, version: int = LAST_FORMAT) -> bytes:
+def encode_heartbeat(heartbeat: Heartbeat, version: int = VERSION) -> bytes:
     """Encode a heartbeat for a protocol version. Raises WireError if a value is out of range."""
-    return HEARTBEATS[min(version, LAST_FORMAT)].write(heartbeat)
+    return HEARTBEATS[version].write(heartbeat)
 
 
-def decode_heartbeat(data: bytes, version: int = LAST_FORMAT) -> Heartbeat:
+def decode_heartbeat(data: bytes, version: int = VERSION) -> Heartbeat:
     """Decode a heartbeat of a protocol version. Raises WireError if the bytes are not exactly one heartbeat."""
-    return decode(HEARTBEATS[min(version, LAST_FORMAT)], data)
+    return decode(HEARTBEATS[version], data)
 
 
 def encode_answer(answer: Answer) -> bytes:

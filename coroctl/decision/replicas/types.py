@@ -70,6 +70,8 @@ class ReplicaStatus(NamedTuple):
     """The term of the master that the sender's copy has caught up with (R6); 0 if it lags."""
     compares: bool = False
     """The sender would compare the copies before it serves (R9). Earlier releases cannot say so."""
+    in_doubt: bool = False
+    """The sender's state is new, lost or outdated, and it has seen no confirmed master since. Since protocol 6."""
 
 
 NO_STATUS = ReplicaStatus()

@@ -17,10 +17,10 @@ from coroctl.daemon.peers import drop_counters
 from coroctl.daemon.peers.cluster_keys import make_key
 from coroctl.daemon.peers.datagrams import Transport, stamped
 from coroctl.daemon.peers.drop_counters import COUNTED_MAX, OTHERS, DropCounter
-from coroctl.daemon.peers.encryption import OLDEST, VERSION, Header, Opened, Opener, Sealer, Type, read_header
+from coroctl.daemon.peers.encryption import VERSION, Sealer, Type
 from coroctl.daemon.peers.replay_window import INCARNATIONS_MAX, WINDOW, Freshness, ReplayFilter, Window
 from coroctl.daemon.peers.udp_sockets import BATCH
-from coroctl.daemon.peers.wire_format import REQUEST, ForPeople, encode_heartbeat
+from coroctl.daemon.peers.wire_format import REQUEST, ForPeople
 from coroctl.decision.events import Answered, Event, Heard, Relayed
 from coroctl.decision.lease_types import FIRST, NOBODY, Entry
 from coroctl.decision.operator_requests import Answer, Verdict
@@ -60,6 +60,7 @@ class Station:
         self.heard_one = asyncio.Event()
         self.transport = Transport([KEY], "c", node, incarnation, self.tell, self.warn)
         self.transport.configure(addresses, addresses[node], port)
+        self.transport._versions = dict.fromkeys(addresses, VERSION)  # test_versions.py is about the opening.
 
     def tell(self, event: Event) -> None:
         """Keep it for `next`."""
@@ -140,11 +141,8 @@ async def good_one_is_told(station: Station, sender: Stranger, what: Heartbeat) 
 async def test_alarms_go_with_the_heartbeat_however_long_they_are() -> None:
     with stations(ONE, TWO) as (one, two):
         one.transport.set_alarms([("STORE", "disk \udcff full " * 1000)] * 1000)
-        for sequence in (1, 2):  # the first one is in the oldest protocol, which has none
-            two.transport.send_heartbeat(said_by(TWO, sequence=sequence))
-            await one.next()
-            one.transport.send_heartbeat(said_by(ONE, sequence=sequence))
-            await two.next()
+        one.transport.send_heartbeat(said_by(ONE))
+        await two.next()
         received = two.transport.alarms[ONE]
         assert {code for code, _ in received} == {"STORE"}
         assert all(detail.startswith("disk ? full disk") for _, detail in received)
@@ -201,41 +199,6 @@ async def test_requests_and_answers_go_to_one_node() -> None:
         assert await one.next() == Answered(answer)
         one.transport.send_heartbeat(said_by(ONE))
         assert await three.next() == Heard(said_by(ONE))
-
-
-async def test_each_node_is_spoken_to_in_the_newest_version_that_both_understand() -> None:
-    """Node 2 understands more than this daemon does, node 3 is of release 0.1."""
-    with stations(ONE, addresses=SINGLE) as [one], listening(TWO, one) as two, listening(THREE, one) as three:
-        for number, versions in enumerate(((OLDEST, OLDEST), (VERSION, OLDEST), (VERSION, OLDEST)), 1):
-            one.transport.send_heartbeat(said_by(ONE, sequence=number))
-            assert [said_in(other, said_by(ONE, sequence=number)) for other in (two, three)] == list(versions)
-            for node, other, newest in ((TWO, two, VERSION + 1), (THREE, three, 0)):
-                sealer = Sealer(KEY, "c", node, LIFE)
-                sealer._counter = (newest << 48) + number
-                said = stamped(said_by(node, sequence=number), ForPeople(), OLDEST)
-                other.sendto(sealer.seal(Type.HEARTBEAT, said, OLDEST), (*SINGLE[ONE], one.port))
-                assert isinstance(await one.next(), Heard)
-        assert not one.warned
-
-
-@contextmanager
-def listening(node: NodeId, to: Station) -> Iterator[socket.socket]:
-    """The socket of a node that is no station."""
-    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as opened:
-        opened.settimeout(WAIT_S)
-        opened.bind((*SINGLE[node], to.port))
-        yield opened
-
-
-def said_in(opened: socket.socket, expected: Heartbeat) -> int:
-    """In which version node 1 has said this next."""
-    datagram = opened.recv(65536)
-    header = read_header(datagram)
-    assert isinstance(header, Header)
-    found = Opener([KEY], "c").open(header, datagram)
-    assert isinstance(found, Opened)
-    assert found.body.endswith(encode_heartbeat(expected, found.version))
-    return found.version
 
 
 async def test_addresses_of_version_6() -> None:
@@ -396,11 +359,10 @@ async def test_one_of_18_seconds_ago() -> None:
         assert one.count(TWO, "replayed") == 1
 
 
-async def test_a_warning_comes_back_after_a_quiet_time(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_warning_comes_back_after_a_quiet_time() -> None:
     warned: list[tuple[NodeId, str]] = []
     now = 10**9
-    monkeypatch.setattr(drop_counters, "now_us", lambda: now)
-    found = DropCounter(lambda node, text: warned.append((node, text)))
+    found = DropCounter(lambda node, text: warned.append((node, text)), lambda: now)
     for _ in range(3):
         found.trouble(TWO, "forged", "a")
         now += drop_counters.QUIET_US

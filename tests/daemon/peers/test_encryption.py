@@ -73,21 +73,11 @@ def sealed_by(newest: int, number: int = 0, what: Type = Type.HEARTBEAT, version
     return sealer.seal(what, b"body", version)
 
 
-@pytest.mark.parametrize(
-    ("newest", "common"),
-    [
-        (0, 2),
-        (2, 2),
-        (encryption.VERSION, encryption.VERSION),
-        (encryption.VERSION + 1, encryption.VERSION),
-        (2**16 - 1, encryption.VERSION),
-    ],
-)
-def test_two_daemons_speak_the_newest_version_that_both_understand(newest: int, common: int) -> None:
-    found = opened(sealed_by(newest))
+@pytest.mark.parametrize(("named", "newest"), [(0, 2), (3, 3), (5, 5), (2**16 - 1, 2**16 - 1)])
+def test_a_datagram_names_the_newest_version_of_its_sender(named: int, newest: int) -> None:
+    found = opened(sealed_by(named, version=2))
     assert isinstance(found, Opened)
-    assert found.version == encryption.OLDEST
-    assert found.common_version == common
+    assert (found.version, found.newest) == (2, newest)
 
 
 def test_a_datagram_of_release_0_1_is_opened() -> None:

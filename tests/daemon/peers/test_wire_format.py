@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -21,7 +20,6 @@ from coroctl.daemon.peers.wire_format import (
     encode_answer,
     encode_heartbeat,
 )
-from coroctl.daemon.status.replica_report import ReplicaReport
 from coroctl.decision.lease_types import (
     NOBODY,
     AdvertisedState,
@@ -40,7 +38,7 @@ from coroctl.decision.lease_types import (
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
 from coroctl.decision.replicas.types import DataPosition, Reading, ReplicaStatus, Replication
 from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Report, Seen, VmStatus, Wait, WaitsFor
-from coroctl.model import NodeId, ReplicaHealth, Stale
+from coroctl.model import NodeId, Stale
 from tests.examples import examples
 
 if TYPE_CHECKING:
@@ -94,7 +92,7 @@ readings = st.builds(Reading, counts, st.none() | st.builds(DataPosition, counts
 replicas = st.builds(
     ReplicaStatus,
     *(st.booleans(), st.booleans(), st.lists(nodes, max_size=3).map(tuple)),
-    *(st.none() | readings, st.booleans(), counts, st.booleans()),
+    *(st.none() | readings, st.booleans(), counts, st.booleans(), st.booleans()),
 )
 all_news = st.builds(
     AdvertisedState,
@@ -144,18 +142,6 @@ DECODERS: dict[str, tuple[Callable[[bytes], Any], Callable[[Any], bytes]]] = {
 }
 IDENTITY = Identity(7, "ab" * 32)
 LEASE_ID = LeaseId(9, NodeId(1), 2**62, 2**61)
-RELEASE_0_1 = bytes.fromhex(
-    "000000010000000000700000000000e8d4a510000002000000020000000000700000000000e8d4a510020000000300000000"
-    "00700000000000e8d4a510030000030100000000000000090000000140000000000000002000000000000000001e84800021"
-    "91c00100000000000000090000000140000000000000002000000000000000002191c0000000000000000900000001010f00"
-    "0000640100000000000000090000000140000000000000002000000000000000000000020000000000000007abababababab"
-    "abababababababababababababababababababababababababab008000000000000000010002000000010000000100000002"
-    "00000001010001000000000000000900000000000000070000000000000001010000000000000008abababababababababab"
-    "abababababababababababababababababababababab01000000000000000900000000000000070000000000000001000000"
-    "0000000007abababababababababababababababababababababababababababababababab010000000000000008abababab"
-    "abababababababababababababababababababababababababababab000000010100"
-)
-"""Written by release 0.1: node 1 holds the lease, and has told everybody to load version 8 of its file."""
 
 
 def entry(size: int) -> Entry:
@@ -204,79 +190,40 @@ def test_a_heartbeat_arrives_as_it_was(sent: Heartbeat) -> None:
     assert type(found.advertised.lease_state) is LeaseState
 
 
-@given(heartbeats)
-def test_a_node_of_release_0_1_can_be_told_everything_but_the_configuration(sent: Heartbeat) -> None:
-    found = decode_heartbeat(encode_heartbeat(sent, 2), 2)
-    assert found[:-1] == sent[:-1]
-    unchanged = {
-        name: getattr(sent.advertised, name)
-        for name in (*wire_format.COMMON, "identity", "serving", "stopping", "vm_status")
-    }
-    if sent.advertised.reason in tuple(Reason)[17:]:
-        unchanged["reason"] = Reason.PROMOTION_FAILED
-    assert found.advertised == found.advertised._replace(**unchanged)
-
-
 @pytest.mark.parametrize("reason", Reason)
-def test_protocol_3_gets_a_reason_that_it_knows_and_that_bars_the_same(reason: Reason) -> None:
-    known_to_3 = tuple(Reason)[:19]
-    found = decode_heartbeat(encode_heartbeat(heartbeat(3, reason=reason), 3), 3).advertised.reason
-    instead = Reason.NO_SYSTEMD if reason is Reason.CUT_OFF else Reason.PROMOTION_FAILED
-    assert found is (reason if reason in known_to_3 else instead)
+def test_protocol_4_gets_a_reason_that_it_knows_and_that_bars_the_same(reason: Reason) -> None:
+    found = decode_heartbeat(encode_heartbeat(heartbeat(3, reason=reason), 4), 4).advertised.reason
+    assert found is (Reason.NO_SYSTEMD if reason is Reason.CUT_OFF else reason)
     assert eligibility_of(found) is eligibility_of(reason)
 
 
-def test_protocol_3_carries_nothing_about_replicas() -> None:
-    asking = heartbeat(3, replica=ReplicaStatus(asks=True, reading=Reading(9, DataPosition(8, 4096))))
-    assert encode_heartbeat(asking, 3) == encode_heartbeat(heartbeat(3), 4)[:-1]
-    assert decode_heartbeat(encode_heartbeat(asking, 3), 3) == heartbeat(3)
-    report = ReplicaReport(9, ReplicaHealth.FOLLOWING, DataPosition(9, 1), 0)
-    for_people = wire_format.ForPeople((("STORE", "full"),), (NodeId(2),), report)
-    formats = wire_format.FOR_PEOPLE
-    assert decode(formats[4], formats[4].write(for_people)) == for_people
-    assert formats[3].write(for_people) == formats[4].write(for_people._replace(replica=None))[:-1]
+@pytest.mark.parametrize("version", [4, 5])
+def test_earlier_protocols_carry_no_doubt(version: int) -> None:
+    doubting = heartbeat(replica=ReplicaStatus(in_doubt=True))
+    assert encode_heartbeat(doubting, version) == encode_heartbeat(heartbeat(), version)
 
 
 def test_protocol_4_carries_nothing_about_a_shared_disk() -> None:
     formats, for_people = wire_format.FOR_PEOPLE, wire_format.ForPeople(shared_disk=True)
     assert decode(formats[5], formats[5].write(for_people)) == for_people
     assert decode(formats[4], formats[4].write(for_people)).shared_disk is None
-    assert set(formats) == set(wire_format.HEARTBEATS) - {2}
 
 
-def test_a_node_of_release_0_1_is_understood() -> None:
-    found = decode_heartbeat(RELEASE_0_1, 2)
-    proposed = Entry(Ballot(9, 7, 1), IDENTITY._replace(version=8), ())
-    expected = heartbeat(
-        3,
-        reason=Reason.PING,
-        handed_to=NodeId(2),
-        decided=proposed,
-        staged=proposed,
-        proposal=Proposal(proposed, NodeId(1)),
-    )
-    assert found == expected
-
-
-def test_release_0_1_knows_every_word_of_a_heartbeat() -> None:
-    """It takes no heartbeat with an unknown number: `FormerFormat` has to tell a new word as one that it knows."""
-    told = {decode_heartbeat(encode_heartbeat(heartbeat(reason=one), 2), 2).advertised.reason for one in Reason}
-    assert told == set(wire_format.REASON.members[:17])
+def test_earlier_releases_know_every_word_of_a_heartbeat() -> None:
+    """They take no heartbeat with an unknown number: `_known_to` has to replace a new word by one that they know."""
+    for version, known in ((4, 25), (5, 26)):
+        sent = [encode_heartbeat(heartbeat(reason=reason), version) for reason in Reason]
+        assert {decode_heartbeat(data, version).advertised.reason for data in sent} == set(tuple(Reason)[:known])
     assert len(wire_format.LEASE_STATE.members) == 5
     assert [len(enum) for enum in (Seen, WaitsFor)] == [6, 6]
 
 
-@pytest.mark.parametrize("version", [3, 4])
-def test_earlier_protocols_carry_an_entry_without_its_replication(version) -> None:
+def test_protocol_4_carries_an_entry_without_its_replication() -> None:
     known = entry(3)._replace(replication=Replication((1, 2), 1, 1, Stale.ON))
     for staged in (known, entry(3)):
         sent = heartbeat(3, decided=known, staged=staged)
         assert decode_heartbeat(encode_heartbeat(sent)) == sent
-        assert encode_heartbeat(sent, version) == encode_heartbeat(heartbeat(3, staged=entry(3)), version)
-
-
-def test_a_version_that_changes_no_heartbeat_has_the_format_before_it() -> None:
-    assert encode_heartbeat(heartbeat(), wire_format.LAST_FORMAT + 1) == encode_heartbeat(heartbeat())
+        assert encode_heartbeat(sent, 4) == encode_heartbeat(heartbeat(3, staged=entry(3)), 4)
 
 
 @given(requests)
@@ -327,13 +274,6 @@ def test_junk_is_refused_or_is_a_message(kind: str, junk: bytes) -> None:
     except WireError:
         return
     assert encode(found) == junk
-
-
-@examples(400)
-@given(junk=st.binary(max_size=600) | st.integers(0, len(RELEASE_0_1)).map(lambda size: RELEASE_0_1[:size] + b"\1"))
-def test_junk_of_version_2_is_refused_or_is_a_heartbeat(junk: bytes) -> None:
-    with suppress(WireError):
-        assert isinstance(decode_heartbeat(junk, 2), Heartbeat)
 
 
 @examples(200)
