@@ -153,6 +153,8 @@ class Checker:
             if file.by_hand:
                 # By copying this file to a majority, the operator has given up the changes that it lacks.
                 self.answers = {one: verdicts for one, verdicts in self.answers.items() if one in file.requests}
+        if after.role_change.has_resources and not before.role_change.has_resources and self.cluster.database:
+            self.cluster.database.confirmed(sim_node)
         passed = not after.replica.waits_for and after.environment.unfit is None
         if after.replica.abandoned and passed and self.cluster.database is not None:
             self.cluster.database.give_up(sim_node, after.replica.abandoned)

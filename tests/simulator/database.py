@@ -52,6 +52,8 @@ class Copy:
         self.rebuilt_at = 0
         self.lags_until = self.fails_until = 0
         self.position_us = POSITION_US
+        self.owed: set[Record] = set()
+        """What was within its reach when it was last confirmed as master."""
         self.lag_known_from = 0
         """As a master: from when on its daemon knows that no standby follows; 0 while one does, or it cannot tell."""
         self.kept_alone: set[Record] = set()
@@ -118,7 +120,7 @@ class Database:
             return
         copy.opened, copy.rebuilt_at, copy.log = master.term, 0, copy.log or ()
         lost = self.acknowledged - set(copy.log)
-        if missing := lost - self.given_up - (self.asynchronous - self.within_reach(sim_node)):
+        if missing := lost - self.given_up - (self.asynchronous - copy.owed):
             self.cluster.checker.violated("P9", f"{sim_node.node} serves without {len(missing)} acknowledged commits")
         elif lost:
             sim_node.note(f"{len(lost)} acknowledged commits are given up")
@@ -127,6 +129,10 @@ class Database:
         copy.lag_known_from, copy.kept_alone = 0, set()
         self.write(copy)
         self.newest = (master.term, frozenset(copy.log))
+
+    def confirmed(self, holder: Node) -> None:
+        """Note what the holder must have, before the other copies are rewound to it."""
+        self.copy(holder).owed = self.within_reach(holder)
 
     def within_reach(self, holder: Node) -> set[Record]:
         """Return what a new master must have even with k = 0.
