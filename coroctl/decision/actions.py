@@ -122,7 +122,7 @@ class Alarm(Enum):
     NOT_ENDED = auto()
     NOT_STAGED = auto()
     POSITIONS = auto()
-    NO_COMPARISON = auto()
+    NOT_ACCEPTED = auto()
 
 
 class Send(NamedTuple):

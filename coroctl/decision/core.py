@@ -56,12 +56,11 @@ from coroctl.decision.events import (
 from coroctl.decision.fast_path import can_take_fast_path, is_idle
 from coroctl.decision.heartbeat import send_again, send_if_due
 from coroctl.decision.lease import cleanup, eligibility, former_holders, holder, peers, persistence, promotion, voter
-from coroctl.decision.lease.survey import survey_peers
 from coroctl.decision.lease_types import FIRST, Entry, LeaseState, PersistentState, RuntimeState
 from coroctl.decision.log import alarm
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
 from coroctl.decision.operator_requests import ChangeKind
-from coroctl.decision.replicas import comparison, own_copy
+from coroctl.decision.replicas import lag, own_copy
 from coroctl.decision.settings import Settings, Voters
 from coroctl.decision.state import (
     DaemonInstance,
@@ -113,10 +112,7 @@ def conclude(ctx: StepContext, before: State) -> tuple[State, list[Action]]:
     eligibility.update_role(ctx, survey)
     if ctx.files.adopting is not None:
         adopt.follow(ctx, ctx.files.adopting)
-    voters = ctx.files.voters
     member.follow(ctx)
-    if ctx.files.voters is not voters:
-        survey = survey_peers(ctx)  # This node has begun to count votes as a holder of release 0.1 does.
     if ctx.role_change.cleaning:
         cleanup.retry_clean(ctx)
     persistence.flush(ctx)
@@ -156,7 +152,7 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
         case PositionFailed():
             own_copy.failed(ctx)
         case CaughtUp(term):
-            comparison.note_caught_up(ctx, term)
+            lag.note_caught_up(ctx, term)
         case Synchronous(ballot):
             ctx.replica = ctx.replica._replace(synchronous=ballot)
         case Stored(number):
@@ -180,6 +176,7 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
         case Late(number):
             promotion.late(ctx, number)
         case ServiceLost(why, shutdown, hung):
+            peers.find_heard(ctx)
             promotion.service_lost(ctx, why, shutdown=shutdown, hung=hung)
         case Silenced(node):
             former_holders.silenced(ctx, node)
@@ -246,7 +243,7 @@ def boot(start: Start) -> tuple[State, list[Action]]:
     """Run a daemon's first step (L9, L15): resume its own lease if every condition holds, else clean up and wait."""
     record, settings = start.record or PersistentState(trusted=False), start.settings
     agreed = start.record is not None and agrees(start.run, record, start.boot)
-    renews = agreed and renewable(start, record)
+    renews = agreed and record.trusted and renewable(start, record)
     grants_from = start.now + max(settings.promise_us, record.promise_us)
     counter = record.counter + 1
     random_bits = start.draw & ((1 << peers.COUNTER_SHIFT) - 1)

@@ -26,7 +26,7 @@ from coroctl.decision.lease_types import (
     nonce_of,
 )
 from coroctl.decision.log import log
-from coroctl.decision.replicas import comparison
+from coroctl.decision.replicas import comparison, lag
 from coroctl.decision.settings import SECOND
 from coroctl.decision.state import HandOver, LeaseHolderState, Operations
 
@@ -222,32 +222,34 @@ def decide_role_change(ctx: StepContext, survey: Survey) -> None:
         eligible = survey.best != ctx.instance.node and survey.ranks[survey.best][0] is not Eligibility.NONE
         hand_over(ctx, survey.best if eligible else NOBODY)
     elif data_term := comparison.term_of_newer_data(ctx):
-        ctx.voter_state = ctx.voter_state._replace(term=max(ctx.voter_state.term, data_term))  # R7
+        comparison.pass_term(ctx, data_term)
         hand_over(ctx, NOBODY)
     elif fit and ctx.claim.lease_id is not None and ctx.claim.lease_id.of_witness:
         hand_over(ctx, NOBODY)  # No later holder would wait for this lease: claim another one.
     elif fit and not has_resources:
         if comparison.confirm(ctx):
             promotion.promote(ctx)
-        elif comparison.is_file_overdue(ctx):
-            promotion.step_down(ctx, "its corosync.conf is not the cluster's, and may list other replicas")
-    elif not stays_although_unfit(ctx, survey):
-        urgent = (has_resources and not fit) or promotion.gave_service_up(ctx) or comparison.must_yield(ctx)
+    elif has_resources and (fit or ctx.environment.unfit in MAY_STAY):
+        if has_successor(ctx, survey):
+            consider_handover(ctx, survey, urgent=not fit)
+    else:
+        urgent = has_resources or promotion.gave_service_up(ctx) or comparison.must_yield(ctx)
         consider_handover(ctx, survey, urgent=urgent)
-        if has_resources and not fit and not ctx.role_change.demoting:
+        if has_resources:
             promotion.demote(ctx, release=False)
 
 
-def stays_although_unfit(ctx: StepContext, survey: Survey) -> bool:
-    """Return True if this master fails only node_check or lacks its network, and a demotion would help no client."""
-    if not ctx.role_change.has_resources or ctx.environment.unfit not in MAY_STAY:
+def has_successor(ctx: StepContext, survey: Survey) -> bool:
+    """Return True if this master, which can still serve, may give up its role: a fit node has caught up (L16)."""
+    me, unfit = ctx.instance.node, ctx.environment.unfit
+    nodes = survey.ranks if unfit else (survey.best,)  # If the best node lags, it passes the role on (R5).
+    fit = [node for node in nodes if node != me and survey.ranks[node][0] is Eligibility.MASTER]
+    note_best(ctx, survey.best if fit else me)
+    # Without systemd the service cannot be stopped cleanly, and would be off until systemd has confirmed its end.
+    if not ctx.environment.systemd_answers or not any(lag.may_take_over(ctx, node) for node in fit):
         return False
-    able = [node for node, rank in survey.ranks.items() if rank[0] is Eligibility.MASTER]
-    note_best(ctx, survey.best if able else ctx.instance.node)
-    if not ctx.environment.systemd_answers or all(comparison.would_wait(ctx, node) for node in able):
-        return True
-    # S4: if ping_target itself is gone, the other nodes notice that in a moment.
-    return ctx.environment.unfit is Reason.PING and not ctx.is_due(ctx.claim.better_since + BETTER_US)
+    # If ping_target itself is gone, the other nodes notice that in a moment.
+    return unfit is not Reason.PING or ctx.is_due(ctx.claim.better_since + BETTER_US)
 
 
 def note_best(ctx: StepContext, node: NodeId) -> None:
@@ -267,11 +269,7 @@ def consider_handover(ctx: StepContext, survey: Survey, *, urgent: bool) -> None
     else:
         # A higher priority alone is no reason during a promotion, nor before this holder's own was raised.
         worthwhile = not ctx.role_change.steps and (ctx.operations.priority_raised or settings.failback)
-    # Without systemd the service cannot be stopped cleanly, and would be off until systemd has confirmed its end.
-    cannot_stop = ctx.role_change.serving and not ctx.environment.systemd_answers
-    if not worthwhile or (cannot_stop and not urgent):
-        return
-    if ctx.role_change.has_resources and not urgent and comparison.lags(ctx, node):
+    if not worthwhile:
         return
     moment = claim.better_since + (0 if urgent else BETTER_US)
     if survey.eligibility is Eligibility.MASTER and not forced:

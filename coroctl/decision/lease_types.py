@@ -88,13 +88,13 @@ class Entry(NamedTuple):
     ballot: Ballot
     identity: Identity
     votes: Weights
-    """Empty in an entry from a node of release 0.1: the votes are unchanged."""
+    """Empty in a staged file of release 0.1: the votes are unchanged."""
     suspended: tuple[SomeNode, ...] = ()
     """Nodes that operators have suspended. The entry lists them so that a node knows it before it has the file."""
     takeover_waits: bool = False
     """The setting `takeover_waits: fence`, in the entry for the same reason as `suspended`."""
     replication: Replication | None = None
-    """None without `replica_position`, and in an entry that has come through protocol 4 or earlier."""
+    """None without `replica_position`, and in an entry that has come through protocol 4."""
 
     def follows(self, loaded: Entry) -> bool:
         """Return True if this entry has the file that `loaded` stands for, and all its votes."""
@@ -159,7 +159,7 @@ class Reason(Enum):
     NOT_QUORATE = "not-quorate"
     STALE = "stale"
     CONFLICT = "conflict"
-    """Only nodes of release 0.1 send CONFLICT and STALE."""
+    """No node sends CONFLICT or STALE; they keep the numbers of the others."""
     HEARS_TOO_FEW = "hears-too-few"
     BACKOFF = "backoff"
     HANDED_OVER = "handed-over"
@@ -172,7 +172,6 @@ class Reason(Enum):
     NO_GUARD = "no-guard"
     NO_SYSTEMD = "no-systemd"
     CHECK_PENDING = "check-pending"
-    """Protocol 3 knows neither this reason nor the following ones."""
     CHECK_FAILED = "check-failed"
     NOT_SELECTED = "not-selected"
     """node_check has answered "no", which `node_check_passes: one` makes normal for a standby."""
@@ -233,7 +232,7 @@ class PersistentState(NamedTuple):
     floor: int = 0
     """No term up to this one is granted, whichever votes were lost (L9)."""
     trusted: bool = True
-    """False if this state began without the former one, whose promises are not yet made good for (L9)."""
+    """False if this state is new or outdated, until peers (L9) and a confirmed master (R9) have made up for that."""
     decided: Entry = UNDECIDED
     """The newest entry that this node knows to be decided."""
     former: FormerHolders = FormerHolders()
@@ -318,4 +317,3 @@ class AdvertisedState(NamedTuple):
     former: FormerHolders = FormerHolders()
     """A voter sends this list together with its vote, and a holder sends it to its voters."""
     replica: ReplicaStatus = NO_STATUS
-    """Since protocol 4."""

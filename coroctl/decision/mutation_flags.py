@@ -42,6 +42,8 @@ class MutationFlags(NamedTuple):
     """C4: it gives such an entry up only if its voters show that it was not decided."""
     start_holdoff: bool = True
     """L9: a voter that starts grants nothing for P."""
+    trusted_vouch: bool = True
+    """L9: nodes that have lost their state do not vouch for each other."""
     staging: bool = True
     """C3: an entry is decided only when majorities have accepted it."""
     position_stops_receiving: bool = True
@@ -69,9 +71,11 @@ class MutationFlags(NamedTuple):
     copies_by_decided_file: bool = True
     """R8: N, k and the marks are those of the decided entry."""
     vote_only_for_comparing: bool = True
-    """R9: a node that would not compare the copies gets no vote."""
+    """R8: a node that would not compare the copies gets no vote."""
+    doubt_needs_all: bool = True
+    """R9: beside a node whose state was lost or outdated, the holder needs every copy."""
     stale_copy_does_not_count: bool = True
-    """R10: while the copies are marked, the holder needs the last master's."""
+    """R3: while the copies are marked, the holder needs the last master's."""
     marks_outlast_files: bool = True
     """R10: a new file leaves the marks as they are."""
     change_marks_copies: bool = True
@@ -81,7 +85,7 @@ class MutationFlags(NamedTuple):
     entry_before_serving: bool = True
     """R12: a holder has an entry of its own term decided before it serves."""
     stays_for_stale_copy: bool = True
-    """R13: a master that fails node_check hands over only to a node that can be confirmed."""
+    """R6: a master that fails node_check hands over only to a node that can be confirmed."""
     waits_whatever_the_file: bool = True
     """P1c: no change of the nodelist ends the wait for a former holder."""
 

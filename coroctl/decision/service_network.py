@@ -1,4 +1,4 @@
-"""Conclude from rounds of pings whether this node is cut off from one service network (S1 and S2 in lease.md)."""
+"""Conclude from rounds of pings whether this node is cut off from one service network (S1 and S2)."""
 
 from __future__ import annotations
 

@@ -245,6 +245,8 @@ class RoleChange(NamedTuple):
     """The `guard_until` of a lease that was lost, while its clean-up is under way (lease_types.RuntimeState)."""
     release: bool = False
     """True if the lease is given up after the planned demotion; otherwise this node keeps it as coordinator."""
+    owes_mark: bool = False
+    """True if the demotion began while only this node had the newest commits (R10)."""
     had_service: bool = False
     """True if a file that was replaced since the promotion had a service, which may still run."""
     had_address: bool = False

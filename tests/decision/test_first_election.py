@@ -58,7 +58,9 @@ AFTER_STATE_LOSS = {
     "the stale node has missed the mark": f"{MISSED}; 26.2 off 2 for=15",
     "its unmarked file is the newest": f"{MISSED}; 20 by-hand 3 3 prio=3:21; 26.2 off 2 for=15",
     "the witness's file marks the wrong node": "25.1 first-file 1 1 stale=2; 26.2 off 2 for=15",
-    "the master would refuse the witness's file": "25.1 by-hand 1 2 prio=3:11; 25.1 by-hand 2 1 prio=2:22; 26.2 off 3",
+    "the master would refuse the witness's file": (
+        "25.1 by-hand 1 2 prio=3:11; 25.1 by-hand 2 1 prio=2:22; 26.2 off 3; 60 ask 2 ACCEPT_DATA_LOSS 3"
+    ),
 }
 
 

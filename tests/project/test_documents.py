@@ -19,7 +19,7 @@ from tests import completion, tutorial
 ROOT = Path(__file__).parents[2]
 PAGES = sorted([*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")])
 MANUAL = sorted(ROOT.glob("docs/*/*.md"))
-RULE_PAGES = [ROOT / "docs/internals" / name for name in ("lease.md", "vm-rules.md", "replication.md")]
+RULE_PAGES = [ROOT / "docs/internals" / name for name in ("lease.md", "entries.md", "vm-rules.md", "replication.md")]
 RULE = r"[LPMICDR][0-9]{1,2}b?"
 SOURCES = ("coroctl", "widgets", "bindings", "tests", "packaging", "scripts", "monitoring", "docs", "screenshots")
 NOT_PATHS = {"dist", "N", "http:", "https:"}
@@ -90,7 +90,11 @@ def test_every_path_and_function_that_is_named_exists(page: Path) -> None:
         function = re.fullmatch(r"([a-z_0-9/]+)(?:\.py:|\.)([A-Za-z_]\w*)(?:\.\w+)?", word)
         is_path = re.fullmatch(r"\w[\w/*.:-]*", word) and ("/" in word or word.endswith(".py"))
         # Outside the rules, a dotted word without a slash is usually an alarm code, a unit or a key.
-        is_function = function and page.name in {"lease.md", "decisions.md"} and f"/{function[1]}.py" in str(tree())
+        is_function = (
+            function
+            and page.name in {"lease.md", "entries.md", "master-role.md", "decisions.md"}
+            and f"/{function[1]}.py" in str(tree())
+        )
         if (
             not (is_path or is_function)
             or word.partition("/")[0] in NOT_PATHS

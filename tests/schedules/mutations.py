@@ -29,6 +29,8 @@ DIRECTED = {
     "former_first": "rule-former-first",
     "former_unless_undecided": "rule-former-unless-undecided",
     "start_holdoff": "rule-start-holdoff",
+    "trusted_vouch": "rule-trusted-vouch",
+    "doubt_needs_all": "rule-doubt-needs-all",
     "staging": "rule-staging",
     "position_stops_receiving": "rule-position-stops-receiving",
     "position_after_service": "rule-position-after-service",

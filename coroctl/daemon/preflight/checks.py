@@ -19,7 +19,6 @@ from coroctl.daemon.preflight.observed import master_of, reason_of, surveyed_hol
 from coroctl.daemon.preflight.votes import afterwards, changes_list, margin, now, quorum_at_risk, votes_in_words
 from coroctl.daemon.status.node_roles import why_unreachable
 from coroctl.decision.config import adopt
-from coroctl.decision.lease import peers
 from coroctl.decision.lease.eligibility import ADDRESS_CHECKS, quorate
 from coroctl.decision.lease_types import NOBODY, PASSING, Identity, Reason
 from coroctl.decision.operator_requests import Request
@@ -94,14 +93,6 @@ def _own_files(subject: Subject) -> Iterator[Check]:
         names = ", ".join(subject.label(node) for node in own)
         hint = "" if ctx.files.settings.read_only else ": run coroctl conf adopt there"
         yield safe("own-file", "", f"{names} has loaded a file that was edited by hand{hint}")
-
-
-def _releases(subject: Subject) -> Iterator[Check]:
-    """Check for nodes with release 0.1: it counts votes by its file, this release by what the cluster has decided."""
-    former = peers.of_release_0_1(subject.ctx)
-    if former != NOBODY and changes_list(subject):
-        text = f"{subject.label(former)} runs release 0.1: upgrade it before the nodes or their votes are changed"
-        yield safe("release", "", text)
 
 
 def _know_maintenance(subject: Subject) -> Iterator[Check]:
@@ -393,7 +384,7 @@ def _quorum(subject: Subject) -> Iterator[Check]:
 
 Finder = Callable[["Subject"], "Iterator[Check]"]
 HOLDER: tuple[Finder, ...] = (quorate_here, _holder, view)
-SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _current, _file, _members, _own_files, _releases, _idle, view)
+SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _current, _file, _members, _own_files, _idle, view)
 ROLE: tuple[Finder, ...] = (
     _joined,
     _eligible,

@@ -40,7 +40,7 @@ def may_move_role(edit: Edit) -> bool:
 
 
 def question(ctx: StepContext, plan: Plan) -> Change:
-    """Return the change for the forecast. The status does not show which nodes R9 bars, so they get priority 0."""
+    """Return the change for the forecast. The status does not show which nodes R8 bars, so they get priority 0."""
     members = tuple(one._replace(prio=0) if skips_comparison(ctx, one.node) else one for one in plan.after.members)
     return Change(plan.verb, plan.node, plan.edit.value, members, plan.after.failback)
 

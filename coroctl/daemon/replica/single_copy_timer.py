@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.status.replica_report import current_report
-from coroctl.decision.replicas import comparison, in_force, marks
+from coroctl.decision.replicas import in_force, lag, marks
 from coroctl.decision.settings import SECOND
 from coroctl.model import Stale
 
@@ -60,7 +60,7 @@ def absence_of(ctx: StepContext, reports: Mapping[NodeId, ReplicaReport]) -> Abs
     (standby,) = (node for node in settings.replicas if node != me)
     heard = standby in ctx.heard
     # `marks.next_step` ends a single copy by the same test, so the two never undo each other.
-    if in_force.mark(ctx, standby) is Stale.ON or (heard and not comparison.lags(ctx, standby)):
+    if in_force.mark(ctx, standby) is Stale.ON or lag.has_caught_up(ctx, standby):
         return None
     online = heard or standby in ctx.environment.members
     if online and ctx.replica.caught_up != master.term:

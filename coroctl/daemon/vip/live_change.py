@@ -1,4 +1,4 @@
-"""Adds virtual IPs to a serving master, or removes some, by the rules A1 to A4 (docs/internals/lease.md)."""
+"""Adds virtual IPs to a serving master, or removes some, by the rules A1 to A4 (master-role.md)."""
 
 from __future__ import annotations
 

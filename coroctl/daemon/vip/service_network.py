@@ -1,4 +1,4 @@
-"""Ping the other hosts on the virtual IPs' devices, and report when this node is cut off there (S1 in lease.md).
+"""Ping the other hosts on the virtual IPs' devices, and report when this node is cut off there (S1).
 
 The nodes learn each other's addresses from heartbeats, so the service network need not be a link of corosync.
 """

@@ -53,10 +53,7 @@ def loaded(ctx: StepContext, settings: Settings) -> None:
 
 def follow(ctx: StepContext) -> None:
     """Begin one file operation at a time: accept the proposed entry, or else get the decided file."""
-    files, target = ctx.files, cluster_file(ctx)
-    if target == files.loaded.identity and files.loaded.votes != ctx.decided.votes and peers.of_release_0_1(ctx):
-        peers.go_by(ctx, ctx.decided._replace(votes=files.loaded.votes))  # as the nodes of that release do
-        target = cluster_file(ctx)
+    files, target = ctx.files, ctx.decided.identity
     compare(ctx, target)
     if files.number or not ctx.is_due(files.retry_at):
         return
@@ -172,16 +169,6 @@ def may_be_the_clusters(ctx: StepContext, own: Identity) -> bool:
         return True
     having = peers.having(ctx, own)
     return files.voters.has_majority(having) and peers.voters_of(ctx, files.loaded.votes).has_majority(having)
-
-
-def cluster_file(ctx: StepContext) -> Identity:
-    """Return the decided file; or, while the holder runs release 0.1, a newer one that a majority has loaded."""
-    decided = ctx.decided.identity
-    for advertised in ctx.heard.values():
-        newer = advertised.identity.version > decided.version and peers.of_release_0_1(ctx) != NOBODY
-        if newer and ctx.files.voters.has_majority(peers.having(ctx, advertised.identity)):
-            return advertised.identity
-    return decided
 
 
 def source_of(ctx: StepContext, identity: Identity) -> NodeId:

@@ -35,7 +35,8 @@ if TYPE_CHECKING:
 
 STAGE_US = 5 * SECOND
 INHERITED_US = SECOND
-"""How long a holder tries to complete an entry that cannot have been decided. A failover may be waiting (R8)."""
+"""How long a holder tries to complete an entry that cannot have been decided. A failover may be waiting (R12)."""
+ALARM_US = 3 * SECOND
 LOAD_US = 15 * SECOND
 """How long a majority may take to load a proposed file. It takes longer if somebody edits the file meanwhile."""
 RAISE_AGAIN_US = 5 * SECOND
@@ -64,6 +65,8 @@ def manage(ctx: StepContext) -> None:
             raise_version(ctx)
         else:
             raise_priority(ctx)
+    if Alarm.NOT_ACCEPTED in ctx.alarms and ctx.operations.settled and ctx.operations.change is None:
+        over(ctx, Alarm.NOT_ACCEPTED)
 
 
 # What the holder proposes of its own accord
@@ -113,7 +116,7 @@ def gives_up(ctx: StepContext, change: Change, entry: Entry) -> bool:
 
 def propose(ctx: StepContext, entry: Entry, unaware: frozenset[NodeId] | None = None) -> None:
     """Propose an entry to all nodes. No operator waits for an answer."""
-    votes = entry.votes or ctx.decided.votes  # empty: accepted from a holder of release 0.1
+    votes = entry.votes or ctx.decided.votes  # empty: from a staged file of release 0.1
     proposal = proposal_of(ctx, entry._replace(votes=votes))
     change = Change(OF_ITS_OWN_ACCORD, ctx.instance.node, 0, ctx.now, proposal, unaware=unaware)
     ctx.operations = ctx.operations._replace(change=change)
@@ -150,7 +153,7 @@ def next_entry(ctx: StepContext) -> Entry | None:
         entry = wanted._replace(votes=toward(ctx, wanted.votes), replication=replication)
         if entry[1:] != decided[1:]:
             return entry
-    return None if decided.ballot.term else in_force.first_entry(ctx)
+    return None if decided.ballot.term else decided
 
 
 def is_wanted(ctx: StepContext, entry: Entry) -> bool:
@@ -178,14 +181,11 @@ def is_wanted(ctx: StepContext, entry: Entry) -> bool:
 def toward(ctx: StepContext, wanted: Weights) -> Weights:
     """Return the votes that count, moved by one vote towards the wanted ones.
 
-    They stay while a node of release 0.1 is heard, which counts by its file, and if every step would cost this holder
-    its majority. A node that is added counts once it is heard.
+    They stay if every step would cost this holder its majority. A node that is added counts once it is heard.
     """
     now, then, voted = dict(ctx.decided.votes), dict(wanted), supporters(ctx)
     if not ctx.instance.mutation_flags.one_vote_at_a_time:
         return wanted
-    if peers.of_release_0_1(ctx):
-        return ctx.decided.votes
     steps = []
     for node in now.keys() | then.keys():
         more = then.get(node, 0) - now.get(node, 0)
@@ -209,18 +209,9 @@ def supporters(ctx: StepContext) -> set[NodeId]:
 
 
 def is_known(ctx: StepContext) -> bool:
-    """Return True if voters of majority weight have the decided entry on disk. (Release 0.1 knows only files.)"""
+    """Return True if voters of majority weight have the decided entry on disk."""
     decided, voted = ctx.decided, supporters(ctx)
-    know = {
-        node
-        for node, advertised in ctx.heard.items()
-        if node in voted
-        and (
-            advertised.decided.ballot >= decided.ballot
-            if advertised.decided.votes
-            else advertised.identity == decided.identity
-        )
-    }
+    know = {node for node, one in ctx.heard.items() if node in voted and one.decided.ballot >= decided.ballot}
     if ctx.disk.durable.decided.ballot >= decided.ballot:
         know.add(ctx.instance.node)
     return ctx.files.voters.has_majority(know) or not ctx.instance.mutation_flags.known_before_next
@@ -261,8 +252,6 @@ def edited(ctx: StepContext, number: int, identity: Identity, settings: Settings
         why = "the configuration has changed meanwhile"
     elif not peers.voters_of(ctx, after.votes).has_majority({*ctx.heard, ctx.instance.node}):
         why = "the reachable nodes would not be a majority"
-    elif after.votes != ctx.decided.votes and (former := peers.of_release_0_1(ctx)):
-        why = f"node {former} runs release 0.1: upgrade it before the nodes or their votes are changed"
     if why := why or needed_nodes.objection(ctx, settings):
         conclude(ctx, change, Verdict.REFUSED, why)
         return
@@ -365,6 +354,9 @@ def members_without(ctx: StepContext, have: set[NodeId], after: Settings) -> set
 
 def wait(ctx: StepContext, change: Change, entry: Entry) -> None:
     """Wait until enough nodes accept the entry. After 5 s, withdraw an edited file, and settle any other entry anew."""
+    if ctx.is_due(change.since + ALARM_US + (STAGE_US if change.after else 0)):
+        missing = {node for node, _ in (*ctx.decided.votes, *entry.votes)} - accepted(ctx, entry)
+        alarm(ctx, Alarm.NOT_ACCEPTED, " ".join(map(str, sorted(missing))))
     if change.after is None and entry.votes == ctx.decided.votes and member.needs_no_file(ctx, entry):
         return  # Any majority can accept it. Under a new ballot, slow disks would have to begin again.
     if gives_up(ctx, change, entry) or not ctx.is_due(change.since + STAGE_US):

@@ -75,7 +75,7 @@ def lacks_systemd(ctx: StepContext) -> bool:
 
 
 def is_cut_off(ctx: StepContext) -> bool:
-    """Return True if clients cannot reach this node (S3). That does not keep an elected node from its promotion."""
+    """Return True if clients cannot reach this node (S2). That does not keep an elected node from its promotion."""
     return ctx.environment.cut_off and (ctx.role_change.has_resources or ctx.claim.lease_state not in CLAIMS)
 
 

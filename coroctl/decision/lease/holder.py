@@ -158,7 +158,7 @@ def stop_counting(ctx: StepContext) -> None:
     ctx.claim = ctx.claim._replace(lease_state=LeaseState.RELEASING, sent_at=0)
     ctx.dead_man = DeadMan(ctx.dead_man.ticket)
     ctx.operations = ctx.operations._replace(change=None)
-    over(ctx, Alarm.TAKEOVER, Alarm.NOT_ENDED)
+    over(ctx, Alarm.TAKEOVER, Alarm.NOT_ENDED, Alarm.NOT_ACCEPTED)
     if ctx.instance.mutation_flags.release_after_storing:
         write_run(ctx)
 

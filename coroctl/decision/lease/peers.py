@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import Alarm, LogEvent
 from coroctl.decision.lease import duplicate_nodeids, former_holders
-from coroctl.decision.lease_types import NOBODY, Eligibility, LeaseState, MessageId, Proposal, eligibility_of
+from coroctl.decision.lease_types import Eligibility, LeaseState, MessageId, Proposal, eligibility_of
 from coroctl.decision.log import alarm, log, over
 from coroctl.decision.settings import SECOND, Voters
 from coroctl.model import rank as by_priority
@@ -109,8 +109,6 @@ def learn_decision(ctx: StepContext, decided: Entry) -> None:
     completes = mine.replication is None and decided.replication is not None and decided.ballot.term > 0
     if decided.ballot < mine.ballot or (decided.ballot == mine.ballot and not completes):
         return
-    if not decided.votes:  # sent by release 0.1
-        decided = mine._replace(ballot=decided.ballot, identity=decided.identity)
     accepted = ctx.disk.wanted.accepted
     if decided.replication is None and accepted is not None:
         if accepted.ballot == decided.ballot:
@@ -181,10 +179,16 @@ def doubt_own_state(ctx: StepContext, heartbeat: Heartbeat) -> None:
         return
     if message_id.incarnation >> COUNTER_SHIFT >= ctx.instance.incarnation >> COUNTER_SHIFT:
         ctx.instance = ctx.instance._replace(trusted=False, grants_from=ctx.now + ctx.files.settings.promise_us)
+        doubt(ctx)
         if Alarm.STATE_LOST not in ctx.alarms:
             # Without its state, a node begins to count anew. That peers know a higher counter is then no second
             # problem.
             alarm(ctx, Alarm.OLDER_STATE)
+
+
+def doubt(ctx: StepContext) -> None:
+    """Store that this node's state is outdated (R9)."""
+    ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(trusted=False))
 
 
 def find_heard(ctx: StepContext) -> None:
@@ -214,11 +218,6 @@ def end_alarms(ctx: StepContext) -> None:
 
 def another_may_serve(ctx: StepContext) -> bool:
     return any(one.reason is None and not skips_comparison(ctx, node) for node, one in ctx.heard.items())
-
-
-def of_release_0_1(ctx: StepContext) -> NodeId:
-    """Return a node of release 0.1 that is heard, or NOBODY."""
-    return next((node for node, advertised in ctx.heard.items() if not advertised.decided.votes), NOBODY)
 
 
 def having(ctx: StepContext, identity: Identity) -> set[NodeId]:
@@ -253,7 +252,7 @@ def accepted_elsewhere(ctx: StepContext) -> Proposal | None:
 
 
 def skips_comparison(ctx: StepContext, node: NodeId) -> bool:
-    """Return True if a heard node would serve without comparing the copies: its release or file is too old (R9)."""
+    """Return True if a heard node lacks `replica_position`. Protocol 4 cannot tell it that there are copies (R8)."""
     if ctx.files.settings.replica_sync is None or not ctx.instance.mutation_flags.vote_only_for_comparing:
         return False
     return node in ctx.heard and not ctx.heard[node].replica.compares
@@ -265,7 +264,7 @@ def with_preferred_file(ctx: StepContext) -> set[NodeId]:
     if decided.ballot.term or not ctx.is_due(since + OWN_FILE_US):
         return having(ctx, decided.identity)
     # No holder has decided a file yet, so `decided` may name another one on each node.
-    files = {node: one.identity for node, one in ctx.heard.items() if one.decided.votes in ((), decided.votes)}
+    files = {node: one.identity for node, one in ctx.heard.items() if one.decided.votes == decided.votes}
     files[ctx.instance.node] = ctx.files.settings.identity
     for identity in files.values():
         if ctx.files.voters.has_majority(nodes := having(ctx, identity)):

@@ -13,6 +13,7 @@ from coroctl.decision.lease import cleanup, former_holders, peers
 from coroctl.decision.lease.holder import holds, stop_counting, unguard
 from coroctl.decision.lease_types import LeaseState, Reason
 from coroctl.decision.log import alarm, alarm_each_time, log, over
+from coroctl.decision.replicas import lag, marks
 from coroctl.decision.settings import SECOND
 from coroctl.decision.state import RoleChange
 
@@ -74,7 +75,9 @@ def demote(ctx: StepContext, *, release: bool) -> None:
         ctx.role_change = role_change._replace(release=role_change.release or release)
         return
     sequence = needed(ctx, DEMOTION) if role_change.has_resources else ()
-    ctx.role_change = role_change._replace(steps=sequence, number=0, demoting=True, release=release, started=ctx.now)
+    ctx.role_change = role_change._replace(
+        steps=sequence, number=0, demoting=True, release=release, started=ctx.now, owes_mark=lag.leaves_all_behind(ctx)
+    )
 
 
 def go_on(ctx: StepContext) -> None:
@@ -84,7 +87,8 @@ def go_on(ctx: StepContext) -> None:
         # The address was silent for a whole lease.
         step_down(ctx, "the kernel refuses to renew the dead-man switch")
     elif not role_change.steps:
-        finish(ctx)
+        if not marks.holds_up_demotion(ctx):
+            finish(ctx)
     elif role_change.number:
         stopping = role_change.steps[0] is Step.STOP_SERVICE
         if stopping and ctx.is_due(role_change.begun + ctx.files.settings.service_stop_us):

@@ -20,6 +20,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from coroctl.decision.actions import LogEvent
 from coroctl.decision.lease import former_holders, peers
 from coroctl.decision.lease_types import (
+    CANNOT_VOTE,
     CLAIMS,
     NOBODY,
     AdvertisedState,
@@ -44,6 +45,8 @@ COMING_UP = frozenset(
     | {Reason.CHECK_PENDING}
 )
 """The reasons that a node passes through after its start."""
+MAY_HAVE_FORGOTTEN = CANNOT_VOTE | {Reason.LEFTOVERS}
+"""UNTRUSTED, and the reasons that come before it in `eligibility.LEASE_CHECKS`."""
 
 
 class Grant(NamedTuple):
@@ -64,7 +67,7 @@ class Refusal(Enum):
     OTHER_VOTES = "the candidate counts by other votes"
     NOT_LISTED = "the candidate is not one of the cluster's nodes"
     GIVEN_UP = "the lease was given up"
-    NO_COMPARISON = "the candidate would not compare the copies of the data (R9)"
+    NO_COMPARISON = "the candidate would not compare the copies of the data (R8)"
     NOT_BEST = "a better node is reachable"
 
 
@@ -140,12 +143,8 @@ def objection(ctx: StepContext, node: NodeId) -> Refusal | None:
         return Refusal.PROMISED if bound and instance.mutation_flags.candidate_keeps_own_promise else None
     if bound:
         return Refusal.PROMISED
-    # A node with an older entry learns the newest from our heartbeats. A node of release 0.1 counts by its file.
-    advertised = ctx.heard[node]
-    its_votes = advertised.decided.votes or (
-        files.loaded.votes if advertised.identity == files.loaded.identity else None
-    )
-    return None if its_votes == wanted.decided.votes else Refusal.OTHER_VOTES
+    # A node with an older entry learns the newest from our heartbeats.
+    return None if ctx.heard[node].decided.votes == wanted.decided.votes else Refusal.OTHER_VOTES
 
 
 def floor(record: PersistentState) -> int:
@@ -197,16 +196,15 @@ def promise(ctx: StepContext, promise_us: int) -> None:
 
 
 def regain_trust(ctx: StepContext) -> None:
-    """Trust this node's state again after it was lost (L9), once fresh terms of others of weight > total - majority are
-    heard. One of them then knows every vote that this node may have given and every entry that it may have accepted.
-    The highest term becomes the floor, and the longest promise is kept.
+    """Let this node vote again after it has lost its state (L9), from the highest term and the longest promise.
+
+    Every majority must include a heard peer that remembers: that one knows each vote and entry to which this node may
+    have contributed. If too few remember, all other voters together know whatever is still known.
     """
-    voters, heard = ctx.files.voters, ctx.heard.values()
-    # All others suffice if they have less, as for a node that is a majority by itself. What such a node decided alone
-    # is known to no other node: its terms begin anew.
-    others = voters.total - voters.weights.get(ctx.instance.node, 0)
-    enough = min(voters.total - voters.majority + 1, others)
-    if not ctx.instance.counter_stored or sum(voters.weights.get(node, 0) for node in ctx.heard) < enough:
+    voters, heard, flags = ctx.files.voters, ctx.heard.values(), ctx.instance.mutation_flags
+    forgetful = {node for node, one in ctx.heard.items() if one.reason in MAY_HAVE_FORGOTTEN and flags.trusted_vouch}
+    unheard = voters.weights.keys() - ctx.heard.keys()
+    if not ctx.instance.counter_stored or (unheard - {ctx.instance.node} and voters.has_majority(unheard | forgetful)):
         return
     if peers.accepted_elsewhere(ctx) is not None:
         # This node may have been among the majority that accepted this entry: it accepts the entry again first
@@ -215,5 +213,5 @@ def regain_trust(ctx: StepContext) -> None:
     longest = max((advertised.vote_promise_us for advertised in heard), default=0)
     term = max((ctx.voter_state.term, *(advertised.term for advertised in heard)))
     ctx.instance = ctx.instance._replace(trusted=True, grants_from=max(ctx.instance.grants_from, ctx.now + longest))
-    ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(vote=None, floor=term, trusted=True))
+    ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(vote=None, floor=term))
     former_holders.learn(ctx, heard)

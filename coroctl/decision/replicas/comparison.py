@@ -9,10 +9,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import Alarm, LogEvent
+from coroctl.decision.lease import peers
 from coroctl.decision.lease_types import Reason
 from coroctl.decision.log import alarm, log, over
 from coroctl.decision.replicas import in_force
-from coroctl.decision.replicas.own_copy import STILL_ABLE, is_ahead, is_asked
+from coroctl.decision.replicas.own_copy import STILL_ABLE, is_ahead, is_asked, is_in_doubt
 from coroctl.decision.settings import SECOND
 from coroctl.model import Stale
 
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
     Positions = dict[NodeId, DataPosition | None]
 
 PATIENCE_US = 5 * SECOND
-"""How long a holder waits for a position that it would like to have (R5), and for the cluster's file (R8)."""
+"""How long a holder waits for a position that it would like to have (R5)."""
 ALARM_US = 3 * SECOND
 
 
@@ -64,40 +65,48 @@ def awaited(ctx: StepContext) -> tuple[NodeId, ...]:
     if now is None or me not in known:
         return (me,)
     not_ahead = {node for node, position in known.items() if not is_ahead(ctx, position, known[me])}
-    flags = ctx.instance.mutation_flags
+    if missing := lacking(ctx, now, known, not_ahead) - ctx.replica.abandoned - {me}:
+        return tuple(sorted(missing))
+    wanted = tuple(node for node in now.copies if node not in not_ahead and is_worth_waiting_for(ctx, node, now))
+    return () if not wanted or ctx.is_due(ctx.replica.asking_since + PATIENCE_US) else wanted
+
+
+def lacking(ctx: StepContext, now: Replication, known: Positions, not_ahead: set[NodeId]) -> set[NodeId]:
+    """Return the nodes whose answers R3 still needs."""
+    flags, copies = ctx.instance.mutation_flags, set(now.copies)
     usable = {node for node in not_ahead if known[node] is not None or not flags.only_usable_copies}
-    missing = last_masters(ctx, now) - usable if flags.stale_copy_does_not_count else set()
-    needed = len(now.copies) - now.sync if now.sync else 1
-    if len(usable.intersection(now.copies)) < needed and flags.enough_positions:
-        missing |= set(now.copies) - not_ahead
-        if now.master and now.master not in usable and flags.last_master_vouches:
-            missing |= set(now.copies) if now.master == me else {now.master}
-    elif not missing - ctx.replica.abandoned:
-        wanted = tuple(node for node in now.copies if node not in known and is_worth_waiting_for(ctx, node, now))
-        return () if not wanted or ctx.is_due(ctx.replica.asking_since + PATIENCE_US) else wanted
-    return tuple(sorted(missing - ctx.replica.abandoned - {me}))
+    too_few = len(usable & copies) < (len(copies) - now.sync if now.sync else 1) and flags.enough_positions
+    missing = in_force.last_masters(ctx, now) - usable if flags.stale_copy_does_not_count else set()
+    if too_few or has_doubt(ctx):
+        missing |= copies - not_ahead
+    if too_few and now.master and now.master not in usable and flags.last_master_vouches:
+        missing |= copies if now.master == ctx.instance.node else {now.master}
+    return missing if now.sync else missing | (known.keys() - not_ahead)
 
 
-def last_masters(ctx: StepContext, now: Replication) -> set[NodeId]:
-    """Return the nodes that may alone have a commit (R10). A master of an earlier release goes by the file's marks."""
-    return {one.master for one in (now, ctx.files.loaded.replication) if one and one.others is not Stale.OFF}
+def has_doubt(ctx: StepContext) -> bool:
+    """Return True if the cluster may have forgotten an entry (R9)."""
+    doubts = is_in_doubt(ctx) or any(advertised.replica.in_doubt for advertised in ctx.heard.values())
+    return doubts and ctx.instance.mutation_flags.doubt_needs_all
 
 
 def is_worth_waiting_for(ctx: StepContext, node: NodeId, now: Replication) -> bool:
-    """Return True if a node may have writes that R3 does not protect, and could get the role for them (R5)."""
+    """Return True if a reachable node may have writes that R3 does not protect (R5)."""
     advertised, given_up = ctx.heard.get(node), ctx.voter_state.given_up
-    if advertised is None or not advertised.replica.able or node in ctx.replica.abandoned:
+    if advertised is None or advertised.stopping or node in ctx.replica.abandoned:
         return False
+    if not now.sync or not ctx.replica.has_seen_master:
+        return True
     handed_over = ctx.claim.former_has_stopped and given_up is not None and given_up.node == node
     # A former holder that has a reading was never master.
-    return (handed_over and advertised.replica.reading is None) or now.sync == 0
+    return handed_over and advertised.replica.able and advertised.replica.reading is None
 
 
 def has_newest_data(ctx: StepContext) -> bool:
     """Return True if this holder may be master, and has passed the comparison."""
     if ctx.environment.unfit is not None or ctx.replica.reading is None or ctx.role_change.cleaning:
         return False
-    return not awaited(ctx) and not lacks_file(ctx)
+    return ctx.operations.settled and peers.hears_majority(ctx) and not awaited(ctx)
 
 
 def confirming_entry(ctx: StepContext, now: Replication) -> Replication | None:
@@ -107,9 +116,10 @@ def confirming_entry(ctx: StepContext, now: Replication) -> Replication | None:
         return None
     # If the first start of a new cluster fails, no operator has to give up data that never existed.
     stays = now.master == me or (not now.master and reading.position is None)
-    if stays and ctx.decided.ballot.term == own_term(ctx):
-        return None
-    return now if stays else in_force.not_alone(now)._replace(master=me)
+    wanted = now if stays else in_force.not_alone(now)._replace(master=me)
+    if has_doubt(ctx) and reading.position is not None and reading.position.data_term:
+        wanted = wanted._replace(others=Stale.REJOINING)
+    return None if wanted == now and ctx.decided.ballot.term == own_term(ctx) else wanted
 
 
 def confirm(ctx: StepContext) -> bool:
@@ -128,23 +138,6 @@ def confirm(ctx: StepContext) -> bool:
     return True
 
 
-def lacks_file(ctx: StepContext) -> bool:
-    """Return True if the cluster's file is, or may turn out to be, one that this holder needs and has not (R8)."""
-    if ctx.files.settings.replica_sync is None or not ctx.instance.mutation_flags.copies_by_decided_file:
-        return False
-    change, loaded = ctx.operations.change, ctx.files.loaded.identity
-    proposed = change.proposal.entry if change is not None and change.proposal is not None else ctx.decided
-    if not ctx.operations.settled or loaded.version < max(ctx.decided.identity.version, proposed.identity.version):
-        return True
-    return ctx.decided.replication is None and loaded != ctx.decided.identity
-
-
-def is_file_overdue(ctx: StepContext) -> bool:
-    """Return True if this holder has waited for too long for the cluster's file, and for nothing else."""
-    waits = lacks_file(ctx) and not ctx.replica.waits_for
-    return waits and ctx.is_due(max(ctx.replica.asking_since, ctx.role_change.failed_at) + PATIENCE_US)
-
-
 def term_of_newer_data(ctx: StepContext) -> int:
     """Return the highest data term that was reported, unless it is below this holder's term (R7); else 0."""
     if not ctx.replica.asking_since or not ctx.instance.mutation_flags.terms_above_data:
@@ -154,39 +147,17 @@ def term_of_newer_data(ctx: StepContext) -> int:
     return highest if highest >= first_taken else 0
 
 
+def pass_term(ctx: StepContext, data_term: int) -> None:
+    """Make the next term higher than the data's (R7). Unless this lease has opened that, a master was forgotten."""
+    ctx.voter_state = ctx.voter_state._replace(term=max(ctx.voter_state.term, data_term))
+    if data_term > own_term(ctx) or not (ctx.replica.has_seen_master or ctx.claim.resumed):
+        peers.doubt(ctx)
+
+
 def must_yield(ctx: StepContext) -> bool:
     """Return True if this holder hands over at once to a newer copy (R5). An operator's change is answered first."""
     change = ctx.operations.change
     return ctx.environment.unfit is Reason.BEHIND and (change is None or not change.edit.request)
-
-
-def lags(ctx: StepContext, node: NodeId) -> bool:
-    """Return True if this master must not hand over to `node` yet, because that node has not caught up (R6)."""
-    if ctx.files.settings.replica_sync is None or not ctx.instance.mutation_flags.hand_over_when_caught_up:
-        return False
-    return ctx.heard[node].replica.caught_up != own_term(ctx)
-
-
-def note_caught_up(ctx: StepContext, term: int) -> None:
-    """Take note of this node's own `status`. If a master's fails, no standby can tell its lag any more (R13)."""
-    replica = ctx.replica
-    if term != replica.caught_up:
-        has_failed = ctx.role_change.has_resources and not term
-        terms = {node: peer.advertised.replica.caught_up for node, peer in ctx.peers.items() if peer.advertised}
-        before = (node for node in terms if has_failed and terms[node] != replica.caught_up)
-        ctx.replica = replica._replace(caught_up=term, had_lagged=frozenset(before))
-
-
-def would_wait(ctx: StepContext, node: NodeId) -> bool:
-    """Return True if `node`, as the next holder, might have to wait for the data of this master (R13)."""
-    now = in_force.replication(ctx)
-    if now is None or not ctx.instance.mutation_flags.stays_for_stale_copy:
-        return False
-    can_tell = ctx.replica.caught_up == own_term(ctx)
-    able = sum(one.replica.able for other, one in ctx.heard.items() if other in now.copies)
-    is_spared = ctx.environment.unfit in (Reason.PING, Reason.CUT_OFF) and able >= len(now.copies) - now.sync
-    is_behind = not is_spared and lags(ctx, node) and (can_tell or node in ctx.replica.had_lagged)
-    return now.sync > 0 and (is_behind or bool(last_masters(ctx, now)))
 
 
 def abandon(ctx: StepContext, node: NodeId) -> str:

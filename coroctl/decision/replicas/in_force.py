@@ -8,7 +8,6 @@ from coroctl.decision.replicas.types import Commits
 from coroctl.model import Stale
 
 if TYPE_CHECKING:
-    from coroctl.decision.lease_types import Entry
     from coroctl.decision.replicas.types import Replication
     from coroctl.decision.state import State, StepContext
     from coroctl.model import NodeId
@@ -43,17 +42,11 @@ def not_alone(found: Replication) -> Replication:
     return found._replace(others=Stale.REJOINING) if found.others is Stale.ON else found
 
 
-def first_entry(ctx: StepContext) -> Entry:
-    """Return the entry of this holder's own file. If that has no mark, it gets that of a peer's file (R10)."""
-    own = ctx.decided.replication
-    if own is None or own.others is not Stale.OFF:
-        return ctx.decided
-    files = (advertised.loaded or advertised.decided for advertised in ctx.heard.values())
-    for file in sorted(files, key=lambda one: one.identity, reverse=True):
-        if file.replication is not None and file.replication.others is not Stale.OFF:
-            marked = own._replace(master=file.replication.master, others=Stale.REJOINING)
-            return ctx.decided._replace(replication=marked)
-    return ctx.decided
+def last_masters(ctx: StepContext, now: Replication) -> set[NodeId]:
+    """Return the nodes that may alone have a commit (R10). A master with protocol 4 goes by the file's marks."""
+    loaded = ctx.files.loaded
+    written = loaded.replication if loaded.identity.version >= ctx.decided.identity.version else None
+    return {one.master for one in (now, written) if one and one.others is not Stale.OFF}
 
 
 def with_file(ctx: StepContext, wanted: Replication | None, *, is_new: bool) -> Replication | None:

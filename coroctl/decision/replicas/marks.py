@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.decision.operator_requests import ChangeKind, Edit
-from coroctl.decision.replicas import comparison, in_force
+from coroctl.decision.replicas import comparison, in_force, lag
 from coroctl.model import Stale
 
 if TYPE_CHECKING:
@@ -56,8 +56,11 @@ def after_edit(ctx: StepContext, edit: Edit, after: Settings) -> Replication | N
 def next_step(ctx: StepContext) -> Replication | None:
     """Return what this holder must have decided next about the data; None if there is nothing to decide."""
     now, me, role_change = ctx.decided.replication, ctx.instance.node, ctx.role_change
-    if now is None or role_change.demoting:
+    if now is None:
         return None
+    if role_change.demoting:
+        is_due = role_change.owes_mark and now.others is Stale.OFF
+        return now._replace(master=me, others=Stale.REJOINING) if is_due else None
     if not role_change.has_resources:
         return comparison.confirming_entry(ctx, now)
     if not role_change.serving:
@@ -66,14 +69,20 @@ def next_step(ctx: StepContext) -> Replication | None:
         return now._replace(master=me, others=Stale.REJOINING)
     if now.others is Stale.REJOINING and ctx.replica.synchronous == ctx.decided.ballot:
         return now._replace(others=Stale.OFF)
-    if now.others is Stale.ON and any(node in ctx.heard and not comparison.lags(ctx, node) for node in now.copies):
+    if now.others is Stale.ON and any(lag.has_caught_up(ctx, node) for node in now.copies):
         in_order = ctx.instance.mutation_flags.synchronous_before_unmarked
         return now._replace(others=Stale.REJOINING if in_order else Stale.OFF)
     return None
 
 
+def holds_up_demotion(ctx: StepContext) -> bool:
+    """Return True while the mark that a leaving master owes is not decided (R10), but not for long."""
+    is_open = ctx.role_change.owes_mark and (ctx.operations.change is not None or next_step(ctx) is not None)
+    return is_open and not ctx.is_due(ctx.role_change.started + comparison.PATIENCE_US)
+
+
 def next_edit(ctx: StepContext) -> Edit | None:
-    """Return the edit that gives the file this master's marks, if it lacks them. Earlier releases read only the file.
+    """Return the edit that gives the file this master's marks, if it lacks them. Protocol 4 knows only the file.
 
     The file gets `rejoining` only after another mark: a change of N or k needs no further versions of it.
     """

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.actions import Alarm, ReadPosition
 from coroctl.decision.lease import peers
 from coroctl.decision.lease_types import LeaseState, Reason
-from coroctl.decision.log import alarm, over
+from coroctl.decision.log import over
 from coroctl.decision.replicas import in_force
 from coroctl.decision.replicas.types import NO_STATUS, ConfirmedMaster, Reading, ReplicaState, ReplicaStatus
 from coroctl.decision.settings import MS
@@ -32,8 +32,8 @@ def follow(ctx: StepContext) -> None:
     if ctx.replica.asking_since and not (in_use and is_asking(ctx)):
         ctx.replica = ctx.replica._replace(asking_since=0, waits_for=(), abandoned=frozenset())
         over(ctx, Alarm.POSITIONS)
-    if in_use or ctx.replica.outdated:
-        report_outdated(ctx)
+    if is_in_doubt(ctx) and (in_force.replication(ctx) is None or newest_holder(ctx)[2] is not None):
+        ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(trusted=True))
     if not in_use:
         ctx.replica = ReplicaState(running=True) if ctx.replica.running else _UNUSED
         return
@@ -41,7 +41,7 @@ def follow(ctx: StepContext) -> None:
     if term < ctx.replica.asked:
         asks, master = False, None  # Its lease has ended, since a later one has begun.
     if master != ctx.replica.master:
-        ctx.replica = ctx.replica._replace(master=master)
+        ctx.replica = ctx.replica._replace(master=master, has_seen_master=True)
     if master is not None:
         if ctx.replica.reading is not None or ctx.replica.failed_at:
             ctx.replica = ctx.replica._replace(reading=None, failed_at=0)
@@ -49,18 +49,9 @@ def follow(ctx: StepContext) -> None:
         answer(ctx, term)
 
 
-def report_outdated(ctx: StepContext) -> None:
-    """Raise an alarm about nodes of an earlier release: R9 cannot stop a majority of them, nor one that serves."""
-    outdated = tuple(
-        node
-        for node, advertised in sorted(ctx.heard.items())
-        if peers.skips_comparison(ctx, node) and advertised.identity == ctx.files.settings.identity and advertised.prio
-    )
-    if outdated != ctx.replica.outdated:
-        ctx.replica = ctx.replica._replace(outdated=outdated)
-        over(ctx, Alarm.NO_COMPARISON)
-        if outdated:
-            alarm(ctx, Alarm.NO_COMPARISON, " ".join(map(str, outdated)))
+def is_in_doubt(ctx: StepContext) -> bool:
+    """Return True if this node votes, although it may have forgotten where the commits are (R9)."""
+    return ctx.instance.trusted and not ctx.disk.wanted.trusted
 
 
 def newest_holder(ctx: StepContext) -> tuple[int, bool, ConfirmedMaster | None]:
@@ -120,10 +111,13 @@ def is_asked(ctx: StepContext, node: NodeId) -> bool:
 
 
 def is_missing(ctx: StepContext) -> bool:
-    """Return True if the service needs a copy of the data, and this node has none, or no program to compare it."""
-    now = in_force.replication(ctx)
-    cannot_compare = ctx.files.settings.replica_sync is None and not ctx.role_change.has_resources
-    return now is not None and (ctx.instance.node not in now.copies or cannot_compare)
+    """Return True if the service needs a copy of the data, and this node has none, or cannot compare it (R8)."""
+    now, decided = in_force.replication(ctx), ctx.decided
+    if now is None:
+        return False
+    knows_copies = decided.replication is not None or ctx.files.loaded.identity == decided.identity
+    can_compare = knows_copies and ctx.files.settings.replica_sync is not None
+    return ctx.instance.node not in now.copies or not (can_compare or ctx.role_change.has_resources)
 
 
 def is_ahead(ctx: StepContext, one: DataPosition | None, other: DataPosition | None) -> bool:
@@ -153,7 +147,7 @@ def is_behind(ctx: StepContext) -> bool:
 def status(ctx: StepContext) -> ReplicaStatus:
     """Return what this node's heartbeats say about the data."""
     if ctx.files.settings.replica_sync is None:
-        return NO_STATUS
+        return ReplicaStatus(in_doubt=True) if is_in_doubt(ctx) else NO_STATUS
     replica, environment = ctx.replica, ctx.environment
     able = environment.unfit in STILL_ABLE and environment.reason in (environment.unfit, Reason.HANDED_OVER)
     return ReplicaStatus(
@@ -164,4 +158,5 @@ def status(ctx: StepContext) -> ReplicaStatus:
         able=able and not ctx.instance.stopping,
         caught_up=replica.caught_up,
         compares=True,
+        in_doubt=is_in_doubt(ctx),
     )

@@ -69,9 +69,9 @@ class ReplicaStatus(NamedTuple):
     caught_up: int = 0
     """The term of the master that the sender's copy has caught up with (R6); 0 if it lags."""
     compares: bool = False
-    """The sender would compare the copies before it serves (R9). Earlier releases cannot say so."""
+    """The sender would compare the copies before it serves: its file has `replica_position` (R8)."""
     in_doubt: bool = False
-    """The sender's state is new, lost or outdated, and it has seen no confirmed master since. Since protocol 6."""
+    """The sender may have forgotten where the commits are (R9). Since protocol 6."""
 
 
 NO_STATUS = ReplicaStatus()
@@ -97,6 +97,8 @@ class ReplicaState(NamedTuple):
     failed_at: int = 0
     """When the program last failed; 0 if it has succeeded since, or a master was confirmed."""
     master: ConfirmedMaster | None = None
+    has_seen_master: bool = False
+    """False until this run of the daemon has known a confirmed master: its state may be from a backup (R5)."""
     caught_up: int = 0
     had_lagged: frozenset[NodeId] = frozenset()
     """While this master's `status` fails: the standbys that were known to lag when it began to."""
@@ -107,5 +109,3 @@ class ReplicaState(NamedTuple):
     waits_for: tuple[NodeId, ...] = ()
     abandoned: frozenset[NodeId] = frozenset()
     """The nodes whose data an operator has given up, for this one comparison."""
-    outdated: tuple[NodeId, ...] = ()
-    """The nodes that have loaded this node's file, but whose release ignores `replica_position` (R9)."""

@@ -1,4 +1,4 @@
-"""Find out what the failure of a link means for the virtual IPs that share its device (S2 and S4 in lease.md)."""
+"""Find out what the failure of a link means for the virtual IPs that share its device (S2, L16)."""
 
 from __future__ import annotations
 
