@@ -44,6 +44,8 @@ def data_lost(cluster: Cluster, fault: Fault) -> None:
     copy = copy_of(cluster, fault)
     copy.drop()
     copy.opened = 0
+    assert cluster.database is not None
+    cluster.database.has_lost_a_disk = True
 
 
 def recopy(cluster: Cluster, fault: Fault) -> None:

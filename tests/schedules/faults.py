@@ -26,7 +26,7 @@ from coroctl.decision.vms.actions import Command, StoreOperations
 from coroctl.model import NodeId, Stale
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.dead_man import CommitDeadMan
-from tests.schedules import database_faults, lone_survivor, vm_faults
+from tests.schedules import database_faults, ending, lone_survivor, vm_faults
 from tests.simulator.cluster import is_sound
 from tests.simulator.corosync import Mode
 from tests.simulator.fault_types import CrashPoint, Fault, Kind
@@ -64,6 +64,7 @@ def begin(cluster: Cluster, fault: Fault) -> None:
     if fault.node and NodeId(fault.node) not in cluster.sim_nodes:
         return
     cluster.note(NodeId(0), f"-- {str(fault).partition(' ')[2]}")
+    cluster.faults_until = max(cluster.faults_until, cluster.timeline.now + fault.us)
     BEGIN[fault.kind](cluster, fault)
 
 
@@ -215,6 +216,11 @@ def isolate(cluster: Cluster, fault: Fault) -> None:
     cuts(cluster, fault, [pair for node in cluster.sim_nodes if node != fault.node for pair in both(node, fault.node)])
 
 
+def reconnect(cluster: Cluster, fault: Fault) -> None:
+    """End the isolation of a node."""
+    heal(cluster, [pair for node in cluster.sim_nodes if node != fault.node for pair in both(node, fault.node)])
+
+
 def isolate_proposer(cluster: Cluster, fault: Fault) -> None:
     """Cut a node off when it next proposes an entry, so that only its own disk gets that."""
     cluster.sim_nodes[NodeId(fault.node)].when_proposing = partial(begin, cluster, fault._replace(kind=Kind.ISOLATE))
@@ -269,6 +275,7 @@ def star(cluster: Cluster, fault: Fault) -> None:
 def flap(cluster: Cluster, fault: Fault) -> None:
     """Isolate a node and reconnect it, again and again."""
     period, rounds = int(fault.extra[0]) * MS, int(fault.extra[1])
+    cluster.faults_until = max(cluster.faults_until, fault.at + 2 * rounds * period)
     for ctx in range(rounds):
         inject(cluster, Fault(fault.at + 2 * ctx * period, Kind.ISOLATE, fault.node, period))
 
@@ -585,6 +592,7 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.CLONE: clone,
     Kind.ISOLATE: isolate,
     Kind.ISOLATE_PROPOSER: isolate_proposer,
+    Kind.RECONNECT: reconnect,
     Kind.CUT: cut,
     Kind.ONE_WAY: one_way,
     Kind.SPLIT: split,
@@ -617,6 +625,7 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.BY_HAND_EVERYWHERE: by_hand_everywhere,
     Kind.FIRST_FILE: first_file,
     Kind.SERVES: serves,
+    Kind.ENDING: ending.begin,
     **vm_faults.BEGIN,
     **database_faults.BEGIN,
 }

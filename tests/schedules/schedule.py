@@ -7,7 +7,7 @@ broken. 15 s after all the other nodes are up there must be a master, and 5 s la
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, TypeVar
 
 from coroctl.conf.rules.corolistener import slack_ms
 from coroctl.decision.lease_types import Identity
@@ -23,10 +23,12 @@ from tests.simulator.fault_types import Kind
 from tests.simulator.health import candidates, is_up, leave_broken
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from tests.simulator.checker import Violation
     from tests.simulator.fault_types import Fault
+
+T = TypeVar("T")
 
 ALL_OVER = 40 * SECOND
 UP_US = 15 * SECOND
@@ -198,22 +200,26 @@ def weight(fault: Fault) -> int:
 # Shrinking
 
 
-def shrink(schedule: Schedule, fails: Callable[[Schedule], bool], budget: int = 300) -> Schedule:
-    """Return the smallest part of the faults that still fails, by delta debugging: each part is removed in turn."""
+def shrink(schedule: Schedule, fails: Callable[[Schedule], bool]) -> Schedule:
+    """Return the schedule with the fewest faults that still fails."""
     for one in schedule.lasting:
         fewer = schedule._replace(lasting=tuple(other for other in schedule.lasting if other != one))
         if fails(fewer):
             schedule = fewer
-    faults = list(schedule.faults)
-    size = max(1, len(faults) // 2)
+    return schedule._replace(faults=fewest(schedule.faults, lambda some: fails(schedule._replace(faults=some))))
+
+
+def fewest(parts: Sequence[T], fails: Callable[[tuple[T, ...]], bool], budget: int = 300) -> tuple[T, ...]:
+    """Return the fewest parts that still fail, by delta debugging: ever shorter runs of them are removed in turn."""
+    kept, size = tuple(parts), max(1, len(parts) // 2)
     while size and budget > 0:
         start = 0
-        while start < len(faults) and budget > 0:
+        while start < len(kept) and budget > 0:
             budget -= 1
-            rest = faults[:start] + faults[start + size :]
-            if fails(schedule._replace(faults=tuple(rest))):
-                faults = rest
+            rest = kept[:start] + kept[start + size :]
+            if fails(rest):
+                kept = rest
             else:
                 start += size
         size //= 2
-    return schedule._replace(faults=tuple(faults))
+    return kept

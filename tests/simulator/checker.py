@@ -52,6 +52,10 @@ class Checker:
         self.cluster = cluster
         self.violations: list[Violation] = []
         self.leases: list[tuple[int, LeaseId]] = []
+        self.last_holder = self.moves = 0
+        """How often the lease has gone to another node."""
+        self.has_ended = self.promised = False
+        """Whether the command `ending` is over, and whether the margin promised a successor then."""
         self.versions: dict[int, Identity] = {}
         self.decided: set[Identity] = set()
         """Files that are, or were, the cluster's decided configuration."""
@@ -175,6 +179,8 @@ class Checker:
         elif self.leases and lease_id.term <= self.leases[-1][1].term:
             self.violated("P8", f"{node} holds term {lease_id.term} after term {self.leases[-1][1].term}")
         self.leases.append((self.cluster.timeline.now, lease_id))
+        self.moves += self.last_holder not in (0, node)
+        self.last_holder = node
 
     def loads(self, sim_node: Node, identity: Identity) -> None:
         """P3: no two files have the same version, except files made by hand; and no file contains a refused request."""
@@ -240,9 +246,16 @@ class Checker:
         if self.leases and self.leases[-1][1].term > terms_allowed:
             self.violated("liveness", f"term {self.leases[-1][1].term} after so few faults")
         self.nothing_lost(holders[0])
+        self.violations += self.unsettled()
+
+    def unsettled(self) -> list[Violation]:
+        """Return what would be wrong with the VMs and the copies if this were the end, without recording it."""
+        recorded, self.violations = self.violations, []
         self.vms.finally_good()
-        if cluster.database is not None:
-            cluster.database.finally_good()
+        if self.cluster.database is not None:
+            self.cluster.database.finally_good()
+        found, self.violations = self.violations, recorded
+        return found
 
     def put_off(self, moment: int, lease_id: LeaseId, gap_us: int) -> bool:
         """Return whether a lease moved when a hand-over put off by L13 was due: after 10 L, or 2, 4 or 8 times that."""

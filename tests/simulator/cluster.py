@@ -67,6 +67,8 @@ class Cluster(cluster.Cluster):
         self.arrives_paused = True
         """Whether live migrations use libvirt's flag that leaves the VM paused on the target (M6)."""
         self.steps = 0
+        self.faults_until = 0
+        """When the faults that have begun, and that end by themselves, will be over."""
         self.daemon_first = 0.5
         """The probability that the daemon runs before the guard when a whole node thaws."""
         self.keep_events = keep_events

@@ -78,6 +78,7 @@ class Database:
         self.cluster = cluster
         self.copies: dict[NodeId, Copy] = {}
         self.written = 0
+        self.has_lost_a_disk = False
         self.acknowledged: set[Record] = set()
         self.newest: tuple[int, frozenset[Record]] = (0, frozenset())
         """The highest term that was opened, and the records with which it began."""

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.lease_types import LeaseState
+from coroctl.decision.lease_types import PASSING, LeaseState
 from coroctl.model import NodeId
 
 if TYPE_CHECKING:
     from coroctl.decision.lease_types import Identity, Weights
+    from coroctl.decision.settings import Settings
     from tests.simulator.cluster import Cluster
     from tests.simulator.node import Node
 
@@ -114,3 +115,34 @@ def is_up(cluster: Cluster) -> bool:
         for sim_node in cluster.sim_nodes.values()
         if sim_node.powered
     )
+
+
+def master_of(cluster: Cluster) -> Node | None:
+    """Return the node that serves, unless it is handing over."""
+    for one in cluster.sim_nodes.values():
+        role_change = one.state.role_change if one.service_runs and one.state is not None else None
+        if role_change is not None and role_change.serving and not role_change.demoting and one.holds():
+            return one
+    return None
+
+
+def is_calm(cluster: Cluster) -> bool:
+    """Return whether a master serves and changes nothing, and all nodes, copies and VMs are as they should be."""
+    master, checker = master_of(cluster), cluster.checker
+    if master is None or master.state is None or master.state.operations.change is not None:
+        return False
+    states = (cluster.sim_nodes[node].state for node in cluster.listed())
+    if any(state is None or state.environment.reason in PASSING for state in states):
+        return False
+    return not checker.unsettled()
+
+
+def needs_one_file(cluster: Cluster) -> bool:
+    """Return whether operators have left more behind than one node with a hand-edited priority."""
+    files = [cluster.files[one.loaded] for one in cluster.sim_nodes.values()]
+    strays = sum(file.by_hand and file.settings.identity not in cluster.checker.decided for file in files)
+    return strays > 1 or any(layout(file.settings) != layout(cluster.template) for file in files)
+
+
+def layout(settings: Settings) -> list[tuple[object, ...]]:
+    return [(one.node, one.votes, one.replica, one.witness, one.suspended) for one in settings.members]

@@ -49,12 +49,14 @@ class Power:
         self.fed: dict[NodeId, int] = {}
         """The running watchdogs, and when each was fed last (true time)."""
         self.repaired_at = 0
+        self.calls = 0
 
     # Agents
 
     def fence(self, caller: Node, action: Fence) -> None:
         """Call the node's agent. The caller gets its result as a `Fenced`."""
         target, timeline = self.cluster.sim_nodes.get(action.node), self.cluster.timeline
+        self.calls += 1
         kind = self.agents.get(action.node, "good")
         asked_at = caller.clock.read(timeline.now + ASKED_US)
         ends_us, end = SAID_US, Fenced(action.number, off=False, asked_at=asked_at, on=False, why="no route to host")

@@ -1,0 +1,138 @@
+"""Draws, runs and shrinks an aimed schedule: a cluster with any mixture of features, stories, and the ending.
+
+The faults depend on what the cluster does, so a schedule is drawn by running it. The result is a scenario.
+"""
+
+from __future__ import annotations
+
+from random import Random
+from typing import TYPE_CHECKING
+
+from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
+from coroctl.sim.clock import MS, SECOND
+from tests.schedules import ending, scenario, vm_schedule
+from tests.schedules.aimed import stories
+from tests.schedules.aimed.director import Director
+from tests.schedules.fence_schedule import WATCHDOGS_S
+from tests.schedules.schedule import fewest
+from tests.simulator.fault_types import Kind
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from tests.simulator import Cluster
+    from tests.simulator.fault_types import Fault
+
+ROUNDS = range(40)
+"""Each round has one story, and its own random numbers, so that the others stay the same if it is left out."""
+UPHEAVAL_ROUNDS = (34, 37, 39)
+PATIENCE_S = 12
+"""A schedule ends early if there is no master for so long."""
+SIZES = (*((3, True),) * 6, *((3, False),) * 10, (4, False), (4, False), (5, False), (5, True))
+"""Numbers of nodes, and whether one is a witness."""
+
+
+def options_of(seed: int) -> dict[str, str]:
+    """Draw the first line of the scenario. The features are independent of each other."""
+    random = Random(f"cluster of {seed}")  # noqa: S311  (a schedule, not a secret)
+    (nodes, witness), (lease, heartbeat) = random.choice(SIZES), random.choice(stories.TIMES)
+    database, vms = random.random() < 0.65, random.random() < 0.2
+    replicas = max(random.randint(max(2, nodes // 2 + 1 - witness), nodes - witness) for _ in range(2))
+    fencing = random.choice(("none", "none", "agent", "agent", "watchdog"))
+    features: list[tuple[bool, dict[str, object]]] = [
+        (True, {"seed": seed, "nodes": nodes, "lease": lease, "heartbeat": heartbeat}),
+        (witness, {"witness": 1}),
+        (database or vms, {"replicas": replicas}),
+        (database, {"sync": random.choice((0, 1, 1, random.randrange(1, replicas), replicas - 1))}),
+        (vms, {"vms": 1}),
+        (vms and random.random() < 0.5, {"migration": "on"}),
+        (random.random() < 0.3, {"failback": "on", "failback_delay": 5}),
+        (fencing != "none", {"fencing": fencing, "stopped": "recover"}),
+        (fencing == "watchdog", {"watchdog": random.choice(WATCHDOGS_S)}),
+        (fencing == "agent" and random.random() < 0.3, {"takeover_waits": "fence"}),
+        (random.random() < 0.25, {"shared_disk": ",".join(map(str, range(1 + witness, nodes + 1)))}),
+        (random.random() < 0.2, {"order": "service-first"}),
+    ]
+    return {key: str(value) for is_drawn, words in features if is_drawn for key, value in words.items()}
+
+
+def run(seed: int, mutation_flags: MutationFlags = NO_MUTATION, rounds: Sequence[int] = ROUNDS) -> Director:
+    """Run the schedule of a seed, up to the end of the story in which a promise is broken."""
+    director = Director(options_of(seed), mutation_flags)
+    checker = director.cluster.checker
+    director.random.seed(f"start of {seed}")
+    set_up(director)
+    for number in rounds:
+        if checker.violations or not recovers(director):
+            break
+        director.random.seed(f"round {number} of {seed}")
+        story = draw_story(director, number)
+        story(director)
+        director.wait(MS)
+        if story is stories.lone_survivor:
+            break
+    if not checker.violations:
+        director.planned.clear()
+        director.do(Kind.ENDING)
+        director.until(lambda: checker.has_ended, ending.LONGEST_US, 100 * MS)
+    return director
+
+
+def set_up(director: Director) -> None:
+    """Give the cluster its VMs, and sometimes data from an earlier installation."""
+    if stories.has_database(director) and director.chance(0.05):
+        for node in director.copies:
+            director.do(Kind.DATA_TERM, node, 0, 40)
+    if stories.has_vms(director) and recovers(director):
+        for node in director.hosts:
+            director.do(Kind.DEFINE_VM, node, 0, *vm_schedule.names(node))
+            for name in vm_schedule.names(node):
+                director.wait(200 * MS)
+                director.ask("MACHINE_ADOPT", node, name)
+
+
+def draw_story(director: Director, number: int) -> stories.Story:
+    table = stories.UPHEAVALS if number in UPHEAVAL_ROUNDS and director.chance(0.6) else stories.STORIES
+    weights = {story: weight for story, weight, applies in table if applies(director)}
+    return director.random.choices(list(weights), list(weights.values()))[0]
+
+
+def recovers(director: Director) -> bool:
+    """Switch on the nodes that were fenced or left off, and return whether there is a master soon."""
+    for second in range(PATIENCE_S):
+        serves = director.await_master(SECOND)
+        for node, sim_node in director.cluster.sim_nodes.items():
+            if not sim_node.powered and (serves or second > 2):
+                director.do(Kind.ON, node)
+        if serves:
+            return True
+    return False
+
+
+def shrunk(seed: int, mutation_flags: MutationFlags = NO_MUTATION) -> scenario.Script:
+    """Return the seed's scenario, with only the rounds and faults that it takes to break the same promise.
+
+    Rounds go first, because the remaining ones find their aim again. A fault stays with its node and its time.
+    """
+    whole = run(seed, mutation_flags)
+    if not whole.cluster.checker.violations:
+        return whole.script()
+    promise = whole.cluster.checker.violations[0].promise
+
+    def is_broken(cluster: Cluster) -> bool:
+        return any(one.promise == promise for one in cluster.checker.violations[:1])
+
+    def fails_with(faults: Sequence[Fault]) -> bool:
+        cluster = scenario.build(script._replace(faults=tuple(faults)), mutation_flags)
+        cluster.run(script.end)
+        return is_broken(cluster)
+
+    rounds = fewest(ROUNDS, lambda some: is_broken(run(seed, mutation_flags, some).cluster))
+    script = run(seed, mutation_flags, rounds).script()
+    return script._replace(faults=fewest(script.faults, fails_with))
+
+
+def text_of(script: scenario.Script) -> str:
+    """Return the commands that `scenario.parse` reads as this script."""
+    words = " ".join(f"{key}={value}" for key, value in script.options.items())
+    return "\n".join([f"cluster {words}", *map(str, script.faults), f"end {script.end / SECOND:.3f}"])
