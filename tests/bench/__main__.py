@@ -27,6 +27,7 @@ PARTS = {
     "forecast": "a forecast for 16 nodes and 500 VMs",
     "forecast_lab": "forecasts for random states of a lab, beside what really happens",
     "inventory": "an inventory of 5,000 VMs",
+    "schedules": "how often the simulator's random schedules move the lease",
     "traffic": "the heartbeats of simulated clusters",
 }
 """The modules of this package that have a `table`."""

@@ -14,12 +14,10 @@ from coroctl.sim.clock import SECOND
 from tests.schedules import (
     data_moves,
     event_orders,
-    mixed_schedule,
     mutations,
-    random_schedule,
     rounds,
     scenario,
-    schedule,
+    seeds,
     stability,
     takeover_times,
     vm_mutations,
@@ -30,56 +28,37 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 SCENARIOS = Path("tests/scenarios")
-BATCH = 8
+BATCH = 4
 """How many schedules each process runs between two looks at the time."""
 
 
 def soak(args: argparse.Namespace) -> int:
     """Run random schedules for so many minutes, or so many of them."""
     begun, batch = time.monotonic(), BATCH * args.jobs
-    results: list[schedule.Result] = []
+    results: list[seeds.Outcome] = []
     with Pool(args.jobs) as pool, reported("soak") as reached:
         while len(results) < args.count if args.count else time.monotonic() < begun + 60 * args.minutes:
             first = args.seed + len(results)
-            seeds = range(first, min(first + batch, args.seed + args.count) if args.count else first + batch)
-            for seed, result in zip(seeds, pool.map(outcome, seeds, chunksize=1), strict=True):
+            some = range(first, min(first + batch, args.seed + args.count) if args.count else first + batch)
+            for seed, result in zip(some, pool.map(seeds.outcome, some, chunksize=1), strict=True):
                 results.append(result)
                 if result.violations:
                     print(f"seed {seed}: {result.violations[0]}", flush=True)
-            reached(f"{len(results)} schedules, up to seed {seeds[-1]}")
+            reached(f"{len(results)} schedules, up to seed {some[-1]}")
     took, hours = time.monotonic() - begun, sum(one.lasted_us for one in results) / SECOND / 3600
     bad = sum(bool(one.violations) for one in results)
-    without = sum(any(violation.promise == "service" for violation in one.violations) for one in results)
+    faults, moves = sum(one.faults for one in results), sum(one.moves for one in results)
     print(f"{len(results)} schedules, {hours:.1f} virtual hours, in {took:.0f} s: {bad} violated a promise")
-    print(f"majorities without service: {without} of {sum(one.expected for one in results)}")
+    print(f"{faults} faults, {moves} moves of the lease, {seeds.moves_per_s(results):.1f} moves per second of CPU")
+    print(f"{sum(one.promised for one in results)} schedules ended with a failover that the margin had promised")
     return 1 if bad else 0
 
 
-def drawn_from(seed: int) -> schedule.Schedule:
-    """Return the schedule of a seed: one in four has the lease's rare faults, and the others mix all features."""
-    return mixed_schedule.draw_mixed(seed) if seed % 4 else random_schedule.draw(seed)
-
-
-def outcome(seed: int) -> schedule.Result:
-    """Run the schedule of a seed, and return its result."""
-    return schedule.run(drawn_from(seed))[0]
-
-
 def replay(args: argparse.Namespace) -> int:
-    """Run a seed again, shrunk to the faults that it takes, and print its log."""
-    drawn = drawn_from(args.seed)
-    result, _ = schedule.run(drawn)
-    promises = {violation.promise for violation in result.violations}
-
-    def fails(one: schedule.Schedule) -> bool:
-        return any(violation.promise in promises for violation in schedule.run(one)[0].violations)
-
-    if promises:
-        drawn = schedule.shrink(drawn, fails)
-    result, cluster = schedule.run(drawn, NO_MUTATION, keep_events=True)
-    print("\n".join(scenario.rendered(line) for line in cluster.events))
-    print(drawn, *result.violations, sep="\n")
-    return 1 if result.violations else 0
+    """Print a seed's schedule as a scenario, shrunk to the faults that it takes if it violates a promise."""
+    script, violations = seeds.shrunk(args.seed)
+    print(*(f"# {violation}" for violation in violations), scenario.text_of(script), sep="\n")
+    return 1 if violations else 0
 
 
 def mutate(args: argparse.Namespace) -> int:

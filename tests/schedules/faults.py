@@ -30,6 +30,7 @@ from tests.schedules import database_faults, ending, lone_survivor, vm_faults
 from tests.simulator.cluster import is_sound
 from tests.simulator.corosync import Mode
 from tests.simulator.fault_types import CrashPoint, Fault, Kind
+from tests.simulator.health import leave_broken
 from tests.simulator.node import CLONES, Node
 
 if TYPE_CHECKING:
@@ -485,6 +486,13 @@ def serves(cluster: Cluster, _fault: Fault) -> None:
     cluster.checker.serves()
 
 
+def repair(cluster: Cluster, fault: Fault) -> None:
+    """End all faults, but leave a minority broken for good, as words such as 2:off say (health.py)."""
+    pairs = (str(word).split(":") for word in fault.extra)
+    leave_broken(cluster, tuple((int(node), fault_name) for node, fault_name in pairs))
+    cluster.repair()
+
+
 def ask(cluster: Cluster, fault: Fault) -> None:
     """Have an operator ask a node: verb, node, value, id. The value of RESTORE is a version."""
     verb, node, *rest = fault.extra
@@ -625,6 +633,7 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.BY_HAND_EVERYWHERE: by_hand_everywhere,
     Kind.FIRST_FILE: first_file,
     Kind.SERVES: serves,
+    Kind.REPAIR: repair,
     Kind.ENDING: ending.begin,
     **vm_faults.BEGIN,
     **database_faults.BEGIN,

@@ -51,26 +51,6 @@ def draw_halted(seed: int) -> Schedule:
     )
 
 
-def draw_with_disk(seed: int) -> Schedule:
-    """Return a schedule whose service mounts a shared disk, on all nodes or on all but one, and unmounts are slow."""
-    drawn = draw_plain(seed)
-    random = Random(f"disk of {seed}")  # noqa: S311  (a schedule, not a secret)
-    nodes, without = range(1, drawn.nodes + 1), random.randint(1, 2 * drawn.nodes)
-    faults = [*drawn.faults]
-    for _ in range(random.randint(1, 4)):
-        at, node = random.randint(5 * SECOND, LAST_BEGIN), random.choice(nodes)
-        faults.append(Fault(at, Kind.MOUNT_BUSY, node, span(random, at)))
-        faults.append(Fault(at, random.choice((Kind.ISOLATE, Kind.FREEZE)), node, span(random, at)))
-    fencing = random.choice(tuple(Fencing))
-    return drawn._replace(
-        faults=tuple(sorted(faults, key=lambda one: one.at)),
-        fencing=fencing,
-        watchdog_s=2 if fencing is Fencing.WATCHDOG else 0,
-        shared_disk=tuple(node for node in nodes if node != without),
-        check_liveness=False,
-    )
-
-
 def blow(random: Random, nodes: int) -> list[Fault]:
     """Make a node fail for so long that others may think it dead, often with an agent that does not work properly."""
     at, us, node = random.randint(15, 22) * SECOND, random.randint(8, 18) * SECOND, random.randint(1, nodes)

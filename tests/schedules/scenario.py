@@ -63,6 +63,12 @@ def parse(text: str, name: str = "commands") -> Script:
     return Script(options, tuple(faults), end or max((fault.at for fault in faults), default=0) + 20 * SECOND)
 
 
+def text_of(script: Script) -> str:
+    """Return the commands that `parse` reads as this script."""
+    words = " ".join(f"{key}={value}" for key, value in script.options.items())
+    return "\n".join([f"cluster {words}", *map(str, script.faults), f"end {script.end / SECOND:.3f}"])
+
+
 def moment(word: str) -> int:
     """Convert seconds to microseconds."""
     return round(float(word) * SECOND)

@@ -17,23 +17,20 @@ from coroctl.decision.vms.mutation_flags import NO_MUTATION as NO_VM_MUTATION
 from coroctl.decision.vms.mutation_flags import MutationFlags as VmMutationFlags
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.kernel import SWEEP_US
+from tests.schedules.ending import SERVES_US, UP_US
 from tests.schedules.faults import inject
 from tests.simulator import Cluster
-from tests.simulator.fault_types import Kind
+from tests.simulator.fault_types import Fault, Kind
 from tests.simulator.health import candidates, is_up, leave_broken
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from tests.simulator.checker import Violation
-    from tests.simulator.fault_types import Fault
 
 T = TypeVar("T")
 
 ALL_OVER = 40 * SECOND
-UP_US = 15 * SECOND
-"""The longest time that a boot takes: `coroctl fetch` may wait for nodes that are off."""
-SERVES_US = 15 * SECOND
 CALM_US = 5 * SECOND
 
 
@@ -66,12 +63,13 @@ class Schedule(NamedTuple):
     vms: bool = False
     """Whether there are VMs beside the database."""
     service_first: bool = False
-    first_file_again: bool = False
-    """Whether operators install the first file on all nodes when the faults are over, with the highest version."""
 
     def __str__(self) -> str:
-        head = f"nodes={self.nodes} lease={self.lease_ms} heartbeat={self.heartbeat_ms} seed={self.seed}"
-        words = [head, *(["failback"] if self.failback else []), *([] if self.nftables else ["nftables=none"])]
+        """Return the commands of a scenario."""
+        head = f"cluster nodes={self.nodes} lease={self.lease_ms} heartbeat={self.heartbeat_ms} seed={self.seed}"
+        words = [head, *([] if self.nftables else ["nftables=none"])]
+        words += ["failback=on failback_delay=5"] if self.failback else []
+        words += [] if self.fencing is Fencing.NONE else ["stopped=recover"]
         words += [f"replicas={self.replicas}"] if self.replicas else []
         words += [f"fencing={self.fencing.value} watchdog={self.watchdog_s}"] if self.fencing.value != "none" else []
         words += [] if self.replica_sync is None else [f"sync={self.replica_sync}"]
@@ -81,10 +79,8 @@ class Schedule(NamedTuple):
         words += ["vms=1"] if self.vms else []
         words += ["order=service-first"] if self.service_first else []
         words += ["migration=on"] if self.migrates else []
-        words += (
-            [f"lasting={','.join(f'{node}:{fault_name}' for node, fault_name in self.lasting)}"] if self.lasting else []
-        )
-        return "\n".join([" ".join(words), *map(str, self.faults)])
+        repair = Fault(ALL_OVER, Kind.REPAIR, extra=tuple(f"{node}:{fault_name}" for node, fault_name in self.lasting))
+        return "\n".join([" ".join(words), *map(str, (*self.faults, repair))])
 
 
 class Result(NamedTuple):
@@ -111,9 +107,6 @@ def run(
     leave_broken(cluster, schedule.lasting)
     cluster.repair()
     cluster.run_until(partial(is_up, cluster), UP_US)
-    if schedule.first_file_again:
-        cluster.install_everywhere(cluster.template)
-        cluster.run(UP_US)  # A daemon that has just refused a file, or has lost its quorum, waits before it goes on.
     cluster.run(SERVES_US)
     return judged(schedule, cluster)
 

@@ -1,4 +1,4 @@
-"""In random schedules, a replicated database loses no acknowledged commit, and all replicas follow in the end."""
+"""The simulated database, and which losses of commits its checker excuses."""
 
 from __future__ import annotations
 
@@ -6,25 +6,7 @@ import pytest
 
 from coroctl.decision.replicas.types import NO_STATUS
 from coroctl.sim.clock import SECOND
-from tests.schedules import schedule
-from tests.schedules.database_schedule import draw_two_hosts, draw_with_database
 from tests.schedules.scenario import build, parse
-from tests.sim.seeds import batches, quick
-
-
-def check(seeds: range, draw) -> None:
-    for seed in seeds:
-        drawn = draw(seed)
-        result, cluster = schedule.run(drawn)
-        assert not result.violations, f"{result.violations[0]}\n{drawn}"
-        assert cluster.database is not None
-        assert cluster.database.acknowledged or not result.expected
-
-
-@pytest.mark.parametrize("seeds", [quick(0), *batches(1, 500)])
-@pytest.mark.parametrize("draw", [draw_with_database, draw_two_hosts])
-def test_random_schedules(draw, seeds: range) -> None:
-    check(seeds, draw)
 
 
 @pytest.mark.parametrize("options", ["", "sync=1"])

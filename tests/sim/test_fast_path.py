@@ -13,7 +13,6 @@ from coroctl.decision.fast_path import can_take_fast_path, was_taken
 from coroctl.decision.lease import holder
 from coroctl.decision.state import StepContext
 from tests.schedules import fence_schedule, random_schedule, schedule
-from tests.schedules.database_schedule import draw_with_database
 
 if TYPE_CHECKING:
     from coroctl.decision.actions import Action
@@ -100,7 +99,11 @@ ORDINARY = [
 ]
 OTHERS = [
     pytest.param(drawn, marks=pytest.mark.long(piece="seeds"))
-    for drawn in (fence_schedule.draw_halted(7010), fence_schedule.draw_halted(7016), draw_with_database(5))
+    for drawn in (
+        fence_schedule.draw_halted(7010),
+        fence_schedule.draw_halted(7016),
+        random_schedule.draw_plain(5)._replace(replicas=3, replica_sync=1),
+    )
 ]
 
 

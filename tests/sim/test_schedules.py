@@ -8,7 +8,7 @@ from coroctl.decision import heartbeat
 from coroctl.decision.mutation_flags import NO_MUTATION
 from coroctl.decision.operator_requests import Verdict
 from coroctl.sim.clock import SECOND
-from tests.schedules import database_faults, random_schedule, schedule
+from tests.schedules import random_schedule, schedule
 from tests.schedules.mutations import BUDGET
 from tests.sim.seeds import batches, quick
 from tests.simulator.fault_types import Fault, Kind
@@ -31,7 +31,7 @@ KEPT = {
 def test_random_schedules(seeds: range) -> None:
     for seed in seeds:
         result, _ = schedule.run(random_schedule.draw(seed))
-        assert not result.violations, f"python -m coroctl.sim replay {seed}: {result.violations[0]}"
+        assert not result.violations, f"seed {seed}: {result.violations[0]}"
 
 
 @pytest.mark.parametrize("seeds", [quick(BUDGET), *batches(BUDGET + 1, BUDGET + 5)])
@@ -56,18 +56,6 @@ def test_a_seed_is_a_run() -> None:
     second, other = schedule.run(random_schedule.draw(7), keep_events=True)
     assert first == second
     assert one.events == other.events
-
-
-def test_the_generator_draws_every_kind_of_fault() -> None:
-    drawn = {fault.kind for seed in range(400) for fault in random_schedule.draw(seed).faults}
-    about_machines = {Kind.DEFINE_VM, Kind.VM_GONE, Kind.REPLICA_LOST, Kind.REPLICA_OLD}
-    about_machines |= {Kind.COMMAND_FAILS, Kind.COMMAND_SLOW, Kind.ARRIVES, Kind.PULL_SLOW, Kind.MIGRATION}
-    about_fences = {Kind.AGENT, Kind.ON, Kind.SHUTDOWN, Kind.HALT}
-    # To the core a stopped guard or a hung systemd is much like a lost uplink; a further kind would change every seed.
-    elsewhere = {Kind.SERVES, Kind.GUARD_STOPS, Kind.SYSTEMD_HANGS, Kind.CHECK, Kind.MOUNT_BUSY}
-    elsewhere |= {Kind.CUT_OFF, Kind.SERVE_ALONE, Kind.PING}
-    elsewhere |= {Kind.FIRST_FILE, Kind.ISOLATE_PROPOSER, *database_faults.BEGIN}
-    assert drawn == set(Kind) - about_machines - about_fences - elsewhere
 
 
 def test_shrinking_keeps_only_what_is_needed() -> None:

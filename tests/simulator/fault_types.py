@@ -74,6 +74,7 @@ class Kind(Enum):
     SERVE_ALONE = "serve-alone"
     SERVES = "serves"
     """No fault: the scenario expects a master at that moment."""
+    REPAIR = "repair"
     ENDING = "ending"
     """Repair everything, then switch the master off for good, and expect another (tests/schedules/ending.py)."""
     DEFINE_VM = "guest"
@@ -97,6 +98,10 @@ class Kind(Enum):
     EARLIER_RELEASE = "earlier-release"
 
 
+def in_seconds(us: int) -> str:
+    return f"{us / SECOND:.6f}".removesuffix("000")
+
+
 class Fault(NamedTuple):
     """One fault or command. `extra` depends on the kind: another node, a count, a verb, a mode."""
 
@@ -107,9 +112,9 @@ class Fault(NamedTuple):
     extra: tuple[int | str, ...] = ()
 
     def __str__(self) -> str:
-        words = [f"{self.at / SECOND:.3f}", self.kind.value]
-        if self.node:
+        words = [in_seconds(self.at), self.kind.value]
+        if self.node or self.kind is Kind.FIRST_FILE:  # There, 0 stands for all nodes, and a number follows.
             words.append(str(self.node))
         if self.us:
-            words.append(f"for={self.us / SECOND:.3f}")
+            words.append(f"for={in_seconds(self.us)}")
         return " ".join([*words, *map(str, self.extra)])

@@ -130,9 +130,3 @@ def shrunk(seed: int, mutation_flags: MutationFlags = NO_MUTATION) -> scenario.S
     rounds = fewest(ROUNDS, lambda some: is_broken(run(seed, mutation_flags, some).cluster))
     script = run(seed, mutation_flags, rounds).script()
     return script._replace(faults=fewest(script.faults, fails_with))
-
-
-def text_of(script: scenario.Script) -> str:
-    """Return the commands that `scenario.parse` reads as this script."""
-    words = " ".join(f"{key}={value}" for key, value in script.options.items())
-    return "\n".join([f"cluster {words}", *map(str, script.faults), f"end {script.end / SECOND:.3f}"])

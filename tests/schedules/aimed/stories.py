@@ -79,6 +79,11 @@ def failover(run: Director) -> None:
 
 
 def switchover(run: Director) -> None:
+    def has_successor() -> bool:
+        states = (run.cluster.sim_nodes[NodeId(node)].state for node in run.others(run.hosts))
+        return any(state is not None and state.environment.reason is None for state in states)
+
+    run.until(has_successor, run.settings.lease_us, 20 * MS)
     run.random.choice((make_unfit, make_unfit, promote))(run)
     run.await_master(600 * MS, other_than=run.master)
 
