@@ -249,6 +249,17 @@ def test_a_node_that_is_a_majority_by_itself_asks_whoever_else_there_is() -> Non
     assert heavy.state.disk.wanted.floor == 6
 
 
+def test_some_of_the_voters_vouch_only_when_no_candidate_counts_the_forgotten_vote() -> None:
+    five = SETTINGS._replace(members=tuple(map(Member, range(1, 6))))
+    node, trusted = Node(lost=True, settings=five), []
+    for wait_us in (0, five.promise_us, five.lease_us):
+        node.feed(Tick(), wait_us)
+        for peer in (2, 3, 4):
+            node.hear(peer, advertised())
+        trusted.append(node.state.instance.trusted)
+    assert trusted == [False, False, True]
+
+
 def test_lost_state_is_still_lost_after_a_restart() -> None:
     node = Node(lost=True)
     assert not Node(node.state.disk.durable).state.instance.trusted

@@ -204,7 +204,10 @@ def regain_trust(ctx: StepContext) -> None:
     voters, heard, flags = ctx.files.voters, ctx.heard.values(), ctx.instance.mutation_flags
     forgetful = {node for node, one in ctx.heard.items() if one.reason in MAY_HAVE_FORGOTTEN and flags.trusted_vouch}
     unheard = voters.weights.keys() - ctx.heard.keys()
-    if not ctx.instance.counter_stored or (unheard - {ctx.instance.node} and voters.has_majority(unheard | forgetful)):
+    # A candidate may count a forgotten vote until `grants_from`, and what is heard may be L old.
+    is_late = ctx.is_due(ctx.instance.grants_from + ctx.files.settings.lease_us)
+    is_vouched_for = is_late and not voters.has_majority(unheard | forgetful)
+    if not ctx.instance.counter_stored or not (is_vouched_for or unheard <= {ctx.instance.node}):
         return
     if peers.accepted_elsewhere(ctx) is not None:
         # This node may have been among the majority that accepted this entry: it accepts the entry again first

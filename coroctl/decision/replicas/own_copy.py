@@ -32,7 +32,7 @@ def follow(ctx: StepContext) -> None:
     if ctx.replica.asking_since and not (in_use and is_asking(ctx)):
         ctx.replica = ctx.replica._replace(asking_since=0, waits_for=(), abandoned=frozenset())
         over(ctx, Alarm.POSITIONS)
-    if is_in_doubt(ctx) and (in_force.replication(ctx) is None or newest_holder(ctx)[2] is not None):
+    if is_in_doubt(ctx) and ctx.instance.trusted and (in_force.replication(ctx) is None or newest_holder(ctx)[2]):
         ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(trusted=True))
     if not in_use:
         ctx.replica = ReplicaState(running=True) if ctx.replica.running else _UNUSED
@@ -50,8 +50,8 @@ def follow(ctx: StepContext) -> None:
 
 
 def is_in_doubt(ctx: StepContext) -> bool:
-    """Return True if this node votes, although it may have forgotten where the commits are (R9)."""
-    return ctx.instance.trusted and not ctx.disk.wanted.trusted
+    """Return True if this node may have forgotten where the commits are (R9)."""
+    return not ctx.disk.wanted.trusted
 
 
 def newest_holder(ctx: StepContext) -> tuple[int, bool, ConfirmedMaster | None]:
