@@ -59,6 +59,7 @@ _NOT_MASTER: Final = (  # status/node_roles.py:why_not_master
     Row("never-heard", WARNING, "no heartbeat from its corolistener yet", "start corolistener on that node"),
     Row("not-heard", WARNING, "no heartbeat from its corolistener for {seconds:seconds}", _JOURNAL),
     Row("one-way", WARNING, "its corolistener receives no heartbeats from {viewer}", "check the firewalls"),
+    Row("old-release", WARNING, "its corolistener is of a release that is too old", "upgrade coroctl on that node"),
     Row("other-key", WARNING, "its corolistener uses a different key", "compare `coroctl keygen --show` on the nodes"),
 )
 _LEASE_LOST: Final = (  # decision/lease_types.py:LeaseLoss

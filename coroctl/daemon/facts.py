@@ -88,7 +88,7 @@ def facts_of(daemon: Observed) -> DaemonFacts:
         program=__version__,
         past=daemon.recent_history,
         fenced=fenced_by(daemon),
-        earlier_release=daemon.peer_network.transport.speaking_before(4),
+        too_old=daemon.peer_network.transport.too_old(),
     )
 
 
@@ -135,9 +135,8 @@ def _mastership(daemon: Observed) -> Mastership:
 
 
 def fenced_by(daemon: Observed) -> dict[NodeId, int]:
-    contacts = daemon.recent_history.contacts
     nodes = (node.nodeid for node in daemon.file.now.cluster.nodes if node.nodeid is not None)
-    heard_at = {node: contacts[node].at if node in contacts else 0 for node in nodes}
+    heard_at = {node: daemon.peer_network.transport.heard_at(node) for node in nodes}
     return fenced_nodes.still_off(daemon.vm_service.fencing.fenced, heard_at)
 
 
@@ -159,6 +158,7 @@ def _findings(daemon: Observed) -> Findings:
     return Findings(
         network=daemon.peer_network.troubles(),
         hears_unknown_node=NOBODY in daemon.peer_network.transport.drops.senders("stranger", STRANGER_US),
+        too_old=daemon.peer_network.transport.too_old(),
         units=resources.service.problems() if resources.service is not None else (),
         unguarded=watch.unguarded if watch is not None else "",
         service_check=watch.problem if watch is not None else "",

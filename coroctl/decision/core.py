@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple, assert_never
 
-from coroctl.decision import election
+from coroctl.decision import election, events
 from coroctl.decision.actions import Action, Alarm, Wake
 from coroctl.decision.config import adopt, member, requests, rollout
 from coroctl.decision.events import (
@@ -75,7 +75,6 @@ from coroctl.decision.state import (
 )
 
 if TYPE_CHECKING:
-    from coroctl.decision import events
     from coroctl.model import NodeId
 
 
@@ -129,6 +128,8 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
         case Heard(received):
             if peers.heard(ctx, received):
                 voter.renew(ctx, received.advertised)
+        case events.Noticed(sender, message_id):
+            peers.noticed(ctx, sender, message_id)
         case Tick():
             pass
         case Membership(members, quorate):

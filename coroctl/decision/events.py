@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from coroctl.decision.actions import Step
-    from coroctl.decision.lease_types import Ballot, Entry, Heartbeat, Identity, Reason
+    from coroctl.decision.lease_types import Ballot, Entry, Heartbeat, Identity, MessageId, Reason
     from coroctl.decision.operator_requests import Answer, Request
     from coroctl.decision.replicas.types import DataPosition
     from coroctl.decision.settings import Settings
@@ -25,6 +25,14 @@ class Heard(NamedTuple):
     """An authenticated heartbeat arrived."""
 
     heartbeat: Heartbeat
+
+
+class Noticed(NamedTuple):
+    """An authenticated datagram arrived in a format that lacks a part of its sender's state: only a sign of life."""
+
+    sender: NodeId
+    message_id: MessageId
+    """Its sequence counts datagrams. That is less than the sender's clock, so naming it proves nothing fresh (L3)."""
 
 
 class Membership(NamedTuple):
@@ -249,6 +257,7 @@ class Stop(NamedTuple):
 Event = (
     Tick
     | Heard
+    | Noticed
     | Membership
     | CorosyncGone
     | Uplink

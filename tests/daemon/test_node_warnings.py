@@ -147,3 +147,7 @@ def test_only_a_connected_master_without_a_ping_target_warns_of_an_unwatched_net
 ):
     config = CONFIG._replace(ping_target=ping_target)
     assert warnings(MASTER, config, unwatched="eth1", is_master=is_master, cut_off=cut_off) == expected
+
+
+def test_nodes_of_a_release_that_is_too_old_are_named():
+    assert warnings(too_old=frozenset({3, 2})) == [("OLD_RELEASE", "2 3")]

@@ -391,3 +391,9 @@ def test_a_repeated_heartbeat_counts_as_heard() -> None:
     node.hear(TWO, said)
     assert was_taken(before, node.state)
     assert (node.row(TWO)["heard_ms"], node.recent_history.silent_us(node.now)) == (0, 0)
+
+
+def test_a_node_whose_heartbeats_the_core_does_not_get_is_shown_as_alive() -> None:
+    for too_old, cause in ((frozenset(), "one-way"), (frozenset({TWO}), "old-release")):
+        row = Watched().status(reachability={ME: {TWO: 7000}}, too_old=too_old)["nodes"][1]
+        assert (row["heard"], row["heard_ms"], row["cause"]["code"]) == (False, 7, cause)

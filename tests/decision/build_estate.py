@@ -139,7 +139,6 @@ class Holder:
             suspended=False,
             heard_until=at + LEASE_US,
             echoed=at,
-            stranger=None,
             echo_and_hello=(self.known.get(node, {}), {}),
         )
 

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from coroctl.decision.events import Heard, Tick
+from coroctl.decision.events import Heard, Noticed, Tick
 from coroctl.decision.lease_types import Heartbeat, MessageId
+from coroctl.decision.vms.facts import facts_of
 from coroctl.model import NodeId
 from tests.decision.build import INCARNATION, ME, SETTINGS, TWO, Node, advertised
 
@@ -153,3 +154,20 @@ def test_a_further_life_beside_twins_is_not_heard() -> None:
     duplicates(node, 6, INCARNATION, OTHER)
     duplicates(node, 30, 9 << 20, INCARNATION, OTHER)
     assert not heard(node)
+
+
+def test_a_sign_of_life_is_passed_on_until_the_node_is_accepted() -> None:
+    node, sign = Node(), MessageId(INCARNATION, 3)
+    node.feed(Noticed(TWO, sign), SETTINGS.heartbeat_us)
+    facts = facts_of(node.state, node.now)
+    assert (node.last_sent().hello, facts.strangers, facts.nodes) == ({TWO: sign}, ((TWO, sign),), {})
+    node.hear(TWO, advertised())
+    node.feed(Noticed(TWO, sign), SETTINGS.heartbeat_us)
+    assert node.last_sent().hello == {}
+
+
+def test_a_sign_of_life_does_not_replace_the_accepted_incarnation() -> None:
+    node = Node()
+    node.hear(TWO, advertised())
+    node.feed(Noticed(TWO, MessageId(OTHER, 1)), SETTINGS.heartbeat_us)
+    assert (incarnation(node), node.last_sent().hello) == (INCARNATION, {TWO: MessageId(OTHER, 1)})

@@ -113,12 +113,16 @@ def test_a_change_through_the_former_release(make_lab, tmp_path):
     found = subprocess.run(archive, env=GIT_ENVIRONMENT, capture_output=True, check=False)
     if found.returncode:
         pytest.skip(f"release {FORMER_RELEASE} is not here: {found.stderr.decode()}")
-    lab, master = serving(make_lab)
-    through, heir = (name for name in lab.names if name != master)
+    lab, _ = serving(make_lab)
     (tmp_path / "former.tar").write_bytes(found.stdout)
-    subprocess.run(["cp", tmp_path / "former.tar", f"/proc/{lab.init_pid(through)}/root/root"], check=True)
     replace = "cd /opt/coroctl/lib/python3*/site-packages && rm -r coroctl && tar -xf /root/former.tar"
-    lab.run(through, "sh", "-c", f"{replace} && systemctl restart corolistener", timeout_s=90)
+    for name in lab.names:
+        subprocess.run(["cp", tmp_path / "former.tar", f"/proc/{lab.init_pid(name)}/root/root"], check=True)
+        lab.run(name, "sh", "-c", f"systemctl stop corolistener && {replace}", timeout_s=90)
+    for name in lab.names:
+        lab.run(name, "systemctl", "start", "corolistener", timeout_s=90)
+    master = lab.until(lambda: lab.snapshot("node1")["mastership"]["master"], 60, "a master")
+    through, heir = (name for name in lab.names if name != f"node{master}")
     assert "--expect" not in lab.run(through, "coroctl", "promote", "--help")
     lab.until(lambda: typed(lab, "--host", through, "promote", heir, "--dry-run")[0] == 0, 60, "the preflight to pass")
     code, output = typed(lab, "--host", through, "promote", heir, "--yes", "--json")

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.compat import LAST_RELEASE
 from tests.runner import tiers
 
 TOP = Path(__file__).parents[2]
@@ -25,7 +26,7 @@ PROMISES = {
     "IPv4 and IPv6 addresses": "test_all_addresses_leave_a_frozen_node",
     "two hosts and a small witness": "test_the_other_host_has_every_commit_after_the_master_loses_power",
     "the master loses its uplink": "test_the_uplink_of_the_master_loses_carrier",
-    "upgraded one node at a time": "test_a_rolling_upgrade_from_the_last_release_costs_one_switchover",
+    "upgraded one node at a time": f"test_a_rolling_upgrade_costs_one_switchover[{LAST_RELEASE}]",
     "Installation starts nothing": "test_an_ordinary_lab_has_it_and_runs_nothing_of_it",
     "One command turns Debian hosts": "test_the_readmes_command_makes_a_cluster_that_survives_a_power_cut",
     "tested recipes": "test_no_commit_is_lost_with_a_lagging_successor_or_a_primary_that_runs_on",

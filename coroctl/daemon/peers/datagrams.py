@@ -5,7 +5,7 @@ node, it is no replay, and it can be decoded. All others are counted, with one w
 which incarnation of a sender counts. Nothing here blocks, and no datagram from a stranger raises an exception.
 
 Two daemons use the newest protocol version that both understand. Until a daemon has heard a peer, it sends *opening*
-heartbeats in its oldest version. They lack a part of its state, so the core does not get them. Instead, both sides
+heartbeats in its oldest version. They lack a part of its state, so the core gets only a sign of life. Both sides
 repeat their last heartbeat at once in the common version, which costs one round trip. A repeated heartbeat is as safe
 as one that the network has delayed. It is no opening and changes the version only once, so the exchange ends.
 """
@@ -35,7 +35,8 @@ from coroctl.daemon.peers.wire_format import (
     encode_answer,
     encode_heartbeat,
 )
-from coroctl.decision.events import Answered, Event, Heard, Relayed
+from coroctl.decision.events import Answered, Event, Heard, Noticed, Relayed
+from coroctl.decision.lease_types import MessageId
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
@@ -54,6 +55,9 @@ if TYPE_CHECKING:
 
 STRANGERS_US = 20_000
 """Minimum microseconds between two answers to nodes that are not listed here."""
+TOO_OLD_US = 5_000_000
+"""For how long after its last datagram a node of a release that is too old is reported."""
+_TOO_OLD = Reason.TOO_OLD.name.lower()
 _WALL = struct.Struct(">q")
 """The sender's wall clock in milliseconds since 1970; it precedes each heartbeat."""
 
@@ -183,6 +187,9 @@ class Transport:
     def reachability(self) -> Mapping[NodeId, Mapping[NodeId, int]]:
         return self._reachability.rows(self._local, self._clock())
 
+    def heard_at(self, node: NodeId) -> int:
+        return self._reachability.heard_at(node)
+
     def heard_within(self, us: int) -> tuple[NodeId, ...]:
         return self._reachability.lately(self._clock(), us)
 
@@ -209,6 +216,10 @@ class Transport:
     def speaking_before(self, version: int) -> frozenset[NodeId]:
         """Return the nodes that were last heard with an older protocol version."""
         return frozenset(node for node, spoken in self._versions.items() if spoken < version)
+
+    def too_old(self) -> frozenset[NodeId]:
+        """Return the running nodes that have no protocol version in common with this one."""
+        return self.drops.senders(_TOO_OLD, TOO_OLD_US)
 
     def _sealed(self, what: Type, encode: Callable[[int], bytes], version: int) -> bytes:
         """Return the encrypted datagram; empty if the message cannot be encoded in that version."""
@@ -243,17 +254,24 @@ class Transport:
         if common < OLDEST:
             self._versions[sender] = OLDEST
             self._drop(sender, source, Rejected(Reason.TOO_OLD, f"protocol {common}; {OLDEST} or later is needed"))
+            self._notice(opened)
             return
+        self.drops.well(sender, _TOO_OLD)
         is_opening = opened.type is Type.HEARTBEAT and opened.version < common
         has_changed = common != self._versions.get(sender, OLDEST)
         self._versions[sender] = common
         if (is_opening or has_changed) and self._spoken is not None:
             self._send((sender,), Type.HEARTBEAT, partial(stamped, *self._spoken))
         if is_opening:
-            self.key_fingerprints[sender] = opened.key_id.hex()
-            self._reachability.take(sender, None, self._clock())
+            self._notice(opened)
         else:
             self._pass_on(opened, source)
+
+    def _notice(self, opened: Opened) -> None:
+        """Record that the sender is alive, without reading the datagram's body."""
+        self.key_fingerprints[opened.sender] = opened.key_id.hex()
+        self._reachability.take(opened.sender, None, self._clock())
+        self._post_event(Noticed(opened.sender, MessageId(opened.incarnation, opened.number)))
 
     def _answer_stranger(self, datagram: bytes, source: str, link: int) -> None:
         """Report the decided entry (C2) to a node that has this cluster's key but is not listed here.

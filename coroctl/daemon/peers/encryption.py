@@ -120,6 +120,11 @@ class Opened(NamedTuple):
         """The newest protocol version that the sender understands."""
         return max(self.version, self.counter >> _NEWEST_SHIFT)
 
+    @property
+    def number(self) -> int:
+        """How many datagrams the sender's incarnation has encrypted, this one included."""
+        return self.counter & (1 << _NEWEST_SHIFT) - 1
+
 
 class SealError(CoroctlError):
     """Data that came over TCP cannot be decrypted."""

@@ -23,10 +23,14 @@ class ReachabilityTracker:
         self._rows: dict[NodeId, dict[NodeId, int]] = {}
 
     def take(self, sender: NodeId, hears: tuple[NodeId, ...] | None, now: int) -> None:
-        """Record a heartbeat. `hears`: the nodes that its sender has heard lately; None if it does not report them."""
+        """Record a heartbeat. `hears`: the nodes that its sender has heard lately; None if that is not known."""
         self._heard[sender] = now
         if hears is not None:
             self._rows.setdefault(sender, {}).update(dict.fromkeys(hears, now))
+
+    def heard_at(self, node: NodeId) -> int:
+        """Return when this node last heard that one; 0 if it never has."""
+        return self._heard.get(node, 0)
 
     def lately(self, now: int, within_us: int = LATELY_US) -> tuple[NodeId, ...]:
         """Return the nodes that this node has heard within that time."""

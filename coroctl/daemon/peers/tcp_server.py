@@ -43,7 +43,7 @@ NEWCOMERS = 256
 NEWCOMER_S = 1.0
 """Seconds that a new connection may take to ask. More than NEWCOMERS new ones in this time are a flood."""
 FLOOD_S = 60.0
-"""Seconds for which a flood limits connections to privileged ports. Not for ever: release 0.1 asks from any port."""
+"""Seconds for which a flood limits connections to privileged ports."""
 
 
 class PullServer:

@@ -288,8 +288,8 @@ class ForPeople(NamedTuple):
 
     alarms: tuple[tuple[str, str], ...] = ()
     """Codes and details of what is wrong on the sender's node."""
-    hears: tuple[NodeId, ...] | None = ()
-    """The nodes that the sender has heard within the last second; None if the sender does not report them."""
+    hears: tuple[NodeId, ...] = ()
+    """The nodes that the sender has heard within the last second."""
     replica: ReplicaReport | None = None
     """A standby measures its lag by the master's report; that can only delay a switchover."""
     shared_disk: bool | None = None

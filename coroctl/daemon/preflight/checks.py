@@ -95,13 +95,6 @@ def _own_files(subject: Subject) -> Iterator[Check]:
         yield safe("own-file", "", f"{names} has loaded a file that was edited by hand{hint}")
 
 
-def _know_maintenance(subject: Subject) -> Iterator[Check]:
-    """Check for nodes of an earlier release: as master, they would place VMs on a node that is in maintenance."""
-    if earlier := sorted(subject.facts.earlier_release & subject.ctx.heard.keys()):
-        names = ", ".join(map(subject.label, earlier))
-        yield safe("release", "", f"upgrade coroctl on {names} first, or use coroctl vm move and coroctl suspend")
-
-
 def _idle(subject: Subject) -> Iterator[Check]:
     ctx = subject.ctx
     change = ctx.operations.change
@@ -207,7 +200,7 @@ def _eligible(subject: Subject) -> Iterator[Check]:
         return
     ctx, plan, name = subject.ctx, subject.plan, subject.label(subject.node)
     if plan.node != ctx.instance.node and plan.node not in ctx.heard:
-        silent = reasons.sentence(*why_unreachable(ctx, subject.facts.past, plan.node))
+        silent = reasons.sentence(*why_unreachable(ctx, subject.facts, plan.node))
         yield Check("eligible", _grave(subject), f"{name}: {silent}")
         return
     reason = reason_of(ctx, plan.node)
@@ -402,7 +395,7 @@ CHECKS: Mapping[ChangeKind, tuple[Finder, ...]] = {
     ChangeKind.NODE_ADD: (*SAFETY, _newcomer, replica_checks.synchronous_again, _quorum),
     ChangeKind.NODE_REMOVE: (*SAFETY, _leaver, _vms, replica_checks.copies, _systemd, _successor, _quorum),
     ChangeKind.RESTORE: (*SAFETY, _keeps_maintenance, replica_checks.copies, _failback, _systemd, _successor, _quorum),
-    ChangeKind.MARK: (*SAFETY, _know_maintenance),
+    ChangeKind.MARK: SAFETY,
     ChangeKind.ADOPT: (_source, _file, _idle, view),
 }
 """The checks of a change, in the order in which people read them; of all other changes: SAFETY and ROLE."""

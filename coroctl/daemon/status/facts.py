@@ -62,8 +62,13 @@ class DaemonFacts(NamedTuple):
     past: RecentHistory = RecentHistory()
     fenced: Mapping[NodeId, int] = {}
     """The nodes that this daemon has fenced and not heard since, and when, in seconds since 1970."""
-    earlier_release: frozenset[NodeId] = frozenset()
-    """The nodes that speak protocol 3 or older."""
+    too_old: frozenset[NodeId] = frozenset()
+    """The running nodes that have no protocol version in common with this one."""
+
+    def silent_us(self, viewer: NodeId, node: NodeId, now: int) -> int | None:
+        """Return the age of a node's last heartbeat here, even if the core did not get it; None if there was none."""
+        contact = self.past.contacts.get(node)
+        return self.reachability.get(viewer, {}).get(node, now - contact.at if contact else None)
 
     def node(self, nodeid: NodeId) -> Node:
         return self.nodes.get(nodeid) or Node(nodeid, "", "", NodeStatus.UNKNOWN)

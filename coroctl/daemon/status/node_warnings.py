@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.node_config import MasterConfig
     from coroctl.decision.state import State
+    from coroctl.model import NodeId
 
 
 class DeadMan(Enum):
@@ -35,6 +36,7 @@ class Findings(NamedTuple):
 
     network: Sequence[str] = ()
     hears_unknown_node: bool = False
+    too_old: frozenset[NodeId] = frozenset()
     units: Sequence[Problem] = ()
     unguarded: str = ""
     service_check: str = ""
@@ -63,6 +65,8 @@ def raised(findings: Findings, config: MasterConfig, state: State | None) -> Ite
     yield from (("NETWORK", text) for text in findings.network)
     if findings.hears_unknown_node:
         yield "UNKNOWN_NODE", ""
+    if findings.too_old:
+        yield "OLD_RELEASE", " ".join(map(str, sorted(findings.too_old)))
     yield from _about_service(findings, state)
     yield from _about_former_settings(findings, config, state)
     yield from _with_detail(

@@ -18,7 +18,7 @@ from coroctl.decision.lease.eligibility import quorate
 from coroctl.decision.lease_types import CANNOT_VOTE, NOBODY, Reason, eligibility_of
 from coroctl.decision.replicas import in_force
 from coroctl.decision.state import State, StepContext
-from coroctl.model import Cause, FailoverSettings, Lease, Mastership, Node, NodeId, NodeStatus, Reachability
+from coroctl.model import FailoverSettings, Lease, Mastership, Node, NodeId, NodeStatus, Reachability
 from coroctl.typed_json import Json, plain
 
 if TYPE_CHECKING:
@@ -112,10 +112,9 @@ def _node(ctx: StepContext, facts: DaemonFacts, node: NodeId, holder: Holder | N
     heard = own or advertised is not None
     member, known = ctx.files.settings.member(node), facts.node(node)
     identity = ctx.files.settings.identity if own else advertised.identity if advertised else None
-    contact = facts.past.contacts.get(node)
+    silent_us = 0 if own else facts.silent_us(ctx.instance.node, node, ctx.now)
     vm_status = ctx.vm_status if own else advertised.vm_status if advertised else None
-    other_key = node in facts.with_another_key and not heard
-    cause = Cause("other-key") if other_key else why_not_master(ctx, facts.past, node, holder)
+    cause = why_not_master(ctx, facts, node, holder)
     return known._replace(
         status=_status(ctx, facts, node),
         role=role(ctx, facts.past, node),
@@ -125,7 +124,7 @@ def _node(ctx: StepContext, facts: DaemonFacts, node: NodeId, holder: Holder | N
         prio=member.prio if member else None,
         witness=member is not None and member.witness,
         votes=member.votes if member else None,
-        heard_ms=0 if own else (ctx.now - contact.at) // 1000 if contact else None,
+        heard_ms=None if silent_us is None else silent_us // 1000,
         current=identity == ctx.decided.identity if identity else None,
         key=known.key if heard else "",
         attachments=known.attachments if heard else (),

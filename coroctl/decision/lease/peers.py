@@ -73,6 +73,16 @@ def heard(ctx: StepContext, heartbeat: Heartbeat) -> bool:
     return False
 
 
+def noticed(ctx: StepContext, sender: NodeId, message_id: MessageId) -> None:
+    """Record a sign of life like a datagram of an incarnation that is not accepted yet: `hello` passes it on."""
+    incarnation = message_id.incarnation
+    known = ctx.peers.get(sender) or duplicate_nodeids.replaced(ctx, None, incarnation)
+    is_accepted = known.advertised is not None and known.incarnation == incarnation
+    if sender in contacts(ctx) and not is_accepted and not duplicate_nodeids.is_rival(ctx, sender, known, incarnation):
+        known = ctx.peers.get(sender, known)
+        ctx.peers = {**ctx.peers, sender: duplicate_nodeids.note_unknown_incarnation(ctx, known, message_id)}
+
+
 def contacts(state: State | StepContext) -> frozenset[NodeId]:
     """Return the nodes to exchange heartbeats with: all nodes of the file, and the voters of each entry that may count.
 
@@ -152,6 +162,7 @@ def accept(ctx: StepContext, known: Peer, heartbeat: Heartbeat, echo: int, named
         echoed=echoed,
         echoed_with_vote=echoed_with_vote,
         advertised=advertised,
+        stranger=known.stranger if known.advertised else None,
         heard_at=ctx.now if mutual else known.heard_at,
         echo_and_hello=(heartbeat.echo, heartbeat.hello),
     )

@@ -40,8 +40,6 @@ class NodeFact(NamedTuple):
     """When the node stops counting as heard, unless another heartbeat comes: L after what it has echoed."""
     echoed: int
     """The newest sequence of this incarnation that the node has processed (a clock reading); 0: none."""
-    stranger: MessageId | None
-    """A datagram of another incarnation of the node that is not accepted yet."""
     echo_and_hello: tuple[dict[NodeId, MessageId], dict[NodeId, MessageId]]
     """The nodes that the other node hears, by echo and hello."""
 
@@ -94,6 +92,8 @@ class Facts(NamedTuple):
     members_in_file: tuple[Member, ...] = ()
     takeover_waits: bool = False
     """`takeover_waits: fence` is in force, so `unreleased` is not only about a shared disk."""
+    strangers: tuple[tuple[NodeId, MessageId], ...] = ()
+    """For each node, the newest datagram of an incarnation that is not accepted yet."""
 
     def is_closed(self, node: NodeId) -> bool:
         """Return True if the node is in maintenance, and so gets no further VMs."""
@@ -140,6 +140,7 @@ def facts_of(state: State, now: int) -> Facts:
         settings.service_stop_us,
         settings.members,
         state.disk.wanted.decided.takeover_waits,
+        strangers=tuple((node, peer.stranger) for node, peer in state.peers.items() if peer.stranger),
     )
 
 
@@ -170,7 +171,6 @@ def node_fact(peer: Peer, advertised: AdvertisedState, floor: int, state: State,
         member is not None and member.suspended,
         peer.echoed + state.files.settings.lease_us,
         peer.echoed,
-        peer.stranger,
         peer.echo_and_hello,
     )
 

@@ -1,4 +1,4 @@
-"""A cluster with a database, hooks and a writing client is upgraded by .deb from each release that had one."""
+"""A cluster with a database, hooks and a writing client is upgraded by .deb, one node at a time."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 from coroctl import __version__
 from coroctl.lab.lifecycle import Wanted
 from tests.checker.checker import Checker
-from tests.compat import RELEASES, version_of
+from tests.compat import ROLLING, version_of
 from tests.lab.corolistener.cluster import Cluster, edit
 from tests.lab.corolistener.operations.test_upgrade import GIT_ENVIRONMENT, running_version
 from tests.lab.corolistener.services.writer import Writer
@@ -19,7 +19,7 @@ from tests.safety import must_hold
 
 pytestmark = [pytest.mark.lab, pytest.mark.long(piece="packages"), pytest.mark.timeout(1800)]
 
-# ace2a5d7 knows one unit only, and leaves its mount to systemd.
+# The service is one unit, whose mount systemd stops.
 SET_UP = """
 systemctl disable --now corolistener; systemctl stop corolistener-guard
 rm -rf /run/systemd/system/*.d/50-corolistener.conf /etc/systemd/system/coroctl-lab.target.wants/corolistener.service
@@ -33,7 +33,7 @@ chmod 755 /etc/corolistener/hooks.d/note
 packages = test_packages.packages
 
 
-@pytest.fixture(params=RELEASES[1:])
+@pytest.fixture(params=ROLLING)
 def release(request):
     return request.param
 

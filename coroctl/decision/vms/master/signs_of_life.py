@@ -47,11 +47,9 @@ def message_ids_of(ctx: VmStepContext) -> dict[NodeId, dict[tuple[NodeId, int], 
 
     0: the node's own heartbeat; 1: a datagram that is not accepted yet; 2, 3: another node's echo and hello.
     """
-    found: dict[NodeId, dict[tuple[NodeId, int], MessageId]] = {}
+    found = {who: {(who, 1): message_id} for who, message_id in ctx.facts.strangers}
     for who, fact in ctx.facts.nodes.items():
         found.setdefault(who, {})[who, 0] = fact.message_id
-        if fact.stranger is not None:
-            found[who][who, 1] = fact.stranger
         if not ctx.instance.mutation_flags.signs_through_others:
             continue
         for how, names in enumerate(fact.echo_and_hello):

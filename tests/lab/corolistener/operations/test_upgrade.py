@@ -1,4 +1,4 @@
-"""The nodes of a cluster are upgraded one after the other: from the last release, from 0.1, and to a newer protocol."""
+"""The nodes of a cluster are upgraded one after the other: from earlier releases, and to a newer protocol."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ import re
 import shutil
 import subprocess
 import time
-from itertools import permutations
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -18,24 +17,18 @@ from coroctl.lab.host.run import until
 from coroctl.lab.installation import PYTHON
 from tests.checker.checker import Checker
 from tests.checker.register import Verdict
-from tests.compat import LAST_RELEASE, version_of
+from tests.compat import LAST_RELEASE, ROLLING, version_of
 from tests.lab.corolistener.changes import Asking
 from tests.lab.corolistener.cluster import LEASE_S, Cluster
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
 
 PROGRAM = Path(coroctl.__file__).parent
-RELEASE_0_1 = "8f3fd1b"
-"""The last commit of that release."""
-NFTABLES = Path("/usr/lib/python3/dist-packages/nftables")
-"""That release imports this module; `scripts/debian-packages upgrade` installs it."""
 GIT_ENVIRONMENT = dict(os.environ)
 """It still has SUDO_UID, without which git refuses root the checkout of the user who has called sudo."""
-ORDERS = pytest.mark.parametrize("order", tuple(permutations(range(3))), ids=lambda order: "-".join(map(str, order)))
-"""0 is the master at the beginning, 1 the next one."""
 
 
 def installed(cluster: Cluster, name: str) -> Path:
@@ -60,7 +53,10 @@ def install(cluster: Cluster, name: str, program: Path) -> None:
 
 
 def upgrade(cluster: Cluster, order: tuple[int, ...], change: Callable[[str], None]) -> None:
-    """Node by node; after each there is one master, and an operator at any node can change a priority."""
+    """Node by node; after each there is one master, and an operator at any node can change a priority.
+
+    In `order`, 0 is the master at the beginning, and 1 the next one.
+    """
     master = cluster.settle()
     following = cluster.best(without=master)
     (last,) = set(cluster.lab.names) - {master, following}
@@ -108,17 +104,6 @@ def unpack(commit: str, folder: Path) -> Path:
     return folder / "coroctl"
 
 
-@pytest.fixture
-def release_0_1(cluster: Cluster, tmp_path: Path) -> Iterator[None]:
-    """All nodes begin with it, and without any state."""
-    program = unpack(RELEASE_0_1, tmp_path)
-    for name in cluster.lab.names:
-        shutil.copytree(NFTABLES, installed(cluster, name).with_name("nftables"), dirs_exist_ok=True)
-    begin_with(cluster, program)
-    yield
-    begin_with(cluster, PROGRAM)
-
-
 def begin_with(cluster: Cluster, program: Path) -> None:
     """Stop all, install it everywhere, start all. Terms begin anew, and so do the logs that tell of them."""
     for name in cluster.lab.names:
@@ -129,29 +114,23 @@ def begin_with(cluster: Cluster, program: Path) -> None:
     cluster.checker.mark()
 
 
-@pytest.mark.long(piece="packages")
-@pytest.mark.usefixtures("release_0_1")
-@ORDERS
-def test_an_upgrade_from_release_0_1(cluster: Cluster, order: tuple[int, ...]) -> None:
-    marks = cluster.marks()
-    upgrade(cluster, order, lambda name: install(cluster, name, PROGRAM))
-    assert not [line for name in cluster.lab.names for line in cluster.lines(name, "lease-lost", since=marks)]
-    cluster.finish(silence_ms=LEASE_S * 1000)
-
-
 def running_version(cluster, name):
     return cluster.lab.snapshot(name)["program"]
 
 
-def test_a_rolling_upgrade_from_the_last_release_costs_one_switchover(listening_lab, tmp_path):
+@pytest.mark.parametrize(
+    "release",
+    [*(pytest.param(release, marks=pytest.mark.long(piece="packages")) for release in ROLLING[:-1]), LAST_RELEASE],
+)
+def test_a_rolling_upgrade_costs_one_switchover(release, listening_lab, tmp_path):
     """As docs/guide/install.md has it: the standbys, and then the master."""
     with Checker(listening_lab) as checker:
         cluster = Cluster(listening_lab, checker)
-        begin_with(cluster, unpack(LAST_RELEASE, tmp_path))
+        begin_with(cluster, unpack(release, tmp_path))
         master, leases = cluster.settle(), cluster.leases()
         following, marks = cluster.best(without=master), cluster.marks()
         for name in sorted(cluster.lab.names, key=lambda name: name == master):
-            assert running_version(cluster, name) == version_of(LAST_RELEASE)
+            assert running_version(cluster, name) == version_of(release)
             install(cluster, name, PROGRAM)
             cluster.lab.run(name, "systemctl", "restart", "corolistener", timeout_s=60)
             cluster.wait_eligible(name)

@@ -7,7 +7,6 @@ import fcntl
 import json
 import re
 import struct
-import subprocess
 import time
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -17,7 +16,6 @@ from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from coroctl.lab.vms import vms
 from coroctl.lab.vms.vms import SHARED
-from tests.lab.corolistener.operations.test_upgrade import GIT_ENVIRONMENT, PROGRAM, install
 from tests.lab.corolistener.vms.vm_cluster import RECOVERED_S, VmCluster
 from tests.safety import must_hold
 
@@ -29,7 +27,6 @@ if TYPE_CHECKING:
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(400)]
 
-FORMER_RELEASE = "ace2a5d7"
 SECTOR = 512
 STATE_FILES = "/var/lib/libvirt/qemu/nvram/vm1_VARS.fd /var/lib/libvirt/swtpm/*/tpm2/tpm2-00.permall"
 
@@ -339,39 +336,3 @@ def test_a_disk_lock_that_outlives_its_node_delays_the_recovery_and_no_more(vm_c
     vm.must_have_kept(written)
     lab.until(lambda: not alarms(vm_cluster, witness), 60, "the alarm to end")
     vm_cluster.finish(("vm3",), victim)
-
-
-@pytest.mark.long(piece="packages")
-def test_an_upgrade_brings_the_inventory_up_to_date(vm_cluster: VmCluster, tmp_path: Path) -> None:
-    """The owner is upgraded first: nodes of the former release decode what it reports, and store what it has read."""
-    vm, lab, cluster = Vm(vm_cluster, "vm1"), vm_cluster.lab, vm_cluster.cluster
-    archive = ["git", "-C", str(PROGRAM.parent), "archive", FORMER_RELEASE, "coroctl"]
-    found = subprocess.run(archive, env=GIT_ENVIRONMENT, capture_output=True, check=False)
-    if found.returncode:
-        pytest.skip(f"release {FORMER_RELEASE} is not here: {found.stderr.decode()}")
-    subprocess.run(["tar", "-x", "-C", tmp_path], input=found.stdout, check=True)
-
-    def change_release(node: str, program: Path) -> None:
-        install(cluster, node, program)
-        lab.run(node, "systemctl", "restart", "corolistener", timeout_s=60)
-        cluster.settle()
-
-    for node in lab.names:
-        change_release(node, tmp_path / "coroctl")
-    if vm.node() == cluster.settle():
-        assert vm_cluster.order("promote", vm.other_node())
-    vm.shell("virsh snapshot-create-as vm1 unnoticed --disk-only --no-metadata")
-    vm.shell(f"truncate -s 1M {SHARED}/hot.img; virsh attach-disk vm1 {SHARED}/hot.img vdc")
-    owner, master = vm.node(), cluster.settle()
-    change_release(owner, PROGRAM)
-    lab.until(lambda: "disk vdc" in alarms(vm_cluster, owner), 60, "a notice in the heartbeats")
-    assert not vm_cluster.order("vm", "move", "vm1", master)
-    assert "has not stored its changed definition" in str(vm_cluster.picture()["vm1"]["stayed"])
-    assert "vm1.unnoticed" not in lab.run(master, "coroctl", "inventory", "export")
-    change_release(master, PROGRAM)
-    if cluster.settle() not in (owner, master):  # The role has gone to the node that is not upgraded.
-        assert vm_cluster.order("promote", owner)
-    vm.wait_stored("vm1.unnoticed")
-    change_release(vm.other_node(master), PROGRAM)
-    vm.move_cold(master)
-    must_hold(vm.disks()["hda"] == "vm1.unnoticed", "vm1 runs on the image from before its snapshot")
