@@ -50,6 +50,12 @@ _NOT_ELIGIBLE: Final = (  # decision/lease_types.py:Reason
     Row("cut-off", WARNING, "cut off from the service network", "check that node's cable, switch port and VLAN"),
 )
 _NOT_MASTER: Final = (  # status/node_roles.py:why_not_master
+    Row(
+        "storage-fenced",
+        WARNING,
+        "its storage port may be closed",
+        "reboot the node, then open its port, then run `coroctl resume NODE`",
+    ),
     Row("witness", INFO, "only votes"),
     Row("standby", INFO, "{holder:node} holds the lease"),
     Row("no-holder", INFO, "no node holds the lease yet"),

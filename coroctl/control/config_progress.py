@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.changes import KEEP_THE_FILE, ChangeKind
+from coroctl.control.preflight import PORT
 from coroctl.control.role_outcome import RoleOutcome
 from coroctl.model import NodeId, NodeStatus, Role, label
 
@@ -45,7 +46,8 @@ class ConfigProgress:
         self._preflight = preflight
         self._adopts = operation.action is ChangeKind.ADOPT
         """Whether one node takes over an existing file; every other change makes a new version."""
-        self._keeps_file = operation.action in KEEP_THE_FILE
+        self._readmits = any(check.name == PORT for check in preflight.checks)
+        self._keeps_file = operation.action in KEEP_THE_FILE or self._readmits
         self._version = preflight.seen.version + (0 if self._keeps_file else 1)
         self._role: RoleOutcome | None = None
         """It has the latest status; None until the daemon has sent one."""
@@ -71,6 +73,8 @@ class ConfigProgress:
         awaited = (node for node in self._concerned(snapshot) if self._adopts or node.status in _MAY_BE_MEMBER)
         if late := [label(node) for node in awaited if node.config_sha256 and not self._has_loaded(node, status)]:
             return f"not loaded by {', '.join(late)}"
+        if self._readmits and (node := snapshot.node(self._operation.node)) and node.storage_fenced:
+            return f"{label(node)} is still out of service"
         if move := self._role.missing():
             return move
         node = snapshot.node(self._operation.node) if self._operation.action is ChangeKind.SUSPEND else None

@@ -11,6 +11,8 @@ from coroctl.typed_json import plain, read
 
 SILENCE_MS = 100
 """Milliseconds: a switchover blocks the virtual IP for less than this, unless it waits for the service."""
+PORT = "port"
+"""The check that only the resumption of a fenced node has. That change makes no new file."""
 FORECAST = "forecast"
 """The check that passes if the effects on the master role are known."""
 APPLIED = "applied"

@@ -122,6 +122,7 @@ class RoleOutcome:
     def _best(self) -> Node | None:
         """Return the first in rank of the nodes that may be master, now or within seconds."""
         fit = (node for node in self.status.snapshot.nodes if node.prio and not node.suspended and _is_fit(node))
+        fit = (node for node in fit if not node.storage_fenced)
         return max(fit, key=lambda node: rank(node.prio, node.nodeid), default=None)
 
     def _is_known(self, node: Node) -> bool:

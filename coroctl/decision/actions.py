@@ -100,6 +100,8 @@ class LogEvent(Enum):
     COMMITTED = "committed"
     WITHDRAWN = "withdrawn"
     VOTES = "votes"
+    STORAGE_FENCED = "storage-fenced"
+    READMITTED = "readmitted"
     NEWEST_DATA = "newest-data"
     DATA_ABANDONED = "data-abandoned"
 

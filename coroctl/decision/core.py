@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING, NamedTuple, assert_never
 
 from coroctl.decision import election, events
 from coroctl.decision.actions import Action, Alarm, Wake
-from coroctl.decision.config import adopt, member, requests, rollout
+from coroctl.decision.config import adopt, closed_ports, member, requests, rollout
 from coroctl.decision.events import (
     AddressGone,
     Answered,
     Asked,
     CaughtUp,
+    ClosingPorts,
     ConfigurationLoaded,
     CorosyncGone,
     DeadManCommitted,
@@ -181,6 +182,8 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
             promotion.service_lost(ctx, why, shutdown=shutdown, hung=hung)
         case Silenced(node):
             former_holders.silenced(ctx, node)
+        case ClosingPorts(nodes):
+            closed_ports.closing(ctx, nodes)
         case AddressGone(which):
             promotion.address_gone(ctx, which)
         case DeadManGone():

@@ -137,6 +137,12 @@ class Silenced(NamedTuple):
     node: NodeId
 
 
+class ClosingPorts(NamedTuple):
+    """The nodes for which an agent with `cuts = storage` is running, or waits for `closed_ports.may_close`."""
+
+    nodes: frozenset[NodeId]
+
+
 class ServiceLost(NamedTuple):
     """The master's service has ended, or does not answer."""
 
@@ -281,6 +287,7 @@ Event = (
     | Late
     | ServiceLost
     | Silenced
+    | ClosingPorts
     | AddressGone
     | DeadManGone
     | ConfigurationLoaded

@@ -90,11 +90,20 @@ class Entry(NamedTuple):
     votes: Weights
     """Empty in a staged file of release 0.1: the votes are unchanged."""
     suspended: tuple[SomeNode, ...] = ()
-    """Nodes that operators have suspended. The entry lists them so that a node knows it before it has the file."""
+    """Nodes that the file suspends, so that they know it before they have the file; and twice, those in `fenced`."""
     takeover_waits: bool = False
     """The setting `takeover_waits: fence`, in the entry for the same reason as `suspended`."""
     replication: Replication | None = None
     """None without `replica_position`, and in an entry that has come through protocol 4."""
+
+    @property
+    def fenced(self) -> frozenset[NodeId]:
+        """The nodes whose storage ports may be closed (D5). A field of its own would be lost in protocols 4 and 5."""
+        return frozenset(node for node in self.suspended if self.suspended.count(node) > 1)
+
+    def with_fenced(self, nodes: frozenset[NodeId]) -> Entry:
+        by_file = {node for node in self.suspended if self.suspended.count(node) % 2}
+        return self._replace(suspended=tuple(sorted((*by_file, *nodes, *nodes))))
 
     def follows(self, loaded: Entry) -> bool:
         """Return True if this entry has the file that `loaded` stands for, and all its votes."""

@@ -88,6 +88,8 @@ class MutationFlags(NamedTuple):
     """R6: a master that fails node_check hands over only to a node that can be confirmed."""
     waits_whatever_the_file: bool = True
     """P1c: no change of the nodelist ends the wait for a former holder."""
+    closed_port_suspends: bool = True
+    """D5: a node is taken out of service before its storage port is closed."""
 
 
 NO_MUTATION = MutationFlags()

@@ -319,6 +319,10 @@ class Operations(NamedTuple):
     """True once whatever former holders may have had decided is known and taken care of (see config/rollout.py)."""
     priority_raised: bool = False
     """True once this node's priority has been raised since the promotion, or need not be."""
+    closing: frozenset[NodeId] = frozenset()
+    """The nodes whose storage ports this daemon is closing (D5)."""
+    fenced: frozenset[NodeId] = frozenset()
+    """All that were in `closing` under this lease, and have not been resumed since."""
     raise_at: int = 0
     outranked_at: int = 0
     """Since when a minority has loaded a file with a higher version than the cluster's; 0 if none has."""

@@ -250,6 +250,8 @@ class Node(NamedTuple):
     """Whether the service has ever answered on the node as master; None if not known."""
     last_served: int | None = None
     """When it last did, in seconds since 1970; None unless `has_served`."""
+    storage_fenced: bool = False
+    """Whether the node is out of service because its storage port may be closed."""
 
 
 FROM_COROSYNC = (

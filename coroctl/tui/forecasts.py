@@ -74,7 +74,7 @@ def _of_node(node: Node) -> object:
         (node.nodeid, node.name, node.status, node.role, node.prio, node.votes, node.config_sha256),
         (node.current, node.eligible, node.can_vote, node.fenced_at, node.cause and node.cause.code),
         [(link.number, link.connected) for link in node.links],
-        (node.suspended, node.barred, node.watchdog_ms, node.free_mib is None, node.attachments),
+        (node.suspended, node.storage_fenced, node.barred, node.watchdog_ms, node.free_mib is None, node.attachments),
         [one.code for one in node.alarms],
         node.replica and (node.replica.state, node.replica.data_term, node.replica.awaited),
     )

@@ -31,6 +31,7 @@ DIRECTED = {
     "start_holdoff": "rule-start-holdoff",
     "trusted_vouch": "rule-trusted-vouch",
     "doubt_needs_all": "rule-doubt-needs-all",
+    "closed_port_suspends": "port-closed-on-a-live-node",
     "staging": "rule-staging",
     "position_stops_receiving": "rule-position-stops-receiving",
     "position_after_service": "rule-position-after-service",

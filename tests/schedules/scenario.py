@@ -111,6 +111,7 @@ def build(
         fencing=Fencing(script.options.get("fencing", "none")),
         takeover_waits=script.options.get("takeover_waits") == "fence",
         recover_stopped=script.options.get("stopped") == "recover",
+        read_only=script.options.get("file") == "read-only",
         migrates=script.options.get("migration") == "on",
         replica_sync=script.number("sync", 1) if "sync" in script.options else None,
     )
@@ -129,6 +130,8 @@ def build(
         vm_mutation_flags=vm_mutation_flags,
     )
     cluster.power.timeout_us = script.number("watchdog", 0) * SECOND
+    if script.options.get("cuts") == "storage":
+        cluster.power.cut_storage()
     cluster.torn = float(script.options.get("torn", "0.5"))
     cluster.daemon_first = float(script.options.get("daemon_first", "0.5"))
     cluster.corosync.detect_us = script.number("detect", 3500) * 1000

@@ -63,6 +63,8 @@ class Schedule(NamedTuple):
     vms: bool = False
     """Whether there are VMs beside the database."""
     service_first: bool = False
+    cuts_storage: bool = False
+    """Whether the fence agents close storage ports instead of cutting the power."""
 
     def __str__(self) -> str:
         """Return the commands of a scenario."""
@@ -75,6 +77,7 @@ class Schedule(NamedTuple):
         words += [] if self.replica_sync is None else [f"sync={self.replica_sync}"]
         words += ["takeover_waits=fence"] if self.takeover_waits else []
         words += [f"shared_disk={','.join(map(str, self.shared_disk))}"] if self.shared_disk else []
+        words += ["cuts=storage"] if self.cuts_storage else []
         words += ["witness=1"] if self.witness else []
         words += ["vms=1"] if self.vms else []
         words += ["order=service-first"] if self.service_first else []
@@ -133,6 +136,8 @@ def cluster_of(
         vm_mutation_flags=vm_mutation_flags,
     )
     cluster.power.timeout_us = schedule.watchdog_s * SECOND
+    if schedule.cuts_storage:
+        cluster.power.cut_storage()
     for node, sim_node in cluster.sim_nodes.items():
         sim_node.services.shared_disk = node in schedule.shared_disk
     cluster.start()

@@ -84,7 +84,7 @@ def switch_over(cluster: Cluster, target: Hypervisor, name: str) -> None:
     """End a migration by virsh: the VM is off on its source, and runs on the target at once."""
     hypervisors = (sim_node.vm_core.hypervisor for sim_node in cluster.sim_nodes.values())
     source = next((one for one in hypervisors if name in one.running() and name not in one.leaving), None)
-    if source is None:
+    if source is None or not target.is_live(name):
         target.drop(name)
         return
     vm = source.all[name]
@@ -143,6 +143,12 @@ def on(cluster: Cluster, fault: Fault) -> None:
     cluster.sim_nodes[NodeId(fault.node)].power_on()
 
 
+def open_port(cluster: Cluster, fault: Fault) -> None:
+    """Reboot a node, and open its storage port."""
+    assert cluster.power.switch is not None
+    cluster.power.switch.open(NodeId(fault.node))
+
+
 def shutdown(cluster: Cluster, fault: Fault) -> None:
     """Shut the whole node down cleanly, and power it on again later."""
     sim_node = cluster.sim_nodes[NodeId(fault.node)]
@@ -154,6 +160,7 @@ def shutdown(cluster: Cluster, fault: Fault) -> None:
 BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.AGENT: agent,
     Kind.ON: on,
+    Kind.OPEN_PORT: open_port,
     Kind.SHUTDOWN: shutdown,
     Kind.DEFINE_VM: define_vms,
     Kind.VM_GONE: vm_gone,

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
+from coroctl.decision.mutation_flags import NO_MUTATION
+from coroctl.decision.settings import Fencing
 from coroctl.decision.vms.types import NodeFailed
-from tests.schedules import schedule
+from tests.schedules import scenario, schedule
 from tests.schedules.fence_schedule import draw_fenced, draw_halted
 from tests.sim.seeds import batches, quick
 
@@ -44,3 +48,23 @@ def test_a_takeover_that_waits_for_the_fence_has_no_second_speaker_beside_it(see
 def test_many_takeovers_that_wait_for_the_fence(seeds: range) -> None:
     for seed in seeds:
         assert not schedule.run(draw_halted(seed))[0].violations, seed
+
+
+@pytest.mark.parametrize("seeds", [quick(13), *batches(0, 200, size=50)])
+def test_random_schedules_with_storage_fencing(seeds: range) -> None:
+    lines = []
+    for seed in seeds:
+        drawn = draw_fenced(seed)
+        drawn = drawn._replace(fencing=Fencing.AGENT, cuts_storage=True, check_liveness=False)
+        result, cluster = schedule.run(drawn, keep_events=True)
+        assert not result.violations, seed
+        lines += [line.text for line in cluster.events]
+    assert "its storage port is closed" in lines
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("folder", sorted(Path(__file__).parents[1].glob("scenarios/port-*")), ids=lambda one: one.name)
+def test_each_scenario_with_a_closed_port_needs_the_rule(folder: Path) -> None:
+    script = scenario.parse((folder / "commands").read_text())
+    violations, _ = scenario.play(script, NO_MUTATION._replace(closed_port_suspends=False))
+    assert "D5" in {one.promise for one in violations}

@@ -151,6 +151,8 @@ class Checker:
     def stepped(self, sim_node: Node, before: State, after: State) -> None:
         """After a step of the lease core, record a newly decided file and a new lease (P8)."""
         claim, decided = after.claim, after.disk.wanted.decided
+        if self.cluster.power.switch is not None:
+            self.cluster.power.switch.stepped(before, after)
         if decided.ballot.term and decided.identity not in self.decided:
             self.decided.add(decided.identity)
             file = self.cluster.files[decided.identity]
@@ -207,7 +209,8 @@ class Checker:
 
     def answered(self, answer: Answer) -> None:
         """Record an answer to an operator, and check it against the loaded files (P3)."""
-        if self.vms.answered(answer):
+        switch = self.cluster.power.switch
+        if self.vms.answered(answer) or (switch is not None and answer.id in switch.readmissions):
             return
         self.answers.setdefault(answer.id, set()).add(answer.verdict)
         if answer.verdict is Verdict.REFUSED and answer.id in self.loaded:

@@ -88,6 +88,7 @@ class Kind(Enum):
     PULL_SLOW = "pull-slow"
     AGENT = "agent"
     ON = "on"
+    OPEN_PORT = "open-port"
     SHUTDOWN = "shutdown"
     LAG = "lag"
     POSITION_FAILS = "position-fails"

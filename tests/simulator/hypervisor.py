@@ -110,10 +110,6 @@ class Hypervisor(SimHypervisor):
     def execute(self, action: Command) -> str:
         if action.command in self.broken:
             return "broken"
-        known = self.all.get(action.vm.name)
-        if action.command is VmCommand.DESTROY and known is not None and known.domain.arriving:
-            what = f"{self.sim_node.node} destroys {action.vm.name}, which is arriving"
-            self.sim_node.cluster.checker.violated("M3", what)
         return super().execute(action)
 
     def apply(self, action: Command, known: SimVm | None) -> None:

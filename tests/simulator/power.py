@@ -14,8 +14,11 @@ from coroctl.decision.vms.facts import facts_of
 from coroctl.decision.vms.node.watchdog import may_feed
 from coroctl.decision.vms.types import Seen
 from coroctl.sim.clock import MS, SECOND
+from tests.simulator.storage_switch import StorageSwitch
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from coroctl.decision.vms.actions import Fence
     from coroctl.decision.vms.events import Event
     from coroctl.model import NodeId
@@ -50,11 +53,27 @@ class Power:
         """The running watchdogs, and when each was fed last (true time)."""
         self.repaired_at = 0
         self.calls = 0
+        self.switch: StorageSwitch | None = None
+        """With `cuts = storage`, the agents close its ports instead of cutting the power."""
+
+    def cut_storage(self) -> None:
+        self.switch = StorageSwitch(self.cluster)
+
+    def has_disks(self, sim_node: Node) -> bool:
+        return self.switch is None or sim_node.node not in self.switch.closed
 
     # Agents
 
     def fence(self, caller: Node, action: Fence) -> None:
         """Call the node's agent. The caller gets its result as a `Fenced`."""
+        if self.switch is not None:
+            self.switch.fence(caller, action)
+        else:
+            ends_us, end = self.run_agent(caller, action, self.switch_off)
+            self.cluster.timeline.after(ends_us, caller.vm_core.deliver_to, caller.incarnation, end)
+
+    def run_agent(self, caller: Node, action: Fence, off: Callable[[Node, int], None]) -> tuple[int, Fenced]:
+        """Have `off` called when the agent acts. Return how long the call takes, and its result."""
         target, timeline = self.cluster.sim_nodes.get(action.node), self.cluster.timeline
         self.calls += 1
         kind = self.agents.get(action.node, "good")
@@ -72,8 +91,8 @@ class Power:
             case _:
                 pass
         if target is not None and kind in ("good", "blind", "late"):
-            timeline.after(2 * HANGS_US if kind == "late" else OFF_US, self.switch_off, target, timeline.now)
-        timeline.after(ends_us, caller.vm_core.deliver_to, caller.incarnation, end)
+            timeline.after(2 * HANGS_US if kind == "late" else OFF_US, off, target, timeline.now)
+        return ends_us, end
 
     def good_again(self, node: NodeId) -> None:
         """Make the node's agent work again."""
@@ -81,6 +100,8 @@ class Power:
 
     def repair(self) -> None:
         self.agents.clear()
+        if self.switch is not None and not self.repaired_at:
+            self.cluster.timeline.after(0, self.switch.repair)
         self.repaired_at = self.cluster.timeline.now
 
     def switch_off(self, sim_node: Node, asked_at: int) -> None:

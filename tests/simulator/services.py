@@ -72,6 +72,8 @@ class Services(services.Services):
         sim_node = self.sim_node
         if action.step in (Step.ADD_ADDRESS, Step.START_SERVICE) and sim_node.state is not None:
             sim_node.cluster.checker.acts(sim_node, sim_node.state, action.step.value)
+            if sim_node.cluster.power.switch is not None:
+                sim_node.cluster.power.switch.starts(sim_node, action.step.value)
         super().begin(action)
 
     def takes(self, step: Step) -> int:
@@ -107,7 +109,7 @@ class Services(services.Services):
     def run_service(self) -> None:
         if not self.service_runs:
             self.runs += 1
-            self.mounted = self.shared_disk
+            self.mounted = self.shared_disk and self.sim_node.cluster.power.has_disks(self.sim_node)
             super().run_service()
             if self.sim_node.cluster.database is not None:
                 self.sim_node.cluster.database.open(self.sim_node)

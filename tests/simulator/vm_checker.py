@@ -64,7 +64,8 @@ class VmChecker:
             late = (self.ran_until[name] - copied_at) // MS
             self.checker.violated("M6", f"{name} goes on on {sim_node.node} with a memory that is {late} ms too old")
         for other in self.checker.cluster.everywhere():
-            if other is not sim_node and name in other.vm_core.hypervisor.running():
+            share_disks = all(map(self.checker.cluster.power.has_disks, (sim_node, other)))
+            if other is not sim_node and share_disks and name in other.vm_core.hypervisor.running():
                 self.checker.violated("P2", f"{name} runs on {sim_node.node} and {other.node}")
 
     def rests(self, sim_node: Node, since: int) -> None:
@@ -83,6 +84,13 @@ class VmChecker:
         if left:
             names = " ".join(one.name for one in left)
             self.checker.violated("M4", f"{sim_node.node} is suspended, and runs {names}")
+
+    def destroys(self, sim_node: Node, name: str) -> None:
+        """M3: no VM is destroyed that the daemon knows to be arriving. A migration that begins later merely fails."""
+        state = sim_node.vm_core.state
+        domain = (state.local.domains or {}).get(name) if state is not None else None
+        if domain is not None and domain.arriving:
+            self.checker.violated("M3", f"{sim_node.node} destroys {name}, which is arriving")
 
     def pauses(self, sim_node: Node, name: str) -> None:
         """M4: before a node pauses a VM, it notes that on its disk. Called only if the disk works as it should.

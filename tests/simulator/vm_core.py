@@ -111,6 +111,10 @@ class VmCore(SimVmCore):
         if action.command is VmCommand.PAUSE and cluster.timeline.now > self.hindered_until:
             cluster.checker.vms.pauses(self.sim_node, action.vm.name)
         starts = action.command in (VmCommand.START, VmCommand.RESUME)
+        if action.command is VmCommand.DESTROY:
+            cluster.checker.vms.destroys(self.sim_node, action.vm.name)
+        if starts and cluster.power.switch is not None:
+            cluster.power.switch.starts(self.sim_node, f"{action.command.value} {action.vm.name}")
         if starts and lease is not None and lease.environment.role is Role.SUSPENDED:
             cluster.checker.acts(self.sim_node, lease, f"{action.command.value} {action.vm.name}")
 

@@ -40,11 +40,13 @@ def _instead(
     """Return the advice that fits better, with its further fields; an empty one if the usual advice fits."""
     if command == "accept-data-loss":
         return _for_awaited_data(snapshot)
-    if is_proxmox(snapshot):
+    node = snapshot.node(fields.get("node"))
+    keeps_file = command == "resume" and node is not None and node.storage_fenced and not node.suspended
+    if is_proxmox(snapshot) and not keeps_file:
         return instead.ON_PROXMOX[command], {}
     if command == "promote":
         return _for_a_switchover(snapshot, mastership)
-    if command == "maintenance" and (node := snapshot.node(fields.get("node"))):
+    if command == "maintenance" and node:
         return _for_an_end(snapshot, node), {}
     return instead.NO_HOLDER if command == "node add" and mastership.lease is None else "", {}
 

@@ -52,6 +52,7 @@ def mastership(snapshot: Snapshot) -> Iterator[Finding]:
     raised = [*_reported(snapshot, mastership)]
     reports = {(one.node, one.key): one for one in raised}
     yield from (one for one in raised if one.key not in (_TAKEOVER, _UNREACHABLE, _UNSERVED))
+    yield from (found("node.storage-fenced", node.nodeid) for node in snapshot.nodes if node.storage_fenced)
     if (master := snapshot.node(mastership.master)) is not None:
         yield from _unserved(snapshot, mastership, master, reports)
         yield from _commits_wait(snapshot, mastership, master, reports)
@@ -173,7 +174,7 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
 
 def is_suspended(node: Node) -> bool:
     """Whether an operator has suspended the node. One without quorum has that role, too, and cannot be resumed."""
-    return node.role is Role.SUSPENDED and not lacks_quorum(node)
+    return node.role is Role.SUSPENDED and not lacks_quorum(node) and not node.storage_fenced
 
 
 def lacks_quorum(node: Node) -> bool:

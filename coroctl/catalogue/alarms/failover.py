@@ -127,6 +127,9 @@ ROWS = (
         " then run coroctl maintenance {node:node word} --end",
         explains="node.suspended/maintenance", command="maintenance"),
     Row("corolistener/warning", DEGRADED, "{detail}", "check journalctl -u corolistener"),  # from another release
+    Row("node.storage-fenced", IMPAIRED, "{node:node} is out of service: fencing may have closed its storage port",
+        "reboot {node:node}, then open its port, then run coroctl resume {node:node word}",
+        explains="machines.paused", command="resume", on=ANY_NODE),
     Row("node.suspended", MINOR, "{node:node} is suspended and cannot take over",
         "when its maintenance is over: coroctl resume {node:node word}", action="resume",
         command="resume", on=ANY_NODE),

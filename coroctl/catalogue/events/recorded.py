@@ -62,6 +62,13 @@ IN_HISTORY: Final = {
         Row(
             "data-abandoned", WARNING, "the failover continues without the data of {detail:node}, as an operator asked"
         ),
+        Row(
+            "storage-fenced",
+            WARNING,
+            "{detail:node} is taken out of service, because its storage port is being closed",
+            "reboot that node, then open its port, then run `coroctl resume NODE`",
+        ),
+        Row("readmitted", OK, "{detail:node} was resumed after its storage fence"),
         Row("manager", WARNING, "{who}: {text}"),
         Row("leftovers", WARNING, "{who} could not clean up after the previous corolistener: {why}"),
         Row("no-carrier", WARNING, "{who}: the virtual IP's interface {device} is missing or has no carrier"),
@@ -151,7 +158,7 @@ ONLY_IN_LOG: Final = {
         Row("master", INFO, "{who} is master"),
         Row("coordinator", INFO, "{who} holds the lease, but cannot be master[: {reason}]"),
         Row("slave", INFO, "{who} is standby[: {reason}]"),
-        Row("suspended/suspended", INFO, "{who} is suspended by an operator"),
+        Row("suspended/suspended", INFO, "{who} is suspended until an operator resumes it"),
         Row("hand-over", INFO, "{who} hands over the master role[ to {to:node}]"),
         Row("configuration", INFO, "{who} loaded configuration {version}"),
         Row("committed", INFO, "{who} committed configuration {version}"),

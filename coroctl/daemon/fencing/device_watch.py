@@ -68,7 +68,8 @@ class DeviceWatch:
             power, words = await self._ask(node, device)
         finally:
             timer.cancel()
-        return {Power.ON: "", Power.OFF: "it is running, but reported off: is that its outlet?"}.get(power, words)
+        off = "its storage port is reported as closed" if device.storage else "reported off: is that its outlet?"
+        return {Power.ON: "", Power.OFF: f"it is running, but {off}"}.get(power, words)
 
     def _found(self, node: NodeId, why: str) -> None:
         if why and not self._faults.get(node) and node in self._devices():

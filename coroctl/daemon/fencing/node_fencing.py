@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
     from coroctl.daemon.event_log.entries import Note
+    from coroctl.daemon.fencing.port_calls import PortCalls
     from coroctl.decision.vms.actions import Fence
     from coroctl.model import NodeId
 
@@ -46,6 +47,7 @@ class NodeFencing:
         post_event: Callable[[events.Event], None],
         may_feed: Callable[[], bool],
         note: Note,
+        ports: PortCalls,
     ) -> None:
         self.warnings: dict[str, str] = {}
         """What keeps fencing from working, by the warning's code."""
@@ -58,6 +60,7 @@ class NodeFencing:
         self._post_event = post_event
         self._may_feed = may_feed
         self._note = note
+        self._ports = ports
         self._tasks = Tasks()
         self._watchdog: Watchdog | None = None
         self._nowayout = False
@@ -168,8 +171,10 @@ class NodeFencing:
             return Outcome(False, Power.UNKNOWN, str(error), 0)
         if node not in devices:
             return Outcome(False, Power.UNKNOWN, f"{path}: there is no section for node {node}", 0)
-        why = await refusal(node, devices, names, needs_power=action.needs_power)
-        return Outcome(False, Power.UNKNOWN, why, 0) if why else await fence(node, devices[node])
+        if why := await refusal(node, devices, names, needs_power=action.needs_power):
+            return Outcome(False, Power.UNKNOWN, why, 0)
+        call = self._ports.close if devices[node].storage else fence
+        return await call(node, devices[node])
 
     async def _review(
         self, in_use: Callable[[], bool], takeover_waits: Callable[[], bool], hosts: Callable[[], Iterable[NodeId]]

@@ -18,6 +18,7 @@ from coroctl.daemon.preflight.inputs import Known, Lookup
 from coroctl.daemon.status.vms import inventory_json, summary_json
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision import events as lease
+from coroctl.decision.config import closed_ports
 from coroctl.decision.operator_requests import COLD, ChangeKind, Request
 from coroctl.decision.vms import actions, core, events
 from coroctl.decision.vms.facts import concerned, differs, facts_of
@@ -175,6 +176,9 @@ class VmCoreLoop:
         """Return True if this node's watchdog may be fed now (D2)."""
         known = self.known()
         return known is not None and may_feed(*known)
+
+    def may_close(self, node: NodeId, since: int) -> bool | None:
+        return self._lease is not None and closed_ports.may_close(self._lease, now_us(), node, since)
 
     def pass_on(self, request: Request) -> None:
         edit = request.edit

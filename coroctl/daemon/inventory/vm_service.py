@@ -9,6 +9,7 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.fencing.node_fencing import NodeFencing
+from coroctl.daemon.fencing.port_calls import PortCalls
 from coroctl.daemon.hypervisor.interface import HypervisorError, Route
 from coroctl.daemon.hypervisor.node_hypervisor import NodeHypervisor
 from coroctl.daemon.inventory.storage_thread import StorageThread
@@ -70,7 +71,8 @@ class VmService:
             self.core_loop.post_event(event)
 
         self._storage = StorageThread(folder, post)
-        self._fencing = NodeFencing(self._fence_conf, post, lambda: self.core_loop.may_feed(), reporter.note)
+        ports = PortCalls(post_event, lambda node, since: self.core_loop.may_close(node, since))
+        self._fencing = NodeFencing(self._fence_conf, post, lambda: self.core_loop.may_feed(), reporter.note, ports)
         self._hypervisor = NodeHypervisor(post, reporter.note, self._route, folder)
         adapters = VmAdapters(self._storage, pull, reporter, self._hypervisor, self._fencing)
         self.core_loop = VmCoreLoop(node, adapters, post_event)

@@ -14,11 +14,13 @@ from coroctl.catalogue import reasons
 from coroctl.catalogue.alarms import reported
 from coroctl.catalogue.row import word_for
 from coroctl.changes import ChangeKind, Check, Verdict
+from coroctl.control.preflight import PORT
 from coroctl.daemon.preflight import replica_checks
 from coroctl.daemon.preflight.observed import master_of, reason_of, surveyed_holder
 from coroctl.daemon.preflight.votes import afterwards, changes_list, margin, now, quorum_at_risk, votes_in_words
 from coroctl.daemon.status.node_roles import why_unreachable
 from coroctl.decision.config import adopt
+from coroctl.decision.config.closed_ports import is_readmission
 from coroctl.decision.lease.eligibility import ADDRESS_CHECKS, quorate
 from coroctl.decision.lease_types import NOBODY, PASSING, Identity, Reason
 from coroctl.decision.operator_requests import Request
@@ -170,6 +172,11 @@ def _way_back(subject: Subject) -> str:
     return f"{'' if is_here else 'when it is back, '}coroctl maintenance {word} --end{cold}"
 
 
+def port_is_open(subject: Subject) -> Iterator[Check]:
+    test = f"coroctl fence test {word_for(subject.name)}"
+    yield Check(PORT, Verdict.WARN, f"the storage port of {subject.name} must be open: {test} shows whether it is")
+
+
 def maintenance_goes_on(subject: Subject) -> Iterator[Check]:
     """Warn that `resume` is not the end of a maintenance."""
     if subject.plan.verb is ChangeKind.RESUME and _is_in_maintenance(subject):
@@ -207,7 +214,9 @@ def _eligible(subject: Subject) -> Iterator[Check]:
     member = ctx.files.settings.member(subject.node)
     if reason in PASSING and member is not None and member.suspended:
         reason = Reason.SUSPENDED
-    if reason is None or reason in CURABLE.get(plan.verb, ()):
+    if plan.node in ctx.decided.fenced and not is_readmission(ctx, plan.edit):
+        yield Check("eligible", _grave(subject), f"{name}: {reasons.sentence('storage-fenced')} (see coroctl check)")
+    elif reason is None or reason in CURABLE.get(plan.verb, ()):
         yield Check("eligible", Verdict.PASS, f"{name} can be master")
     elif reason in PASSING:
         yield Check("eligible", Verdict.WARN, f"{name}: {reasons.sentence(reason.value)}; this is temporary")

@@ -16,6 +16,7 @@ from coroctl.daemon.preflight import checks, proxmox_check, replica_checks, sett
 from coroctl.daemon.preflight.inputs import Known, LookedUp, Plan, RoleMove, Subject
 from coroctl.daemon.preflight.observed import master_of, surveyed, surveyed_holder
 from coroctl.daemon.preflight.role_move import STAYS, is_predicted, may_move_role, role_move
+from coroctl.decision.config.closed_ports import is_readmission
 from coroctl.model import rank
 from coroctl.words import listed
 
@@ -53,7 +54,9 @@ def run_checks(
     if plan.verb is ChangeKind.SET:
         finders, tell = setting_checks.CHECKS, _setting_effects
     nothing = _nothing(subject)
-    if not nothing:
+    if is_readmission(ctx, plan.edit):
+        finders = (checks.port_is_open, *finders)
+    elif not nothing:
         finders = (proxmox_check.file_is_writable, *finders)
     # `conf adopt` repairs a node, and must work whatever else does not.
     finders = (*finders, partial(is_predicted, required=not nothing and plan.verb is not ChangeKind.ADOPT))
@@ -96,7 +99,7 @@ def _nothing(subject: Subject) -> str:
             return f"{name} has priority {plan.edit.value} already"
         case ChangeKind.SUSPEND if member is not None and member.suspended:
             return f"{name} is suspended already"
-        case ChangeKind.RESUME if member is not None and not member.suspended:
+        case ChangeKind.RESUME if member is not None and not member.suspended and plan.node not in ctx.decided.fenced:
             return f"{name} is not suspended"
         case ChangeKind.MARK if plan.after.members == ctx.files.settings.members and subject.looked_up.draft.settings:
             return f"{name} has that record already"
@@ -138,6 +141,8 @@ def _in_the_file(subject: Subject) -> str:
             what = f"priority of {name}: {was} -> {_prio_after(plan, plan.node)}"
         case ChangeKind.SUSPEND:
             what = f"{name} is marked as suspended, also across restarts"
+        case ChangeKind.RESUME if is_readmission(ctx, plan.edit):
+            return f"{name} returns to service; corosync.conf stays as it is"
         case ChangeKind.RESUME:
             what = f"{name} is no longer marked as suspended"
         case ChangeKind.NODE_ADD:

@@ -51,7 +51,7 @@ def basis(ctx: StepContext) -> Hashable:
     reasons = ((node, reason_of(ctx, node)) for node in (ctx.instance.node, *ctx.heard))
     return (
         holder and (holder.lease_id, holder.serving),
-        (ctx.files.settings.identity, ctx.decided.identity),
+        (ctx.files.settings.identity, ctx.decided.identity, ctx.decided.fenced),
         (ctx.environment.members, ctx.environment.quorate),
         frozenset((node, None if reason in PASSING else reason) for node, reason in reasons),
     )

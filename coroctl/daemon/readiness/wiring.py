@@ -41,8 +41,11 @@ def _misses_hypervisor(daemon: Observed) -> bool:
 
 
 def _other_hosts(daemon: Observed) -> list[NodeId]:
+    """Return the nodes whose fence devices must report "on". A fenced one is asked as soon as it is resumed."""
+    state = daemon.core_loop.state
+    left_out = {daemon.ready.node, *(state.disk.wanted.decided.fenced if state else ())}
     online = daemon.view.members if daemon.view and _priority(daemon) != 0 else ()
-    return [node for node in online if node != daemon.ready.node and not daemon.file.now.cluster.is_witness(node)]
+    return [node for node in online if node not in left_out and not daemon.file.now.cluster.is_witness(node)]
 
 
 def _fence_occasion(daemon: Observed) -> object:

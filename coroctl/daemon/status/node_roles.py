@@ -93,6 +93,8 @@ def why_not_master(ctx: StepContext, facts: DaemonFacts, node: NodeId, holder: H
     member = ctx.files.settings.member(node)
     if reason is Reason.PRIO_ZERO and member is not None and member.witness:
         return Cause("witness")
+    if reason is Reason.SUSPENDED and node in ctx.decided.fenced:
+        return Cause("storage-fenced")
     if reason is not None:
         return Cause(reason.value)
     if holder is None:

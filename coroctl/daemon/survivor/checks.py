@@ -116,6 +116,8 @@ def effects(situation: Situation) -> Iterator[Effect]:
     yield Effect("role", f"corosync and corolistener restart, and {name} becomes master; it has no standby")
     if own.suspended or own.maintenance or own.prio == 0:
         yield Effect("role", f"a suspension, a maintenance or priority 0 no longer keeps {name} from serving")
+    if situation.ready.node in situation.record.decided.fenced:
+        yield Effect("role", f"fencing may have closed the storage port of {name}: reboot it and open the port first")
     yield Effect(
         "configuration", f"removed for good: {others}; any change after version {cluster.config_version} is lost"
     )

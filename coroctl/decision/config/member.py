@@ -99,9 +99,9 @@ def accept(ctx: StepContext, proposal: Proposal) -> None:
 def needs_no_file(ctx: StepContext, entry: Entry) -> bool:
     """Return True if the entry is stored with the vote: a majority has its file, and a failover may wait for it (R12).
 
-    So every node that can vote can accept it, also with a full disk or a file of its own.
+    So every node that can vote can accept it, also with a full disk or a file of its own. D5 needs the same.
     """
-    return entry.replication is not None and entry.identity == ctx.decided.identity
+    return bool(entry.replication or entry.fenced or ctx.decided.fenced) and entry.identity == ctx.decided.identity
 
 
 def is_here(ctx: StepContext, identity: Identity) -> bool:

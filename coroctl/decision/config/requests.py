@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.changes import KEEP_THE_FILE
 from coroctl.decision.actions import ForwardToVms, Relay, Reply
-from coroctl.decision.config import rollout
+from coroctl.decision.config import closed_ports, rollout
 from coroctl.decision.lease.eligibility import removed
 from coroctl.decision.lease.holder import holds
 from coroctl.decision.lease_types import LeaseState
@@ -128,7 +128,8 @@ def handle(ctx: StepContext, request: Request) -> None:
         edit = request.edit._replace(request=request.id)
         if edit.verb is ChangeKind.PROMOTE:
             edit = edit._replace(value=ctx.files.settings.largest() + 1)
-        rollout.begin(ctx, edit, request.origin)
+        begin = closed_ports.readmit if closed_ports.is_readmission(ctx, edit) else rollout.begin
+        begin(ctx, edit, request.origin)
 
 
 def objection(ctx: StepContext, request: Request) -> str:
@@ -138,7 +139,9 @@ def objection(ctx: StepContext, request: Request) -> str:
         return f"{MOVED_ON}: the term has changed"
     if request.edit.verb in KEEP_THE_FILE:
         return ""
-    if settings.read_only:
+    if request.edit.verb is ChangeKind.RESUME and request.edit.node in ctx.operations.closing:
+        return "its fence agent is still running, and may yet close its storage port"
+    if settings.read_only and not closed_ports.is_readmission(ctx, request.edit):
         return READ_ONLY
     if request.identity != settings.identity:
         return f"{MOVED_ON}: the configuration has changed"

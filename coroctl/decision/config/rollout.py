@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.changes import LARGEST_PRIO
 from coroctl.decision.actions import Alarm, EditFile, LogEvent
-from coroctl.decision.config import member, needed_nodes, requests
+from coroctl.decision.config import closed_ports, member, needed_nodes, requests
 from coroctl.decision.lease import eligibility, peers
 from coroctl.decision.lease_types import NOBODY, Ballot, Proposal
 from coroctl.decision.log import alarm, log, over
@@ -54,7 +54,7 @@ def manage(ctx: StepContext) -> None:
     elif not operations.settled:
         settle(ctx)
     elif is_known(ctx):
-        following = next_entry(ctx)
+        following = closed_ports.next_entry(ctx) or next_entry(ctx)
         if following is not None:
             propose(ctx, following)
         elif (edit := next_marks(ctx)) is not None:
@@ -150,7 +150,7 @@ def next_entry(ctx: StepContext) -> Entry | None:
         replication = in_force.with_file(ctx, wanted.replication, is_new=is_new)
         if not is_new:
             replication = decided.replication or replication
-        entry = wanted._replace(votes=toward(ctx, wanted.votes), replication=replication)
+        entry = wanted._replace(votes=toward(ctx, wanted.votes), replication=replication).with_fenced(decided.fenced)
         if entry[1:] != decided[1:]:
             return entry
     return None if decided.ballot.term else decided
@@ -246,7 +246,7 @@ def edited(ctx: StepContext, number: int, identity: Identity, settings: Settings
     if change is None or change.number != number or ctx.claim.lease_id is None:
         return
     peers.find_heard(ctx)
-    after = settings.entry
+    after = settings.entry.with_fenced(ctx.decided.fenced)
     why = ""
     if identity.version <= own.version or own != ctx.decided.identity:
         why = "the configuration has changed meanwhile"
@@ -280,6 +280,7 @@ def advance(ctx: StepContext, change: Change, entry: Entry) -> None:
             wait(ctx, change, entry)
             return
         is_news = not member.needs_no_file(ctx, entry)
+        closed_ports.log_decision(ctx, entry)
         peers.learn_decision(ctx, entry)
         if is_news:
             log(ctx, LogEvent.COMMITTED, entry.identity)
@@ -359,6 +360,9 @@ def wait(ctx: StepContext, change: Change, entry: Entry) -> None:
         alarm(ctx, Alarm.NOT_ACCEPTED, " ".join(map(str, sorted(missing))))
     if change.after is None and entry.votes == ctx.decided.votes and member.needs_no_file(ctx, entry):
         return  # Any majority can accept it. Under a new ballot, slow disks would have to begin again.
+    if change.after is not None and (fencing := closed_ports.next_entry(ctx)) and fencing.fenced != entry.fenced:
+        withdraw(ctx, change, fencing, change.why or "a node has to be fenced first")
+        return
     if gives_up(ctx, change, entry) or not ctx.is_due(change.since + STAGE_US):
         return
     if change.after is None:
@@ -366,9 +370,14 @@ def wait(ctx: StepContext, change: Change, entry: Entry) -> None:
         # anew.
         ctx.operations = ctx.operations._replace(change=None, settled=False)
     elif not change.why:
-        former, why = proposal_of(ctx, ctx.decided), why_not_accepted(ctx, entry, change.after)
-        ctx.operations = ctx.operations._replace(change=change._replace(proposal=former, why=why))
-        log(ctx, LogEvent.WITHDRAWN, entry.identity)
+        withdraw(ctx, change, ctx.decided, why_not_accepted(ctx, entry, change.after))
+
+
+def withdraw(ctx: StepContext, change: Change, former: Entry, why: str) -> None:
+    """Propose an entry with the former file in place of the edited one."""
+    ctx.operations = ctx.operations._replace(change=change._replace(proposal=proposal_of(ctx, former), why=why))
+    if change.proposal is not None and not change.why:
+        log(ctx, LogEvent.WITHDRAWN, change.proposal.entry.identity)
 
 
 def why_not_accepted(ctx: StepContext, entry: Entry, after: Settings) -> str:

@@ -44,10 +44,10 @@ def quorate(ctx: StepContext) -> bool:
 
 
 def suspended_by_operator(ctx: StepContext) -> bool:
-    """Return True if an operator has suspended this node. The decided entry says so before its file has arrived."""
+    """Return True if this node is out of service until an operator resumes it. The entry says so before its file."""
     files, decided = ctx.files, ctx.decided
     known = decided if files.loaded.identity.version < decided.identity.version else files.loaded
-    return ctx.instance.node in known.suspended
+    return ctx.instance.node in known.suspended or ctx.instance.node in decided.fenced
 
 
 def without_priority(ctx: StepContext) -> bool:

@@ -121,9 +121,9 @@ def learn_decision(ctx: StepContext, decided: Entry) -> None:
         return
     accepted = ctx.disk.wanted.accepted
     if decided.replication is None and accepted is not None:
-        if accepted.ballot == decided.ballot:
+        if accepted.ballot == decided.ballot and accepted.replication is not None:
             decided = accepted
-        elif accepted.ballot < decided.ballot:  # The state file can have the former format again.
+        elif accepted.ballot <= decided.ballot:  # The state file can have the former format again.
             ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(accepted=None))
     go_by(ctx, decided)
 

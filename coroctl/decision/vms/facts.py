@@ -168,7 +168,7 @@ def node_fact(peer: Peer, advertised: AdvertisedState, floor: int, state: State,
         peer.heard_at,
         node in state.environment.members,
         advertised.stopping,
-        member is not None and member.suspended,
+        (member is not None and member.suspended) or node in state.disk.wanted.decided.fenced,
         peer.echoed + state.files.settings.lease_us,
         peer.echoed,
         peer.echo_and_hello,
@@ -227,6 +227,7 @@ def differs(before: State, after: State) -> bool:
         or before.environment.role is not after.environment.role
         or before.environment.members != after.environment.members
         or before.files.settings is not after.files.settings
+        or before.disk.wanted.decided.suspended != after.disk.wanted.decided.suspended
         or before.disk.wanted.vote != after.disk.wanted.vote
         or before.disk.wanted.former != after.disk.wanted.former
     )

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 from coroctl.catalogue.events import level_of
 from coroctl.daemon.fencing import node_fencing, watchdog
 from coroctl.daemon.fencing.node_fencing import NodeFencing
+from coroctl.daemon.fencing.port_calls import PortCalls
 from coroctl.daemon.fencing.watchdog import FEED, MAGIC, Armed
 from coroctl.decision.vms.actions import TAKEOVER_WAITS, Fence
 from coroctl.decision.vms.events import Disarm, Fenced, Watchdog
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     import pytest
 
     from coroctl.catalogue.events.recorded import LogLevel
+    from coroctl.decision.events import ClosingPorts
     from coroctl.decision.vms.events import Event
 
 
@@ -39,7 +41,12 @@ class FakeVmCore:
         self._reader = os.open(self.fifo, os.O_RDONLY | os.O_NONBLOCK)
         self.conf = folder / "fence.conf"
         names = {NodeId(2): "n2", NodeId(3): "n3"}
-        self.side = NodeFencing(lambda: (str(self.conf), names), self.tell, lambda: self.may_feed, self.note)
+        self.closing: list[ClosingPorts] = []
+        self.permissions: list[bool | None] = []
+        self.ports = PortCalls(self.closing.append, lambda *_: self.permissions.pop(0))
+        self.side = NodeFencing(
+            lambda: (str(self.conf), names), self.tell, lambda: self.may_feed, self.note, self.ports
+        )
 
     def tell(self, event: Event) -> None:
         self.told.append(event)
@@ -90,7 +97,7 @@ def test_what_may_not_be_fed_is_not(tmp_path: Path) -> None:
             asked.append(vm_core.read())
             return not vm_core.told
 
-        vm_core.side = NodeFencing(lambda: ("", {}), vm_core.tell, may_feed, vm_core.note)
+        vm_core.side = NodeFencing(lambda: ("", {}), vm_core.tell, may_feed, vm_core.note, vm_core.ports)
         await vm_core.side.begin(str(vm_core.fifo), 1)
         await turns_until(lambda: len(asked) >= 6)
         assert asked[2:6] == [b""] * 4
@@ -110,7 +117,7 @@ def test_it_is_not_opened_before_it_may_be_fed(tmp_path: Path) -> None:
             asked.append(vm_core.read())
             return len(asked) > 3
 
-        vm_core.side = NodeFencing(lambda: ("", {}), vm_core.tell, may_feed, vm_core.note)
+        vm_core.side = NodeFencing(lambda: ("", {}), vm_core.tell, may_feed, vm_core.note, vm_core.ports)
         await vm_core.side.begin(str(vm_core.fifo), 1)
         await turns_until(lambda: vm_core.told)
         assert asked[:4] == [None] * 4
@@ -259,10 +266,16 @@ def test_a_port_is_closed_only_where_that_counts_and_the_node_is_not_called_off(
         why = "agent cuts off only storage, which does not count for takeover_waits: fence"
         assert vm_core.told == [Fenced(1, off=False, asked_at=0, on=False, why=why)]
         assert vm_core.side.warnings == {"FENCE_AGENT": f"n2 cannot be fenced: {why}"}
-        assert not (tmp_path / "agent.called").exists()
+        assert not vm_core.closing
+        vm_core.permissions += [None, False, None, True]
         vm_core.side.fence(Fence(2, NodeId(2)))
         await turns_until(lambda: len(vm_core.told) == 2)
-        assert (vm_core.told[1].off, vm_core.told[1].storage, vm_core.side.fenced) == (True, True, {})
+        assert (vm_core.told[1].off, vm_core.told[1].why) == (False, "the lease has ended")
+        assert not (tmp_path / "agent.called").exists()
+        vm_core.side.fence(Fence(3, NodeId(2)))
+        await turns_until(lambda: len(vm_core.told) == 3)
+        assert (vm_core.told[2].off, vm_core.told[2].storage, vm_core.side.fenced) == (True, True, {})
+        assert [one.nodes for one in vm_core.closing] == [{2}, set(), {2}, set()]
         await vm_core.side.close()
 
     asyncio.run(live())

@@ -50,7 +50,8 @@ class ReportedNode(QuietNode):
     def resume(self, lease_id: LeaseId | None, inventory: Inventory) -> None:
         """Start the daemon as after a quick restart, which keeps the vote, the lease and the service (L15)."""
         settings, term = self.world.template, self.world.term
-        decided = settings.entry._replace(ballot=Ballot(term, 0, 1))
+        fenced = frozenset(node.nodeid for node in self.world.snapshot.nodes if node.storage_fenced)
+        decided = settings.entry._replace(ballot=Ballot(term, 0, 1)).with_fenced(fenced)
         if decided.replication is not None and self.world.snapshot.master is not None:
             decided = decided._replace(replication=decided.replication._replace(master=self.world.snapshot.master))
         former = FormerHolders(term)

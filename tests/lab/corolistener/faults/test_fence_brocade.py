@@ -29,7 +29,7 @@ def _switch(cluster):
         cluster.shell(name, f"cat >/etc/corolistener/fence.conf <<'END'\n{fences}END")
 
 
-def test_a_closed_port_frees_the_shared_disk(cluster):
+def test_a_closed_port_frees_the_shared_disk_and_its_node_waits_to_be_resumed(cluster):
     lab, master = cluster.lab, cluster.settle()
     following = cluster.best(without=master)
     lab.run(following, "coroctl", "fence", "test")
@@ -37,7 +37,14 @@ def test_a_closed_port_frees_the_shared_disk(cluster):
     cluster.checker.wait_answer(following)
     cluster.checker.prove(cluster.wait_line(following, "fenced", "cause=storage"))
     assert closed_ports(cluster, following) == [f"switch.{cluster.nodeid(master)}"]
+    lab.start(master)
+    cluster.wait_output(master, "[node.storage-fenced]", "coroctl", "check", "-v")
+    cluster.wait_output(following, "its storage port may be closed", "coroctl", "status")
+    assert "storage port" in lab.ask(following, "coroctl", "promote", master, "--yes").stderr
     cluster.shell(following, f"rm {SWITCH}.*")
+    lab.run(following, "coroctl", "resume", master, "--yes", timeout_s=90)
+    assert "[node.storage-fenced]" not in lab.ask(following, "coroctl", "check", "-v").stdout
+    cluster.wait_output(following, f"{master} was resumed after its storage fence", "coroctl", "events")
     cluster.finish(answered=(master, following))
 
 

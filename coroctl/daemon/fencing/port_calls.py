@@ -1,0 +1,38 @@
+"""Calls an agent with `cuts = storage` once the lease core has taken its node out of service (D5 of vm-rules.md)."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from coroctl.daemon.clock import now_us
+from coroctl.daemon.fencing.fence_conf import Device, Outcome, Power, fence
+from coroctl.decision.events import ClosingPorts
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.model import NodeId
+
+ASK_S = 0.02
+
+
+class PortCalls:
+    def __init__(
+        self, post_event: Callable[[ClosingPorts], None], may_close: Callable[[NodeId, int], bool | None]
+    ) -> None:
+        """Both reach the lease core; see `closed_ports.may_close`."""
+        self._post_event, self._may_close = post_event, may_close
+        self._calls: list[NodeId] = []
+        """A node that has returned and is lost again may have two."""
+
+    async def close(self, node: NodeId, device: Device) -> Outcome:
+        since = now_us()
+        self._calls.append(node)
+        self._post_event(ClosingPorts(frozenset(self._calls)))
+        while (allowed := self._may_close(node, since)) is None:
+            await asyncio.sleep(ASK_S)
+        outcome = await fence(node, device) if allowed else Outcome(False, Power.UNKNOWN, "the lease has ended", 0)
+        self._calls.remove(node)
+        self._post_event(ClosingPorts(frozenset(self._calls)))
+        return outcome
