@@ -60,7 +60,7 @@ class Bundle(BuildHookInterface):
         self._folder = TemporaryDirectory()
         if version == "editable":
             return
-        for page in Path(self.root, "docs").rglob("*.md"):
+        for page in (file for file in Path(self.root, "docs").rglob("*") if file.suffix in {".md", ".pml"}):
             build_data["force_include"][str(page)] = f"coroctl/{page.relative_to(self.root)}"
         tests, copies = Path(self.root, "tests"), Path(self._folder.name)
         files = [*tests.glob("schedules/*.py"), *tests.glob("simulator/*.py")]
