@@ -63,13 +63,13 @@ class Bundle(BuildHookInterface):
         for page in (file for file in Path(self.root, "docs").rglob("*") if file.suffix in {".md", ".pml"}):
             build_data["force_include"][str(page)] = f"coroctl/{page.relative_to(self.root)}"
         tests, copies = Path(self.root, "tests"), Path(self._folder.name)
-        files = [*tests.glob("schedules/*.py"), *tests.glob("simulator/*.py")]
+        files = [*tests.glob("schedules/**/*.py"), *tests.glob("simulator/**/*.py")]
         if not files:
             return
         (copies / "__init__.py").touch()
         for file in files:
             copy = copies / file.relative_to(tests)
-            copy.parent.mkdir(exist_ok=True)
+            copy.parent.mkdir(parents=True, exist_ok=True)
             copy.write_text(_SIMULATOR.sub("from coroctl.sim.bundled.", file.read_text("utf-8")), "utf-8")
         build_data["force_include"][str(copies)] = "coroctl/sim/bundled"
 
