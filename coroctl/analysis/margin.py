@@ -107,9 +107,10 @@ def is_ready(snapshot: Snapshot, node: Node) -> bool:
     return fences and not lacks_for_vm and _NOT_READY.isdisjoint(_warnings(snapshot, node))
 
 
-def _warnings(snapshot: Snapshot, node: Node) -> dict[str, str]:
+def _warnings(snapshot: Snapshot, node: Node) -> dict[str, tuple[NodeId, ...]]:
+    """Return the codes of what a node reports, each with the nodes that it names."""
     own = snapshot.mastership.warnings if snapshot.mastership and node.nodeid == snapshot.local else ()
-    return {one.code: one.about for one in (*own, *node.alarms)}
+    return {one.code: one.nodes for one in (*own, *node.alarms)}
 
 
 def serving_now(snapshot: Snapshot) -> Serving | None:
@@ -292,7 +293,7 @@ def _of_fencing(snapshot: Snapshot, mastership: Mastership, serving: Serving) ->
 def may_fence(snapshot: Snapshot, caller: Node | None, target: NodeId) -> bool:
     """Return False if the node that would call the agent warns of its fence_conf, or of the target's device."""
     found = _warnings(snapshot, caller) if caller else {}
-    return "FENCE_AGENT" not in found and str(target) not in found.get("CANNOT_FENCE", "").split()
+    return "FENCE_AGENT" not in found and target not in found.get("CANNOT_FENCE", ())
 
 
 def _spares(snapshot: Snapshot, serving: Serving) -> Iterator[int]:

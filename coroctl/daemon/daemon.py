@@ -24,7 +24,7 @@ from coroctl.daemon.core_loop import Adapters, CoreLoop
 from coroctl.daemon.corosync_events import Corosync, CorosyncEvent, Gone, Links, Reloaded, View
 from coroctl.daemon.downtime_meter import DowntimeMeter
 from coroctl.daemon.event_log.cluster_events import ClusterEvents
-from coroctl.daemon.facts import facts_of, fenced_by, warnings_of
+from coroctl.daemon.facts import facts_of, report_of
 from coroctl.daemon.file_in_force import FileInForce
 from coroctl.daemon.inventory.vm_service import VmService
 from coroctl.daemon.master import Master
@@ -46,9 +46,10 @@ from coroctl.daemon.service.node_check import NodeCheck, Wanted
 from coroctl.daemon.service.supervisors import GuardLink, Systemd, SystemdProbe
 from coroctl.daemon.state import state_file
 from coroctl.daemon.state.runtime_file import read_run
+from coroctl.daemon.status.own_links import OwnLinks
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.report import status, visible
-from coroctl.daemon.status.shared_alarms import Shared, for_heartbeat
+from coroctl.daemon.status.shared_alarms import Shared
 from coroctl.daemon.vip.service_network import ServiceNetworkWatch, Watched
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision import events
@@ -75,6 +76,7 @@ class Daemon:
         """`is_new`: no daemon has left a state or events on this node."""
         self.ready, self.paths, self._is_new = ready, paths, is_new
         self.started = time.time()
+        self.links = OwnLinks()
         self.view: View | None = None
         self._first_report = asyncio.Event()
         self._role: Role | None = None
@@ -298,8 +300,9 @@ class Daemon:
                 self.core_loop.post_event(events.CorosyncGone())
             case Reloaded():
                 self._tasks.begin(self.file.reread(event))
-            case Links():
-                pass
+            case Links(latencies):
+                self.links = OwnLinks(latencies, clock.now_us())
+                self._share_soon()
 
     def _configured(self, settings: Settings) -> None:
         """Switch the other parts to the file that the core has adopted."""
@@ -334,7 +337,7 @@ class Daemon:
         if self._shared.is_due(clock.now_us(), self.recent_history.alarms):
             self._share_alarms()
         if self._sockets.snapshots.watchers:
-            seen = (*visible(state), self.peer_network.transport.alarms)
+            seen = (*visible(state), self.peer_network.transport.reports)
             if seen != self._seen:
                 self._seen = seen
                 self._sockets.snapshots.changed()
@@ -346,7 +349,7 @@ class Daemon:
         self.master.stand_by(state)
         self.master.keeper.serves(self.recent_history.service and self.recent_history.service.lease_id)
         lease = self.recent_history.lease_of_another(self.ready.node)
-        probed = lease_to_probe(state, lease, self.peer_network.transport.alarms)
+        probed = lease_to_probe(state, lease, self.peer_network.transport.reports)
         self.client_probe.follow(probed, self.file.now, self.master.resources.config)
         if (runs := self.guard.is_there()) != state.environment.guard_runs:
             self.core_loop.post_event(events.Guard(runs))
@@ -399,10 +402,10 @@ class Daemon:
         self._shared = Shared()
 
     def _share_alarms(self) -> None:
-        """Include this node's alarms and warnings, and whether it has a shared disk, in the next heartbeats."""
+        """Include this node's alarms, warnings and links, and whether it has a shared disk, in the next heartbeats."""
         self.peer_network.transport.shared_disks[self.ready.node] = self.master.shared_disk
         self._shared = Shared.at(clock.now_us(), self.recent_history.alarms)
-        self.peer_network.transport.set_alarms(for_heartbeat(self._shared.alarms, warnings_of(self), fenced_by(self)))
+        self.peer_network.transport.own_report = report_of(self)
 
     async def _answer(self, question: Question) -> Reply:
         match question.about:

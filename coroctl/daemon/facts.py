@@ -5,16 +5,18 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 from coroctl import __version__
-from coroctl.catalogue.alarms import reported
+from coroctl.catalogue.alarms import named_nodes, reported
+from coroctl.daemon.clock import now_us
 from coroctl.daemon.node_config import master_config_of
 from coroctl.daemon.replica.single_copy_timer import effective_after_s
 from coroctl.daemon.status import fenced_nodes
 from coroctl.daemon.status.facts import DaemonFacts, is_told_of_a_disk, votes_of
+from coroctl.daemon.status.node_report import NodeReport
 from coroctl.daemon.status.node_warnings import DeadMan, Findings, raised
 from coroctl.daemon.status.service_record import last_served
-from coroctl.daemon.status.shared_alarms import served_ips
+from coroctl.daemon.status.shared_alarms import for_heartbeat, served_ips
 from coroctl.decision.lease_types import NOBODY
-from coroctl.model import Mastership, Node, NodeId, NodeStatus, Trouble, VirtualIp
+from coroctl.model import LinkPeers, Mastership, Node, NodeId, NodeStatus, Trouble, VirtualIp
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -35,6 +37,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.service.node_check import NodeCheck
     from coroctl.daemon.service.supervisors import GuardLink
     from coroctl.daemon.startup_checks import Ready
+    from coroctl.daemon.status.own_links import OwnLinks
     from coroctl.daemon.status.recent_history import RecentHistory
     from coroctl.daemon.status.service_record import ServiceRecord
     from coroctl.daemon.vip.service_network import ServiceNetworkWatch
@@ -50,6 +53,7 @@ class Observed(Protocol):
     paths: Paths
     started: float
     view: View | None
+    links: OwnLinks
     core_loop: CoreLoop
     recent_history: RecentHistory
     service_record: ServiceRecord
@@ -80,7 +84,7 @@ def facts_of(daemon: Observed) -> DaemonFacts:
         statuses=dict.fromkeys(view.left, NodeStatus.LEFT) if view else {},
         with_another_key=daemon.peer_network.with_another_key(),
         reachability=daemon.peer_network.transport.reachability(),
-        alarms=daemon.peer_network.transport.alarms,
+        reports=daemon.peer_network.transport.reports,
         replicas=daemon.peer_network.transport.replicas,
         shared_disk=is_told_of_a_disk(cluster, daemon.ready.node, view, daemon.peer_network.transport.shared_disks),
         vms=daemon.vm_service.core_loop.summary_json(),
@@ -108,6 +112,7 @@ def _nodes(daemon: Observed) -> Iterator[Node]:
                 last_served=served_at,
                 skew_ms=daemon.peer_network.transport.skew_ms.get(node.nodeid),
                 key=keys.get(node.nodeid, ""),
+                own_links=_own_links(daemon) if node.nodeid == daemon.ready.node else None,
                 load=loads.get(node.nodeid),
             )
 
@@ -116,7 +121,7 @@ def _mastership(daemon: Observed) -> Mastership:
     cluster, state, transport = daemon.file.now.cluster, daemon.core_loop.state, daemon.peer_network.transport
     is_witness = cluster.is_witness(daemon.ready.node)
     config = master_config_of(daemon.file.now, NOBODY) if is_witness else daemon.master.resources.config
-    ips = served_ips(config.virtual_ips, daemon.recent_history.lease_of_another(daemon.ready.node), transport.alarms)
+    ips = served_ips(config.virtual_ips, daemon.recent_history.lease_of_another(daemon.ready.node), transport.reports)
     first = next(iter(ips), VirtualIp(""))
     return Mastership(
         address=first.with_prefix,
@@ -134,6 +139,17 @@ def _mastership(daemon: Observed) -> Mastership:
     )
 
 
+def report_of(daemon: Observed) -> NodeReport:
+    """Return what this node's heartbeats report."""
+    ips = daemon.master.resources.config.virtual_ips
+    alarms = for_heartbeat(daemon.recent_history.alarms, warnings_of(daemon), ips)
+    return NodeReport(alarms, tuple(sorted(fenced_by(daemon).items())), _own_links(daemon))
+
+
+def _own_links(daemon: Observed) -> tuple[LinkPeers, ...] | None:
+    return daemon.links.to(daemon.view.members - {daemon.ready.node}, now_us()) if daemon.view else None
+
+
 def fenced_by(daemon: Observed) -> dict[NodeId, int]:
     nodes = (node.nodeid for node in daemon.file.now.cluster.nodes if node.nodeid is not None)
     heard_at = {node: daemon.peer_network.transport.heard_at(node) for node in nodes}
@@ -142,7 +158,7 @@ def fenced_by(daemon: Observed) -> dict[NodeId, int]:
 
 def warning(code: str, detail: str = "") -> Trouble:
     """Return the warning whose row in catalogue/alarms/daemon.py has this code."""
-    return Trouble(reported(code), detail, code=code)
+    return Trouble(reported(code), detail, code=code, nodes=named_nodes(code, detail))
 
 
 def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:

@@ -56,6 +56,14 @@ class Link(NamedTuple):
         return None if self.downs is None else max(self.downs - 1, 0)
 
 
+class LinkPeers(NamedTuple):
+    """One link of a node, as that node's own corosync sees it. Its state to a node in neither list is not known."""
+
+    number: int
+    connected: tuple[NodeId, ...] = ()
+    down: tuple[NodeId, ...] = ()
+
+
 class Reachability(NamedTuple):
     """A node whose heartbeats another node's corolistener receives."""
 
@@ -84,6 +92,8 @@ class Trouble(NamedTuple):
     """The node that the alarm is about, if it is about a single one."""
     code: str = ""
     """Identifies the alarm however its text is worded, for example ``STATE_LOST``; empty if the alarm has no code."""
+    nodes: tuple[NodeId, ...] = ()
+    """The nodes that the alarm names, such as those that a failover waits for."""
 
     @property
     def text(self) -> str:
@@ -252,6 +262,8 @@ class Node(NamedTuple):
     """When it last did, in seconds since 1970; None unless `has_served`."""
     storage_fenced: bool = False
     """Whether the node is out of service because its storage port may be closed."""
+    own_links: tuple[LinkPeers, ...] | None = None
+    """The links from that node to the others, as its corolistener reports them; None if not known."""
 
 
 FROM_COROSYNC = (

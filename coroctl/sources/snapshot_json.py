@@ -9,6 +9,7 @@ from __future__ import annotations
 from itertools import zip_longest
 
 from coroctl.analysis.margin import can_lose
+from coroctl.catalogue.alarms import named_nodes
 from coroctl.model import Manager, Mastership, Node, Snapshot, Trouble, View
 from coroctl.typed_json import Json, JsonError, parse, plain, read
 
@@ -62,12 +63,20 @@ def from_output(output: bytes) -> Snapshot:
     return from_json(parse(output))
 
 
+def read_trouble(row: Json) -> Trouble:
+    """Read an alarm or a warning. Earlier releases name its nodes only in the text."""
+    trouble = read(Trouble, row)
+    if "nodes" in row:
+        return trouble
+    return trouble._replace(nodes=named_nodes(trouble.code, trouble.about or trouble.what))
+
+
 def troubles_in(row: Json, name: str) -> tuple[Trouble, ...]:
     """Return the alarms or warnings of a node or of the mastership. Earlier releases have only texts, or codes too."""
     if f"{name}_details" in read(dict, row):
-        return read(tuple[Trouble, ...], row[f"{name}_details"])
+        return tuple(map(read_trouble, read(tuple[Json, ...], row[f"{name}_details"])))
     texts, codes = (read(tuple[str, ...], row.get(key, [])) for key in (f"{name}s", f"{name}_codes"))
-    return tuple(Trouble(text, code=code) for text, code in zip_longest(texts, codes, fillvalue=""))
+    return tuple(read_trouble({"what": text, "code": code}) for text, code in zip_longest(texts, codes, fillvalue=""))
 
 
 def _mastership(row: Json | None) -> Mastership | None:

@@ -67,7 +67,9 @@ class State(Stepped):
         snapshot = self.latest().snapshot
         is_proxmox = self.world.files[self.world.sim_nodes[snapshot.local].loaded].settings.read_only
         # The simulation reports no details of alarms. Only node 1 is ever awaited here.
-        alarms = tuple(one._replace(about="1") if one.code == "TAKEOVER" else one for one in snapshot.mastership.alarms)
+        alarms = tuple(
+            one._replace(about="1", nodes=(1,)) if one.code == "TAKEOVER" else one for one in snapshot.mastership.alarms
+        )
         mastership = snapshot.mastership._replace(warnings=self.warnings, alarms=alarms)
         return snapshot._replace(mastership=mastership, manager=Manager("Proxmox VE", ()) if is_proxmox else None)
 

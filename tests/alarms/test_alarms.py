@@ -365,7 +365,7 @@ def test_nobody_is_told_to_resume_a_node_that_only_lacks_quorum() -> None:
 
 
 def test_a_member_that_is_offline_is_not_blamed_for_a_file_that_it_did_not_store() -> None:
-    trouble = Trouble("", "3", code="NOT_STAGED")
+    trouble = Trouble("", "3", code="NOT_STAGED", nodes=(3,))
     assert only(served(alarms=(trouble,)), Kind.LISTENER).text.endswith("the new configuration: n3")
     assert not found(ALONE._replace(mastership=SERVED._replace(alarms=(trouble,))), Kind.LISTENER)
 
@@ -429,7 +429,7 @@ def test_without_a_successor_no_node_can_be_lost() -> None:
 
 
 def test_a_takeover_that_waits_names_the_former_master_and_nothing_else() -> None:
-    waits, mastership = Trouble("", "1", code="TAKEOVER"), WELL.mastership
+    waits, mastership = Trouble("", "1", code="TAKEOVER", nodes=(1,)), WELL.mastership
     assert mastership is not None
     for snapshot in (
         WELL._replace(mastership=mastership._replace(master=None, alarms=(waits,))),

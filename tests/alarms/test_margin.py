@@ -152,7 +152,7 @@ def test_a_standby_that_is_not_ready_warns_and_does_not_count(code, nodeid, fata
 
 @pytest.mark.parametrize(("target", "fatal"), [(ONE, (ONE,)), (THREE, ())])
 def test_only_the_masters_fence_device_holds_up_a_failover(target, fatal):
-    told = Trouble("", "no answer", code="FENCE_DEVICE"), Trouble("", str(target), code="CANNOT_FENCE")
+    told = Trouble("", "no answer", code="FENCE_DEVICE"), Trouble("", code="CANNOT_FENCE", nodes=(target,))
     snapshot = changed(TWO, with_settings(shared_disk=True, fencing="agent"), alarms=told)
     assert tuple(margin(snapshot).fatal) == fatal
     assert [one.code for one in alarms(snapshot, NOW)] == ["failover.fence-device"]

@@ -13,8 +13,10 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from coroctl.daemon.peers.datagrams import stamped
 from coroctl.daemon.peers.encryption import HEADER_SIZE, VERSION
 from coroctl.daemon.peers.wire_format import ForPeople
+from coroctl.daemon.status.node_report import NodeReport
 from coroctl.decision.events import Heard
 from coroctl.decision.lease_types import Identity
+from coroctl.model import LinkPeers
 from coroctl.sim.clock import SECOND
 from tests.simulator import Cluster
 
@@ -64,7 +66,7 @@ class Weighed(Cluster):
         """Count a heartbeat before it is sent."""
         if isinstance(event, Heard) and self.timeline.now >= SETTLED_US:
             self.heartbeats += 1
-            for_people = ForPeople((), tuple(self.sim_nodes))
+            for_people = ForPeople(NodeReport(links=(LinkPeers(0, tuple(self.sim_nodes)),)), tuple(self.sim_nodes))
             self.weight += AROUND + len(stamped(writable(event.heartbeat), for_people, VERSION))
         super().post(source, node, event)
 

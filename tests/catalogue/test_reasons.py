@@ -8,11 +8,11 @@ import pytest
 from coroctl.catalogue import reasons
 from coroctl.catalogue.row import fields_of
 from coroctl.daemon.peers import wire_format
-from coroctl.daemon.status import node_roles, report
+from coroctl.daemon.status import facts, node_roles, report
 from coroctl.decision.actions import Step
 from coroctl.decision.lease_types import LeaseLoss, Reason
 from coroctl.decision.vms import inventory
-from coroctl.decision.vms.types import BOOTING, Wait, WaitsFor
+from coroctl.decision.vms.types import Wait, WaitsFor
 from coroctl.model import NodeId
 
 TWO = NodeId(2)
@@ -32,7 +32,7 @@ def reported() -> set[str]:
     """Return the codes of all `Cause(...)` in the modules that say why a node is not master."""
     calls = (
         node
-        for module in (node_roles, report)
+        for module in (facts, node_roles, report)
         for node in ast.walk(ast.parse(inspect.getsource(module)))
         if isinstance(node, ast.Call) and getattr(node.func, "id", "") == "Cause"
     )
@@ -41,7 +41,7 @@ def reported() -> set[str]:
 
 def test_the_rows_are_exactly_the_reasons_that_are_emitted() -> None:
     emitted = {member.value for enum in (Reason, LeaseLoss, WaitsFor) for member in enum}
-    assert emitted | reported() | {Wait(TWO, WaitsFor.RETRY, why=BOOTING).code} == set(reasons.ROWS)
+    assert emitted | reported() | {Wait(TWO, WaitsFor.RETRY, booting=True).code} == set(reasons.ROWS)
 
 
 @pytest.mark.parametrize("code", reasons.ROWS)

@@ -11,6 +11,7 @@ from coroctl.analysis.alarms import alarms
 from coroctl.analysis.margin import margin
 from coroctl.cli.commands import status as status_command
 from coroctl.daemon.status.facts import DaemonFacts, Votes
+from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
 from coroctl.daemon.status.replica_report import ReplicaReport
 from coroctl.daemon.status.report import status
 from coroctl.decision.actions import Alarm
@@ -37,8 +38,8 @@ def snapshot(commands: str, *reports: ReplicaReport, at: int = 2, stalled: tuple
         "c",
         nodes={node: Node(node, f"n{node}", "", NodeStatus.UNKNOWN) for node in cluster.sim_nodes},
         votes=Votes(len(sim_node.state.environment.members), 2, 3),
-        alarms=dict.fromkeys(waiting, (("POSITIONS", "1"),))
-        | {NodeId(node): (("REPLICA_NOT_FOLLOWING", ""),) for node in stalled},
+        reports=dict.fromkeys(waiting, NodeReport((SharedAlarm("POSITIONS", nodes=(1,)),)))
+        | {NodeId(node): NodeReport((SharedAlarm("REPLICA_NOT_FOLLOWING"),)) for node in stalled},
         replicas={NodeId(node): report for node, report in enumerate(reports, 1)},
     )
     return snapshot_of(json.loads(json.dumps(status(sim_node.state, sim_node.clock.read(cluster.timeline.now), facts))))

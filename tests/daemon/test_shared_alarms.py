@@ -2,8 +2,8 @@
 
 import pytest
 
-from coroctl.daemon.peers.wire_format import NAME_MAX
 from coroctl.daemon.service.client_probe import lease_to_probe
+from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
 from coroctl.daemon.status.shared_alarms import Shared, for_heartbeat, served_ips
 from coroctl.decision.actions import Alarm
 from coroctl.decision.lease_types import LeaseId, Reason
@@ -15,6 +15,7 @@ from tests.decision.build import THREE, TWO, Node, advertised
 NOW = 100 * SECOND
 ALARMS = {Alarm.PROMOTION: (1.0, "no such unit")}
 LEASE = LeaseId(4, TWO, 9, 99)
+KEPT = (VirtualIp("10.0.0.1", 24, "eth0"), VirtualIp("fd00::1", 64, "eth1"))
 CONFIGURED = (VirtualIp("10.0.0.200", 24, "eth0"),)
 
 
@@ -40,40 +41,36 @@ def test_an_alarm_that_is_added_to_the_same_dictionary_is_noticed():
     assert shared.is_due(NOW, alarms)
 
 
-def test_a_heartbeat_has_the_alarms_then_the_last_warning_of_each_code_then_the_fenced_nodes():
+def test_a_heartbeat_has_the_alarms_then_the_last_warning_of_each_code():
     warnings = (
         Trouble("network problem", "link 0", code="NETWORK"),
         Trouble("the guard is not running", code="NO_GUARD"),
         Trouble("network problem", "link 1", code="NETWORK"),
+        Trouble("fencing would fail", "2 3", code="CANNOT_FENCE"),
+        Trouble("not in use yet", "a list", code="FORMER_ADDRESSES"),
     )
-    assert for_heartbeat(ALARMS, warnings, {THREE: 1700}) == (
-        ("PROMOTION", "no such unit"),
-        ("NETWORK", "link 1"),
-        ("NO_GUARD", "the guard is not running"),
-        ("FENCED", "node 3 fenced at 1700"),
+    assert for_heartbeat(ALARMS, warnings, KEPT) == (
+        SharedAlarm("PROMOTION", "no such unit"),
+        SharedAlarm("NETWORK", "link 1"),
+        SharedAlarm("NO_GUARD", "the guard is not running"),
+        SharedAlarm("CANNOT_FENCE", nodes=(2, 3)),
+        SharedAlarm("FORMER_ADDRESSES", ips=KEPT),
     )
-    assert for_heartbeat({}, (), {}) == ()
+    assert for_heartbeat({}, (), KEPT) == ()
 
 
 @pytest.mark.parametrize(
     ("lease", "sender", "alarm", "ips"),
     [
-        (LEASE, TWO, ("FORMER_ADDRESSES", "10.0.0.1/24@eth0, fd00::1/64@eth1"), "10.0.0.1/24@eth0 fd00::1/64@eth1"),
-        (LEASE, TWO, ("FORMER_ADDRESSES", "none"), ""),
-        (LEASE, TWO, ("FORMER_SERVICE", "10.0.0.1"), "10.0.0.200/24@eth0"),
-        (LEASE, THREE, ("FORMER_ADDRESSES", "10.0.0.1"), "10.0.0.200/24@eth0"),
-        (None, TWO, ("FORMER_ADDRESSES", "10.0.0.1"), "10.0.0.200/24@eth0"),
+        (LEASE, TWO, SharedAlarm("FORMER_ADDRESSES", ips=KEPT), KEPT),
+        (LEASE, TWO, SharedAlarm("FORMER_ADDRESSES", "none"), ()),
+        (LEASE, TWO, SharedAlarm("FORMER_SERVICE", "10.0.0.1"), CONFIGURED),
+        (LEASE, THREE, SharedAlarm("FORMER_ADDRESSES", ips=KEPT), CONFIGURED),
+        (None, TWO, SharedAlarm("FORMER_ADDRESSES", ips=KEPT), CONFIGURED),
     ],
 )
 def test_a_standby_reports_the_addresses_that_the_master_keeps(lease, sender, alarm, ips):
-    assert list(map(str, served_ips(CONFIGURED, lease, {sender: (alarm,)}))) == ips.split()
-
-
-def test_an_address_that_the_heartbeat_has_cut_short_is_left_out():
-    kept = tuple(VirtualIp(f"10.0.0.{host}", 24, "eth0") for host in range(100, 116))
-    detail = ", ".join(map(str, kept))[:NAME_MAX]
-    assert detail.endswith(", 10.0.0.112/24@et")
-    assert served_ips(CONFIGURED, LEASE, {TWO: (("FORMER_ADDRESSES", detail),)}) == kept[:12]
+    assert served_ips(CONFIGURED, lease, {sender: NodeReport((alarm,))}) == ips
 
 
 @pytest.mark.parametrize(
@@ -87,7 +84,7 @@ def test_an_address_that_the_heartbeat_has_cut_short_is_left_out():
     ],
 )
 def test_probes_pause_while_the_master_keeps_former_settings(lease, sender, code, probed):
-    assert lease_to_probe(Node().state, lease, {sender: ((code, "detail"),)}) == probed
+    assert lease_to_probe(Node().state, lease, {sender: NodeReport((SharedAlarm(code),))}) == probed
 
 
 @pytest.mark.parametrize("fault", [{"cut_off": True}, {"ping": False}, {"carrier": False}])

@@ -7,9 +7,12 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from coroctl.analysis.margin import may_fence
 from coroctl.catalogue import reasons
 from coroctl.daemon.facts import warning
 from coroctl.daemon.status.facts import DaemonFacts, Votes
+from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
+from coroctl.daemon.status.own_links import VALID_US, OwnLinks
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.report import status, visible
 from coroctl.decision.actions import Log, LogEvent, RaiseAlarm, RenewDeadMan, Step
@@ -18,8 +21,9 @@ from coroctl.decision.fast_path import was_taken
 from coroctl.decision.lease_types import AdvertisedState, Heartbeat, Identity, LeaseId, LeaseState, MessageId, Reason
 from coroctl.decision.settings import SECOND, Member
 from coroctl.demo.simulated import numbered
-from coroctl.model import Mastership, NodeId, NodeStatus
+from coroctl.model import LinkPeers, Mastership, NodeId, NodeStatus
 from coroctl.sim import clock as sim_clock
+from coroctl.sources.corolistener.snapshot import snapshot_of
 from tests.decision.build import ALL, INCARNATION, ME, SETTINGS, THREE, TWO, Node, advertised
 from tests.simulator import Cluster
 
@@ -397,3 +401,23 @@ def test_a_node_whose_heartbeats_the_core_does_not_get_is_shown_as_alive() -> No
     for too_old, cause in ((frozenset(), "one-way"), (frozenset({TWO}), "old-release")):
         row = Watched().status(reachability={ME: {TWO: 7000}}, too_old=too_old)["nodes"][1]
         assert (row["heard"], row["heard_ms"], row["cause"]["code"]) == (False, 7, cause)
+
+
+def test_what_a_peer_reports_reaches_the_model_while_it_is_heard() -> None:
+    node, links = Watched(), (LinkPeers(0, (ME,), (THREE,)),)
+    node.hear(TWO, advertised())
+    reports = {TWO: NodeReport((SharedAlarm("CANNOT_FENCE", nodes=(THREE,)),), links=links)}
+    answer = node.status(reports=reports)
+    shown = snapshot_of(answer)
+    assert shown.nodes[1].own_links == links
+    assert [may_fence(shown, shown.nodes[1], target) for target in (ME, THREE)] == [True, False]
+    answer["nodes"][1]["alarms"] = [{"code": "CANNOT_FENCE", "alarm": "3", "detail": ""}]  # from an earlier release
+    assert snapshot_of(answer).nodes[1].alarms[0].nodes == (THREE,)
+    assert snapshot_of(node.status(10 * SECOND, reports=reports)).nodes[1].own_links is None
+
+
+def test_own_links_are_known_only_to_members_and_from_a_recent_look() -> None:
+    links = OwnLinks({(TWO, 0): 0, (TWO, 1): None, (THREE, 0): 80}, SECOND)
+    assert links.to(frozenset({TWO}), SECOND) == (LinkPeers(0, (TWO,)), LinkPeers(1, (), (TWO,)))
+    assert links.to(ALL, 2 * SECOND + VALID_US) is None
+    assert OwnLinks().to(ALL, 0) is None

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.analysis.margin import margin
-from coroctl.catalogue.alarms import reported_fields, reported_row
+from coroctl.catalogue.alarms import reported_row
 from coroctl.catalogue.alarms.row import Impact
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, Stage, Stale, label, rank
@@ -80,9 +80,9 @@ def _reported(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
             key = "corolistener/warning" if trouble in mastership.warnings else "corolistener"
             yield found(key, node, detail=trouble.text, which=which, reported=True)
             continue
-        fields = reported_fields(trouble.about or (trouble.what if row.impact > Impact.CRITICAL else ""))
-        if row.key != "corolistener.not-staged" or not offline.issuperset(fields["nodes"] or (node,)):
-            yield found(row.key, node, **fields, reported=True)
+        detail = trouble.about or (trouble.what if row.impact > Impact.CRITICAL else "")
+        if row.key != "corolistener.not-staged" or not offline.issuperset(trouble.nodes or (node,)):
+            yield found(row.key, node, detail=detail, nodes=list(trouble.nodes), reported=True)
 
 
 def _unserved(snapshot: Snapshot, mastership: Mastership, master: Node, reports: Reports) -> Iterator[Finding]:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from coroctl.catalogue.alarms import corosync, daemon, failover, managers
 from coroctl.catalogue.row import fill
+from coroctl.model import NodeId
 
 if TYPE_CHECKING:
     from coroctl.catalogue.alarms.row import AlarmRow
@@ -23,9 +24,16 @@ def reported_row(code: str, *, vms: bool = False) -> AlarmRow | None:
 
 
 def reported_fields(detail: str) -> dict[str, Any]:
-    """Return the fields of a daemon's alarm. It has one, which travels as a string: a text, or a list of node IDs."""
+    """Return the fields of a daemon's alarm. Its detail, as logs and hooks have it, is a text or a list of node IDs."""
     words = detail.split()
     return {"detail": detail, "nodes": [int(word) for word in words] if all(map(str.isdecimal, words)) else []}
+
+
+def named_nodes(code: str, detail: str) -> tuple[NodeId, ...]:
+    """Return the nodes in the detail of an alarm that this daemon has raised, or that an earlier release has sent."""
+    row = reported_row(code)
+    nodes = reported_fields(detail)["nodes"] if row and "{nodes" in row.sentence else ()
+    return tuple(node for node in nodes if 0 < node < 2**32)
 
 
 def reported(code: str, detail: str = "", names: Names | None = None, *, vms: bool = False) -> str:

@@ -64,7 +64,8 @@ ROWS = (
         "check the disk and the corolistener of the named node; it fetches the file later by itself"),
     Row("corolistener.not-accepted", CRITICAL,
         "changes and a database's failover wait until a majority has stored a decision[; missing: {nodes:nodes}]",
-        "start the named nodes, or check their disks; if corosync.conf was edited there, run coroctl conf adopt"),
+        "start the named nodes, or check their disks; if corosync.conf was edited there, run coroctl conf adopt",
+        command="conf adopt"),
     Row("corolistener", CRITICAL, "{detail}", "check journalctl -u corolistener"),  # from a later release
 
     Row("manager.address-conflict", IMPAIRED, "address conflict[: {detail}]",

@@ -30,8 +30,8 @@ def _node(snapshot: Snapshot, args: argparse.Namespace) -> NodeId:
     """Return the node that is named. One that is no longer listed is named by its ID, while a failover waits for it."""
     own = snapshot.mastership.alarms if snapshot.mastership is not None else ()
     troubles = (*own, *(trouble for node in snapshot.nodes for trouble in node.alarms))
-    awaited = {word for one in troubles if one.code in ("TAKEOVER", "POSITIONS") for word in one.about.split()}
+    awaited = {str(node) for one in troubles if one.code in ("TAKEOVER", "POSITIONS") for node in one.nodes}
     is_listed = any(node.name == args.node for node in snapshot.nodes)
-    if args.asks_for in ENDS_A_WAIT and args.node in awaited and args.node.isdecimal() and not is_listed:
+    if args.asks_for in ENDS_A_WAIT and args.node in awaited and not is_listed:
         return NodeId(int(args.node))
     return find_node(snapshot, args.node)

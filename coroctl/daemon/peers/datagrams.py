@@ -25,16 +25,15 @@ from coroctl.daemon.peers.reachability import ReachabilityTracker
 from coroctl.daemon.peers.replay_window import Freshness, ReplayFilter
 from coroctl.daemon.peers.udp_sockets import Links, Target, numeric
 from coroctl.daemon.peers.wire_format import (
-    ALARMS_MAX,
     ANSWER,
     FOR_PEOPLE,
-    NAME_MAX,
     REQUEST,
     ForPeople,
     decode_heartbeat,
     encode_answer,
     encode_heartbeat,
 )
+from coroctl.daemon.status.node_report import NO_REPORT, NodeReport
 from coroctl.decision.events import Answered, Event, Heard, Noticed, Relayed
 from coroctl.decision.lease_types import MessageId
 
@@ -109,9 +108,9 @@ class Transport:
         self._spoken: tuple[Heartbeat, ForPeople] | None = None
         self._port = 0
         self._answered_at = 0
-        self._own_alarms: tuple[tuple[str, str], ...] = ()
-        self.alarms: dict[NodeId, tuple[tuple[str, str], ...]] = {}
-        """The alarms that other nodes have reported. This dict is never changed, only replaced."""
+        self.own_report = NO_REPORT
+        self.reports: dict[NodeId, NodeReport] = {}
+        """What each other node has last reported. This dict is never changed, only replaced."""
         self.replicas: dict[NodeId, ReplicaReport] = {}
         """What each node has last reported about its copy of the service's data. This node's entry is sent."""
         self.shared_disks: dict[NodeId, bool] = {}
@@ -143,7 +142,7 @@ class Transport:
         self._targets = {node: tuple(self._usable(node, found, port)) for node, found in others.items()}
         self._owners = {target.host: node for node, targets in self._targets.items() for _, target in targets}
         self._reachability.keep(frozenset(others))
-        self.alarms = {node: alarms for node, alarms in self.alarms.items() if node in others}
+        self.reports = {node: report for node, report in self.reports.items() if node in others}
         self.links.configure(own, port, (at for targets in self._targets.values() for at in targets))
 
     def change_keys(self, keys: Sequence[Key]) -> None:
@@ -165,18 +164,13 @@ class Transport:
         hears, has_disk = self._reachability.lately(self._clock()), self.shared_disks.get(self._local)
         attachments = self.attachments.get(self._local, ())
         for_people = ForPeople(
-            self._own_alarms, hears, self.replicas.get(self._local), has_disk, attachments, self.service
+            self.own_report, hears, self.replicas.get(self._local), has_disk, attachments, self.service
         )
         self._spoken = heartbeat, for_people
         everybody = [node for node in nodes if node not in others]
         self._send(everybody, Type.HEARTBEAT, partial(stamped, heartbeat, for_people))
         for node in others:
             self._send([node], Type.HEARTBEAT, partial(stamped, heartbeat.only_for(node), for_people))
-
-    def set_alarms(self, alarms: Iterable[tuple[str, str]]) -> None:
-        """Set the alarms and warnings (codes and details) that go with each heartbeat from now on, cut to fit."""
-        short = ((code, detail.encode(errors="replace")[:NAME_MAX].decode(errors="ignore")) for code, detail in alarms)
-        self._own_alarms = tuple(short)[:ALARMS_MAX]
 
     def send_request(self, to: NodeId, request: Request) -> None:
         self._send((to,), Type.REQUEST, lambda _version: REQUEST.write(request))
@@ -328,8 +322,8 @@ class Transport:
             self.replicas[sender] = for_people.replica
         else:
             self.replicas.pop(sender, None)
-        if for_people.alarms != self.alarms.get(sender, ()):
-            self.alarms = {**self.alarms, sender: for_people.alarms}
+        if for_people.report != self.reports.get(sender):
+            self.reports = {**self.reports, sender: for_people.report}
 
     def _drop(self, who: NodeId | str, source: str, why: Rejected) -> None:
         detail = f" ({why.detail})" if why.detail else ""

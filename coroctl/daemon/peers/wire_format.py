@@ -28,7 +28,8 @@ from coroctl.daemon.peers.codec import (
     optional,
 )
 from coroctl.daemon.peers.encryption import OLDEST, VERSION
-from coroctl.daemon.peers.vm_status_format import VmStatusFormat
+from coroctl.daemon.peers.former_formats import NodeReportFormat, VmStatusFormat
+from coroctl.daemon.status.node_report import ALARMS_MAX, DETAIL_MAX, IPS_MAX, NO_REPORT, NodeReport, SharedAlarm
 from coroctl.daemon.status.replica_report import ReplicaReport
 from coroctl.daemon.status.service_record import LastAnswer, Served, ServiceReport
 from coroctl.decision.lease_types import (
@@ -47,13 +48,23 @@ from coroctl.decision.lease_types import (
 )
 from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Request, Verdict
 from coroctl.decision.replicas.types import NO_STATUS, DataPosition, Reading, ReplicaStatus, Replication
-from coroctl.decision.vms.types import EMPTY, REPORTS_MAX, LastHeard, Position, Seen, VmStatus, Wait, WaitsFor
-from coroctl.model import Attachment, Downtime, NodeId, ReplicaHealth, Stale
+from coroctl.decision.vms.types import (
+    EMPTY,
+    REPORTS_MAX,
+    LastHeard,
+    Notice,
+    Position,
+    Report,
+    Seen,
+    VmStatus,
+    Wait,
+    WaitsFor,
+)
+from coroctl.model import Attachment, Downtime, LinkPeers, NodeId, ReplicaHealth, Stale, VirtualIp
 
 VERSIONS = range(OLDEST, VERSION + 1)
 NODES_MAX = 1024
 LISTS_MAX = 64
-ALARMS_MAX = 16
 NAME_MAX = 256
 """Maximum bytes of a VM's name: libvirt uses it as a file name."""
 ID_MAX = 256
@@ -173,35 +184,42 @@ class MessageIds:
 
 
 POSITION = Numbers(Position, epoch=COUNT, seq=COUNT)
-REPORT: Record[tuple[Any, ...]] = Record(
-    tuple,
-    name=Text(NAME_MAX),
-    grant=POSITION,
-    seen=Choice(Seen.RUNNING, Seen.PAUSED, Seen.OFF, Seen.FAILED, Seen.UNKNOWN, Seen.LEFT),
-    given_up=FLAG,
-    stayed=POSITION,
-    why=Text(WHY_MAX),
-)
+REPORT: dict[str, Codec[Any]] = {
+    "name": Text(NAME_MAX),
+    "grant": POSITION,
+    "seen": Choice(Seen.RUNNING, Seen.PAUSED, Seen.OFF, Seen.FAILED, Seen.UNKNOWN, Seen.LEFT),
+    "given_up": FLAG,
+    "stayed": POSITION,
+    "why": Text(WHY_MAX),
+}
+NOTICE = Record(Notice, name=Text(NAME_MAX), text=Text(WHY_MAX), unplaced=FLAG, retry_s=COUNT)
 LAST_HEARD = Record(LastHeard, node=NODE, incarnation=COUNT, watchdog_us=DURATION, stopping=FLAG)
-WAIT = Record(Wait, node=NODE, waits_for=Choice(*WaitsFor), until_s=COUNT, why=Text(WHY_MAX))
 AMOUNT = Number("i", -1, 2**31 - 1)
-VM_STATUS: Sparse[VmStatus] = Sparse(
-    VmStatusFormat(
-        position=POSITION,
-        head=POSITION,
-        acknowledged=POSITION,
-        obeys=POSITION,
-        running=AMOUNT,
-        paused=FLAG,
-        free_mib=AMOUNT,
-        reports=Several(REPORT, REPORTS_MAX),
-        watchdog_us=DURATION,
-        leaving=FLAG,
-        last_heard=Several(LAST_HEARD, NODES_MAX),
-        waits=Several(WAIT, NODES_MAX),
-    ),
-    EMPTY,
-)
+
+
+def vm_status_format(version: int) -> Codec[VmStatus]:
+    report: Codec[Any] = Record(Report, **REPORT, redefined=FLAG) if version >= 6 else Record(tuple, **REPORT)
+    booting: Codec[bool] = FLAG if version >= 6 else Absent(default=False)
+    wait = Record(Wait, node=NODE, waits_for=Choice(*WaitsFor), until_s=COUNT, why=Text(WHY_MAX), booting=booting)
+    fields: dict[str, Codec[Any]] = {
+        "position": POSITION,
+        "head": POSITION,
+        "acknowledged": POSITION,
+        "obeys": POSITION,
+        "running": AMOUNT,
+        "paused": FLAG,
+        "free_mib": AMOUNT,
+        "reports": Several(report, REPORTS_MAX),
+        "watchdog_us": DURATION,
+        "leaving": FLAG,
+        "last_heard": Several(LAST_HEARD, NODES_MAX),
+        "waits": Several(wait, NODES_MAX),
+    }
+    if version < 6:
+        return VmStatusFormat(**fields)
+    return Record(VmStatus, **fields, notices=Several(NOTICE, REPORTS_MAX))
+
+
 DATA_POSITION = optional(Numbers(DataPosition, data_term=COUNT, offset=COUNT))
 
 
@@ -242,7 +260,7 @@ def _advertised(version: int) -> Record[AdvertisedState]:
         stopping=FLAG,
         staged=optional(entry),
         proposal=optional(Record(Proposal, entry=entry, source=NODE)),
-        vm_status=VM_STATUS,
+        vm_status=Sparse(vm_status_format(version), EMPTY),
         former=FORMER,
         replica=Sparse(_replica_status(version), NO_STATUS),
     )
@@ -280,14 +298,26 @@ class AdvertisedFormat:
         return value._replace(staged=value.decided) if decided else value, at
 
 
-ALARMS: Several[tuple[str, str]] = Several(Record(tuple, code=Text(NAME_MAX), detail=Text(NAME_MAX)), ALARMS_MAX)
+BYTE = Number("B", 0, 255)
+SHARED_ALARM = Record(
+    SharedAlarm,
+    code=Text(DETAIL_MAX),
+    text=Text(DETAIL_MAX),
+    nodes=Several(NODE, NODES_MAX),
+    ips=Several(Record(VirtualIp, ip=Text(ID_MAX), prefix=BYTE, device=Text(ID_MAX)), IPS_MAX),
+)
+NODE_REPORT = Record(
+    NodeReport,
+    alarms=Several(SHARED_ALARM, ALARMS_MAX),
+    fenced=Several(Numbers(tuple, node=NODE, wall_s=VALUE), NODES_MAX),
+    links=optional(Several(Record(LinkPeers, number=BYTE, connected=NODES, down=NODES), LISTS_MAX)),
+)
 
 
 class ForPeople(NamedTuple):
     """Information for people that precedes each heartbeat. Safety never depends on it."""
 
-    alarms: tuple[tuple[str, str], ...] = ()
-    """Codes and details of what is wrong on the sender's node."""
+    report: NodeReport = NO_REPORT
     hears: tuple[NodeId, ...] = ()
     """The nodes that the sender has heard within the last second."""
     replica: ReplicaReport | None = None
@@ -316,7 +346,7 @@ ATTACHMENT = Record(
     Attachment,
     virtual_ip=Text(ID_MAX),
     address=Text(ID_MAX),
-    links=Several(Number("B", 0, 255), 256),
+    links=Several(BYTE, 256),
     reaches=NODES,
     has_ping_target=FLAG,
 )
@@ -326,7 +356,7 @@ def _for_people(version: int) -> Recurring[ForPeople]:
     return Recurring(
         Record(
             ForPeople,
-            alarms=ALARMS,
+            report=NODE_REPORT if version >= 6 else NodeReportFormat(),
             hears=NODES,
             replica=optional(REPLICA_REPORT),
             shared_disk=optional(FLAG) if version >= 5 else Absent(None),

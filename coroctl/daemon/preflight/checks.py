@@ -18,7 +18,7 @@ from coroctl.control.preflight import PORT
 from coroctl.daemon.preflight import replica_checks
 from coroctl.daemon.preflight.observed import master_of, reason_of, surveyed_holder
 from coroctl.daemon.preflight.votes import afterwards, changes_list, margin, now, quorum_at_risk, votes_in_words
-from coroctl.daemon.status.node_roles import why_unreachable
+from coroctl.daemon.status.facts import why_unreachable
 from coroctl.decision.config import adopt
 from coroctl.decision.config.closed_ports import is_readmission
 from coroctl.decision.lease.eligibility import ADDRESS_CHECKS, quorate

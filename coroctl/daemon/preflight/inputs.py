@@ -180,7 +180,7 @@ class Subject(NamedTuple):
         """Return the details of what a node reports, by code."""
         if node == self.ctx.instance.node:
             return {one.code: one.about for one in self.facts.mastership.warnings}
-        return dict(self.facts.alarms.get(node, ()))
+        return {alarm.code: alarm.detail for alarm in self.facts.report(node).alarms}
 
     @property
     def leaves(self) -> bool:

@@ -50,8 +50,8 @@ def _other_hosts(daemon: Observed) -> list[NodeId]:
 
 def _fence_occasion(daemon: Observed) -> object:
     """Return a value that changes with `coroctl fence test` here, and when another node finds a fault or a repair."""
-    told = daemon.peer_network.transport.alarms
-    faults = {node: nodes for node, alarms in told.items() for code, nodes in alarms if code == "CANNOT_FENCE"}
+    reports = daemon.peer_network.transport.reports
+    faults = {node: alarm.nodes for node, report in reports.items() if (alarm := report.alarm("CANNOT_FENCE"))}
     try:
         return faults, daemon.paths.fence_test.stat().st_mtime_ns
     except OSError:

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from coroctl.daemon.node_config import Loaded, MasterConfig
-    from coroctl.daemon.status.shared_alarms import PeerAlarms
+    from coroctl.daemon.status.shared_alarms import PeerReports
     from coroctl.daemon.worker_thread import Tasks
     from coroctl.decision.lease_types import LeaseId
     from coroctl.decision.state import State
@@ -102,9 +102,9 @@ class ClientProbe:
             self._changed(problem.why)
 
 
-def lease_to_probe(state: State, lease: LeaseId | None, alarms: PeerAlarms) -> LeaseId | None:
+def lease_to_probe(state: State, lease: LeaseId | None, reports: PeerReports) -> LeaseId | None:
     """Return `lease`, that of a master on another node, or None while the probes pause."""
-    if lease is None or keeps_former_settings(lease.node, alarms) or _is_own_fault(state, lease.node):
+    if lease is None or keeps_former_settings(lease.node, reports) or _is_own_fault(state, lease.node):
         return None
     return lease
 

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from coroctl.daemon.status.node_report import NO_REPORT, NodeReport
 from coroctl.daemon.status.recent_history import RecentHistory
-from coroctl.model import Mastership, Node, NodeId, NodeStatus
+from coroctl.model import Cause, Mastership, Node, NodeId, NodeStatus
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -16,6 +17,7 @@ if TYPE_CHECKING:
     from coroctl.conf.cluster import Cluster
     from coroctl.daemon.corosync_events import View
     from coroctl.daemon.status.replica_report import ReplicaReport
+    from coroctl.decision.state import StepContext
 
 
 NO_SYSTEMD = "NO_SYSTEMD"
@@ -48,8 +50,8 @@ class DaemonFacts(NamedTuple):
     """The nodes that encrypt with a key that this node does not have."""
     reachability: Mapping[NodeId, Mapping[NodeId, int]] = {}
     """For each node, this one included, how many microseconds ago it heard each other node."""
-    alarms: Mapping[NodeId, tuple[tuple[str, str], ...]] = {}
-    """Codes and details of the alarms and warnings that other nodes report."""
+    reports: Mapping[NodeId, NodeReport] = {}
+    """What each other node has last reported about its problems and its links."""
     replicas: Mapping[NodeId, ReplicaReport] = {}
     """What each node, this one included, has last reported about its copy of the service's data."""
     shared_disk: bool = False
@@ -70,6 +72,9 @@ class DaemonFacts(NamedTuple):
         contact = self.past.contacts.get(node)
         return self.reachability.get(viewer, {}).get(node, now - contact.at if contact else None)
 
+    def report(self, node: NodeId) -> NodeReport:
+        return self.reports.get(node, NO_REPORT)
+
     def node(self, nodeid: NodeId) -> Node:
         return self.nodes.get(nodeid) or Node(nodeid, "", "", NodeStatus.UNKNOWN)
 
@@ -82,3 +87,16 @@ def votes_of(view: View | None) -> Votes | None:
 def is_told_of_a_disk(cluster: Cluster, node: NodeId, view: View | None, shared_disks: Mapping[NodeId, bool]) -> bool:
     """Return True if `node` is a witness, and an online host reports that its service mounts a block device."""
     return view is not None and cluster.is_witness(node) and any(shared_disks.get(host) for host in view.members)
+
+
+def why_unreachable(ctx: StepContext, facts: DaemonFacts, node: NodeId) -> Cause:
+    if node in facts.with_another_key:
+        return Cause("other-key")
+    if node in facts.too_old:
+        return Cause("old-release")
+    silent_us = facts.silent_us(ctx.instance.node, node, ctx.now)
+    if silent_us is None:
+        return Cause("never-heard")
+    if silent_us <= ctx.files.settings.lease_us:
+        return Cause("one-way")
+    return Cause("not-heard", {"seconds": round(silent_us / 1_000_000, 1)})

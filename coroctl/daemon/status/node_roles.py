@@ -21,7 +21,6 @@ from coroctl.decision.lease_types import AdvertisedState, LeaseId, LeaseState, R
 from coroctl.model import Cause, NodeId, Role
 
 if TYPE_CHECKING:
-    from coroctl.daemon.status.facts import DaemonFacts
     from coroctl.decision.state import LeaseHolderState, StepContext
 
 
@@ -81,14 +80,12 @@ def _is_suspended(ctx: StepContext, past: RecentHistory, node: NodeId, advertise
     return advertised.reason is Reason.HEARS_TOO_FEW and said_us >= settings.promise_us + SILENCE_US
 
 
-def why_not_master(ctx: StepContext, facts: DaemonFacts, node: NodeId, holder: Holder | None) -> Cause | None:
-    """Return a code of catalogue/reasons.py with its fields; None for the master."""
+def why_not_master(ctx: StepContext, past: RecentHistory, node: NodeId, holder: Holder | None) -> Cause | None:
+    """Return a code of catalogue/reasons.py with its fields, for this node or a heard one; None for the master."""
     own = node == ctx.instance.node
-    if role(ctx, facts.past, node) is Role.MASTER:
+    if role(ctx, past, node) is Role.MASTER:
         return None
     advertised = ctx.heard.get(node)
-    if not own and advertised is None:
-        return why_unreachable(ctx, facts, node)
     reason = ctx.environment.reason if own else advertised.reason if advertised else None
     member = ctx.files.settings.member(node)
     if reason is Reason.PRIO_ZERO and member is not None and member.witness:
@@ -105,16 +102,3 @@ def why_not_master(ctx: StepContext, facts: DaemonFacts, node: NodeId, holder: H
         step = {"step": ctx.role_change.steps[0].value}
         return Cause("demoting", step) if ctx.role_change.demoting else Cause("promoting", step)
     return Cause("not-serving")
-
-
-def why_unreachable(ctx: StepContext, facts: DaemonFacts, node: NodeId) -> Cause:
-    if node in facts.with_another_key:
-        return Cause("other-key")
-    if node in facts.too_old:
-        return Cause("old-release")
-    silent_us = facts.silent_us(ctx.instance.node, node, ctx.now)
-    if silent_us is None:
-        return Cause("never-heard")
-    if silent_us <= ctx.files.settings.lease_us:
-        return Cause("one-way")
-    return Cause("not-heard", {"seconds": round(silent_us / 1_000_000, 1)})

@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.catalogue import reasons
-from coroctl.catalogue.alarms import reported
-from coroctl.daemon.status import fenced_nodes
+from coroctl.catalogue.alarms import named_nodes, reported
+from coroctl.daemon.status.facts import why_unreachable
 from coroctl.daemon.status.node_roles import Holder, holder_of, role, why_not_master
 from coroctl.daemon.status.replica_report import lagging_successor, replica_of
 from coroctl.decision.actions import Alarm
@@ -114,7 +114,7 @@ def _node(ctx: StepContext, facts: DaemonFacts, node: NodeId, holder: Holder | N
     identity = ctx.files.settings.identity if own else advertised.identity if advertised else None
     silent_us = 0 if own else facts.silent_us(ctx.instance.node, node, ctx.now)
     vm_status = ctx.vm_status if own else advertised.vm_status if advertised else None
-    cause = why_not_master(ctx, facts, node, holder)
+    cause = why_not_master(ctx, facts.past, node, holder) if heard else why_unreachable(ctx, facts, node)
     return known._replace(
         status=_status(ctx, facts, node),
         role=role(ctx, facts.past, node),
@@ -128,6 +128,7 @@ def _node(ctx: StepContext, facts: DaemonFacts, node: NodeId, holder: Holder | N
         current=identity == ctx.decided.identity if identity else None,
         key=known.key if heard else "",
         attachments=known.attachments if heard else (),
+        own_links=known.own_links if own else facts.report(node).links if heard else None,
         hears=_hears(ctx, facts, node),
         fenced_at=None if heard else _fenced_at(ctx, facts, node),
         replica=replica_of(ctx, facts.replicas, node),
@@ -147,7 +148,7 @@ def _node_row(ctx: StepContext, facts: DaemonFacts, node: Node) -> Json:
     advertised = ctx.heard.get(node.nodeid)
     reason = _barred(ctx, node.nodeid)
     lease_state = ctx.claim.lease_state if own else advertised.lease_state if advertised else None
-    alarms = () if own or advertised is None else facts.alarms.get(node.nodeid, ())
+    alarms = () if own or advertised is None else facts.report(node.nodeid).alarms
     return {
         **{key: value for key, value in plain(node).items() if key not in NODE_ELSEWHERE},
         "office": plain(lease_state),
@@ -156,7 +157,7 @@ def _node_row(ctx: StepContext, facts: DaemonFacts, node: Node) -> Json:
         "configuration": plain(ctx.files.settings.identity if own else advertised.identity if advertised else None),
         "staged": plain(advertised.staged.identity) if advertised and advertised.staged else None,
         "stopping": ctx.instance.stopping if own else advertised.stopping if advertised else None,
-        "alarms": [_alarm(code, detail) for code, detail in alarms if code != fenced_nodes.CODE],
+        "alarms": [_alarm(alarm.code, alarm.detail, alarm.nodes) for alarm in alarms],
     }
 
 
@@ -168,7 +169,7 @@ def _barred(ctx: StepContext, node: NodeId) -> Reason | None:
 
 def _fenced_at(ctx: StepContext, facts: DaemonFacts, node: NodeId) -> int | None:
     """Return when the node was fenced, by this daemon or one that it hears, if it has been off since."""
-    told = fenced_nodes.from_alarms(alarm for peer in ctx.heard for alarm in facts.alarms.get(peer, ()))
+    told = dict(fence for peer in ctx.heard for fence in facts.report(peer).fenced)
     return facts.fenced.get(node, told.get(node))
 
 
@@ -268,18 +269,18 @@ def _configuration(ctx: StepContext, facts: DaemonFacts) -> Json:
     }
 
 
-def _alarm(code: str, detail: str) -> Json:
+def _alarm(code: str, detail: str, nodes: tuple[NodeId, ...]) -> Json:
     """Describe an alarm or a warning. The detail is the whole text of a warning, and of a later release's alarm."""
-    if code not in Alarm.__members__:
-        return {"code": code, "alarm": detail or code, "detail": ""}
-    return {"code": code, "alarm": reported(code), "detail": detail}
+    if code not in Alarm.__members__ and not nodes:
+        return {"code": code, "alarm": detail or code, "detail": "", "nodes": []}
+    return {"code": code, "alarm": reported(code), "detail": detail, "nodes": list(nodes)}
 
 
 def _alarms(state: State, facts: DaemonFacts) -> list[Json]:
     rows = []
     for alarm in sorted(state.alarms, key=lambda alarm: alarm.name):
         since, detail = facts.past.alarms.get(alarm, (None, ""))
-        rows.append({"since": since, **_alarm(alarm.name, detail)})
+        rows.append({"since": since, **_alarm(alarm.name, detail, named_nodes(alarm.name, detail))})
     return rows
 
 

@@ -4,9 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.conf.virtual_ips import usable
-from coroctl.daemon.peers.wire_format import NAME_MAX
-from coroctl.daemon.status import fenced_nodes
+from coroctl.catalogue.alarms import named_nodes
+from coroctl.daemon.status.node_report import (
+    ALARMS_MAX,
+    FORMER_ADDRESSES,
+    IPS_MAX,
+    NO_REPORT,
+    NodeReport,
+    SharedAlarm,
+    fitted,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -16,7 +23,7 @@ if TYPE_CHECKING:
     from coroctl.model import NodeId, Trouble, VirtualIp
 
     CoreAlarms = Mapping[Alarm, tuple[float, str]]
-    PeerAlarms = Mapping[NodeId, tuple[tuple[str, str], ...]]
+    PeerReports = Mapping[NodeId, NodeReport]
 
 WARNINGS_US = 3_000_000
 """Time between two looks at the warnings that go with heartbeats. A new alarm goes with the next heartbeat."""
@@ -37,22 +44,27 @@ class Shared(NamedTuple):
 
 
 def for_heartbeat(
-    alarms: CoreAlarms, warnings: Iterable[Trouble], fenced: Mapping[NodeId, int]
-) -> tuple[tuple[str, str], ...]:
-    """Return codes and details. One warning of each code is enough: a heartbeat should fit into one packet."""
+    alarms: CoreAlarms, warnings: Iterable[Trouble], ips: tuple[VirtualIp, ...]
+) -> tuple[SharedAlarm, ...]:
+    """Return what fits into a heartbeat: one warning of each code is enough. `ips` are the virtual IPs in use here."""
     of_core = ((alarm.name, detail) for alarm, (_, detail) in alarms.items())
     by_code = {warning.code: warning.about or warning.what for warning in warnings}
-    return (*of_core, *by_code.items(), *fenced_nodes.as_alarms(fenced))
+    return tuple(_shared(code, detail, ips) for code, detail in (*of_core, *by_code.items()))[:ALARMS_MAX]
 
 
-def keeps_former_settings(master: NodeId, alarms: PeerAlarms) -> bool:
+def _shared(code: str, detail: str, ips: tuple[VirtualIp, ...]) -> SharedAlarm:
+    if code == FORMER_ADDRESSES and ips:
+        return SharedAlarm(code, ips=ips[:IPS_MAX])
+    nodes = named_nodes(code, detail)
+    return SharedAlarm(code, "" if nodes else fitted(detail), nodes)
+
+
+def keeps_former_settings(master: NodeId, reports: PeerReports) -> bool:
     """Return True if the master warns that it does not have the configured addresses or service."""
-    return not {"FORMER_ADDRESSES", "FORMER_SERVICE"}.isdisjoint(dict(alarms.get(master, ())))
+    return any(alarm.code in (FORMER_ADDRESSES, "FORMER_SERVICE") for alarm in reports.get(master, NO_REPORT).alarms)
 
 
-def served_ips(configured: tuple[VirtualIp, ...], lease: LeaseId | None, alarms: PeerAlarms) -> tuple[VirtualIp, ...]:
+def served_ips(configured: tuple[VirtualIp, ...], lease: LeaseId | None, reports: PeerReports) -> tuple[VirtualIp, ...]:
     """Return the former virtual IPs if the master with this lease warns that it keeps them, else the configured."""
-    kept = dict(alarms.get(lease.node, ())).get("FORMER_ADDRESSES") if lease is not None else None
-    if kept is None:
-        return configured
-    return usable(kept if len(kept) < NAME_MAX else kept.rpartition(",")[0])  # a heartbeat cuts a long list
+    kept = reports.get(lease.node, NO_REPORT).alarm(FORMER_ADDRESSES) if lease is not None else None
+    return configured if kept is None else kept.ips

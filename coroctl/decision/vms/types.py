@@ -221,7 +221,7 @@ class WaitsFor(Enum):
 BY_ITSELF = frozenset({WaitsFor.AGENT, WaitsFor.RETRY, WaitsFor.WATCHDOG})
 """Waits that end without an operator."""
 BOOTING = "it may still be booting; confirm-dead ends the wait"
-"""In heartbeats, the `why` of a RETRY that is no retry: the node gets time to boot before it is fenced."""
+"""The `why` of a wait for a booting node. Protocols 4 and 5 recognise that wait by these words."""
 
 
 class Wait(NamedTuple):
@@ -233,10 +233,12 @@ class Wait(NamedTuple):
     """When the wait ends, in seconds since 1970, for people; 0: not known."""
     why: str = ""
     """Why the last attempt failed."""
+    booting: bool = False
+    """This RETRY is no retry: the node gets time to boot before it is fenced."""
 
     @property
     def code(self) -> str:
-        return "boot-grace" if self.why == BOOTING else self.waits_for.value
+        return "boot-grace" if self.booting else self.waits_for.value
 
 
 class VmStatus(NamedTuple):

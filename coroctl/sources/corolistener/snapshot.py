@@ -26,7 +26,7 @@ from coroctl.model import (
 )
 from coroctl.sources.corolistener.client import Client, Denied, Json, NoDaemon, ProtocolError, Rejected, Silent, Stream
 from coroctl.sources.corolistener.roles import ANSWER_S, merged, without
-from coroctl.sources.snapshot_json import troubles_in
+from coroctl.sources.snapshot_json import read_trouble, troubles_in
 from coroctl.typed_json import read
 
 SILENT_S = 2.5
@@ -137,7 +137,7 @@ def _quorum(votes: Json, *, quorate: bool) -> Quorum:
 
 
 def _alarms(rows: Iterable[Json]) -> tuple[Trouble, ...]:
-    return tuple(read(Trouble, {**row, "what": row["alarm"], "about": row["detail"]}) for row in rows)
+    return tuple(read_trouble({**row, "what": row["alarm"], "about": row["detail"]}) for row in rows)
 
 
 def _mastership(status: Json) -> Mastership:

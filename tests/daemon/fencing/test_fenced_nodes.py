@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from coroctl.analysis.alarms import Kind, all_alarms, judge
-from coroctl.daemon.peers.wire_format import NAME_MAX
-from coroctl.daemon.status.fenced_nodes import FencedAt, as_alarms, from_alarms, still_off
+from coroctl.daemon.status.fenced_nodes import FencedAt, still_off
 from coroctl.model import NodeId, NodeStatus
 from tests.alarms.build import THREE, changed
 
@@ -12,14 +11,6 @@ from tests.alarms.build import THREE, changed
 def test_a_fence_is_forgotten_when_the_node_is_heard_or_removed() -> None:
     fenced = {NodeId(node): FencedAt(500, 1_700_000_000 + node) for node in (1, 2, 3)}
     assert still_off(fenced, {NodeId(1): 400, NodeId(2): 600}) == {1: 1_700_000_001}
-
-
-def test_it_survives_a_heartbeat() -> None:
-    fenced = {NodeId(2**32 - node): 1_700_000_000 for node in range(1, 7)}
-    [(code, detail)] = as_alarms(fenced)
-    assert len(detail) <= NAME_MAX
-    assert from_alarms([("NETWORK", "node 1 fenced at 2"), (code, detail)]) == fenced
-    assert as_alarms({}) == []
 
 
 def test_the_advice_is_to_power_it_on() -> None:

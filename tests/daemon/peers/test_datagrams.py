@@ -21,10 +21,12 @@ from coroctl.daemon.peers.encryption import VERSION, Sealer, Type
 from coroctl.daemon.peers.replay_window import INCARNATIONS_MAX, WINDOW, Freshness, ReplayFilter, Window
 from coroctl.daemon.peers.udp_sockets import BATCH
 from coroctl.daemon.peers.wire_format import REQUEST, ForPeople
+from coroctl.daemon.status.node_report import NodeReport
+from coroctl.daemon.status.shared_alarms import for_heartbeat
 from coroctl.decision.events import Answered, Event, Heard, Relayed
 from coroctl.decision.lease_types import FIRST, NOBODY, Entry
 from coroctl.decision.operator_requests import Answer, Verdict
-from coroctl.model import NodeId
+from coroctl.model import NodeId, Trouble
 from tests.daemon.loop_delay import STALL_S, Beat
 from tests.daemon.peers.test_wire_format import IDENTITY, heartbeat, request
 
@@ -140,16 +142,17 @@ async def good_one_is_told(station: Station, sender: Stranger, what: Heartbeat) 
 
 async def test_alarms_go_with_the_heartbeat_however_long_they_are() -> None:
     with stations(ONE, TWO) as (one, two):
-        one.transport.set_alarms([("STORE", "disk \udcff full " * 1000)] * 1000)
+        warnings = [Trouble("disk \udcff full " * 1000, code=f"W{number}") for number in range(1000)]
+        one.transport.own_report = NodeReport(for_heartbeat({}, warnings, ()))
         one.transport.send_heartbeat(said_by(ONE))
         await two.next()
-        received = two.transport.alarms[ONE]
-        assert {code for code, _ in received} == {"STORE"}
-        assert all(detail.startswith("disk ? full disk") for _, detail in received)
-        one.transport.set_alarms([])
+        received = two.transport.reports[ONE].alarms
+        assert [alarm.code for alarm in received] == [f"W{number}" for number in range(16)]
+        assert all(alarm.text.startswith("disk ? full disk") for alarm in received)
+        one.transport.own_report = NodeReport()
         one.transport.send_heartbeat(said_by(ONE, sequence=3))
         await two.next()
-        assert two.transport.alarms[ONE] == ()
+        assert two.transport.reports[ONE].alarms == ()
 
 
 async def test_a_node_that_is_not_listed_is_answered_if_it_has_the_clusters_key() -> None:

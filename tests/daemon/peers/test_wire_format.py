@@ -60,7 +60,7 @@ entries = st.builds(
 )
 positions = st.builds(Position, counts, counts)
 made_positions = positions.filter(lambda one: one.epoch or not one.seq)
-"""No operation has epoch 0. What stands for changed definitions and notices is in test_vm_status_format.py."""
+"""No operation has epoch 0. What stands for changed definitions and notices is in test_former_formats.py."""
 reports = st.builds(
     Report,
     st.text(st.characters(exclude_categories=["Cs"]), max_size=40),

@@ -13,6 +13,7 @@ from coroctl.daemon.preflight.observed import surveyed
 from coroctl.daemon.preflight.preflight import refusal, run_checks
 from coroctl.daemon.preflight.role_move import MAY_MOVE_ROLE, question
 from coroctl.daemon.status.facts import DaemonFacts, Votes
+from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
 from coroctl.daemon.status.replica_report import ReplicaReport
 from coroctl.daemon.status.report import status
 from coroctl.decision.operator_requests import ChangeKind, Edit
@@ -59,7 +60,8 @@ def preflight(
     plan = Plan(edit, edit.node, edited(settings, edit) or settings, settings.identity)
     reports = {NodeId(1): following(0), NodeId(3): following(0), **({NodeId(2): second} if second else {})}
     now, votes = sim_node.clock.read(cluster.timeline.now), Votes(len(sim_node.state.environment.members), 2, 3)
-    facts = DaemonFacts("c", replicas=reports, votes=votes, alarms=dict(alarms))
+    shared = {peer: NodeReport(tuple(SharedAlarm(*row) for row in rows)) for peer, rows in dict(alarms).items()}
+    facts = DaemonFacts("c", replicas=reports, votes=votes, reports=shared)
     looked_up = LookedUp(Draft(), Fit(""), Lookup())
     if verb in MAY_MOVE_ROLE:
         change = question(surveyed(sim_node.state, now), plan)
@@ -171,6 +173,13 @@ def test_every_switchover_heeds_the_findings_of_both_databases(verb: ChangeKind,
 
 
 def test_a_node_that_would_not_start_is_no_successor() -> None:
-    found = preflight(HEALTHY, ChangeKind.SUSPEND, 3, following(0), at=3, alarms={2: (("WOULD_NOT_START", "a typo"),)})
+    found = preflight(
+        HEALTHY,
+        ChangeKind.SUSPEND,
+        3,
+        following(0),
+        at=3,
+        alarms={2: (("WOULD_NOT_START", "a typo"),)},
+    )
     verdict, reason = check(found, "successor")
     assert (verdict, reason.partition(": ")[2]) == (Verdict.WARN, "node 1; not ready: node 2")

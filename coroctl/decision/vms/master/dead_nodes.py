@@ -200,7 +200,7 @@ def wait(ctx: VmStepContext, node: NodeId, waits_for: WaitsFor, until: int = 0, 
     until_s = ctx.wall_s + (until - ctx.now) // SECOND + 1 if until > ctx.now else 0
     known = ctx.fences.waits.get(node)
     if known is None or (known.waits_for, known.why) != (waits_for, why) or abs(known.until_s - until_s) > 1:
-        fresh = Wait(node, waits_for, until_s, why)
+        fresh = Wait(node, waits_for, until_s, why, booting=why == BOOTING)
         ctx.fences = ctx.fences._replace(waits={**ctx.fences.waits, node: fresh})
         if known is not None and {known.waits_for, waits_for} - {WaitsFor.AGENT, WaitsFor.RETRY, known.waits_for}:
             ctx.over(Alarm.NOT_RECOVERED, str(node))

@@ -138,5 +138,6 @@ def test_a_rolling_upgrade_costs_one_switchover(release, listening_lab, tmp_path
             checker.prove(f"{name} has this release")
         assert cluster.settle() == following
         assert cluster.leases() == leases + 1
+        until(lambda: all(node["own_links"] for node in cluster.lab.snapshot(master)["nodes"]), 60, "all nodes' links")
         assert not [line for name in cluster.lab.names for line in cluster.lines(name, "state-lost", since=marks)]
         cluster.finish(silence_ms=LEASE_S * 1000, answered=(master, following))

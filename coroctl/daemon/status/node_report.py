@@ -1,0 +1,45 @@
+"""What a node's heartbeats report about its problems and its links. No vote or lease depends on it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+if TYPE_CHECKING:
+    from coroctl.model import LinkPeers, NodeId, VirtualIp
+
+FORMER_ADDRESSES = "FORMER_ADDRESSES"
+ALARMS_MAX = 16
+IPS_MAX = 64
+DETAIL_MAX = 256
+"""Maximum bytes of an alarm's text in a heartbeat."""
+
+
+class SharedAlarm(NamedTuple):
+    """An alarm or a warning. It has a text, or nodes, or addresses."""
+
+    code: str
+    text: str = ""
+    nodes: tuple[NodeId, ...] = ()
+    ips: tuple[VirtualIp, ...] = ()
+
+    @property
+    def detail(self) -> str:
+        return " ".join(map(str, self.nodes)) or ", ".join(map(str, self.ips)) or self.text
+
+
+class NodeReport(NamedTuple):
+    alarms: tuple[SharedAlarm, ...] = ()
+    fenced: tuple[tuple[NodeId, int], ...] = ()
+    """The nodes that the sender has fenced and not heard since, and when, in seconds since 1970."""
+    links: tuple[LinkPeers, ...] | None = None
+    """Since protocol version 6; None if not known."""
+
+    def alarm(self, code: str) -> SharedAlarm | None:
+        return next((alarm for alarm in self.alarms if alarm.code == code), None)
+
+
+NO_REPORT = NodeReport()
+
+
+def fitted(text: str) -> str:
+    return text.encode(errors="replace")[:DETAIL_MAX].decode(errors="ignore")
