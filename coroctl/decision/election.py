@@ -119,7 +119,8 @@ def begin_claim(ctx: StepContext, *, handed_over: bool) -> None:
     """Draw a new lease id, and store the own vote for it before any node hears of the claim (L11)."""
     settings, instance, old = ctx.files.settings, ctx.instance, ctx.claim
     nonce = nonce_of(ctx.draw, witness=settings.is_witness(instance.node))
-    lease_id = LeaseId(ctx.voter_state.term + 1, instance.node, instance.boot, nonce)
+    epoch = max(one.position.epoch for one in (ctx.vm_status, *(peer.vm_status for peer in ctx.heard.values())))  # I2
+    lease_id = LeaseId(max(ctx.voter_state.term, epoch) + 1, instance.node, instance.boot, nonce)
     ctx.peers = {node: peer._replace(echoed_with_vote=0) for node, peer in ctx.peers.items()}
     ctx.claim = LeaseHolderState(
         LeaseState.STORING,
