@@ -6,6 +6,7 @@ from coroctl.daemon.state.state_format import StateDocument, decode, encode
 from coroctl.decision.config.closed_ports import PATIENCE_US, may_close
 from coroctl.decision.events import ClosingPorts
 from coroctl.decision.lease_types import Ballot, Entry, Identity, PersistentState
+from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.settings import SECOND
 from tests.simulator import Cluster
 
@@ -36,3 +37,21 @@ def test_the_call_waits_for_the_entry_but_not_for_long_and_needs_the_lease(fault
         cluster.run(wait_us)
         found.append(may_close(holder.state, holder.clock.read(cluster.timeline.now), 3, since))
     assert found == expected
+
+
+def test_the_entry_that_withdraws_an_edit_has_a_ballot_of_its_own():
+    cluster = Cluster(seed=1, nodes=3)
+    cluster.start()
+    cluster.run(6 * SECOND)
+    holder, cluster.sim_nodes[2].disk.full = cluster.holder(), True
+    edit = cluster.ask(1, ChangeKind.PRIORITY, 3, 5)
+    for closing in ((), (3,), ()):
+        holder.deliver(ClosingPorts(frozenset(closing)))
+        cluster.run(SECOND)
+    assert (cluster.outcomes[edit].why, holder.state.disk.wanted.decided.fenced) == (
+        "a node has to be fenced first",
+        {3},
+    )
+    cluster.ask(1, ChangeKind.RESUME, 3)
+    cluster.run(SECOND)
+    assert not holder.state.disk.wanted.decided.fenced

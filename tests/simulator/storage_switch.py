@@ -113,7 +113,9 @@ class StorageSwitch:
             self.readmissions.add(change.edit.request)
 
     def is_promised(self, node: NodeId) -> bool:
-        """Return False if an operator has resumed the node, or a majority may have forgotten the entry."""
+        """Return False if the node was resumed or removed, or the entry may be lost (lost state, serve-alone)."""
+        if len(self.cluster.listed()) == 1 or node not in self.cluster.listed():
+            return False
         remembering = {one.node for one in self.cluster.sim_nodes.values() if not one.forgot}
         return node not in self.resumed and 2 * len(remembering) >= len(self.cluster.sim_nodes)
 

@@ -173,7 +173,7 @@ ONLY_IN_LOG: Final = {
         Row("stopping", INFO, "corolistener on {who} was asked to stop"),
         Row("node-leaving", INFO, "{who} is shutting down"),
         Row("node-lost", WARNING, "{of:node} is offline, and has to be fenced or confirmed dead"),
-        Row("node-back", OK, "{of:node} is online again, and is not fenced"),
+        Row("node-back", OK, "{of:node} is online again, and no longer has to be fenced"),
         Row("fencing", INFO, "{who} calls the fence agent of {of:node}"),
         Row("fenced", INFO, "the fence agent powered {of:node} off in {text}"),
         Row(

@@ -375,7 +375,8 @@ def wait(ctx: StepContext, change: Change, entry: Entry) -> None:
 
 def withdraw(ctx: StepContext, change: Change, former: Entry, why: str) -> None:
     """Propose an entry with the former file in place of the edited one."""
-    ctx.operations = ctx.operations._replace(change=change._replace(proposal=proposal_of(ctx, former), why=why))
+    proposal = proposal_of(ctx, former)
+    ctx.operations = ctx.operations._replace(change=change._replace(proposal=proposal, why=why))
     if change.proposal is not None and not change.why:
         log(ctx, LogEvent.WITHDRAWN, change.proposal.entry.identity)
 
