@@ -347,6 +347,6 @@ def starting_record(start: Start, record: PersistentState, *, keep_vote: bool) -
 
 def starting_ballots(start: Start, record: PersistentState, *, agreed: bool) -> VoterState:
     """Return the voter's state. The last promise may be as young as the former run's end: it is kept for P from now."""
-    term = max(voter.floor(record), record.decided.ballot.term)
+    term = max(voter.floor(record), *(one.ballot.term for one in (record.decided, start.staged) if one))
     until = start.now + record.promise_us if agreed and record.vote else 0
     return VoterState(until, record.promise_us, given_up=record.given_up, term=term)
