@@ -6,31 +6,21 @@ Each heartbeat is written as the daemon writes it. Its seal and the headers of U
 from __future__ import annotations
 
 import sys
-from functools import lru_cache
-from hashlib import sha256
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.daemon.peers.datagrams import stamped
-from coroctl.daemon.peers.encryption import HEADER_SIZE, VERSION
-from coroctl.daemon.peers.wire_format import ForPeople
-from coroctl.daemon.status.node_report import NodeReport
-from coroctl.decision.events import Heard
-from coroctl.decision.lease_types import Identity
-from coroctl.model import LinkPeers
 from coroctl.sim.clock import SECOND
 from tests.simulator import Cluster
 
 if TYPE_CHECKING:
-    from coroctl.decision.events import Event
-    from coroctl.decision.lease_types import Heartbeat
     from coroctl.model import NodeId
-    from coroctl.sim.world.node import SimNode
+    from tests.simulator.node import Node
+    from tests.simulator.wire import Datagram
 
 SIZES = (3, 16, 64)
 AIMS = {64: "< 180 a second"}
 SETTLED_US, MEASURED_US = 7 * SECOND, 3 * SECOND
-AROUND = HEADER_SIZE + 16 + 8 + 20
-"""Bytes: the seal's header and tag, UDP, IPv4."""
+AROUND = 8 + 20
+"""Bytes: the headers of UDP and IPv4."""
 
 
 class Row(NamedTuple):
@@ -42,33 +32,18 @@ class Row(NamedTuple):
     aim: str = ""
 
 
-def writable(heartbeat: Heartbeat) -> Heartbeat:
-    """The same with digests as long as real ones."""
-    return heartbeat._replace(advertised=_with_digests(heartbeat.advertised))
-
-
-@lru_cache
-def _with_digests(value: Any) -> Any:
-    if isinstance(value, Identity):
-        return value._replace(digest=sha256(value.digest.encode()).hexdigest())
-    if hasattr(value, "_make"):
-        return value._make(map(_with_digests, value))
-    return tuple(map(_with_digests, value)) if isinstance(value, tuple) else value
-
-
 class Weighed(Cluster):
     """A simulated cluster that counts its heartbeats and their bytes, once it has settled."""
 
     heartbeats = 0
     weight = 0
 
-    def post(self, source: SimNode, node: NodeId, event: Event) -> None:
+    def transmit(self, source: Node, node: NodeId, datagram: Datagram) -> None:
         """Count a heartbeat before it is sent."""
-        if isinstance(event, Heard) and self.timeline.now >= SETTLED_US:
+        if self.timeline.now >= SETTLED_US:
             self.heartbeats += 1
-            for_people = ForPeople(NodeReport(links=(LinkPeers(0, tuple(self.sim_nodes)),)), tuple(self.sim_nodes))
-            self.weight += AROUND + len(stamped(writable(event.heartbeat), for_people, VERSION))
-        super().post(source, node, event)
+            self.weight += AROUND + len(datagram.data)
+        super().transmit(source, node, datagram)
 
 
 def row(nodes: int) -> Row:

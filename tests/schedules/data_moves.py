@@ -8,7 +8,6 @@ Faults in the middle of a reaction are left to the random schedules, except for 
 
 from __future__ import annotations
 
-import pickle
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
@@ -17,6 +16,7 @@ from tests.schedules import faults, scenario
 from tests.schedules.database_faults import FOR_GOOD
 from tests.schedules.event_orders import Found
 from tests.schedules.progress import Reached, unreported
+from tests.simulator.saved import Saved
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable
@@ -109,8 +109,7 @@ PLANS = (
 
 
 class Path(NamedTuple):
-    cluster: bytes
-    """Pickled: that is the quickest way to a copy."""
+    cluster: Saved
     moves: tuple[str, ...]
 
 
@@ -119,13 +118,13 @@ def search(plan: Plan, mutation_flags: MutationFlags = NO_MUTATION, reached: Rea
     first = scenario.build(scenario.parse(f"cluster {TIMES}\n{plan.cluster}"), mutation_flags)
     first.keep_events = False
     first.run(2 * MOVE_US)
-    frontier, seen, played = [Path(pickle.dumps(first), ())], {(situation(first), False)}, 0
+    frontier, seen, played = [Path(Saved(first), ())], {(situation(first), False)}, 0
     for level in range(plan.depth):
         following = []
         for number, path in enumerate(frontier, 1):
             reached(f"move {level + 1} of {plan.depth}, from situation {number} of {len(frontier)}")
             for move in (*plan.moves, *(() if set(plan.once).intersection(path.moves) else plan.once)):
-                cluster, moves, played = pickle.loads(path.cluster), (*path.moves, move), played + 1  # noqa: S301
+                cluster, moves, played = path.cluster.copy(), (*path.moves, move), played + 1
                 play(cluster, move)
                 if cluster.checker.violations:
                     return Found(
@@ -133,7 +132,7 @@ def search(plan: Plan, mutation_flags: MutationFlags = NO_MUTATION, reached: Rea
                     )
                 if (key := (situation(cluster), bool(set(plan.once).intersection(moves)))) not in seen:
                     seen.add(key)
-                    following.append(Path(pickle.dumps(cluster), moves))
+                    following.append(Path(Saved(cluster), moves))
         frontier = following
     return Found(played, plan.depth, complete=True, broken="", path=())
 

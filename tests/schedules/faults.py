@@ -6,6 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.conf.rules.corolistener import slack_ms
+from coroctl.daemon.peers.encryption import VERSION
 from coroctl.daemon.service.supervisors import PROBE_US, RECOVERY_US
 from coroctl.decision.actions import LoadFile, RenewDeadMan, RunStep, Send, StageFile, Step, Store
 from coroctl.decision.events import (
@@ -139,7 +140,7 @@ def state_old(cluster: Cluster, fault: Fault) -> None:
         forgets(cluster, sim_node)
         sim_node.disk.record = sim_node.disk.former[0]
         if sim_node.run is None:  # Without /run, only a peer that remembers the node can tell that the state is old.
-            cluster.checker.leases.clear()
+            cluster.checker.terms_may_repeat()
 
 
 def forgets(cluster: Cluster, sim_node: Node) -> None:
@@ -148,12 +149,25 @@ def forgets(cluster: Cluster, sim_node: Node) -> None:
     record = sim_node.disk.record
     others = [cluster.sim_nodes[node] for node, _ in record.decided.votes if node != sim_node.node] if record else []
     if record is not None and all(other.disk.record is None for other in others):
-        cluster.checker.leases.clear()
+        cluster.checker.terms_may_repeat()
 
 
 def mad_term(cluster: Cluster, fault: Fault) -> None:
     """Have a broken daemon send the highest term that a datagram can hold, once."""
     cluster.sim_nodes[NodeId(fault.node)].mad_term = True
+
+
+def protocol(cluster: Cluster, fault: Fault) -> None:
+    """Limit a node to a protocol version from its daemon's next start. At time 0, that is its first one."""
+    cluster.sim_nodes[NodeId(fault.node)].install(int(fault.extra[0]))
+
+
+def upgrade(cluster: Cluster, fault: Fault) -> None:
+    """Install today's release, and restart the daemon if it runs."""
+    sim_node = cluster.sim_nodes[NodeId(fault.node)]
+    sim_node.install(VERSION)
+    if sim_node.state is not None:
+        stop(cluster, fault._replace(us=fault.us or SECOND))
 
 
 def busy(cluster: Cluster, fault: Fault) -> None:
@@ -168,6 +182,7 @@ def clone(cluster: Cluster, fault: Fault) -> None:
     original = cluster.sim_nodes[NodeId(fault.node)]
     copy = Node(cluster, original.node, cluster.any_clock(), original.loaded, clone=True)
     copy.boots = CLONES
+    copy.install(original.protocol)
     former = original.disk.former
     copy.disk.record = former[0] if former and "old" in fault.extra else original.disk.record
     copy.disk.staged = original.disk.staged
@@ -594,6 +609,8 @@ BEGIN: dict[Kind, Callable[[Cluster, Fault], None]] = {
     Kind.FREEZE_ALL_WITHIN: within,
     Kind.OFF_WITHIN: within,
     Kind.MAD_TERM: mad_term,
+    Kind.PROTOCOL: protocol,
+    Kind.UPGRADE: upgrade,
     Kind.BUSY: busy,
     Kind.STATE_LOST: state_lost,
     Kind.STATE_OLD: state_old,

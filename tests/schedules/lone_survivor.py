@@ -40,6 +40,7 @@ def serve_alone(cluster: Cluster, fault: Fault) -> None:
 
 def accept_losses(cluster: Cluster, sim_node: Node) -> None:
     """Tell the checkers that the operator has given up what only the other nodes have."""
+    cluster.checker.serves_alone(sim_node)
     cluster.checker.vms.good.clear()
     if cluster.database is not None:
         lost = frozenset(cluster.sim_nodes) - {sim_node.node}

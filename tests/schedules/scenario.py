@@ -137,6 +137,8 @@ def build(
     cluster.corosync.detect_us = script.number("detect", 3500) * 1000
     for node in numbers(script.options.get("shared_disk", "")):
         cluster.sim_nodes[NodeId(node)].services.shared_disk = True
+    for node, protocol in enumerate(numbers(script.options.get("protocols", "")), 1):
+        cluster.sim_nodes[NodeId(node)].install(protocol)
     cluster.start()
     for fault in script.faults:
         inject(cluster, fault)

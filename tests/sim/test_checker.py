@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coroctl.decision.lease_types import Identity, LeaseId
 from coroctl.decision.operator_requests import Answer, ChangeKind, Verdict
 from coroctl.model import NodeId
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import File
+from tests.schedules.scenario import build, parse
 from tests.simulator import Cluster
 
 ONE, TWO = NodeId(1), NodeId(2)
@@ -180,6 +183,54 @@ def test_a_file_made_by_hand_may_have_the_number_of_another_one() -> None:
     cluster = running()
     settings = cluster.files[cluster.sim_nodes[TWO].loaded].settings
     cluster.load_by_hand(TWO, settings, "hand")
-    cluster.checker.adopts(cluster.sim_nodes[ONE], Identity(1, "hand"), "r1")
-    cluster.checker.loads(cluster.sim_nodes[ONE], Identity(1, "hand"))
+    cluster.checker.adopts(cluster.sim_nodes[ONE], Identity(1, cluster.digest("hand")), "r1")
+    cluster.checker.loads(cluster.sim_nodes[ONE], Identity(1, cluster.digest("hand")))
     assert not cluster.checker.violations
+
+
+def with_database(words: str = "") -> Cluster:
+    cluster = build(parse(f"cluster lease=1000 replicas=3 sync=1 {words}"))
+    cluster.run(5 * SECOND)
+    assert not cluster.checker.violations
+    return cluster
+
+
+def forge(cluster: Cluster, place: str, **fields: object) -> None:
+    """Restart a daemon with an altered copy of the decided entry on its disk."""
+    sim_node = cluster.sim_nodes[TWO]
+    sim_node.kill()
+    disk = sim_node.disk
+    forged = disk.record.decided._replace(**fields)
+    if place == "staged":
+        disk.staged = forged
+    else:
+        disk.record = disk.record._replace(**{place: forged})
+    sim_node.start()
+    cluster.run(SECOND)
+
+
+@pytest.mark.parametrize("place", ["decided", "accepted", "staged"])
+def test_another_entry_under_a_known_ballot(place: str) -> None:
+    cluster = with_database()
+    forge(cluster, place, suspended=(3,))
+    assert promises(cluster) == {"C2"}
+
+
+@pytest.mark.parametrize(("words", "broken"), [("", {"C2"}), ("protocols=6,6,5", {"C2"}), ("protocols=6,6,4", set())])
+def test_an_entry_may_lack_replication_only_beside_protocol_4(words: str, broken: set[str]) -> None:
+    cluster = with_database(words)
+    forge(cluster, "decided", replication=None)
+    assert promises(cluster) == broken
+
+
+def test_where_terms_repeat_only_the_holder_may_use_a_ballot_again() -> None:
+    forget = "".join(f"\n5.1 state-lost {node} for=1" for node in (1, 2, 3))
+    cluster = with_database(f"{forget}\n5.5 by-hand-everywhere 1 prio=3:5")
+    before = cluster.sim_nodes[TWO].disk.record.decided
+    for sim_node in cluster.sim_nodes.values():
+        cluster.timeline.after(SECOND // 2, setattr, sim_node, "run", None)
+    cluster.run(10 * SECOND)
+    assert cluster.checker.forgotten_term == before.ballot.term
+    assert not cluster.checker.violations
+    forge(cluster, "staged", ballot=before.ballot, suspended=(3,))
+    assert promises(cluster) == {"C2"}

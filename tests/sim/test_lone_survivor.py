@@ -20,6 +20,7 @@ def test_a_majority_that_returns_behind_a_partition_serves_until_it_hears_the_su
     assert holders(cluster) == [1, 3]
     cluster.run(3 * SECOND)
     assert holders(cluster) == [3]
+    assert not cluster.checker.violations
 
 
 def test_lost_nodes_that_return_to_a_regrown_cluster_take_no_part_in_its_failover():

@@ -30,9 +30,8 @@ def happen(cluster, line, seconds):
 
 def as_stored_by_an_earlier_release(sim_node):
     sim_node.kill()
-    disk = sim_node.disk
-    disk.record = disk.record._replace(decided=disk.record.decided._replace(replication=None), accepted=None)
-    disk.staged = disk.staged._replace(replication=None)
+    sim_node.disk.as_written_in(4)
+    sim_node.cluster.checker.ballots.protocol_4 = True
 
 
 def test_only_the_confirmed_master_commits_alone(cluster):

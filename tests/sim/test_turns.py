@@ -7,15 +7,14 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.decision.events import Heard
 from coroctl.sim.clock import MS, SECOND
 from tests.schedules.schedule import Schedule, settings_of
 from tests.simulator import Cluster
 
 if TYPE_CHECKING:
-    from coroctl.decision.events import Event
     from coroctl.model import NodeId
-    from coroctl.sim.world.node import SimNode
+    from tests.simulator.node import Node
+    from tests.simulator.wire import Datagram
 
 NODES = 7
 BEAT_US = 200 * MS
@@ -28,11 +27,10 @@ class Noted(Cluster):
         self.sent: list[tuple[int, NodeId, NodeId]] = []
         super().__init__(1, nodes, settings_of(Schedule(1, nodes, 1000, 200, ())))
 
-    def post(self, source: SimNode, node: NodeId, event: Event) -> None:
+    def transmit(self, source: Node, node: NodeId, datagram: Datagram) -> None:
         """Note it, and send it."""
-        if isinstance(event, Heard):
-            self.sent.append((self.timeline.now, source.node, node))
-        super().post(source, node, event)
+        self.sent.append((self.timeline.now, source.node, node))
+        super().transmit(source, node, datagram)
 
     def between(self, one: NodeId, other: NodeId) -> list[tuple[int, NodeId]]:
         """When each of the two spoke to the other."""

@@ -1,4 +1,4 @@
-"""Checks the promises of lease.md after every step, from outside the nodes: P1, P1b, P3, P4, P8, and liveness.
+"""Checks the promises of lease.md after every step, from outside the nodes: P1, P1b, P3, P4, P8, C2, and liveness.
 
 Two nodes can speak for the address at once only from the moment when one of them begins to. The checker looks at
 exactly that moment, so it misses no instant and needs no polling. It collects violations and never raises them: a run
@@ -13,6 +13,7 @@ from coroctl.decision.lease_types import LeaseState
 from coroctl.decision.operator_requests import Answer, Verdict
 from coroctl.model import NodeId, Role
 from coroctl.sim.clock import SECOND
+from tests.ballots import Ballots
 from tests.simulator.vm_checker import VmChecker
 
 if TYPE_CHECKING:
@@ -56,6 +57,14 @@ class Checker:
         """How often the lease has gone to another node."""
         self.has_ended = self.promised = False
         """Whether the command `ending` is over, and whether the margin promised a successor then."""
+        self.ballots = Ballots(protocol_4=False)
+        self.highest_term = 0
+        self.forgotten_term = 0
+        """Terms up to this one may repeat, and their ballots with them."""
+        self.survivor: tuple[Node, int] | None = None
+        """The node that has run `serve-alone`, and the term of the entry that it has made."""
+        self.apart_until: dict[Node, int] = {}
+        """Until when each node that was declared lost may be master beside the survivor."""
         self.versions: dict[int, Identity] = {}
         self.decided: set[Identity] = set()
         """Files that are, or were, the cluster's decided configuration."""
@@ -70,6 +79,7 @@ class Checker:
 
     def violated(self, promise: str, what: str) -> None:
         """Record a violation, each only once."""
+        what = self.cluster.names.readable(what)
         if all((promise, what) != (violation.promise, violation.what) for violation in self.violations):
             self.violations.append(Violation(promise, self.cluster.timeline.now, what))
 
@@ -86,7 +96,7 @@ class Checker:
         """Record that two nodes may speak: as a violation, or only in the log where the docs allow it."""
         first, second = sorted((sim_node.node, other.node))
         what = f"{first} and {second} may speak for the address"
-        why = self.conceded(sim_node) or self.conceded(other) or self.twice()
+        why = self.conceded(sim_node) or self.conceded(other) or self.split_brain(sim_node, other)
         if not why:
             self.violated("P1", what)
         elif what not in self.logged:
@@ -105,6 +115,25 @@ class Checker:
             return f"{sim_node.node} has no nftables, and was frozen"
         return ""
 
+    def split_brain(self, sim_node: Node, other: Node) -> str:
+        """Return why the two nodes may belong to two clusters that know nothing of each other; empty if they do not."""
+        apart = [one.node for one in (sim_node, other) if self.is_apart(one)]
+        return f"{apart[0]} was declared lost, and did not reach the survivor" if len(apart) == 1 else self.twice()
+
+    def serves_alone(self, sim_node: Node) -> None:
+        """Record that an operator has declared all other nodes lost."""
+        assert sim_node.disk.record is not None
+        self.survivor = sim_node, sim_node.disk.record.decided.ballot.term
+
+    def is_apart(self, sim_node: Node) -> bool:
+        """Return whether a node that was declared lost has had no chance to learn that, and to step down."""
+        return self.cluster.timeline.now < self.apart_until.get(sim_node, 0)
+
+    def watch_lost(self, sim_node: Node, state: State, survivor: Node, term: int) -> None:
+        cluster = self.cluster
+        if state.disk.wanted.decided.ballot.term < term and not cluster.answers(sim_node, survivor):
+            self.apart_until[sim_node] = cluster.timeline.now + MEETING_US + state.files.settings.promise_us
+
     def twice(self) -> str:
         """Return why nothing is promised while two nodes with one ID run; empty if the other voters notice it."""
         network = self.cluster.network
@@ -119,10 +148,11 @@ class Checker:
     def service_runs(self, sim_node: Node) -> None:
         """P1b: the service runs on one node only, unless a whole node is frozen or just was; P1c, always."""
         for other in self.cluster.everywhere():
-            if other is not sim_node and sim_node.services.mounted and other.services.mounted and not self.twice():
+            if other is sim_node or self.split_brain(sim_node, other):
+                continue
+            if sim_node.services.mounted and other.services.mounted:
                 self.violated("P1c", f"the disk is mounted on {sim_node.node} and {other.node}")
-            there = other is not sim_node and other.powered and other.service_runs
-            if there and not self.excused(other) and not self.twice():
+            if other.powered and other.service_runs and not self.excused(other):
                 self.violated("P1b", f"the manager runs on {sim_node.node} and {other.node}")
 
     def excused(self, sim_node: Node) -> bool:
@@ -149,8 +179,12 @@ class Checker:
             self.violated("P4", f"{sim_node.node} is suspended and holds the address")
 
     def stepped(self, sim_node: Node, before: State, after: State) -> None:
-        """After a step of the lease core, record a newly decided file and a new lease (P8)."""
-        claim, decided = after.claim, after.disk.wanted.decided
+        """After a step of the lease core, check its entries, and record a newly decided file and a new lease (P8)."""
+        if self.survivor is not None:
+            self.watch_lost(sim_node, after, *self.survivor)
+        if after.disk is not before.disk or after.files is not before.files or after.operations.change is not None:
+            self.one_entry_a_ballot(sim_node, after)
+        decided = after.disk.wanted.decided
         if self.cluster.power.switch is not None:
             self.cluster.power.switch.stepped(before, after)
         if decided.ballot.term and decided.identity not in self.decided:
@@ -164,13 +198,36 @@ class Checker:
         passed = not after.replica.waits_for and after.environment.unfit is None
         if after.replica.abandoned and passed and self.cluster.database is not None:
             self.cluster.database.give_up(sim_node, after.replica.abandoned)
+        self.watch_lease(sim_node, before, after)
+
+    def watch_lease(self, sim_node: Node, before: State, after: State) -> None:
+        claim = after.claim
         if claim.lease_state is not LeaseState.HOLDER or not claim.sent_at or claim.lease_id is None:
             return
         if before.claim.lease_id == claim.lease_id and before.claim.sent_at:
             return
         if claim.resumed and self.cluster.timeline.now < sim_node.unfenced_until:
             return  # A hypervisor has stopped it with its clock: it reads echoes from before the stop.
-        self.lease(claim.lease_id, sim_node.node)
+        if not self.is_apart(sim_node):
+            self.lease(claim.lease_id, sim_node.node)
+
+    def one_entry_a_ballot(self, sim_node: Node, state: State) -> None:
+        """C2: one ballot means one entry. Where a term repeats, only its holder may give a ballot a second one."""
+        change, record = state.operations.change, state.disk.wanted
+        proposed = change.proposal.entry if change is not None and change.proposal is not None else None
+        for entry in filter(None, (proposed, record.decided, record.accepted, state.files.staged)):
+            self.highest_term = max(self.highest_term, entry.ballot.term)
+            if not (conflict := self.ballots.conflict(entry)):
+                continue
+            if entry is proposed and (entry.ballot.term <= self.forgotten_term or self.twice()):
+                self.ballots.concede(entry)
+            else:
+                self.violated("C2", f"{sim_node.node} has {conflict}")
+
+    def terms_may_repeat(self) -> None:
+        """Record that all voters have lost their state, or that one has an outdated state which may go unnoticed."""
+        self.leases.clear()
+        self.forgotten_term = self.highest_term
 
     def lease(self, lease_id: LeaseId, node: NodeId) -> None:
         """Record a lease that begins, or is renewed after a restart. P8: terms strictly rise, lease ids are unique."""

@@ -26,6 +26,7 @@ from coroctl.sim.world.operators import surveyed
 from tests.simulator.checker import Checker
 from tests.simulator.corosync import Corosync, Mode
 from tests.simulator.database import Database
+from tests.simulator.file_names import FileNames
 from tests.simulator.network import Network
 from tests.simulator.node import Node
 from tests.simulator.power import Power
@@ -34,9 +35,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from coroctl.decision.actions import EditFile, FetchFile, LoadFile, Log
-    from coroctl.decision.events import Event
     from coroctl.decision.operator_requests import Answer
     from coroctl.sim.world.node import SimNode
+    from tests.simulator.wire import Datagram
 
 
 class Cluster(cluster.Cluster):
@@ -86,7 +87,8 @@ class Cluster(cluster.Cluster):
             )
             for number in range(1, nodes + 1)
         )
-        first = Identity(1, "f0")
+        self.names = FileNames()
+        first = Identity(1, self.digest("f0"))
         settings = (template or Settings(first, members))._replace(identity=first, members=members)
         super().__init__(seed, settings, hypervisors=hypervisors)
         self.network = Network(self.timeline, self.random)
@@ -150,9 +152,8 @@ class Cluster(cluster.Cluster):
         """Return all nodes, including clones."""
         return [*self.sim_nodes.values(), *self.clones]
 
-    def post(self, source: SimNode, node: NodeId, event: Event) -> None:
+    def transmit(self, source: Node, node: NodeId, datagram: Datagram) -> None:
         """Send a datagram to a node. If several nodes have its ID, one that can be reached gets the datagram."""
-        assert isinstance(source, Node)
         target = self.sim_nodes.get(node)
         if target is None:
             return
@@ -160,7 +161,7 @@ class Cluster(cluster.Cluster):
             others = [sim_node for sim_node in self.clones if sim_node.node == node and sim_node.powered]
             reached = [one for one in (target, *others) if self.network.passes(source.place, one.place)]
             target = self.sweeps.choice(reached or [target])
-        self.network.send(source.place, target.place, self.arrive, source, target, event)
+        self.network.send(source.place, target.place, target.receive, datagram)
 
     # What there is to see
 
@@ -178,11 +179,11 @@ class Cluster(cluster.Cluster):
 
     def summary(self) -> str:
         """Return one line that describes all nodes."""
-        return "; ".join(map(summed_up, self.sim_nodes.values()))
+        return self.names.readable("; ".join(map(summed_up, self.sim_nodes.values())))
 
     def note(self, node: NodeId, text: str) -> None:
         if self.keep_events:
-            super().note(node, text)
+            super().note(node, self.names.readable(text))
 
     def logged(self, sim_node: SimNode, action: Log) -> None:
         if self.keep_events:
@@ -227,6 +228,9 @@ class Cluster(cluster.Cluster):
 
     # Files
 
+    def digest(self, name: str) -> str:
+        return self.names.digest(name)
+
     def edit(self, sim_node: SimNode, action: EditFile) -> None:
         """Restore a former file of this node, or of another one that answers it."""
         if action.edit.verb is not ChangeKind.RESTORE:
@@ -268,13 +272,13 @@ class Cluster(cluster.Cluster):
             self.checker.loads(sim_node, action.identity)
         super().load(sim_node, action)
 
-    def load_by_hand(self, node: NodeId, settings: Settings, digest: str) -> None:
+    def load_by_hand(self, node: NodeId, settings: Settings, name: str) -> None:
         """Load a file that an operator has edited on one node."""
-        self.reload(self.sim_nodes[node], self.write_by_hand(self.sim_nodes[node], settings, digest))
+        self.reload(self.sim_nodes[node], self.write_by_hand(self.sim_nodes[node], settings, name))
 
-    def load_by_hand_everywhere(self, settings: Settings, digest: str) -> None:
+    def load_by_hand_everywhere(self, settings: Settings, name: str) -> None:
         """Load a hand-edited file that was copied to all running nodes: other changes are lost."""
-        identity = self.write_by_hand(self.newest(), settings, digest)
+        identity = self.write_by_hand(self.newest(), settings, name)
         self.checker.answers.clear()
         for sim_node in [one for one in self.sim_nodes.values() if one.powered and not one.all_frozen]:
             if sim_node.node not in self.corosync.frozen | self.corosync.down:
@@ -288,11 +292,10 @@ class Cluster(cluster.Cluster):
         for sim_node in self.sim_nodes.values():
             self.reload(sim_node, identity)
 
-    def write_by_hand(self, sim_node: Node, settings: Settings, digest: str) -> Identity:
+    def write_by_hand(self, sim_node: Node, settings: Settings, name: str) -> Identity:
         """Add a file that an operator has made from the one that `sim_node` has loaded. Return its identity."""
-        identity = settings.identity._replace(digest=digest)
-        while identity in self.files:
-            identity = identity._replace(digest=f"{identity.digest}+")
+        while (identity := settings.identity._replace(digest=self.digest(name))) in self.files:
+            name += "+"
         requests = self.files[sim_node.loaded].requests
         self.files[identity] = File(settings._replace(identity=identity), requests, by_hand=True)
         return identity

@@ -36,6 +36,8 @@ class Kind(Enum):
     STATE_OLD = "state-old"
     CLONE = "clone"
     MAD_TERM = "mad-term"
+    PROTOCOL = "protocol"
+    UPGRADE = "upgrade"
     BUSY = "busy"
     ISOLATE = "isolate"
     ISOLATE_PROPOSER = "isolate-proposer"

@@ -5,7 +5,8 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from coroctl.decision.actions import RunStep, Send, WriteRun
+from coroctl.daemon.peers.encryption import VERSION
+from coroctl.decision.actions import Relay, Reply, RunStep, Send, WriteRun
 from coroctl.decision.events import Asked, DeadManRefused, Relayed
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.model import NodeId, Role
@@ -17,6 +18,7 @@ from tests.simulator.fault_types import CrashPoint
 from tests.simulator.kernel import Kernel
 from tests.simulator.services import Disk, Services
 from tests.simulator.vm_core import VmCore
+from tests.simulator.wire import Datagram, Wire
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -30,6 +32,8 @@ if TYPE_CHECKING:
 
 CLONES = 100
 """Added to the node ID of a clone to get its place in the network: a clone of node 3 is at 103."""
+SOCKET_BUFFER = 400
+"""A daemon that does not run loses the datagrams beyond this number."""
 MOST_TERM = (1 << 63) - 1
 """The highest term that a datagram can hold."""
 
@@ -42,6 +46,8 @@ class Node(SimNode):
     disk: Disk
     services: Services
     vm_core: VmCore
+    wire: Wire
+    """That of the running daemon, or of the last one."""
 
     def __init__(self, cluster: Cluster, node: NodeId, clock: Clock, loaded: Identity, *, clone: bool = False) -> None:
         super().__init__(cluster, node, clock, loaded)
@@ -61,6 +67,8 @@ class Node(SimNode):
         """What happens just before the next proposal is sent."""
         self.mad_term = False
         """Whether the next heartbeat names the highest term that a datagram can hold."""
+        self.protocol = VERSION
+        """The newest protocol version of the installed release. It counts from the daemon's next start."""
         self.turn_us = 0
         """How long each step that the daemon begins waits for the event loop."""
         self.waiting = 0
@@ -88,12 +96,24 @@ class Node(SimNode):
 
     # Process
 
+    def begin_work(self) -> None:
+        assert self.state is not None
+        self.wire = Wire(self, self.state)
+        super().begin_work()
+
+    def install(self, protocol: int) -> None:
+        """Install a release with that newest protocol version. It has today's rules nevertheless."""
+        self.protocol = protocol
+        if protocol == 4:
+            self.cluster.checker.ballots.protocol_4 = True
+
     def kill(self) -> None:
         if self.state is not None:
             self.start_wanted = False
             self.waiting = 0
             self.crash_point = None
             super().kill()
+            self.disk.as_written_in(self.wire.protocol)
 
     def start_again(self) -> None:
         """Start the daemon after `systemctl stop`: now, or as soon as the stopping daemon has ended."""
@@ -176,8 +196,17 @@ class Node(SimNode):
 
     # Work
 
-    def take(self, event: AnyEvent | RunStep) -> None:
-        """Handle one event, or begin a step that the event loop has come to."""
+    def receive(self, datagram: Datagram) -> None:
+        """Put a datagram into the daemon's socket, unless that is full."""
+        if len(self.inbox) < SOCKET_BUFFER:
+            self.deliver(datagram)  # type: ignore[arg-type]
+
+    def take(self, event: AnyEvent | RunStep | Datagram) -> None:
+        """Handle one datagram or event, or begin a step that the event loop has come to."""
+        if isinstance(event, Datagram):
+            if (decoded := self.wire.receive(event)) is None:
+                return
+            event = decoded
         if isinstance(event, Asked) and event.request.edit.verb is ChangeKind.ACCEPT_DATA_LOSS:
             self.cluster.losses[event.request.id] = event.request.edit.node
         if isinstance(event, RunStep):
@@ -204,8 +233,10 @@ class Node(SimNode):
         while pending and not self.frozen and not self.all_frozen and self.state is not None:
             if self.crash_point is None or not self.crashes_before(pending[0]):
                 self.perform(pending.popleft())
-        through = not pending and not self.waiting
-        if through and self.state is not None and self.state.environment.role is Role.SUSPENDED:
+        if pending or self.state is None:
+            return
+        self.wire.follow(self.state)
+        if not self.waiting and self.state.environment.role is Role.SUSPENDED:
             self.cluster.checker.rests(self)
 
     def perform(self, action: AnyAction) -> None:
@@ -221,11 +252,14 @@ class Node(SimNode):
                 self.services.guard(run.guard_until)
             case Send():
                 self.send(action)
+            case Relay(to, request):
+                self.wire.transport.send_request(to, request)
+            case Reply(to, answer) if to != self.node:
+                self.wire.transport.send_answer(to, answer)
             case _:
                 perform(self, action)
 
     def send(self, action: Send) -> None:
-        """Send a heartbeat, if its term fits into a datagram."""
         advertised = action.heartbeat.advertised
         if self.when_proposing is not None and advertised.proposal is not None:
             self.when_proposing, happen = None, self.when_proposing
@@ -233,8 +267,7 @@ class Node(SimNode):
         if self.mad_term:
             self.mad_term, advertised = False, advertised._replace(term=MOST_TERM)
             action = action._replace(heartbeat=action.heartbeat._replace(advertised=advertised))
-        if max(advertised.term, advertised.lease_id.term if advertised.lease_id else 0) <= MOST_TERM:
-            perform(self, action)
+        self.wire.transport.send_heartbeat(action.heartbeat, action.whole, action.left_out)
 
     def crashes_before(self, action: AnyAction) -> bool:
         """Return whether the trap stops the process before this action, and stop the process if so."""

@@ -7,6 +7,7 @@ that names the field.
 from __future__ import annotations
 
 import struct
+from collections import deque
 from itertools import pairwise
 from struct import Struct
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
@@ -21,6 +22,8 @@ E = TypeVar("E")
 
 RECURRING_MAX = 1024
 RECURRING_KEPT = 128
+WRITTEN_KEPT = 12
+"""A daemon needs one, but the nodes of a simulated cluster share the codecs."""
 
 
 class WireError(CoroctlError):
@@ -138,7 +141,7 @@ class Absent(Generic[T]):
 
 
 class Recurring(Generic[T]):
-    """A value that mostly equals the one written before, or one that was read lately.
+    """A value that mostly equals one that was written or read lately.
 
     Such a value is neither encoded nor decoded again, which would be most of an idle daemon's work. Reading returns the
     very same object. No codec looks beyond its value's end, so bytes that were a whole value once are that value again.
@@ -146,14 +149,17 @@ class Recurring(Generic[T]):
 
     def __init__(self, codec: Codec[T]) -> None:
         self._codec = codec
-        self._written: tuple[T, bytes] | None = None
+        self._written: deque[tuple[T, bytes]] = deque(maxlen=WRITTEN_KEPT)
         self._read: dict[bytes, T] = {}
         self._lengths: set[int] = set()
 
     def write(self, value: T) -> bytes:
-        if self._written is None or value != self._written[0]:
-            self._written = value, self._codec.write(value)
-        return self._written[1]
+        for known, data in self._written:
+            if known == value:
+                return data
+        data = self._codec.write(value)
+        self._written.appendleft((value, data))
+        return data
 
     def read(self, data: bytes, at: int) -> tuple[T, int]:
         """Return the value and its end. A long one is not cached, because it changes with what it describes."""

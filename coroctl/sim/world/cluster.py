@@ -6,7 +6,7 @@
     cluster.sim_nodes[1].power_off()
     cluster.events                      # what has happened so far, one line each
 
-tests/simulator has the same cluster with all kinds of faults, and a checker that watches it.
+tests/simulator has the same cluster with all kinds of faults, the daemon's transport, and a checker that watches it.
 """
 
 from __future__ import annotations
@@ -182,6 +182,10 @@ class Cluster:
 
     # Files
 
+    def digest(self, name: str) -> str:
+        """Return the digest of a simulated file. Its name will do, as long as nothing is encoded."""
+        return name
+
     def edit(self, sim_node: SimNode, action: EditFile) -> None:
         """Edit a configuration file, as the holder's daemon does, and report the new file or the failure to it."""
         settings = edited(self.files[action.base].settings, action.edit)
@@ -195,7 +199,7 @@ class Cluster:
             sim_node.later(took_us, FileFailed(action.number, why))
             return
         self.made += 1
-        identity = Identity(max(action.base.version, action.above) + 1, f"f{self.made}")
+        identity = Identity(max(action.base.version, action.above) + 1, self.digest(f"f{self.made}"))
         request = (action.edit.request,) if action.edit.request else ()
         self.files[identity] = File(settings._replace(identity=identity), self.files[action.base].requests + request)
         sim_node.later(took_us, FileEdited(action.number, identity, self.files[identity].settings))

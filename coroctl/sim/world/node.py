@@ -30,7 +30,6 @@ if TYPE_CHECKING:
 
     AnyEvent = Event | ForVmCore | TicketSet
 
-SOCKET_BUFFER = 400
 REMEMBERED = 20
 
 
@@ -108,6 +107,10 @@ class SimNode:
             ),
         )
         self.pending.extend(actions)
+        self.begin_work()
+
+    def begin_work(self) -> None:
+        """Start the daemon's other parts, and carry out the core's first actions."""
         self.vm_core.start()
         self.work()
 
@@ -155,12 +158,11 @@ class SimNode:
     # Work
 
     def deliver(self, event: AnyEvent) -> None:
-        """Have the daemon handle an event, or queue it while the daemon cannot. A full queue drops heartbeats."""
+        """Have the daemon handle an event, or queue it while the daemon cannot."""
         if self.state is None:
             return
         if self.frozen or self.all_frozen or self.pending:
-            if len(self.inbox) < SOCKET_BUFFER or type(event) is not Heard:
-                self.inbox.append(event)
+            self.inbox.append(event)
             return
         self.take(event)
         if self.inbox:
