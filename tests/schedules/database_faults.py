@@ -43,9 +43,7 @@ def data_lost(cluster: Cluster, fault: Fault) -> None:
     """Destroy a node's copy, as the replacement of its disk does. A primary writes nothing more."""
     copy = copy_of(cluster, fault)
     copy.drop()
-    copy.opened = 0
-    assert cluster.database is not None
-    cluster.database.has_lost_a_disk = True
+    copy.opened, copy.was_destroyed = 0, True
 
 
 def recopy(cluster: Cluster, fault: Fault) -> None:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.model import NodeId
 from coroctl.sim.clock import MS, SECOND
-from tests.simulator.health import candidates, is_calm, is_up, master_of, needs_one_file
+from tests.simulator.health import candidates, is_calm, is_held_up, is_up, master_of, may_await_lost_copy, needs_one_file, strays
 from tests.simulator.margin import promises_failover
 
 if TYPE_CHECKING:
@@ -43,13 +43,13 @@ def go_on(cluster: Cluster, remaining: Iterator[int]) -> None:
 def steps(cluster: Cluster) -> Iterator[int]:
     yield max(0, cluster.faults_until - cluster.timeline.now)
     yield from repair(cluster)
-    if needs_one_file(cluster):
+    if needs_one_file(cluster) or (yield from is_stuck(cluster)):
         cluster.note(NodeId(0), "-- operators install the first file on all nodes")
         cluster.install_everywhere(cluster.template)
         yield from repair(cluster)
         yield from until(lambda: master_of(cluster), UP_US)  # A daemon that has refused a file waits before it goes on.
     if not (yield from until(lambda: master_of(cluster), SERVES_US)):
-        if candidates(cluster) and not (cluster.database and cluster.database.has_lost_a_disk):
+        if candidates(cluster) and not may_await_lost_copy(cluster):
             cluster.checker.serves()
         return
     if (yield from until(lambda: is_calm(cluster), SETTLES_US, CALM_US)):
@@ -63,6 +63,13 @@ def repair(cluster: Cluster) -> Iterator[int]:
     cluster.note(NodeId(0), "-- everything is repaired")
     cluster.repair()
     yield from until(lambda: is_up(cluster), UP_US)
+
+
+def is_stuck(cluster: Cluster) -> Generator[int, None, bool]:
+    """Return whether a hand-edited file keeps the cluster from becoming calm, in a way that entries.md concedes."""
+    if not strays(cluster) or (yield from until(lambda: is_calm(cluster), SERVES_US)):
+        return False
+    return (yield from until(lambda: is_held_up(cluster), SECOND))
 
 
 def lose_master(cluster: Cluster) -> Iterator[int]:

@@ -49,6 +49,7 @@ class Copy:
         self.follows: ConfirmedMaster | None = None
         self.commits = Commits((), 0)
         """What the environment file says. It stays as it is while the daemon is down."""
+        self.was_destroyed = False
         self.rebuilt_at = 0
         self.lags_until = self.fails_until = 0
         self.position_us = POSITION_US
@@ -78,7 +79,6 @@ class Database:
         self.cluster = cluster
         self.copies: dict[NodeId, Copy] = {}
         self.written = 0
-        self.has_lost_a_disk = False
         self.acknowledged: set[Record] = set()
         self.newest: tuple[int, frozenset[Record]] = (0, frozenset())
         """The highest term that was opened, and the records with which it began."""

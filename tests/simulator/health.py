@@ -140,8 +140,36 @@ def is_calm(cluster: Cluster) -> bool:
 def needs_one_file(cluster: Cluster) -> bool:
     """Return whether operators have left more behind than one node with a hand-edited priority."""
     files = [cluster.files[one.loaded] for one in cluster.sim_nodes.values()]
-    strays = sum(file.by_hand and file.settings.identity not in cluster.checker.decided for file in files)
-    return strays > 1 or any(layout(file.settings) != layout(cluster.template) for file in files)
+    edited = strays(cluster)
+    if len(edited) > 1 or any(one.protocol == 4 for one in edited):
+        return True
+    return any(layout(file.settings) != layout(cluster.template) for file in files)
+
+
+def strays(cluster: Cluster) -> list[Node]:
+    """Return the nodes with a hand-edited file that has not become the cluster's."""
+    edited = (one for one in cluster.sim_nodes.values() if cluster.files[one.loaded].by_hand)
+    return [one for one in edited if one.loaded not in cluster.checker.decided]
+
+
+def is_held_up(cluster: Cluster) -> bool:
+    """Return whether a corosync cannot start, or the holder waits for the first entry or a former holder's (C4)."""
+    holder = cluster.holder()
+    change = holder.state.operations.change if holder is not None and holder.state is not None else None
+    is_first = all(one.state and not one.state.disk.wanted.decided.ballot.term for one in cluster.sim_nodes.values())
+    return bool(cluster.corosync.down) or is_first or (change is not None and change.unaware is not None)
+
+
+def may_await_lost_copy(cluster: Cluster) -> bool:
+    """Return whether a copy is unusable that may have been the only current one, for all that the nodes can know.
+
+    Its disk was replaced, or an operator has marked the others as stale. Only `accept-data-loss` ends that wait.
+    """
+    if (database := cluster.database) is None:
+        return False
+    marks = (file.settings.entry.replication for file in cluster.files.values() if file.by_hand)
+    named = {one.master for one in marks if one is not None}
+    return any(copy.log is None and (copy.was_destroyed or node in named) for node, copy in database.copies.items())
 
 
 def layout(settings: Settings) -> list[tuple[object, ...]]:

@@ -49,7 +49,7 @@ def options_of(seed: int) -> dict[str, str]:
         (random.random() < 0.3, {"failback": "on", "failback_delay": 5}),
         (fencing != "none", {"fencing": fencing, "stopped": "recover"}),
         (fencing == "watchdog", {"watchdog": random.choice(WATCHDOGS_S)}),
-        (fencing == "agent" and random.random() < 0.3, {"takeover_waits": "fence"}),
+        (fencing == "agent", random.choice(({}, {"takeover_waits": "fence"}, {"cuts": "storage"}))),
         (random.random() < 0.25, {"shared_disk": ",".join(map(str, range(1 + witness, nodes + 1)))}),
         (random.random() < 0.2, {"order": "service-first"}),
     ]
@@ -79,7 +79,11 @@ def run(seed: int, mutation_flags: MutationFlags = NO_MUTATION, rounds: Sequence
 
 
 def set_up(director: Director) -> None:
-    """Give the cluster its VMs, and sometimes data from an earlier installation."""
+    """Give the cluster its VMs, and sometimes nodes of an earlier release, or data from an earlier installation."""
+    if director.chance(0.15):
+        protocol = director.random.choice((4, 5))
+        for node in director.some(director.nodes):
+            director.do(Kind.PROTOCOL, node, 0, protocol)
     if stories.has_database(director) and director.chance(0.05):
         for node in director.copies:
             director.do(Kind.DATA_TERM, node, 0, 40)
@@ -98,15 +102,28 @@ def draw_story(director: Director, number: int) -> stories.Story:
 
 
 def recovers(director: Director) -> bool:
-    """Switch on the nodes that were fenced or left off, and return whether there is a master soon."""
+    """Return whether there is a master soon. Operators help after a few seconds."""
     for second in range(PATIENCE_S):
         serves = director.await_master(SECOND)
-        for node, sim_node in director.cluster.sim_nodes.items():
-            if not sim_node.powered and (serves or second > 2):
-                director.do(Kind.ON, node)
+        if serves or second > 2:
+            bring_back(director)
         if serves:
             return True
     return False
+
+
+def bring_back(director: Director) -> None:
+    """Switch on the nodes that are off. Open the storage ports that are closed, and resume their nodes."""
+    cluster = director.cluster
+    holder, switch = cluster.holder(), cluster.power.switch
+    for node, sim_node in cluster.sim_nodes.items():
+        if switch is not None and node in switch.closed:
+            if director.chance(0.3):
+                director.do(Kind.OPEN_PORT, node)
+        elif not sim_node.powered:
+            director.do(Kind.ON, node)
+        elif holder is not None and holder.state is not None and node in holder.state.disk.wanted.decided.fenced:
+            director.do(Kind.ASK, holder.node, 0, "RESUME", node)
 
 
 def shrunk(seed: int, mutation_flags: MutationFlags = NO_MUTATION) -> scenario.Script:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.daemon.peers.encryption import VERSION
 from coroctl.decision.lease_types import FAILS_CHECK, LeaseState, Reason
 from coroctl.decision.settings import Fencing
 from coroctl.model import NodeId
@@ -58,8 +59,9 @@ def interrupt(run: Director, phase: str) -> None:
 
 
 def make_unfit(run: Director) -> None:
-    kind = run.random.choice((Kind.CHECK, Kind.CHECK, Kind.CHECK, Kind.UPLINK, Kind.UPLINK, Kind.PING, Kind.CUT_OFF))
-    run.do(kind, run.master, run.seconds(0.1, 0.6), *([run.random.choice(CHECKS)] if kind is Kind.CHECK else ()))
+    (kind,) = run.random.choices((Kind.CHECK, Kind.UPLINK, Kind.CUT_OFF, Kind.PING), (6, 5, 3, 1))
+    lasts = run.seconds(0.2, 2 if kind is Kind.PING else 0.6)
+    run.do(kind, run.master, lasts, *([run.random.choice(CHECKS)] if kind is Kind.CHECK else ()))
 
 
 def promote(run: Director) -> None:
@@ -81,11 +83,12 @@ def failover(run: Director) -> None:
 def switchover(run: Director) -> None:
     def has_successor() -> bool:
         states = (run.cluster.sim_nodes[NodeId(node)].state for node in run.others(run.hosts))
-        return any(state is not None and state.environment.reason is None for state in states)
+        eligible = (state for state in states if state is not None and state.environment.reason is None)
+        return any(state.replica.caught_up or not has_database(run) for state in eligible)
 
     run.until(has_successor, run.settings.lease_us, 20 * MS)
-    run.random.choice((make_unfit, make_unfit, promote))(run)
-    run.await_master(600 * MS, other_than=run.master)
+    (promote if run.chance(0.1) else make_unfit)(run)
+    run.await_master(1500 * MS, other_than=run.master)
 
 
 def interrupted_move(run: Director) -> None:
@@ -121,6 +124,10 @@ def noise(run: Director) -> None:
 def slow_disks(run: Director) -> None:
     for node in run.some(run.nodes):
         run.do(Kind.DISK_SLOW, node, run.seconds(1, 4), run.random.choice((50, 300, 1200)))
+
+
+def upgrade(run: Director) -> None:
+    run.do(Kind.UPGRADE, run.random.choice(run.nodes), run.seconds(0.1, 1))
 
 
 # The configuration
@@ -366,6 +373,10 @@ def has_vms(run: Director) -> bool:
     return run.cluster.hypervisors
 
 
+def has_older_nodes(run: Director) -> bool:
+    return any(one.protocol < VERSION for one in run.cluster.sim_nodes.values())
+
+
 def has_disk(run: Director) -> bool:
     return "shared_disk" in run.options
 
@@ -375,13 +386,14 @@ def calls_agents(run: Director) -> bool:
 
 
 STORIES: tuple[tuple[Story, float, Callable[[Director], bool]], ...] = (
-    (switchover, 50, always),
-    (failover, 20, always),
+    (switchover, 40, always),
+    (failover, 25, always),
     (interrupted_move, 12, always),
     (trapped_successor, 5, always),
     (noise, 5, always),
     (broken_host, 1, always),
     (slow_disks, 1, always),
+    (upgrade, 5, has_older_nodes),
     (busy_mount, 3, has_disk),
     (interrupted_fence, 3, calls_agents),
     (troubled_copy, 6, has_database),
