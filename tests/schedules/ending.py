@@ -10,7 +10,16 @@ from typing import TYPE_CHECKING
 
 from coroctl.model import NodeId
 from coroctl.sim.clock import MS, SECOND
-from tests.simulator.health import candidates, is_calm, is_held_up, is_up, master_of, may_await_lost_copy, needs_one_file, strays
+from tests.simulator.health import (
+    candidates,
+    is_calm,
+    is_held_up,
+    is_up,
+    master_of,
+    may_await_lost_copy,
+    needs_one_file,
+    strays,
+)
 from tests.simulator.margin import promises_failover
 
 if TYPE_CHECKING:

@@ -32,6 +32,7 @@ from tests.simulator.cluster import is_sound
 from tests.simulator.corosync import Mode
 from tests.simulator.fault_types import CrashPoint, Fault, Kind
 from tests.simulator.health import leave_broken
+from tests.simulator.lost_state import replace_state
 from tests.simulator.node import CLONES, Node
 
 if TYPE_CHECKING:
@@ -127,9 +128,7 @@ def within(cluster: Cluster, fault: Fault) -> None:
 def state_lost(cluster: Cluster, fault: Fault) -> None:
     """Kill the daemon, and delete its state file."""
     kill(cluster, fault)
-    sim_node = cluster.sim_nodes[NodeId(fault.node)]
-    forgets(cluster, sim_node)
-    sim_node.disk.record = sim_node.disk.staged = None
+    replace_state(cluster.sim_nodes[NodeId(fault.node)], None)
 
 
 def state_old(cluster: Cluster, fault: Fault) -> None:
@@ -137,19 +136,7 @@ def state_old(cluster: Cluster, fault: Fault) -> None:
     kill(cluster, fault)
     sim_node = cluster.sim_nodes[NodeId(fault.node)]
     if sim_node.disk.former:
-        forgets(cluster, sim_node)
-        sim_node.disk.record = sim_node.disk.former[0]
-        if sim_node.run is None:  # Without /run, only a peer that remembers the node can tell that the state is old.
-            cluster.checker.terms_may_repeat()
-
-
-def forgets(cluster: Cluster, sim_node: Node) -> None:
-    """Mark a node as forgetful. If no other voter knows the former terms, they begin anew."""
-    sim_node.forgot = True
-    record = sim_node.disk.record
-    others = [cluster.sim_nodes[node] for node, _ in record.decided.votes if node != sim_node.node] if record else []
-    if record is not None and all(other.disk.record is None for other in others):
-        cluster.checker.terms_may_repeat()
+        replace_state(sim_node, sim_node.disk.former[0])
 
 
 def mad_term(cluster: Cluster, fault: Fault) -> None:

@@ -284,9 +284,9 @@ def upgrade(random: Random, _: int, __: int, nodes: int) -> list[Fault]:
     """Upgrade the nodes one after the other, in any order."""
     moments = sorted(random.randint(2 * SECOND, ALL_OVER) for _ in range(nodes))
     order = random.sample(range(1, nodes + 1), nodes)
-    found = []
+    found, protocol = [], random.choice((4, 5))
     for node, moment in zip(order, moments, strict=True):
-        found.append(Fault(moment, Kind.STOP, node, SECOND))
+        found += [Fault(0, Kind.PROTOCOL, node, 0, (protocol,)), Fault(moment, Kind.UPGRADE, node, SECOND)]
     return found
 
 

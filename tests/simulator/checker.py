@@ -66,6 +66,8 @@ class Checker:
         self.apart_until: dict[Node, int] = {}
         """Until when each node that was declared lost may be master beside the survivor."""
         self.versions: dict[int, Identity] = {}
+        self.forgotten_files: set[Identity] = set()
+        """Files whose version may be given to another one."""
         self.decided: set[Identity] = set()
         """Files that are, or were, the cluster's decided configuration."""
         self.answers: dict[str, set[Verdict]] = {}
@@ -225,9 +227,14 @@ class Checker:
                 self.violated("C2", f"{sim_node.node} has {conflict}")
 
     def terms_may_repeat(self) -> None:
-        """Record that all voters have lost their state, or that one has an outdated state which may go unnoticed."""
+        """Record that a holder may be elected that does not learn of the latest term."""
         self.leases.clear()
         self.forgotten_term = self.highest_term
+
+    def changes_may_be_undone(self) -> None:
+        """Record that a holder may be elected that does not learn of the latest entry."""
+        self.answers.clear()
+        self.forgotten_files.update(self.cluster.files)
 
     def lease(self, lease_id: LeaseId, node: NodeId) -> None:
         """Record a lease that begins, or is renewed after a restart. P8: terms strictly rise, lease ids are unique."""
@@ -245,7 +252,7 @@ class Checker:
         """P3: no two files have the same version, except files made by hand; and no file contains a refused request."""
         file = self.cluster.files[identity]
         known = identity if file.by_hand else self.versions.setdefault(identity.version, identity)
-        if known != identity:
+        if known != identity and self.forgotten_files.isdisjoint((known, identity)):
             self.violated("P3", f"{sim_node.node} loads {identity}, and {known} has that version")
         self.carries(sim_node, identity, file.requests)
 

@@ -84,8 +84,8 @@ class Database:
         """The highest term that was opened, and the records with which it began."""
         self.given_up: set[Record] = set()
         """Commits that the next master may lack: an operator has given up a copy that had them."""
-        self.asynchronous: set[Record] = set()
-        """Commits that were acknowledged while k was 0."""
+        self.unprotected: set[Record] = set()
+        """Commits that survive only if they are within reach: k was 0, or see lost_state.py."""
         self.contacts: dict[tuple[NodeId, NodeId, int], int] = {}
         """Since when a node can get the position of another one, from that incarnation of its daemon."""
         cluster.timeline.after(BEAT_US, self.beat)
@@ -121,7 +121,7 @@ class Database:
             return
         copy.opened, copy.rebuilt_at, copy.log = master.term, 0, copy.log or ()
         lost = self.acknowledged - set(copy.log)
-        if missing := lost - self.given_up - (self.asynchronous - copy.owed):
+        if missing := lost - self.given_up - (self.unprotected - copy.owed):
             self.cluster.checker.violated("P9", f"{sim_node.node} serves without {len(missing)} acknowledged commits")
         elif lost:
             sim_node.note(f"{len(lost)} acknowledged commits are given up")
@@ -211,7 +211,7 @@ class Database:
                 flushed[master.node].add(standby.node)
             is_known = master is not None and follows and self.has_status(self.cluster.sim_nodes[master.node])
             self.report_caught_up(standby, master.term if master is not None and is_known else 0)
-        if self.asynchronous:
+        if self.unprotected:
             self.note_contacts()
         for node, primary in primaries.items():
             self.note_lag(primary, is_followed=bool(flushed[node]))
@@ -269,7 +269,7 @@ class Database:
         copy, (term, began_with) = self.copy(primary), self.newest
         assert copy.log is not None
         if is_asynchronous := self.is_asynchronous(primary):
-            self.asynchronous.add(copy.log[-1])
+            self.unprotected.add(copy.log[-1])
         if copy.opened >= term or copy.log[-1] in began_with:
             self.acknowledged.add(copy.log[-1])
         elif not is_asynchronous:

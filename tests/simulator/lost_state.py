@@ -1,0 +1,48 @@
+"""Deletes or restores a node's state, and tells the checkers what lease.md and replication.md then no longer promise.
+
+Nothing is excused while another voter remembers, unless the node cannot notice that its state is from a backup.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.daemon.peers.encryption import VERSION
+
+if TYPE_CHECKING:
+    from coroctl.decision.lease_types import PersistentState
+    from tests.simulator.cluster import Cluster
+    from tests.simulator.node import Node
+
+
+def replace_state(sim_node: Node, backup: PersistentState | None) -> None:
+    """Replace the state file by a backup, or delete it together with the staged entry."""
+    cluster, disk, lost = sim_node.cluster, sim_node.disk, sim_node.disk.record
+    sim_node.forgot, disk.record = True, backup
+    if backup is None:
+        disk.staged = None
+    if lost is None:
+        return
+    # Without /run, only a peer that remembers the node can tell that the state is old.
+    is_unnoticed = backup is not None and sim_node.run is None
+    left = [backup] if is_unnoticed else [cluster.sim_nodes[node].disk.record for node, _ in lost.decided.votes]
+    if all(term_of(one) < term_of(lost) for one in left if one is not None):
+        cluster.checker.terms_may_repeat()
+    if all(one.decided.ballot < lost.decided.ballot for one in left if one is not None):
+        cluster.checker.changes_may_be_undone()
+        if cluster.database is not None and (is_unnoticed or not finds_every_copy(cluster)):
+            cluster.database.unprotected |= cluster.database.acknowledged
+
+
+def term_of(record: PersistentState) -> int:
+    return max(record.vote.term if record.vote else 0, record.floor, record.decided.ballot.term)
+
+
+def finds_every_copy(cluster: Cluster) -> bool:
+    """Return whether a holder learns of the doubt, and all files name the same copies, none of which was destroyed."""
+    assert cluster.database is not None
+    return (
+        all(one.protocol == VERSION for one in cluster.sim_nodes.values())
+        and all(file.settings.replicas == cluster.template.replicas for file in cluster.files.values())
+        and not any(copy.was_destroyed for copy in cluster.database.copies.values())
+    )
