@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 def reports(ctx: VmStepContext) -> tuple[Report, ...]:
     """Return reports of strays, and of own VMs for which the inventory says otherwise, REPORTS_MAX at most.
 
-    Those that only report a changed definition come last: a master of an earlier release never takes them.
+    Those that only report a changed definition come last, as the least urgent.
     """
     found = [*strays.reports(ctx), *(report for vm in owned(ctx) if (report := report_of(ctx, vm)) is not None)]
     return tuple(sorted(found, key=lambda one: one.redefined and not one.given_up)[:REPORTS_MAX])
