@@ -155,6 +155,7 @@ def fatal(
         reasons += _of_lease(serving)
         reasons += _of_successor(snapshot, serving)
         reasons += _of_copies(snapshot, snapshot.mastership, serving)
+        reasons += _of_inventory(snapshot, serving)
         reasons += _of_fencing(snapshot, snapshot.mastership, serving)
         if after is None and snapshot.vm_summary is not None:  # After a forecast, the VMs are on other nodes.
             reasons += ((one.node, Note("vms-stranded", {"vm": one.machine})) for one in snapshot.vm_summary.stranded)
@@ -269,6 +270,23 @@ def _replicas(snapshot: Snapshot) -> int:
     return sum(node.replica is not None for node in snapshot.nodes)
 
 
+def _of_inventory(snapshot: Snapshot, serving: Serving) -> Iterator[tuple[NodeId, Note]]:
+    votes, needed = _inventory_votes(snapshot, serving)
+    if sum(votes.values()) - votes.get(serving.master, 0) < needed:
+        yield serving.master, Note("vm-no-inventory")
+
+
+def _inventory_votes(snapshot: Snapshot, serving: Serving) -> tuple[dict[NodeId, int], int]:
+    """Return the votes of the VM inventory's present replicas, and how many a new master needs to open it (I2)."""
+    summary, weights = snapshot.vm_summary, serving.weights
+    if summary is None or not (summary.managed or summary.position not in ("", "0.0")):
+        return {}, 0
+    replicas = {node.nodeid: weights.get(node.nodeid, 0) for node in snapshot.nodes if node.replication or node.witness}
+    needed = sum(weights.values()) - _lease_votes(serving)[1] + 1
+    present = {node: votes for node, votes in replicas.items() if node in serving.voters}
+    return present, needed if sum(replicas.values()) >= needed else 0
+
+
 def _of_fencing(snapshot: Snapshot, mastership: Mastership, serving: Serving) -> Iterator[tuple[NodeId, Note]]:
     """A shared disk, `takeover_waits` and the recovery of VMs wait until the failed node is known to be down."""
     settings = mastership.settings
@@ -301,6 +319,9 @@ def _spares(snapshot: Snapshot, serving: Serving) -> Iterator[int]:
     assert snapshot.mastership is not None
     votes, majority = _lease_votes(serving)
     yield spare(votes.values(), sum(votes.values()), majority)
+    votes, needed = _inventory_votes(snapshot, serving)
+    if needed:
+        yield spare(votes.values(), sum(votes.values()), needed)
     yield len(list(takewhile(lambda node: would_serve(snapshot, node), _successors(snapshot, serving))))
     if snapshot.vm_summary is not None and snapshot.vm_summary.can_lose is not None:
         yield snapshot.vm_summary.can_lose

@@ -7,6 +7,7 @@ from coroctl.analysis.forecast.simulation.engine import forecast
 from coroctl.analysis.forecast.values import Outcome, Question
 from coroctl.analysis.forecast.votes import votes_after
 from coroctl.analysis.margin import fails_over, is_ready, margin
+from coroctl.decision.vms.types import NOTHING
 from coroctl.model import (
     Cause,
     FailoverSettings,
@@ -176,3 +177,13 @@ def test_every_synchronous_standby_must_be_ready_since_it_may_have_the_newest_co
     snapshot = changed(broken, with_copies(PRIMARY, FOLLOWING, FOLLOWING), alarms=(Trouble("", "a typo", code=code),))
     assert (margin(snapshot).because("not-ready"), margin(snapshot).can_lose) == ([ONE], 0)
     assert judge(snapshot, alarms(snapshot, NOW)).state is State.AT_RISK
+
+
+@pytest.mark.parametrize(("replicas", "fatal"), [((ONE, TWO), (ONE,)), ((TWO, THREE), ()), ((TWO,), ()), (ALL, ())])
+def test_the_next_master_needs_enough_replicas_of_the_inventory(replicas, fatal):
+    snapshot = with_settings(fencing="agent")._replace(vm_summary=VmSummary(0, (), (), (), position="1.4"))
+    for node in ALL:
+        snapshot = changed(node, snapshot, replication=node in replicas)
+    assert (tuple(margin(snapshot).fatal), fails_over(snapshot)) == (fatal, not fatal)
+    assert [alarm.code for alarm in alarms(snapshot, NOW)] == ["margin.inventory"] * len(fatal)
+    assert fails_over(snapshot._replace(vm_summary=VmSummary(0, (), (), (), position=str(NOTHING))))

@@ -133,6 +133,8 @@ def _waits_for_operator(snapshot: Snapshot, left: Margin) -> Iterator[Finding]:
         there = copies(snapshot, serving)
         behind = [node.nodeid for node in snapshot.nodes if node.replica is not None and node.nodeid not in there]
         yield found("margin.copies/behind" if behind else "margin.copies", nodes=behind or sorted(there))
+    if left.because("vm-no-inventory"):
+        yield found("margin.inventory", serving.master)
     if left.because("waits-for-confirmation"):
         yield found("margin.no-fencing", serving.master)
     elif hosts := left.because("vms-wait-for-confirmation"):

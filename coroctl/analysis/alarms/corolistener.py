@@ -35,7 +35,8 @@ def presence(snapshot: Snapshot) -> Iterator[Finding]:
     for node in snapshot.nodes:
         if node.status is NodeStatus.JOINED and node.nodeid != snapshot.local and node.role is None:
             reason = why_not_master(snapshot, node) or "its corolistener is unreachable"
-            yield found("daemon/unreachable", node.nodeid, reason=reason)
+            is_old = node.cause is not None and node.cause.code == "old-release"
+            yield found("daemon/old-release" if is_old else "daemon/unreachable", node.nodeid, reason=reason)
         if node.skew_ms is not None and abs(node.skew_ms) >= SKEW_MS:
             yield found(
                 "clock/ahead" if node.skew_ms > 0 else "clock/behind", node.nodeid, skew=abs(node.skew_ms) / 1000

@@ -54,7 +54,7 @@ ROWS = (
     Row("corolistener.no-comparison", CRITICAL,
         "an earlier release ignores replica_position, and can lose commits as master[: {nodes:nodes}]",
         "upgrade coroctl on the named nodes; until then, the upgraded nodes do not vote for them"),
-    Row("corolistener.old-release", CRITICAL, "a node runs a release that is too old to take part[: {nodes:nodes}]",
+    Row("corolistener.old-release", CRITICAL, "a peer's release is too old to take part[: {nodes:nodes}]",
         "upgrade coroctl on the named nodes; see coroctl help releases"),
     Row("corolistener.service", CRITICAL, "the service has stopped or does not respond[: {detail}]",
         f"check the failed unit's journal, and run the service_check by hand if there is one; {_STAYS}"),

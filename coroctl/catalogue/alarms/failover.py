@@ -122,6 +122,8 @@ ROWS = (
         explains="daemon/unreachable", on=HOST),
     Row("daemon/unreachable", DEGRADED, "{node:node}: {reason}",
         "on {node:node}: check systemctl status corolistener, the key (coroctl keygen --show), and the firewall"),
+    Row("daemon/old-release", DEGRADED, "corolistener on {node:node} is too old to vote",
+        "upgrade coroctl on {node:node}"),
     Row("daemon/maintenance", DEGRADED, "{node:node} is in maintenance, and its corolistener is unreachable",
         "when the work is done, start corolistener on {node:node},"
         " then run coroctl maintenance {node:node word} --end",

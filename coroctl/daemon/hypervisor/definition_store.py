@@ -207,7 +207,7 @@ class DefinitionStore:
                 if not here.configured_like(known):
                     await self._keep(vm.name, here, DEFINITION_KEPT)
                 elif here.records or not _same_content(here.state, known.state):
-                    # A next owner of an earlier release would not take the records.
+                    # The next owner may not have taken the records.
                     await self._keep(vm.name, here, STATE_KEPT)
                 for copy in here.state:
                     self._copies.pop(Path(copy.path), None)

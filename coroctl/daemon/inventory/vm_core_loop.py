@@ -164,7 +164,7 @@ class VmCoreLoop:
                     return await self._warnings(node, name)
                 return json_rows.unpacked_texts(await self._adapters.peers.vm_definition(asked, f"{node}/{name}"))
         except (CoroctlError, OSError, TimeoutError):
-            return ("not checked: the node did not answer in time, or runs an earlier release",)
+            return ("not checked: the node did not answer in time",)
 
     async def _warnings(self, node: NodeId, name: str) -> tuple[str, ...]:
         hypervisor = self._adapters.hypervisor

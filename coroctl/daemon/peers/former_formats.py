@@ -3,8 +3,7 @@
 Lists of nodes and addresses are the text of their alarm, cut to fit, and the fenced nodes are one more alarm. The wait
 for a booting node is recognised by its text.
 
-`Report.redefined` and notices have no field. They use positions of epoch 0, which no operation has: an earlier release
-takes the first for the failure of a migration that nobody asked for, and a notice for a report of an outdated grant.
+`Report.redefined` and notices have no field. They use positions of epoch 0, which no operation has.
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ def lag(subject: Subject) -> Iterator[Check]:
     preferred = max(eligible, key=lambda one: rank(one.prio, one.node), default=None)
     gains, loses = preferred and preferred.node, master_of(subject.ctx)
     if subject.plan.verb is ChangeKind.PROMOTE and skips_comparison(subject.ctx, subject.node):
-        text = f"{subject.name} ignores replica_position: upgrade coroctl there, and check its corosync.conf"
+        text = f"{subject.name} ignores replica_position: check its corosync.conf"
         yield Check("replica", Verdict.FAIL, text, safety=True)
         return
     if subject.ctx.files.settings.replica_sync is None or gains is None or loses in (None, gains):

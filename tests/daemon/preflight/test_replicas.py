@@ -91,10 +91,10 @@ def test_promote_shows_the_lag(report: ReplicaReport | None, verdict: Verdict, t
     assert text in reason
 
 
-def test_an_earlier_release_is_neither_promoted_nor_named_as_the_successor() -> None:
+def test_a_node_that_does_not_compare_is_neither_promoted_nor_named_as_the_successor() -> None:
     commands = "5 earlier-release 2\nend 7"
     verdict, reason = check(preflight(commands, ChangeKind.PROMOTE, 2, at=1), "replica")
-    assert (verdict, "upgrade coroctl" in reason) == (Verdict.FAIL, True)
+    assert (verdict, "ignores replica_position" in reason) == (Verdict.FAIL, True)
     assert "node 3 has caught up" in check(preflight(commands, ChangeKind.SUSPEND, 1, at=1), "replica")[1]
 
 
