@@ -12,48 +12,6 @@ from typing import TYPE_CHECKING, NamedTuple, assert_never
 from coroctl.decision import election, events
 from coroctl.decision.actions import Action, Alarm, Wake
 from coroctl.decision.config import adopt, closed_ports, member, requests, rollout
-from coroctl.decision.events import (
-    AddressGone,
-    Answered,
-    Asked,
-    CaughtUp,
-    ClosingPorts,
-    ConfigurationLoaded,
-    CorosyncGone,
-    DeadManCommitted,
-    DeadManGone,
-    DeadManRefused,
-    Done,
-    Failed,
-    FileEdited,
-    FileFailed,
-    FileFetched,
-    FileStaged,
-    Guard,
-    Heard,
-    Input,
-    Killed,
-    Late,
-    Membership,
-    MountBusy,
-    NodeChecked,
-    PositionFailed,
-    PositionRead,
-    Relayed,
-    ServiceLost,
-    ServiceNetwork,
-    SharedDisk,
-    Silenced,
-    Stop,
-    Stored,
-    StoreFailed,
-    Synchronous,
-    Systemd,
-    Tick,
-    Uplink,
-    VmCoreAnswered,
-    VmStatusChanged,
-)
 from coroctl.decision.fast_path import can_take_fast_path, is_idle
 from coroctl.decision.heartbeat import send_again, send_if_due
 from coroctl.decision.lease import cleanup, eligibility, former_holders, holder, peers, persistence, promotion, voter
@@ -79,7 +37,7 @@ if TYPE_CHECKING:
     from coroctl.model import NodeId
 
 
-def step(state: State, given: Input) -> tuple[State, list[Action]]:
+def step(state: State, given: events.Input) -> tuple[State, list[Action]]:
     """Process one event. Return the new state, and the actions in the order in which they must be carried out."""
     ctx = StepContext(state, given.now, given.draw)
     holder.check_clock(ctx)
@@ -126,95 +84,95 @@ def conclude(ctx: StepContext, before: State) -> tuple[State, list[Action]]:
 def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one line an event: a table in the form of a match)
     """Store what the event reports in `ctx`."""
     match event:
-        case Heard(received):
+        case events.Heard(received):
             if peers.heard(ctx, received):
                 voter.renew(ctx, received.advertised)
         case events.Noticed(sender, message_id):
             peers.noticed(ctx, sender, message_id)
-        case Tick():
+        case events.Tick():
             pass
-        case Membership(members, quorate):
+        case events.Membership(members, quorate):
             ctx.environment = ctx.environment._replace(members=members, quorate=quorate, gone_at=0)
-        case CorosyncGone():
+        case events.CorosyncGone():
             ctx.environment = ctx.environment._replace(gone_at=ctx.environment.gone_at or ctx.now)
-        case Uplink(carrier, ping):
+        case events.Uplink(carrier, ping):
             ctx.environment = ctx.environment._replace(carrier=carrier, ping=ping)
-        case ServiceNetwork(cut_off):
+        case events.ServiceNetwork(cut_off):
             ctx.environment = ctx.environment._replace(cut_off=cut_off)
-        case Guard(runs):
+        case events.Guard(runs):
             ctx.environment = ctx.environment._replace(guard_runs=runs)
-        case Systemd(answers):
+        case events.Systemd(answers):
             ctx.environment = ctx.environment._replace(systemd_answers=answers)
-        case NodeChecked(reason):
+        case events.NodeChecked(reason):
             ctx.environment = ctx.environment._replace(check=reason)
-        case SharedDisk(mounts):
+        case events.SharedDisk(mounts):
             ctx.environment = ctx.environment._replace(shared_disk=mounts)
-        case PositionRead(term, position):
+        case events.PositionRead(term, position):
             own_copy.read(ctx, term, position)
-        case PositionFailed():
+        case events.PositionFailed():
             own_copy.failed(ctx)
-        case CaughtUp(term):
+        case events.CaughtUp(term):
             lag.note_caught_up(ctx, term)
-        case Synchronous(ballot):
+        case events.Synchronous(ballot):
             ctx.replica = ctx.replica._replace(synchronous=ballot)
-        case Stored(number):
+        case events.Stored(number):
             persistence.stored(ctx, number)
-        case StoreFailed(number, why):
+        case events.StoreFailed(number, why):
             persistence.failed(ctx, number, why)
-        case DeadManCommitted(ticket):
+        case events.DeadManCommitted(ticket):
             holder.committed(ctx, ticket)
-        case DeadManRefused(ticket):
+        case events.DeadManRefused(ticket):
             holder.refused(ctx, ticket)
-        case Killed():
+        case events.Killed():
             cleanup.killed(ctx)
             holder.unguard(ctx)
-        case MountBusy():
+        case events.MountBusy():
             cleanup.serves_no_more(ctx)
-        case Done(number, what):
+        case events.Done(number, what):
             promotion.done(ctx, number, what)
-        case Failed(number, what, why):
+        case events.Failed(number, what, why):
             peers.find_heard(ctx)
             promotion.failed(ctx, number, what, why)
-        case Late(number):
+        case events.Late(number):
             promotion.late(ctx, number)
-        case ServiceLost(why, shutdown, hung):
+        case events.ServiceLost(why, shutdown, hung):
             peers.find_heard(ctx)
             promotion.service_lost(ctx, why, shutdown=shutdown, hung=hung)
-        case Silenced(node):
+        case events.Silenced(node):
             former_holders.silenced(ctx, node)
-        case ClosingPorts(nodes):
+        case events.ClosingPorts(nodes):
             closed_ports.closing(ctx, nodes)
-        case AddressGone(which):
+        case events.AddressGone(which):
             promotion.address_gone(ctx, which)
-        case DeadManGone():
+        case events.DeadManGone():
             promotion.dead_man_gone(ctx)
-        case ConfigurationLoaded(settings):
+        case events.ConfigurationLoaded(settings):
             member.loaded(ctx, settings)
             adopt.loaded(ctx)
-        case FileEdited(number, identity, settings):
+        case events.FileEdited(number, identity, settings):
             rollout.edited(ctx, number, identity, settings)
-        case FileFetched(number, identity):
+        case events.FileFetched(number, identity):
             member.fetched(ctx, number, identity)
-        case FileStaged(number, entry):
+        case events.FileStaged(number, entry):
             member.staged(ctx, number, entry)
-        case FileFailed(number, why):
+        case events.FileFailed(number, why):
             adopt.failed(ctx, number, why)
             member.failed(ctx, number)
             rollout.edit_failed(ctx, number, why)
-        case Asked(request):
+        case events.Asked(request):
             peers.find_heard(ctx)
             ask = adopt.asked if request.edit.verb is ChangeKind.ADOPT else requests.asked
             ask(ctx, request)
-        case Relayed(_, request):
+        case events.Relayed(_, request):
             peers.find_heard(ctx)
             requests.relayed(ctx, request)
-        case Answered(answer):
+        case events.Answered(answer):
             requests.end_request(ctx, answer)
-        case VmCoreAnswered(origin, answer):
+        case events.VmCoreAnswered(origin, answer):
             requests.answer(ctx, origin, answer)
-        case VmStatusChanged(vm_status):
+        case events.VmStatusChanged(vm_status):
             ctx.vm_status = vm_status
-        case Stop():
+        case events.Stop():
             ctx.instance = ctx.instance._replace(stopping=True)
         case _:
             assert_never(event)

@@ -47,13 +47,14 @@ class Node:
         boot_id: int = 5,
         settings: Settings = SETTINGS,
         storing: bool = True,
+        staged: Entry | None = None,
     ) -> None:
         self.now = now
         self.storing = storing
         self.actions: list[Action] = []
         found = None if lost else record or PersistentState()
         self.state, actions = boot(
-            Start(ME, boot_id, settings, now, 42, found, run, members=ALL, quorate=True),
+            Start(ME, boot_id, settings, now, 42, found, run, members=ALL, quorate=True, staged=staged),
         )
         self.take(actions)
 

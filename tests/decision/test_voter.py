@@ -260,6 +260,11 @@ def test_some_of_the_voters_vouch_only_when_no_candidate_counts_the_forgotten_vo
     assert trusted == [False, False, True]
 
 
+def test_a_restored_state_file_starts_from_the_term_of_the_staged_entry() -> None:
+    node = Node(PersistentState(floor=1), staged=decided(Identity(2, "x"), term=3))
+    assert node.last_sent().advertised.term == 3
+
+
 def test_lost_state_is_still_lost_after_a_restart() -> None:
     node = Node(lost=True)
     assert not Node(node.state.disk.durable).state.instance.trusted

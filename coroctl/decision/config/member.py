@@ -70,11 +70,7 @@ def proposed(ctx: StepContext) -> Proposal | None:
     if not ctx.instance.trusted:
         return peers.accepted_elsewhere(ctx)
     own = change.proposal if change is not None and ctx.claim.lease_state is LeaseState.HOLDER else None
-    every = [
-        proposal
-        for proposal in (own, *(advertised.proposal for advertised in ctx.heard.values()))
-        if proposal is not None
-    ]
+    every = filter(None, (own, *(advertised.proposal for advertised in ctx.heard.values())))
     found = max(every, key=lambda one: one.entry.ballot, default=None)
     if found is None or disk.wanted.vote != disk.durable.vote or found.entry.ballot.term < floor(disk.wanted):
         return None

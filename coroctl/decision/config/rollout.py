@@ -1,14 +1,7 @@
 """Handle the configuration as the holder: which entry the cluster decides next, and what operators are answered.
 
-Only the holder decides. It proposes an entry; members accept the entry (config/member.py); the entry is decided when
-majorities have accepted it: by the votes that count, by the entry's own, and by the edited file's, since corosync
-counts by that file (C3). A new holder first decides the newest entry that one of its voters has accepted, for a former
-holder may have had it decided (C4). A change that cannot be made is withdrawn by deciding the former entry again, under
-a higher ballot. Only then is "refused" answered, so that no later holder can bring the change back (P3).
-
-Votes move by one at a time, and the next one only when voters of majority weight report the last entry (C5). Why that
-is safe: majorities of lists that differ by one vote share a voter. A node that still goes by an older list needs a
-majority of that list; one node of this majority knows the next list, and reports it before its vote is counted (C2).
+entries.md has the rules and their argument. A change that cannot be made is withdrawn by deciding the former entry
+again, under a higher ballot. Only then is "refused" answered, so that no later holder can bring the change back (P3).
 """
 
 from __future__ import annotations
@@ -78,18 +71,16 @@ def settle(ctx: StepContext) -> None:
     if not ctx.files.voters.has_majority(voted):
         return
     ctx.operations = ctx.operations._replace(settled=True)
-    every = [peers.own_accepted(ctx), *(advertised.staged for node, advertised in ctx.heard.items() if node in voted)]
-    newest = max(filter(None, every), key=lambda one: (one.ballot, one.replication is not None), default=ctx.decided)
+    every = (entry for node, entry in peers.accepted_entries(ctx).items() if node in voted)
+    newest = max(every, key=lambda one: (one.ballot, one.replication is not None), default=ctx.decided)
     if newest.ballot > ctx.decided.ballot and ctx.instance.mutation_flags.former_first:
         propose(ctx, newest, unaware_voters(ctx))
 
 
 def unaware_voters(ctx: StepContext) -> frozenset[NodeId]:
     """Return the voters that have accepted no undecided entry. They accept none of an earlier term any more."""
-    entries = {node: advertised.staged for node, advertised in ctx.heard.items()}
-    entries[ctx.instance.node] = peers.own_accepted(ctx)
-    without = (node for node, entry in entries.items() if entry is None or entry.ballot <= ctx.decided.ballot)
-    return frozenset(supporters(ctx).intersection(without))
+    aware = {node for node, entry in peers.accepted_entries(ctx).items() if entry.ballot > ctx.decided.ballot}
+    return frozenset(supporters(ctx) - aware)
 
 
 def gives_up(ctx: StepContext, change: Change, entry: Entry) -> bool:
@@ -139,11 +130,7 @@ def next_entry(ctx: StepContext) -> Entry | None:
     votes of the decided file (C5).
     """
     decided = ctx.decided
-    loaded = [
-        ctx.files.loaded,
-        *(advertised.loaded for advertised in ctx.heard.values() if advertised.loaded is not None),
-    ]
-    loaded.sort(key=lambda one: one.replication is None)  # An earlier release leaves that part out.
+    loaded = sorted(loaded_files(ctx), key=lambda one: one.replication is None)  # Protocol 4 leaves that part out.
     wanted = max(loaded, key=lambda one: (is_wanted(ctx, one), one.identity != decided.identity, one.identity))
     if is_wanted(ctx, wanted):
         is_new = wanted.identity != decided.identity
@@ -154,6 +141,10 @@ def next_entry(ctx: StepContext) -> Entry | None:
         if entry[1:] != decided[1:]:
             return entry
     return None if decided.ballot.term else decided
+
+
+def loaded_files(ctx: StepContext) -> list[Entry]:
+    return [ctx.files.loaded, *(one.loaded for one in ctx.heard.values() if one.loaded is not None)]
 
 
 def is_wanted(ctx: StepContext, entry: Entry) -> bool:
@@ -170,11 +161,7 @@ def is_wanted(ctx: StepContext, entry: Entry) -> bool:
     having, lists = peers.having(ctx, entry.identity), {ctx.decided.votes, entry.votes}
     if entry.identity.version == decided.version:
         # The votes that count may still be moving towards those of the decided file: that file's votes count, too.
-        loaded = (
-            ctx.files.loaded,
-            *(advertised.loaded for advertised in ctx.heard.values() if advertised.loaded is not None),
-        )
-        lists |= {one.votes for one in loaded if one.identity == decided}
+        lists |= {one.votes for one in loaded_files(ctx) if one.identity == decided}
     return all(peers.voters_of(ctx, votes).has_majority(having) for votes in lists)
 
 
@@ -203,9 +190,7 @@ def toward(ctx: StepContext, wanted: Weights) -> Weights:
 
 def supporters(ctx: StepContext) -> set[NodeId]:
     """Return the nodes that have voted for this lease, this node included."""
-    return {node for node, advertised in ctx.heard.items() if advertised.vote == ctx.claim.lease_id} | {
-        ctx.instance.node
-    }
+    return {ctx.instance.node, *(node for node, one in ctx.heard.items() if one.vote == ctx.claim.lease_id)}
 
 
 def is_known(ctx: StepContext) -> bool:
@@ -309,11 +294,7 @@ def costs_the_role(ctx: StepContext) -> bool:
 
 def accepted(ctx: StepContext, entry: Entry) -> set[NodeId]:
     """Return the nodes that have accepted exactly this entry."""
-    found = {
-        node for node, advertised in ctx.heard.items() if advertised.staged and advertised.staged.ballot == entry.ballot
-    }
-    staged = peers.own_accepted(ctx)
-    return found | {ctx.instance.node} if staged is not None and staged.ballot == entry.ballot else found
+    return {node for node, one in peers.accepted_entries(ctx).items() if one.ballot == entry.ballot}
 
 
 def may_decide(ctx: StepContext, change: Change, entry: Entry) -> bool:
@@ -437,8 +418,4 @@ def raise_priority(ctx: StepContext) -> None:
     if settings.failback or own is None or rank(own.prio, own.node) == order:
         ctx.operations = operations._replace(priority_raised=True)
     elif ctx.is_due(operations.raise_at) and not why_not_now(ctx):
-        begin(
-            ctx,
-            Edit(ChangeKind.PRIORITY, ctx.instance.node, min(settings.largest() + 1, LARGEST_PRIO + 1)),
-            ctx.instance.node,
-        )
+        begin(ctx, Edit(ChangeKind.PRIORITY, own.node, min(settings.largest(), LARGEST_PRIO) + 1), own.node)

@@ -253,11 +253,15 @@ def own_accepted(ctx: StepContext) -> Entry | None:
     return accepted if accepted is not None and (staged is None or accepted.ballot > staged.ballot) else staged
 
 
+def accepted_entries(ctx: StepContext) -> dict[NodeId, Entry]:
+    """Return the newest entry that this node and each heard one has accepted, if any."""
+    found = {ctx.instance.node: own_accepted(ctx)} | {node: one.staged for node, one in ctx.heard.items()}
+    return {node: entry for node, entry in found.items() if entry is not None}
+
+
 def accepted_elsewhere(ctx: StepContext) -> Proposal | None:
     """Return the newest entry that a heard node has accepted, if it is newer than every entry that this node knows."""
-    found = [
-        Proposal(advertised.staged, node) for node, advertised in ctx.heard.items() if advertised.staged is not None
-    ]
+    found = (Proposal(entry, node) for node, entry in accepted_entries(ctx).items() if node in ctx.heard)
     top = max(found, key=lambda proposal: proposal.entry.ballot, default=None)
     return top if top is not None and top.entry.ballot > newest_known(ctx) else None
 

@@ -1,15 +1,7 @@
 """Decide as a voter (L7-L9): what this node promises, for how long, and what frees it from a promise.
 
-Why two leases never overlap. Two majorities share a voter. That voter promised the old holder P = L + slack from the
-moment at which the voter *heard* the holder; the old holder counts only L from the moment at which it *sent* what that
-voter echoed. So the old lease has ended, and the kernel has silenced the address (slack covers the ticket and the drift
-of two clocks), before that voter's promise runs out, and only then does the voter help another candidate. It helps
-earlier in one case only: exactly that lease was given up. This is announced after the kernel has confirmed that the
-address is silent, and the release is on disk, so that it stays silent. A candidate with the old holder's node ID is no
-exception: a holder that claims again has given up its lease before, and a clone of the holder has not.
-
-A promise must outlive a crash: the vote is sent only after fsync (L8), and a voter that starts grants nothing for P
-(L9), because it does not know what it promised in the last moments of its former run.
+lease.md says why two leases never overlap. A candidate with the old holder's node ID frees no voter: a holder that
+claims again has given up its lease before, and a clone of the holder has not.
 """
 
 from __future__ import annotations
@@ -19,22 +11,13 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.actions import LogEvent
 from coroctl.decision.lease import former_holders, peers
-from coroctl.decision.lease_types import (
-    CANNOT_VOTE,
-    CLAIMS,
-    NOBODY,
-    AdvertisedState,
-    Eligibility,
-    LeaseId,
-    LeaseState,
-    PersistentState,
-    Reason,
-)
+from coroctl.decision.lease_types import CANNOT_VOTE, CLAIMS, NOBODY, Eligibility, LeaseId, LeaseState, Reason
 from coroctl.decision.log import log
 from coroctl.decision.settings import SECOND
 
 if TYPE_CHECKING:
     from coroctl.decision.lease.survey import Survey
+    from coroctl.decision.lease_types import AdvertisedState, PersistentState
     from coroctl.decision.state import StepContext
     from coroctl.model import NodeId
 
