@@ -19,9 +19,9 @@ def test_the_stored_entry_tells_fenced_nodes_from_suspended_ones():
 
 
 @pytest.mark.parametrize(
-    ("fault", "expected"), [("", [None, True, True]), ("disks hang", [None, None, True]), ("cut", [None, None, False])]
+    ("fault", "expected"), [("", [None, True, True]), ("disks hang", [None, None, False]), ("cut", [None, None, False])]
 )
-def test_the_call_waits_for_the_entry_but_not_for_long_and_needs_the_lease(fault, expected):
+def test_the_call_needs_the_entry_and_the_lease(fault, expected):
     cluster = Cluster(seed=1, nodes=3)
     cluster.start()
     cluster.run(6 * SECOND)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.daemon.fencing.port_calls import NOT_DECIDED
 from coroctl.decision.config.closed_ports import may_close
 from coroctl.decision.events import ClosingPorts
 from coroctl.decision.operator_requests import ChangeKind
@@ -64,7 +65,7 @@ class StorageSwitch:
             ends_us, result = self.cluster.power.run_agent(caller, action, self.close)
             timeline.after(ends_us, self.end, caller, incarnation, action, result._replace(storage=True))
         else:
-            self.end(caller, incarnation, action, refused(action, "the lease has ended"))
+            self.end(caller, incarnation, action, refused(action, NOT_DECIDED))
 
     def end(self, caller: Node, incarnation: int, action: Fence, result: Fenced) -> None:
         self.calls[caller, incarnation].remove(action.node)

@@ -63,7 +63,7 @@ ROWS = (
     Row("corolistener.not-staged", CRITICAL, "a node did not store the new configuration[: {nodes:nodes}]",
         "check the disk and the corolistener of the named node; it fetches the file later by itself"),
     Row("corolistener.not-accepted", CRITICAL,
-        "changes and a database's failover wait until a majority has stored a decision[; missing: {nodes:nodes}]",
+        "no majority stores the lease holder's decision, which can block a failover[; missing: {nodes:nodes}]",
         "start the named nodes, or check their disks; if corosync.conf was edited there, run coroctl conf adopt",
         command="conf adopt"),
     Row("corolistener", CRITICAL, "{detail}", "check journalctl -u corolistener"),  # from a later release

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from coroctl.model import NodeId
 
 ASK_S = 0.02
+NOT_DECIDED = "not called, because no majority has taken the node out of service"
 
 
 class PortCalls:
@@ -32,7 +33,7 @@ class PortCalls:
         self._post_event(ClosingPorts(frozenset(self._calls)))
         while (allowed := self._may_close(node, since)) is None:
             await asyncio.sleep(ASK_S)
-        outcome = await fence(node, device) if allowed else Outcome(False, Power.UNKNOWN, "the lease has ended", 0)
+        outcome = await fence(node, device) if allowed else Outcome(False, Power.UNKNOWN, NOT_DECIDED, 0)
         self._calls.remove(node)
         self._post_event(ClosingPorts(frozenset(self._calls)))
         return outcome

@@ -38,11 +38,11 @@ def may_close(state: State, now: int, node: NodeId, since: int) -> bool | None:
     if not ctx.instance.mutation_flags.closed_port_suspends:
         return True
     peers.find_heard(ctx)
-    change, is_late = ctx.operations.change, now >= since + PATIENCE_US
-    if not holder.holds(ctx) or node not in ctx.operations.closing:
-        return False if is_late else None
+    change, is_wanted = ctx.operations.change, holder.holds(ctx) and node in ctx.operations.closing
     stays = ctx.operations.settled and not (change and change.proposal and node not in change.proposal.entry.fenced)
-    return is_late or (node in ctx.decided.fenced and stays and rollout.is_known(ctx)) or None
+    if is_wanted and node in ctx.decided.fenced and stays and rollout.is_known(ctx):
+        return True
+    return False if now >= since + PATIENCE_US else None
 
 
 def is_readmission(ctx: StepContext, edit: Edit) -> bool:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from coroctl.catalogue.events import level_of
 from coroctl.daemon.fencing import node_fencing, watchdog
 from coroctl.daemon.fencing.node_fencing import NodeFencing
-from coroctl.daemon.fencing.port_calls import PortCalls
+from coroctl.daemon.fencing.port_calls import NOT_DECIDED, PortCalls
 from coroctl.daemon.fencing.watchdog import FEED, MAGIC, Armed
 from coroctl.decision.vms.actions import TAKEOVER_WAITS, Fence
 from coroctl.decision.vms.events import Disarm, Fenced, Watchdog
@@ -270,7 +270,7 @@ def test_a_port_is_closed_only_where_that_counts_and_the_node_is_not_called_off(
         vm_core.permissions += [None, False, None, True]
         vm_core.side.fence(Fence(2, NodeId(2)))
         await turns_until(lambda: len(vm_core.told) == 2)
-        assert (vm_core.told[1].off, vm_core.told[1].why) == (False, "the lease has ended")
+        assert (vm_core.told[1].off, vm_core.told[1].why) == (False, NOT_DECIDED)
         assert not (tmp_path / "agent.called").exists()
         vm_core.side.fence(Fence(3, NodeId(2)))
         await turns_until(lambda: len(vm_core.told) == 3)
