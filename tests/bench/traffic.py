@@ -8,6 +8,8 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.daemon.status.node_report import NodeReport
+from coroctl.model import LinkPeers
 from coroctl.sim.clock import SECOND
 from tests.simulator import Cluster
 
@@ -50,7 +52,10 @@ def row(nodes: int) -> Row:
     """Nothing happens in the cluster, so nothing varies."""
     cluster = Weighed(1, nodes, keep_events=False)
     cluster.start()
-    cluster.run(SETTLED_US + MEASURED_US)
+    cluster.run(SETTLED_US)
+    for sim_node in cluster.sim_nodes.values():
+        sim_node.wire.transport.own_report = NodeReport(links=(LinkPeers(0, tuple(cluster.sim_nodes)),))
+    cluster.run(MEASURED_US)
     seconds = MEASURED_US / SECOND
     return Row(
         f"heartbeats of {nodes} simulated nodes on one link (`python -m tests.bench.traffic`)",

@@ -28,6 +28,7 @@ from tests.checker.intervals import Interval
 from tests.checker.recorder import PERIOD_US, now_us
 from tests.checker.records import Attached, Records, Spoken, Wrote, decode
 from tests.checker.report import judge
+from tests.checker.stored_entries import StoredEntries
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -61,6 +62,8 @@ class Checker:
         self._recorder: subprocess.Popen[bytes] | None = None
         self._read = 0
         self._records = Records()
+        folders = {one.name: self.plan.node_folder(one) / "upper/var/lib/corolistener" for one in self.plan.nodes}
+        self._stored = StoredEntries(folders, lab.older)
         self._started = contextlib.ExitStack()
 
     def __enter__(self) -> Checker:
@@ -76,6 +79,7 @@ class Checker:
                 process_group=0,  # It must outlive Ctrl-C, for the report. It ends with its standard input.
             )
             until(self._watches, _START_S, f"the checker to watch lab {self.plan.name}")
+            self._started.enter_context(self._stored.watching())
         except BaseException:  # Ctrl-C and a test's end, too: nothing may stay behind
             self._end()
             raise
@@ -245,6 +249,6 @@ class Checker:
             self.ips,
             PERIOD_US,
             self._frozen,
-            terms.violations(self.terms()),
+            terms.violations(self.terms()) + self._stored.violations(),
             tuple(self._proofs),
         )

@@ -49,7 +49,7 @@ class Report(NamedTuple):
     mounts: tuple[Overlap, ...]
     """Two nodes had the shared disk mounted. Nothing excuses that."""
     terms: tuple[str, ...]
-    """P8: leases whose terms do not rise."""
+    """P8: leases whose terms do not rise. C2: entries that differ under one ballot."""
     vms: tuple[Twice, ...]
     """P2: a VM wrote on two nodes."""
     silences: tuple[Silence, ...]

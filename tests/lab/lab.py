@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, TypeVar
 
 from coroctl.errors import CoroctlError
@@ -29,6 +29,8 @@ class Lab:
     """A running lab. Every method raises LabError when the lab cannot do what is asked."""
 
     plan: Plan
+    older: set[str] = field(default_factory=set, init=False, compare=False)
+    """The nodes on which a test has installed an earlier release at some time. The checker needs to know them."""
 
     @property
     def names(self) -> tuple[str, ...]:

@@ -66,6 +66,7 @@ def test_the_role_moves_once_each_hook_runs_once_and_no_row_is_lost(release, for
     for name in reversed(lab.names):
         lab.run(name, "sh", "-ec", SET_UP, timeout_s=120)
         install(lab, name, former_package)
+        lab.older.add(name)
     edit(lab, lambda text: text.replace("postgresql.service", f"postgresql@{version}-main.service"))
     with Checker(lab) as checker:
         cluster = Cluster(lab, checker)

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import pytest
@@ -16,6 +17,7 @@ from coroctl.lab.lifecycle import Wanted
 from tests.checker import probe, proof
 from tests.checker.checker import Checker
 from tests.checker.records import Blind, Held, Open, ServiceProcesses
+from tests.lab.itself.test_stored_entries import FORGED, GENUINE, store
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -322,3 +324,15 @@ def test_a_second_holder_of_any_virtual_ip_is_flagged(make_lab) -> None:
             report = checker.report()
             assert {(each.first, each.second, each.about) for each in report.speakers} == {("node1", "node2", one.ip)}
             assert [(each.first, each.second) for each in report.holders] == [("node1", "node2")]
+
+
+@of_the_lab
+def test_two_entries_under_one_ballot_are_flagged(play: Play) -> None:
+    folders = [Path(f"/proc/{play.lab.init_pid(name)}/root/var/lib/corolistener") for name in ("node1", "node2")]
+    for folder, entry in zip(folders, (GENUINE, FORGED), strict=True):
+        folder.mkdir(exist_ok=True)
+        store(folder, entry)
+    broken = play.checker.report().broken
+    for folder in folders:
+        (folder / "state.json").unlink()
+    assert [line.partition(" under")[0] for line in broken] == ["C2: node2 has another entry"]

@@ -47,6 +47,8 @@ def raise_version(cluster: Cluster, name: str) -> None:
 
 def install(cluster: Cluster, name: str, program: Path) -> None:
     """Another release on one node."""
+    if program != PROGRAM:
+        cluster.lab.older.add(name)
     target = installed(cluster, name)
     shutil.rmtree(target)
     shutil.copytree(program, target, ignore=shutil.ignore_patterns("__pycache__"))
