@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 BUDGET = 100
 """How many random schedules are tried on a mutation."""
 DIRECTED = {
+    "release_matches_whole_lease_id": "rule-release-matches-whole-lease-id",
+    "vote_is_stored": "rule-vote-is-stored",
     "dead_man_ticket": "rule-dead-man-ticket",
     "dead_man_from_sending": "rule-dead-man-from-sending",
     "vote_after_storing": "rule-vote-after-storing",
@@ -57,8 +59,6 @@ DIRECTED = {
 """The scenario that was written for each rule; `coroctl.sim` finds its folder where the tests are."""
 
 
-FOUND = {"release_matches_whole_lease_id": 65, "vote_is_stored": 77}
-"""Seeds that showed that a rule was missing. They are tried first."""
 SEARCHED = ("promise_outlasts_lease", "candidate_keeps_own_promise", "majority")
 
 
@@ -91,7 +91,7 @@ def by_scenario(rule: str, folder: Path) -> Caught | None:
 def by_chance(rule: str, budget: int = BUDGET) -> Caught | None:
     """Return what the first seed of the normal budget finds that breaks a promise."""
     begun = time.monotonic()
-    for seed in (FOUND.get(rule, 0), *range(budget)):
+    for seed in range(budget):
         result, _ = schedule.run(random_schedule.draw(seed)._replace(check_liveness=False), without(rule))
         if result.violations:
             return Caught(f"seed {seed}", str(result.violations[0]), time.monotonic() - begun)

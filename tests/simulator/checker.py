@@ -221,7 +221,7 @@ class Checker:
             self.highest_term = max(self.highest_term, entry.ballot.term)
             if not (conflict := self.ballots.conflict(entry)):
                 continue
-            if entry is proposed and (entry.ballot.term <= self.forgotten_term or self.twice()):
+            if entry is proposed and entry.ballot.term <= self.forgotten_term:
                 self.ballots.concede(entry)
             else:
                 self.violated("C2", f"{sim_node.node} has {conflict}")
