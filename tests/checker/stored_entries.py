@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from coroctl.daemon.config_files import staged_file
 from coroctl.daemon.state import state_format
 from coroctl.daemon.state.state_file import SLOT
-from tests.ballots import Ballots
+from tests.simulator.ballots import Ballots
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping

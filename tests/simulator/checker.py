@@ -13,7 +13,7 @@ from coroctl.decision.lease_types import LeaseState
 from coroctl.decision.operator_requests import Answer, Verdict
 from coroctl.model import NodeId, Role
 from coroctl.sim.clock import SECOND
-from tests.ballots import Ballots
+from tests.simulator.ballots import Ballots
 from tests.simulator.vm_checker import VmChecker
 
 if TYPE_CHECKING:

@@ -13,7 +13,7 @@ from coroctl.decision.events import Failed, FileFailed, Killed, StoreFailed
 from coroctl.decision.lease_types import PersistentState
 from coroctl.sim.clock import MS
 from coroctl.sim.world import services
-from tests.ballots import in_protocol_4
+from tests.simulator.ballots import in_protocol_4
 
 if TYPE_CHECKING:
     from coroctl.decision.actions import RunStep
