@@ -15,8 +15,8 @@ from tests.simulator import Cluster
 
 if TYPE_CHECKING:
     from coroctl.model import NodeId
+    from tests.simulator.network import Datagram
     from tests.simulator.node import Node
-    from tests.simulator.wire import Datagram
 
 SIZES = (3, 16, 64)
 AIMS = {64: "< 180 a second"}

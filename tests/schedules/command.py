@@ -23,6 +23,7 @@ from tests.schedules import (
     vm_mutations,
 )
 from tests.schedules.progress import reported
+from tests.simulator import Cluster
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -51,6 +52,8 @@ def soak(args: argparse.Namespace) -> int:
     print(f"{len(results)} schedules, {hours:.1f} virtual hours, in {took:.0f} s: {bad} violated a promise")
     print(f"{faults} faults, {moves} moves of the lease, {seeds.moves_per_s(results):.1f} moves per second of CPU")
     print(f"{sum(one.promised for one in results)} schedules ended with a failover that the margin had promised")
+    if not Cluster.has_wire:
+        print("the transport was not tested, because the package cryptography is missing")
     return 1 if bad else 0
 
 

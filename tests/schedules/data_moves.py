@@ -8,6 +8,7 @@ Faults in the middle of a reaction are left to the random schedules, except for 
 
 from __future__ import annotations
 
+import pickle
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
@@ -16,7 +17,6 @@ from tests.schedules import faults, scenario
 from tests.schedules.database_faults import FOR_GOOD
 from tests.schedules.event_orders import Found
 from tests.schedules.progress import Reached, unreported
-from tests.simulator.saved import Saved
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable
@@ -109,7 +109,8 @@ PLANS = (
 
 
 class Path(NamedTuple):
-    cluster: Saved
+    cluster: bytes
+    """Pickled: that is the quickest way to a copy."""
     moves: tuple[str, ...]
 
 
@@ -117,14 +118,15 @@ def search(plan: Plan, mutation_flags: MutationFlags = NO_MUTATION, reached: Rea
     """Try every sequence of the plan, breadth first. `places` counts the moves that were played."""
     first = scenario.build(scenario.parse(f"cluster {TIMES}\n{plan.cluster}"), mutation_flags)
     first.keep_events = False
+    first.has_wire = False  # It would take half as long again, and its ciphers cannot be pickled.
     first.run(2 * MOVE_US)
-    frontier, seen, played = [Path(Saved(first), ())], {(situation(first), False)}, 0
+    frontier, seen, played = [Path(pickle.dumps(first), ())], {(situation(first), False)}, 0
     for level in range(plan.depth):
         following = []
         for number, path in enumerate(frontier, 1):
             reached(f"move {level + 1} of {plan.depth}, from situation {number} of {len(frontier)}")
             for move in (*plan.moves, *(() if set(plan.once).intersection(path.moves) else plan.once)):
-                cluster, moves, played = path.cluster.copy(), (*path.moves, move), played + 1
+                cluster, moves, played = pickle.loads(path.cluster), (*path.moves, move), played + 1  # noqa: S301
                 play(cluster, move)
                 if cluster.checker.violations:
                     return Found(
@@ -132,7 +134,7 @@ def search(plan: Plan, mutation_flags: MutationFlags = NO_MUTATION, reached: Rea
                     )
                 if (key := (situation(cluster), bool(set(plan.once).intersection(moves)))) not in seen:
                     seen.add(key)
-                    following.append(Path(Saved(cluster), moves))
+                    following.append(Path(pickle.dumps(cluster), moves))
         frontier = following
     return Found(played, plan.depth, complete=True, broken="", path=())
 

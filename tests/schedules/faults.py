@@ -6,7 +6,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.conf.rules.corolistener import slack_ms
-from coroctl.daemon.peers.encryption import VERSION
 from coroctl.daemon.service.supervisors import PROBE_US, RECOVERY_US
 from coroctl.decision.actions import LoadFile, RenewDeadMan, RunStep, Send, StageFile, Step, Store
 from coroctl.decision.events import (
@@ -33,6 +32,7 @@ from tests.simulator.corosync import Mode
 from tests.simulator.fault_types import CrashPoint, Fault, Kind
 from tests.simulator.health import leave_broken
 from tests.simulator.lost_state import replace_state
+from tests.simulator.network import VERSION
 from tests.simulator.node import CLONES, Node
 
 if TYPE_CHECKING:

@@ -13,8 +13,8 @@ from tests.simulator import Cluster
 
 if TYPE_CHECKING:
     from coroctl.model import NodeId
+    from tests.simulator.network import Datagram
     from tests.simulator.node import Node
-    from tests.simulator.wire import Datagram
 
 NODES = 7
 BEAT_US = 200 * MS

@@ -12,9 +12,9 @@ from coroctl.decision.operator_requests import Verdict
 from coroctl.sim.clock import SECOND
 from tests.schedules.scenario import build, parse, play
 from tests.sim.scenarios import FOLDER
+from tests.simulator.network import Datagram
 from tests.simulator.node import SOCKET_BUFFER
-from tests.simulator.saved import Saved
-from tests.simulator.wire import Datagram, Wire
+from tests.simulator.wire import Wire
 
 if TYPE_CHECKING:
     from coroctl.decision.events import Event
@@ -101,10 +101,10 @@ def test_a_master_of_protocol_4_leaves_no_replication_on_its_disk() -> None:
     assert (disk.record.decided.replication, disk.record.accepted, disk.staged) == (None, None, disk.record.decided)
 
 
-def test_a_copy_of_a_cluster_goes_on_as_the_original_does() -> None:
-    cluster = after(4, "5 kill 1 for=2")
-    copy = Saved(cluster).copy()
-    for one in (cluster, copy):
-        one.run(5 * SECOND)
-    assert copy.events == cluster.events
-    assert copy.holder().node == 2
+def test_the_short_way_has_the_same_outcome_without_a_datagram(received: Received) -> None:
+    commands = "4 ask 2 PRIORITY 3 5\n5 kill 1 for=2"
+    cluster = build(parse(f"cluster lease=1000\n{commands}"))
+    cluster.has_wire = False
+    cluster.run(11 * SECOND)
+    assert not received
+    assert cluster.summary() == after(11, commands).summary()

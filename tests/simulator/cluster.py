@@ -9,6 +9,7 @@ cluster.checker.violations          # empty, or the core is wrong
 
 from __future__ import annotations
 
+from importlib.util import find_spec
 from typing import TYPE_CHECKING
 
 from coroctl.decision.events import ConfigurationLoaded, FileFailed
@@ -35,14 +36,17 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from coroctl.decision.actions import EditFile, FetchFile, LoadFile, Log
+    from coroctl.decision.events import Event
     from coroctl.decision.operator_requests import Answer
     from coroctl.sim.world.node import SimNode
-    from tests.simulator.wire import Datagram
+    from tests.simulator.network import Datagram
 
 
 class Cluster(cluster.Cluster):
     """A simulated cluster. The module's docstring shows how to use it."""
 
+    has_wire = find_spec("cryptography") is not None
+    """Whether the nodes exchange datagrams. The wheel has this simulator, but cryptography is an optional extra."""
     network: Network
     corosync: Corosync
     sim_nodes: dict[NodeId, Node]  # type: ignore[assignment]
@@ -153,15 +157,21 @@ class Cluster(cluster.Cluster):
         return [*self.sim_nodes.values(), *self.clones]
 
     def transmit(self, source: Node, node: NodeId, datagram: Datagram) -> None:
-        """Send a datagram to a node. If several nodes have its ID, one that can be reached gets the datagram."""
+        if (target := self.addressee(source, node)) is not None:
+            self.network.send(source.place, target.place, target.receive, datagram)
+
+    def post(self, source: SimNode, node: NodeId, event: Event) -> None:
+        if (target := self.addressee(source, node)) is not None:
+            self.network.send(source.place, target.place, self.arrive, source, target, event)
+
+    def addressee(self, source: SimNode, node: NodeId) -> Node | None:
+        """Return who gets a message for a node. If several nodes have its ID, it is one that can be reached."""
         target = self.sim_nodes.get(node)
-        if target is None:
-            return
-        if self.clones:
+        if target is not None and self.clones:
             others = [sim_node for sim_node in self.clones if sim_node.node == node and sim_node.powered]
             reached = [one for one in (target, *others) if self.network.passes(source.place, one.place)]
             target = self.sweeps.choice(reached or [target])
-        self.network.send(source.place, target.place, target.receive, datagram)
+        return target
 
     # What there is to see
 

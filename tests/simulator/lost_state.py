@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.peers.encryption import VERSION
+from tests.simulator.network import VERSION
 
 if TYPE_CHECKING:
     from coroctl.decision.lease_types import PersistentState

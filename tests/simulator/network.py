@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.sim import network
 from coroctl.sim.clock import MS, SECOND
@@ -13,6 +13,14 @@ if TYPE_CHECKING:
 
     from coroctl.model import NodeId
     from coroctl.sim.clock import Timeline
+
+VERSION = 6
+"""The daemon's newest protocol version. Its own constant cannot be imported without cryptography."""
+
+
+class Datagram(NamedTuple):
+    data: bytes
+    source: str
 
 
 class Network(network.Network):

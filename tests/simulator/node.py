@@ -5,7 +5,6 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.peers.encryption import VERSION
 from coroctl.decision.actions import Relay, Reply, RunStep, Send, WriteRun
 from coroctl.decision.events import Asked, DeadManRefused, Relayed
 from coroctl.decision.operator_requests import ChangeKind
@@ -16,9 +15,10 @@ from coroctl.sim.world.effects import begin_step, perform
 from coroctl.sim.world.node import SimNode
 from tests.simulator.fault_types import CrashPoint
 from tests.simulator.kernel import Kernel
+from tests.simulator.network import VERSION, Datagram
 from tests.simulator.services import Disk, Services
+from tests.simulator.short_way import ShortWay
 from tests.simulator.vm_core import VmCore
-from tests.simulator.wire import Datagram, Wire
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from coroctl.sim.world.effects import AnyAction
     from coroctl.sim.world.node import AnyEvent
     from tests.simulator.cluster import Cluster
+    from tests.simulator.wire import Wire
 
 CLONES = 100
 """Added to the node ID of a clone to get its place in the network: a clone of node 3 is at 103."""
@@ -46,7 +47,7 @@ class Node(SimNode):
     disk: Disk
     services: Services
     vm_core: VmCore
-    wire: Wire
+    wire: Wire | ShortWay
     """That of the running daemon, or of the last one."""
 
     def __init__(self, cluster: Cluster, node: NodeId, clock: Clock, loaded: Identity, *, clone: bool = False) -> None:
@@ -98,7 +99,12 @@ class Node(SimNode):
 
     def begin_work(self) -> None:
         assert self.state is not None
-        self.wire = Wire(self, self.state)
+        if self.cluster.has_wire:
+            from tests.simulator import wire
+
+            self.wire = wire.Wire(self, self.state)
+        else:
+            self.wire = ShortWay(self)
         super().begin_work()
 
     def install(self, protocol: int) -> None:
@@ -252,10 +258,10 @@ class Node(SimNode):
                 self.services.guard(run.guard_until)
             case Send():
                 self.send(action)
-            case Relay(to, request):
-                self.wire.transport.send_request(to, request)
-            case Reply(to, answer) if to != self.node:
-                self.wire.transport.send_answer(to, answer)
+            case Relay():
+                self.wire.perform(action)
+            case Reply(to) if to != self.node:
+                self.wire.perform(action)
             case _:
                 perform(self, action)
 
@@ -267,7 +273,7 @@ class Node(SimNode):
         if self.mad_term:
             self.mad_term, advertised = False, advertised._replace(term=MOST_TERM)
             action = action._replace(heartbeat=action.heartbeat._replace(advertised=advertised))
-        self.wire.transport.send_heartbeat(action.heartbeat, action.whole, action.left_out)
+        self.wire.perform(action)
 
     def crashes_before(self, action: AnyAction) -> bool:
         """Return whether the trap stops the process before this action, and stop the process if so."""

@@ -7,12 +7,14 @@ from __future__ import annotations
 
 from functools import cache
 from ipaddress import IPv6Address
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from coroctl.daemon.peers.cluster_keys import make_key
 from coroctl.daemon.peers.datagrams import Transport
+from coroctl.decision.actions import Relay, Reply, Send
 from coroctl.decision.lease.peers import contacts
 from coroctl.model import NodeId
+from tests.simulator.network import Datagram
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -27,11 +29,6 @@ _PREFIX = int(IPv6Address("2001:db8::"))
 _PORT = 420
 _ORDINARY_DROPS = frozenset({"stranger", "replayed", "duplicate", "version"})
 """What faults can cause; "version" follows a downgrade. Any other drop is an error in the core or in a format."""
-
-
-class Datagram(NamedTuple):
-    data: bytes
-    source: str
 
 
 @cache
@@ -79,6 +76,15 @@ class Wire:
         if (peers := contacts(state) & self._known) != self._peers:
             self._peers = peers
             self.transport.configure({node: (address_of(node),) for node in sorted(peers)}, (self._address,), _PORT)
+
+    def perform(self, action: Send | Relay | Reply) -> None:
+        match action:
+            case Send(heartbeat, whole, left_out):
+                self.transport.send_heartbeat(heartbeat, whole, left_out)
+            case Relay(to, request):
+                self.transport.send_request(to, request)
+            case Reply(to, answer):
+                self.transport.send_answer(to, answer)
 
     def receive(self, datagram: Datagram) -> Event | None:
         """Give a datagram to the transport. Return the event for the core, if there is one."""

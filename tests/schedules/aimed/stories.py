@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.peers.encryption import VERSION
 from coroctl.decision.lease_types import FAILS_CHECK, LeaseState, Reason
 from coroctl.decision.settings import Fencing
 from coroctl.model import NodeId
@@ -12,6 +11,7 @@ from coroctl.sim.clock import MS, SECOND
 from tests.schedules import random_schedule, vm_schedule
 from tests.simulator.fault_types import Kind
 from tests.simulator.migration import MigrationFault
+from tests.simulator.network import VERSION
 from tests.simulator.power import AGENTS
 
 if TYPE_CHECKING:
