@@ -15,6 +15,7 @@ from coroctl.control.role_outcome import PATIENT_S
 from coroctl.daemon.control.unix_sockets import Actor
 from coroctl.daemon.preflight.inputs import Fit
 from coroctl.daemon.status.facts import NO_SYSTEMD
+from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
 from coroctl.decision.config import requests
 from coroctl.decision.lease import peers
 from coroctl.decision.lease_types import Identity, Reason
@@ -273,7 +274,7 @@ async def test_the_role_is_not_taken_from_a_master_whose_systemd_hangs(tmp_path:
     async with simulated(tmp_path) as cluster:
         text = "systemd is not responding"
         cluster.served[ONE].warnings = (Trouble(text, code=NO_SYSTEMD),)
-        cluster.served[TWO].told = {"alarms": {ONE: ((NO_SYSTEMD, text),)}}
+        cluster.served[TWO].told = {"reports": {ONE: NodeReport((SharedAlarm(NO_SYSTEMD, text),))}}
         for at in (ONE, TWO):
             for kind, node in ((ChangeKind.PROMOTE, TWO), (ChangeKind.SUSPEND, ONE), (ChangeKind.NODE_REMOVE, ONE)):
                 preflight = await looked(cluster, at, OperationRequest(kind, node))
