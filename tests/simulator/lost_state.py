@@ -11,6 +11,7 @@ from tests.simulator.network import VERSION
 
 if TYPE_CHECKING:
     from coroctl.decision.lease_types import PersistentState
+    from coroctl.model import NodeId
     from tests.simulator.cluster import Cluster
     from tests.simulator.node import Node
 
@@ -25,13 +26,18 @@ def replace_state(sim_node: Node, backup: PersistentState | None) -> None:
         return
     # Without /run, only a peer that remembers the node can tell that the state is old.
     is_unnoticed = backup is not None and sim_node.run is None
-    left = [backup] if is_unnoticed else [cluster.sim_nodes[node].disk.record for node, _ in lost.decided.votes]
+    left = [backup] if is_unnoticed else [cluster.sim_nodes[node].disk.record for node in sure_voters(cluster)]
     if all(term_of(one) < term_of(lost) for one in left if one is not None):
         cluster.checker.terms_may_repeat()
     if all(one.decided.ballot < lost.decided.ballot for one in left if one is not None):
         cluster.checker.changes_may_be_undone()
         if cluster.database is not None and (is_unnoticed or not finds_every_copy(cluster)):
             cluster.database.unprotected |= cluster.database.acknowledged
+
+
+def sure_voters(cluster: Cluster) -> set[NodeId]:
+    """Return the nodes that a node without state asks, whichever of the files it has or is given."""
+    return set(cluster.sim_nodes).intersection(*(dict(file.settings.entry.votes) for file in cluster.files.values()))
 
 
 def term_of(record: PersistentState) -> int:

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     Story = Callable[[Director], None]
 
-TIMES = (*((1000, 250),) * 6, *((2000, 500),) * 10, (1000, 200), (800, 200), (500, 100), (200, 50))
+TIMES = (*((4000, 1000),) * 12, *((2000, 500),) * 20, *((1000, 200),) * 5, (800, 200), (500, 100), (200, 50))
 """Pairs of lease_ms and heartbeat_ms. Most have few heartbeats, which cost time and seldom find anything."""
 BLOWS = (Kind.OFF, Kind.ISOLATE, Kind.ISOLATE, Kind.ISOLATE, Kind.FREEZE, Kind.FREEZE_ALL, Kind.KILL, Kind.STOP)
 CHECKS = sorted(reason.value for reason in (*FAILS_CHECK, Reason.CHECK_PENDING))
