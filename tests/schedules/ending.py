@@ -34,6 +34,8 @@ UP_US = 15 * SECOND
 SERVES_US = 15 * SECOND
 SETTLES_US = 60 * SECOND
 """A node whose promotions have failed waits before it tries again, and so do VMs."""
+RESET_PROMISES = 4
+"""A holder counts on a watchdog's reset after its timeout, and at most so many times P."""
 CALM_US = SECOND
 LONGEST_US = 600 * SECOND
 
@@ -90,7 +92,9 @@ def lose_master(cluster: Cluster) -> Iterator[int]:
     cluster.note(NodeId(0), f"-- off {master.node} for good; the margin promises {promise} successor")
     master.lasting = "off"
     master.power_off()
-    limit_us = SERVES_US + cluster.power.timeout_us if cluster.checker.promised else 2 * cluster.template.promise_us
+    promise_us = max(file.settings.promise_us for file in cluster.files.values())
+    reset_us = cluster.power.timeout_us and cluster.power.timeout_us + RESET_PROMISES * promise_us
+    limit_us = SERVES_US + reset_us if cluster.checker.promised else 2 * promise_us
     if not (yield from until(lambda: master_of(cluster), limit_us)) and cluster.checker.promised:
         cluster.checker.violated("margin", f"no node has taken over from {master.node}: {cluster.summary()}")
 

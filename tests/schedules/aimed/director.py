@@ -34,6 +34,7 @@ class Director:
         self.master = self.hosts[0]
         """The node that served when `await_master` last found one."""
         self.now = 0
+        self.rounds: list[int] = []
         self.begun: list[Fault] = []
         self.planned: list[Fault] = []
 

@@ -23,9 +23,11 @@ if TYPE_CHECKING:
     from tests.simulator import Cluster
     from tests.simulator.fault_types import Fault
 
-ROUNDS = range(40)
+ROUNDS = range(66)
 """Each round has one story, and its own random numbers, so that the others stay the same if it is left out."""
-UPHEAVAL_ROUNDS = (34, 37, 39)
+UPHEAVAL_ROUNDS = (60, 63, 65)
+BUDGET_STEPS = 3500
+"""After so many steps of the lease core, a schedule skips to the upheavals, or large clusters would take most time."""
 PATIENCE_S = 12
 """A schedule ends early if there is no master for so long."""
 SIZES = (*((3, True),) * 6, *((3, False),) * 10, (4, False), (4, False), (5, False), (5, True))
@@ -63,6 +65,9 @@ def run(seed: int, mutation_flags: MutationFlags = NO_MUTATION, rounds: Sequence
     director.random.seed(f"start of {seed}")
     set_up(director)
     for number in rounds:
+        if director.cluster.steps > BUDGET_STEPS and number < UPHEAVAL_ROUNDS[0]:
+            continue
+        director.rounds.append(number)
         if checker.violations or not recovers(director):
             break
         director.random.seed(f"round {number} of {seed}")
@@ -144,6 +149,6 @@ def shrunk(seed: int, mutation_flags: MutationFlags = NO_MUTATION) -> scenario.S
         cluster.run(script.end)
         return is_broken(cluster)
 
-    rounds = fewest(ROUNDS, lambda some: is_broken(run(seed, mutation_flags, some).cluster))
+    rounds = fewest(whole.rounds, lambda some: is_broken(run(seed, mutation_flags, some).cluster))
     script = run(seed, mutation_flags, rounds).script()
     return script._replace(faults=fewest(script.faults, fails_with))

@@ -162,9 +162,9 @@ def interrupted_change(run: Director) -> None:
 
 def forgotten_edit(run: Director) -> None:
     """Edit and reload one node's file. The cluster's own changes then pass it by."""
-    node = run.random.choice(run.others(run.nodes))
+    node = run.standby() if run.chance(0.7) else run.random.choice(run.nodes)
     run.do(Kind.BY_HAND, node, 0, run.random.randint(0, 1), f"prio={run.standby()}:{run.random.randint(1, 9)}")
-    for _ in range(run.random.randint(0, 2)):
+    for _ in range(run.random.randint(1, 3)):
         run.wait(300 * MS)
         run.ask("PRIORITY", run.master, run.random.randint(100, 200))
 
@@ -405,7 +405,7 @@ STORIES: tuple[tuple[Story, float, Callable[[Director], bool]], ...] = (
 """Each story, its weight, and the clusters that it applies to."""
 UPHEAVALS: tuple[tuple[Story, float, Callable[[Director], bool]], ...] = (
     (interrupted_change, 5, always),
-    (forgotten_edit, 2, always),
+    (forgotten_edit, 3, always),
     (power_failure, 3, always),
     (rebuilt, 3, always),
     (voters_forget, 2, always),
