@@ -262,6 +262,12 @@ def _of_copies(snapshot: Snapshot, mastership: Mastership, serving: Serving) -> 
     sync, there = mastership.replica_sync, copies(snapshot, serving)
     if serving.mark is not Stale.OFF or (sync and len(there) - 1 < _replicas(snapshot) - sync):
         yield serving.master, Note("not-enough-copies")
+    if (
+        sync == 0
+        and _successors(snapshot, serving)
+        and (barred := there.difference(serving.eligible, {serving.master}))
+    ):
+        yield serving.master, Note("barred-copy", {"nodes": sorted(barred)})
     if sync and serving.mark is not Stale.ON and len(there) <= copies_for_commits(mastership):
         yield from ((node, Note("commits-wait", {"sync": sync})) for node in there)
 

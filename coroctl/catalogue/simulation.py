@@ -22,6 +22,7 @@ _WHY_NOT_RUNNING: Final = {
     "vm-no-master": "only a master recovers VMs",
     "vm-waits": "recovery waits for {wait}",
     "vm-kept": "a node that shuts down cleanly keeps its VMs",
+    "barred-copy": "the newest copy could be on {nodes:nodes}, which may not be master",
     "vm-no-inventory": "too few replicas of the VM inventory would be left",
     "vm-no-room": "no node that accepts VMs has enough free memory",
 }

@@ -241,12 +241,14 @@ class PersistentState(NamedTuple):
     floor: int = 0
     """No term up to this one is granted, whichever votes were lost (L9)."""
     trusted: bool = True
-    """False if this state is new or outdated, until peers (L9) and a confirmed master (R9) have made up for that."""
+    """False if this state is new or outdated, until peers have made up for its votes (L9)."""
     decided: Entry = UNDECIDED
     """The newest entry that this node knows to be decided."""
     former: FormerHolders = FormerHolders()
     accepted: Entry | None = None
     """The newest entry that this node has accepted without staging a file (config/member.py)."""
+    in_doubt: bool = False
+    """True from when `trusted` returns, or R7 finds the state outdated, until a confirmed master is seen (R9)."""
 
 
 class RuntimeState(NamedTuple):

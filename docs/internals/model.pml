@@ -192,7 +192,7 @@ proctype state_file(byte node) {
         !HAS(lost, node) && SIZE(lost) < LOSSES && role[node] == VOTER && !(DATABASE && node < 2 && service[node]) ->
         ADD(lost, node); term[node] = 0; copy(accepted[node], none); copy(decided[node], none);
         REMOVE(trusted, node); ADD(in_doubt, node) }
-    :: d_step { /* R9: a node that restarts in doubt must regain trust again. */
+    :: d_step { /* L9: a node in doubt restarts with a state that it cannot trust. */
         HAS(in_doubt & trusted, node) && role[node] == VOTER -> REMOVE(trusted, node) }
     :: d_step { /* L9: the node hears all others. */
         !HAS(trusted, node) -> regain_trust(ALL) }

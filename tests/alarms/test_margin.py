@@ -187,3 +187,12 @@ def test_the_next_master_needs_enough_replicas_of_the_inventory(replicas, fatal)
     assert (tuple(margin(snapshot).fatal), fails_over(snapshot)) == (fatal, not fatal)
     assert [alarm.code for alarm in alarms(snapshot, NOW)] == ["margin.inventory"] * len(fatal)
     assert fails_over(snapshot._replace(vm_summary=VmSummary(0, (), (), (), position=str(NOTHING))))
+
+
+def test_without_synchronous_standbys_every_copy_must_be_able_to_serve():
+    snapshot = with_copies(PRIMARY, FOLLOWING, FOLLOWING)
+    snapshot = snapshot._replace(mastership=snapshot.mastership._replace(replica_sync=0))
+    assert not margin(snapshot).fatal
+    snapshot = changed(THREE, snapshot, eligible=False, prio=0, barred="prio-zero")
+    assert tuple(margin(snapshot).fatal) == (ONE,)
+    assert [one.code for one in alarms(snapshot, NOW)] == ["margin.copies"]

@@ -54,7 +54,8 @@ def row(nodes: int) -> Row:
     cluster.start()
     cluster.run(SETTLED_US)
     for sim_node in cluster.sim_nodes.values():
-        sim_node.wire.transport.own_report = NodeReport(links=(LinkPeers(0, tuple(cluster.sim_nodes)),))
+        others = tuple(node for node in cluster.sim_nodes if node != sim_node.node)
+        sim_node.wire.transport.own_report = NodeReport(links=(LinkPeers(0, others),))
     cluster.run(MEASURED_US)
     seconds = MEASURED_US / SECOND
     return Row(

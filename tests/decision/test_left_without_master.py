@@ -6,12 +6,12 @@ import pytest
 
 from coroctl.decision.actions import Alarm, RenewDeadMan
 from coroctl.decision.events import ConfigurationLoaded, DeadManCommitted
-from coroctl.decision.lease_types import INHERITED, NOBODY, Ballot, Entry, Identity, LeaseId
+from coroctl.decision.lease_types import INHERITED, NOBODY, Entry, Identity
 from coroctl.decision.operator_requests import Verdict
 from coroctl.decision.settings import Member, Settings
 from coroctl.model import NodeId
 from coroctl.sim.clock import SECOND
-from tests.decision.build import ME, SETTINGS, THREE, TWO, Node, advertised, claim, voted
+from tests.decision.build import ME, SETTINGS, THREE, TWO, Node, advertised
 from tests.schedules.scenario import build, parse, play
 
 FOUR = NodeId(4)
@@ -127,26 +127,3 @@ def test_a_master_that_gets_its_first_vote_goes_on_serving() -> None:
     node.feed(ConfigurationLoaded(settings(Identity(2, "b"), 1)))
     hear()
     assert node.state.role_change.serving
-
-
-def test_a_vote_for_a_node_of_release_0_1_after_its_master_has_added_a_node() -> None:
-    node = Node(settings=SETTINGS._replace(members=(Member(ME, 10), Member(TWO, 30), Member(THREE, 20))))
-    more = Settings(Identity(2, "b"), (*node.state.files.settings.members, Member(FOUR, 5)))
-
-    def hear() -> None:
-        own = node.state.files.loaded.identity
-        for _ in range(10):
-            node.now += 400_000
-            for peer, prio in ((TWO, 30), (THREE, 20)):
-                node.hear(peer, advertised(decided=Entry(Ballot(0, 0, 0), own, ()), identity=own, prio=prio))
-
-    hear()
-    node.hear(THREE, advertised(decided=Entry(Ballot(1, 1, 1), more.identity, ()), identity=more.identity, prio=20))
-    node.feed(ConfigurationLoaded(more))
-    hear()
-    lease_id = LeaseId(7, TWO, 1, 1)
-    for _ in range(2):
-        node.hear(
-            TWO, claim(lease_id, decided=Entry(Ballot(0, 0, 0), more.identity, ()), identity=more.identity, prio=30)
-        )
-    assert voted(node.state) == lease_id

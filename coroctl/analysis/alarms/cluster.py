@@ -133,6 +133,8 @@ def _waits_for_operator(snapshot: Snapshot, left: Margin) -> Iterator[Finding]:
         there = copies(snapshot, serving)
         behind = [node.nodeid for node in snapshot.nodes if node.replica is not None and node.nodeid not in there]
         yield found("margin.copies/behind" if behind else "margin.copies", nodes=behind or sorted(there))
+    reasons = left.fatal.get(serving.master, ())
+    yield from (found("margin.copies/barred", **why.fields) for why in reasons if why.code == "barred-copy")
     if left.because("vm-no-inventory"):
         yield found("margin.inventory", serving.master)
     if left.because("waits-for-confirmation"):

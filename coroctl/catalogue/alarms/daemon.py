@@ -30,7 +30,7 @@ ROWS = (
     Row("corolistener.twins", CRITICAL, "two hosts use the same nodeid[: {nodes:nodes}]",
         "stop one of them, and give it another nodeid"),
     Row("corolistener.state-lost", CRITICAL, "the state file is missing or damaged",
-        "the node votes again once it has reached enough other nodes; unless it is new, check its disk"),
+        "start corolistener on all nodes; with a database, this one must also reach a master; check its disk"),
     Row("corolistener.conflict", CRITICAL,
         "corosync.conf differs from the cluster's, but has the same version[: {detail}]",
         "coroctl conf adopt takes the cluster's file; to keep this one, raise its version and load it on most nodes",

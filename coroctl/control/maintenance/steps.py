@@ -169,6 +169,8 @@ def come_back(situation: Situation, nodeid: NodeId, *, may_restart: bool, with_v
         return Wait(why)
     if node.suspended:
         return Do(OperationRequest(ChangeKind.RESUME, nodeid), f"resuming {name}")
+    if node.storage_fenced:
+        raise Stopped(f"the storage port of {name} may be closed: open it and resume the node; see coroctl check")
     if why := why_not_ready(node):
         return Wait(why)
     if with_vms and (moving := _under_way(situation, nodeid)):

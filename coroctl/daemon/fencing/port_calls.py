@@ -31,9 +31,10 @@ class PortCalls:
         since = now_us()
         self._calls.append(node)
         self._post_event(ClosingPorts(frozenset(self._calls)))
-        while (allowed := self._may_close(node, since)) is None:
-            await asyncio.sleep(ASK_S)
-        outcome = await fence(node, device) if allowed else Outcome(False, Power.UNKNOWN, NOT_DECIDED, 0)
-        self._calls.remove(node)
-        self._post_event(ClosingPorts(frozenset(self._calls)))
-        return outcome
+        try:
+            while (allowed := self._may_close(node, since)) is None:
+                await asyncio.sleep(ASK_S)
+            return await fence(node, device) if allowed else Outcome(False, Power.UNKNOWN, NOT_DECIDED, 0)
+        finally:
+            self._calls.remove(node)
+            self._post_event(ClosingPorts(frozenset(self._calls)))

@@ -63,7 +63,7 @@ def _current(subject: Subject) -> Iterator[Check]:
     yield safe(
         "current",
         f"version {own.version}, loaded on this node, is current" if ctx.decided.identity == own else "",
-        f"version {own.version}, loaded on this node, is not current",
+        f"version {own.version}, loaded on this node, is not current; if it was edited by hand: coroctl conf adopt",
     )
 
 

@@ -1,7 +1,8 @@
 """Convert a PersistentState to bytes and back. Strict: whatever this module would not have written itself is damaged.
 
 This module defines the format of the state file's documents. Format 1 is that of release 0.1; it is read but never
-written. Format 3 adds what a replicated database needs. Other clusters keep format 2, which earlier releases read.
+written. Format 3 adds what a replicated database needs. Format 4 adds `in_doubt`, and is written only while
+that is set: an earlier release takes it for a lost state, which it is. Each document has the oldest format that fits.
 """
 
 from __future__ import annotations
@@ -25,6 +26,7 @@ from coroctl.decision.settings import in_lowest_terms
 from coroctl.model import NodeId
 from coroctl.typed_json import Json, JsonError, parse, plain, read_exact
 
+IN_DOUBT = 4
 WITH_DATABASE = 3
 FORMAT = 2
 FORMER = 1
@@ -56,12 +58,15 @@ def encode(document: StateDocument) -> bytes:
         "decided": entry_to_json(record.decided),
         "former": {"before": record.former.before, "tenures": record.former.lease_ids},
     }
-    del row["accepted"]
+    del row["accepted"], row["in_doubt"]
+    version = format_of(record.decided)
     if record.accepted is not None:
-        row["accepted"] = entry_to_json(record.accepted)
+        row["accepted"], version = entry_to_json(record.accepted), WITH_DATABASE
+    if record.in_doubt:
+        row["in_doubt"], version = True, IN_DOUBT
     data = _sealed(
         {
-            "format": format_of(record.accepted, record.decided),
+            "format": version,
             "number": document.number,
             "node": document.node,
             "cluster": document.cluster,
@@ -77,8 +82,8 @@ def decode(data: bytes) -> StateDocument:
     """Return the document. Raises Unreadable if a single byte is not as `encode` writes it."""
     row = _parse(data)
     version = row.get("format")
-    if version not in (FORMER, FORMAT, WITH_DATABASE) or type(version) is not int:
-        raise Unreadable(f"format {version!r:.40} instead of {FORMAT} or {WITH_DATABASE}")
+    if version not in (FORMER, FORMAT, WITH_DATABASE, IN_DOUBT) or type(version) is not int:
+        raise Unreadable(f"format {version!r:.40} instead of {FORMAT} to {IN_DOUBT}")
     row.pop("sha256", None)
     # Compare all bytes, and so the checksum too: a bit that flipped in a blank is as bad a sign as any other.
     if _sealed(row) != data:
@@ -91,9 +96,9 @@ def decode(data: bytes) -> StateDocument:
         raise Unreadable(f"damaged: {error}") from None
 
 
-def format_of(*entries: Entry | None) -> int:
-    """Return the oldest format that can hold these entries."""
-    return WITH_DATABASE if any(entry is not None and entry.replication for entry in entries) else FORMAT
+def format_of(entry: Entry) -> int:
+    """Return the oldest format that can hold the entry."""
+    return WITH_DATABASE if entry.replication else FORMAT
 
 
 def entry_to_json(entry: Entry) -> Json:
@@ -135,7 +140,7 @@ def _record(value: Json) -> PersistentState:
         entry_from_json(value["decided"]),
         entry_from_json(value["accepted"]) if "accepted" in value else None,
     )
-    return read_exact(PersistentState, value, decided=decided, accepted=accepted)
+    return read_exact(PersistentState, {"in_doubt": False, **value}, decided=decided, accepted=accepted)
 
 
 def _former_record(value: Json) -> PersistentState:
@@ -144,7 +149,9 @@ def _former_record(value: Json) -> PersistentState:
     lists = [_ordered(one) for one in read_exact(tuple[Weights, ...], value["lists"])]
     votes = in_lowest_terms(lists[-1]) if lists else ()
     decided = Entry(INHERITED, Identity(0, ""), votes) if votes else UNDECIDED
-    return read_exact(PersistentState, kept, trusted=True, decided=decided, former=FormerHolders(), accepted=None)
+    return read_exact(
+        PersistentState, kept, trusted=True, decided=decided, former=FormerHolders(), accepted=None, in_doubt=False
+    )
 
 
 def _ordered(weights: Weights) -> Weights:

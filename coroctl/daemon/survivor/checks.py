@@ -38,7 +38,7 @@ def of_files(situation: Situation, named: Set[NodeId]) -> Iterator[Check]:
     if situation.is_decided:
         return
     decided = situation.record.decided.identity
-    if not situation.record.trusted:
+    if not situation.record.trusted or situation.record.in_doubt:
         text = "this node has lost its state: its file and data may be outdated, and it may have been removed"
         yield Check("state", Verdict.FAIL, text)
     elif decided != situation.before.identity:

@@ -190,16 +190,11 @@ def doubt_own_state(ctx: StepContext, heartbeat: Heartbeat) -> None:
         return
     if message_id.incarnation >> COUNTER_SHIFT >= ctx.instance.incarnation >> COUNTER_SHIFT:
         ctx.instance = ctx.instance._replace(trusted=False, grants_from=ctx.now + ctx.files.settings.promise_us)
-        doubt(ctx)
+        ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(trusted=False))
         if Alarm.STATE_LOST not in ctx.alarms:
             # Without its state, a node begins to count anew. That peers know a higher counter is then no second
             # problem.
             alarm(ctx, Alarm.OLDER_STATE)
-
-
-def doubt(ctx: StepContext) -> None:
-    """Store that this node's state is outdated (R9)."""
-    ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(trusted=False))
 
 
 def find_heard(ctx: StepContext) -> None:
@@ -218,7 +213,7 @@ def find_heard(ctx: StepContext) -> None:
 def end_alarms(ctx: StepContext) -> None:
     """End the alarms about this node's state and about strange peers, once their causes are gone."""
     lately = ctx.now - ctx.files.settings.promise_us
-    if ctx.instance.trusted and ctx.now >= ctx.instance.grants_from:
+    if ctx.instance.trusted and not ctx.disk.wanted.in_doubt and ctx.now >= ctx.instance.grants_from:
         over(ctx, Alarm.STATE_LOST)
     if ctx.environment.leapt_at < lately:
         over(ctx, Alarm.MAD_TERM)

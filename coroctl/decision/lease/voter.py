@@ -199,5 +199,5 @@ def regain_trust(ctx: StepContext) -> None:
     longest = max((advertised.vote_promise_us for advertised in heard), default=0)
     term = max((ctx.voter_state.term, *(advertised.term for advertised in heard)))
     ctx.instance = ctx.instance._replace(trusted=True, grants_from=max(ctx.instance.grants_from, ctx.now + longest))
-    ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(vote=None, floor=term))
+    ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(vote=None, floor=term, trusted=True, in_doubt=True))
     former_holders.learn(ctx, heard)

@@ -84,10 +84,17 @@ def lacking(ctx: StepContext, now: Replication, known: Positions, not_ahead: set
     return missing if now.sync else missing | (known.keys() - not_ahead)
 
 
+def majority_remembers(ctx: StepContext) -> bool:
+    """Return True if this node and a majority with it have run, and had no doubt, since it last saw a master (R9)."""
+    seen_at = ctx.replica.master_at - ctx.files.settings.promise_us  # A master is missed only after a while.
+    steady = {node for node, one in ctx.heard.items() if ctx.peers[node].since <= seen_at and not one.replica.in_doubt}
+    return seen_at > 0 and not is_in_doubt(ctx) and ctx.files.voters.has_majority(steady | {ctx.instance.node})
+
+
 def has_doubt(ctx: StepContext) -> bool:
     """Return True if the cluster may have forgotten an entry (R9)."""
     doubts = is_in_doubt(ctx) or any(advertised.replica.in_doubt for advertised in ctx.heard.values())
-    return doubts and ctx.instance.mutation_flags.doubt_needs_all
+    return doubts and not majority_remembers(ctx) and ctx.instance.mutation_flags.doubt_needs_all
 
 
 def is_worth_waiting_for(ctx: StepContext, node: NodeId, now: Replication) -> bool:
@@ -95,7 +102,7 @@ def is_worth_waiting_for(ctx: StepContext, node: NodeId, now: Replication) -> bo
     advertised, given_up = ctx.heard.get(node), ctx.voter_state.given_up
     if advertised is None or advertised.stopping or node in ctx.replica.abandoned:
         return False
-    if not now.sync or not ctx.replica.has_seen_master:
+    if not now.sync or not majority_remembers(ctx):
         return True
     handed_over = ctx.claim.former_has_stopped and given_up is not None and given_up.node == node
     # A former holder that has a reading was never master.
@@ -150,8 +157,8 @@ def term_of_newer_data(ctx: StepContext) -> int:
 def pass_term(ctx: StepContext, data_term: int) -> None:
     """Make the next term higher than the data's (R7). Unless this lease has opened that, a master was forgotten."""
     ctx.voter_state = ctx.voter_state._replace(term=max(ctx.voter_state.term, data_term))
-    if data_term > own_term(ctx) or not (ctx.replica.has_seen_master or ctx.claim.resumed):
-        peers.doubt(ctx)
+    if data_term > own_term(ctx) or not (ctx.replica.master_at or ctx.claim.resumed):
+        ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(in_doubt=True))
 
 
 def must_yield(ctx: StepContext) -> bool:

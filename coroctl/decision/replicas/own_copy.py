@@ -32,8 +32,8 @@ def follow(ctx: StepContext) -> None:
     if ctx.replica.asking_since and not (in_use and is_asking(ctx)):
         ctx.replica = ctx.replica._replace(asking_since=0, waits_for=(), abandoned=frozenset())
         over(ctx, Alarm.POSITIONS)
-    if is_in_doubt(ctx) and ctx.instance.trusted and (in_force.replication(ctx) is None or newest_holder(ctx)[2]):
-        ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(trusted=True))
+    if ctx.disk.wanted.in_doubt and (in_force.replication(ctx) is None or newest_holder(ctx)[2]):
+        ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(in_doubt=False))
     if not in_use:
         ctx.replica = ReplicaState(running=True) if ctx.replica.running else _UNUSED
         return
@@ -41,7 +41,7 @@ def follow(ctx: StepContext) -> None:
     if term < ctx.replica.asked:
         asks, master = False, None  # Its lease has ended, since a later one has begun.
     if master != ctx.replica.master:
-        ctx.replica = ctx.replica._replace(master=master, has_seen_master=True)
+        ctx.replica = ctx.replica._replace(master=master, master_at=ctx.now)
     if master is not None:
         if ctx.replica.reading is not None or ctx.replica.failed_at:
             ctx.replica = ctx.replica._replace(reading=None, failed_at=0)
@@ -51,7 +51,7 @@ def follow(ctx: StepContext) -> None:
 
 def is_in_doubt(ctx: StepContext) -> bool:
     """Return True if this node may have forgotten where the commits are (R9)."""
-    return not ctx.disk.wanted.trusted
+    return ctx.disk.wanted.in_doubt or not ctx.instance.trusted
 
 
 def newest_holder(ctx: StepContext) -> tuple[int, bool, ConfirmedMaster | None]:

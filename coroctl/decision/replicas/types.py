@@ -97,8 +97,8 @@ class ReplicaState(NamedTuple):
     failed_at: int = 0
     """When the program last failed; 0 if it has succeeded since, or a master was confirmed."""
     master: ConfirmedMaster | None = None
-    has_seen_master: bool = False
-    """False until this run of the daemon has known a confirmed master: its state may be from a backup (R5)."""
+    master_at: int = 0
+    """When `master` last changed; 0 if this run of the daemon has seen none."""
     caught_up: int = 0
     had_lagged: frozenset[NodeId] = frozenset()
     """While this master's `status` fails: the standbys that were known to lag when it began to."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import os
 import random
 import signal
@@ -158,7 +159,7 @@ def test_junk_is_damaged_and_nothing_else(junk: bytes) -> None:
     [
         (b"[" * 100_000, "not JSON"),
         (b"[]", "not a JSON object"),
-        (b'{"format":4}', "format 4 instead of 2 or 3"),
+        (b'{"format":5}', "format 5 instead of 2 to 4"),
         (b'{"format":true}', "format True instead of 2"),
         (b'{"format":2,"number":1,"node":7}', "checksum"),
         (b"\0" * 512, "not JSON"),
@@ -391,3 +392,10 @@ async def test_after_a_change_of_the_key_the_state_is_still_this_clusters(tmp_pa
     await writer.write_again()
     assert store.load(path, NODE, ("new key",)).record == RECORD
     assert await writer.close()
+
+
+@pytest.mark.parametrize(("changes", "version"), [({}, 2), ({"accepted": RECORD.decided}, 3), ({"in_doubt": True}, 4)])
+def test_a_document_has_the_oldest_format_that_fits(changes, version):
+    document = StateDocument(1, NODE, RECORD._replace(**changes))
+    assert json.loads(encode(document))["format"] == version
+    assert decode(encode(document)) == document
