@@ -306,3 +306,20 @@ def test_a_suspended_node_may_have_a_vm_that_has_left_its_owner(seen, verdict):
     vms = vms._replace(vms=tuple(vm._replace(seen=seen) for vm in vms.vms))
     found = answer(snapshot, forecast(snapshot, vms, Question(stopped=(5,))))
     assert (found.verdict, "vms-unaccounted" in codes(found.reasons)) == (verdict, seen == "off")
+
+
+@pytest.mark.parametrize(
+    ("standby", "after"),
+    [
+        (Replica(ReplicaHealth.FOLLOWING, 1, 900, 0), 2),
+        (Replica(ReplicaHealth.FOLLOWING, 1, 800, 100), None),
+        (Replica(ReplicaHealth.NOT_FOLLOWING), None),
+    ],
+    ids=["current", "lagging", "stalled"],
+)
+def test_an_asynchronous_master_that_leaves_is_waited_for_unless_a_standby_has_its_data(state, standby, after):
+    snapshot = state[0]._replace(mastership=state[0].mastership._replace(replica_sync=0))
+    snapshot = with_nodes(snapshot, replica=(Replica(ReplicaHealth.PRIMARY, 1, 900), standby, standby))
+    for question in (Question(stopped=(1,)), Question(change=Change(ChangeKind.SUSPEND, 1))):
+        assert forecast(snapshot, None, question).service.after == after
+    assert forecast(snapshot, None, MASTER_FAILS).service.after == 2

@@ -83,7 +83,7 @@ class ReportedNode(QuietNode):
         self.state = state._replace(instance=instance, claim=claim, role_change=role_change, operations=operations)
         if reason in _CAUSES:
             self.deliver(_CAUSES[reason])
-        if told.replica is not None and told.replica.state is ReplicaHealth.FOLLOWING:
+        if told.replica is not None and told.replica.state in (ReplicaHealth.PRIMARY, ReplicaHealth.FOLLOWING):
             self.deliver(events.CaughtUp(self.world.term))
         if told.watchdog_ms and self.world.needs_watchdogs:
             self.vm_core.deliver(vm_events.Watchdog(told.watchdog_ms * MS))

@@ -96,7 +96,7 @@ def unheard(snapshot: Snapshot, lease_us: int) -> list[tuple[NodeId, NodeId]]:
 
 def positions(snapshot: Snapshot) -> dict[NodeId, DataPosition | None]:
     """Return where each copy of the data stands; None for a node without one. One that is not known is up to date,
-    unless it is marked as stale.
+    unless it is marked as stale, or has stalled while commits wait for no standby.
 
     The nodes report at different moments, so the lag counts where it is known, and not the offset.
     """
@@ -104,17 +104,19 @@ def positions(snapshot: Snapshot) -> dict[NodeId, DataPosition | None]:
     told = {
         node: DataPosition(one.data_term or 0, one.offset) for node, one in replicas.items() if one.offset is not None
     }
+    is_asynchronous = snapshot.mastership is not None and snapshot.mastership.replica_sync == 0
     newest = max(told.values(), default=DataPosition(0, 0))
     found: dict[NodeId, DataPosition | None] = {node: told.get(node, newest) for node in replicas}
     for node in snapshot.nodes:
         if node.replica is None:
             continue
+        has_stalled = is_asynchronous and node.replica.state is ReplicaHealth.NOT_FOLLOWING
         if node.replica.state is ReplicaHealth.NO_COPY:
             found[node.nodeid] = None
         elif node.role is Role.MASTER:
             found[node.nodeid] = newest
         elif node.replica.lag_bytes is not None:
             found[node.nodeid] = newest._replace(offset=newest.offset - node.replica.lag_bytes)
-        elif node.nodeid not in told and node.replica.stale is not Stale.OFF:
+        elif node.nodeid not in told and (node.replica.stale is not Stale.OFF or has_stalled):
             found[node.nodeid] = DataPosition(0, 0)
     return found

@@ -13,7 +13,7 @@ from coroctl.analysis.forecast.simulation.node import ReportedNode
 from coroctl.analysis.forecast.votes import broken_pairs
 from coroctl.changes import ChangeKind
 from coroctl.decision.actions import Log
-from coroctl.decision.events import Heard
+from coroctl.decision.events import CaughtUp, Heard
 from coroctl.decision.lease_types import NOBODY, LeaseId, nonce_of
 from coroctl.decision.settings import Fencing
 from coroctl.decision.vms.inventory import EMPTY, Inventory
@@ -118,6 +118,8 @@ class World(Cluster):
 
     def undergo(self, question: Question) -> bool:
         """Let the event happen, and run until nothing more follows from it. Return False if that takes too long."""
+        if self.template.replica_sync == 0 and self.snapshot.master in question.stopped:
+            self.report_lags()
         self.begun, self.change = self.timeline.now, question.change
         self.before_parting()
         for one, other in broken_pairs(self.snapshot, question):
@@ -137,6 +139,13 @@ class World(Cluster):
         while self.timeline.now < LONGEST_US and (self.timeline.now < self.busy_until or self.is_waiting()):
             self.run(SECOND)
         return self.timeline.now < LONGEST_US
+
+    def report_lags(self) -> None:
+        """Let the master know which standbys lag (R10). Unlike a switchover, a stop gives them no time to catch up."""
+        for standby in self.nodes.values():
+            if standby.told.replica is not None and standby.told.replica.lag_bytes:
+                standby.deliver(CaughtUp(0))
+        self.run(WARM_UP_US)
 
     def ask_for(self, change: Change) -> None:
         self.corosync.settle()
