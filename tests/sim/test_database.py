@@ -1,4 +1,4 @@
-"""The simulated database, and which losses of commits its checker excuses."""
+"""The simulated database and its client."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import pytest
 from coroctl.decision.replicas.types import NO_STATUS
 from coroctl.sim.clock import SECOND
 from tests.schedules.scenario import build, parse
+from tests.simulator.database import Record
 
 
 @pytest.mark.parametrize("options", ["", "sync=1"])
@@ -21,3 +22,14 @@ def test_writes_do_not_change_what_heartbeats_advertise(options: str) -> None:
     (statuses,) = seen
     assert [one.confirmed for one in statuses] == [bool(options), False, False]
     assert options or set(statuses) == {NO_STATUS}
+
+
+@pytest.mark.parametrize(("fault", "is_owed"), [("", True), ("7 cut 2 3", False), ("7 position-fails 3", False)])
+def test_with_k_0_a_new_master_owes_what_a_reachable_copy_has(fault: str, *, is_owed: bool) -> None:
+    cluster = build(parse(f"cluster nodes=5 heartbeat=500 replicas=5 sync=0\n{fault}\n9 uplink 1 for=9"))
+    cluster.run(8 * SECOND)
+    database, only_there = cluster.database, Record(1, -1)
+    assert database is not None
+    assert cluster.run_until(lambda: cluster.sim_nodes[2].holds(), 5 * SECOND)
+    database.copies[3].log += (only_there,)
+    assert (only_there in database.within_reach(cluster.sim_nodes[2])) == is_owed
