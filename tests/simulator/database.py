@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.daemon.peers.encryption import VERSION
 from coroctl.decision.events import CaughtUp, PositionFailed, PositionRead, Synchronous
 from coroctl.decision.replicas import in_force
 from coroctl.decision.replicas.types import Commits, ConfirmedMaster, DataPosition
@@ -50,11 +51,12 @@ class Copy:
         self.commits = Commits((), 0)
         """What the environment file says. It stays as it is while the daemon is down."""
         self.was_destroyed = False
+        """Whether its disk was ever replaced, or an operator has let it start empty."""
         self.rebuilt_at = 0
         self.lags_until = self.fails_until = 0
         self.position_us = POSITION_US
-        self.owed: set[Record] = set()
-        """What was within its reach when it was last confirmed as master."""
+        self.owed: set[Record] | None = None
+        """What was within its reach when it was confirmed. None once it has served: a restart may lose nothing."""
         self.lag_known_from = 0
         """As a master: from when on its daemon knows that no standby follows; 0 while one does, or it cannot tell."""
         self.kept_alone: set[Record] = set()
@@ -85,7 +87,9 @@ class Database:
         self.given_up: set[Record] = set()
         """Commits that the next master may lack: an operator has given up a copy that had them."""
         self.unprotected: set[Record] = set()
-        """Commits that survive only if they are within reach: k was 0, or see lost_state.py."""
+        """Commits that survive only if they are within reach: k was 0, or an entry was forgotten."""
+        self.forgotten: set[Record] = set()
+        """The commits from before the voters forgot their newest entry, until there is a master again."""
         self.contacts: dict[tuple[NodeId, NodeId, int], int] = {}
         """Since when a node can get the position of another one, from that incarnation of its daemon."""
         cluster.timeline.after(BEAT_US, self.beat)
@@ -121,12 +125,14 @@ class Database:
             return
         copy.opened, copy.rebuilt_at, copy.log = master.term, 0, copy.log or ()
         lost = self.acknowledged - set(copy.log)
-        if missing := lost - self.given_up - (self.unprotected - copy.owed):
+        if missing := lost - self.given_up - (set() if copy.owed is None else self.unprotected - copy.owed):
             self.cluster.checker.violated("P9", f"{sim_node.node} serves without {len(missing)} acknowledged commits")
         elif lost:
             sim_node.note(f"{len(lost)} acknowledged commits are given up")
             self.acknowledged -= lost
         self.given_up.clear()
+        self.forgotten.clear()
+        copy.owed = None
         copy.lag_known_from, copy.kept_alone = 0, set()
         self.write(copy)
         self.newest = (master.term, frozenset(copy.log))
@@ -134,6 +140,20 @@ class Database:
     def confirmed(self, holder: Node) -> None:
         """Note what the holder must have, before the other copies are rewound to it."""
         self.copy(holder).owed = self.within_reach(holder)
+        if self.forgotten and not self.finds_every_copy():
+            self.unprotected |= self.forgotten
+
+    def entry_forgotten(self, *, is_unnoticed: bool) -> None:
+        (self.unprotected if is_unnoticed else self.forgotten).update(self.acknowledged)
+
+    def finds_every_copy(self) -> bool:
+        """Return whether a holder learns of a doubt, all files name the same copies, and none was destroyed."""
+        cluster = self.cluster
+        return (
+            all(one.protocol == VERSION for one in cluster.sim_nodes.values())
+            and all(file.settings.replicas == cluster.template.replicas for file in cluster.files.values())
+            and not any(copy.was_destroyed for copy in self.copies.values())
+        )
 
     def within_reach(self, holder: Node) -> set[Record]:
         """Return what a new master must have even with k = 0.
@@ -186,6 +206,7 @@ class Database:
         """
         if not nodes <= set(self.cluster.losses.values()):
             self.cluster.checker.violated("P9", f"{holder.node} gives up data, and nobody has asked for that")
+        self.copy(holder).was_destroyed |= self.copy(holder).log is None
         for node in nodes | {holder.node} if self.copy(holder).log is None else nodes:
             copy = self.copies.setdefault(node, Copy())
             self.given_up |= copy.had.union(copy.log or ()) - set(self.copy(holder).log or ())
@@ -211,7 +232,7 @@ class Database:
                 flushed[master.node].add(standby.node)
             is_known = master is not None and follows and self.has_status(self.cluster.sim_nodes[master.node])
             self.report_caught_up(standby, master.term if master is not None and is_known else 0)
-        if self.unprotected:
+        if self.unprotected or self.forgotten:
             self.note_contacts()
         for node, primary in primaries.items():
             self.note_lag(primary, is_followed=bool(flushed[node]))

@@ -7,8 +7,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from tests.simulator.network import VERSION
-
 if TYPE_CHECKING:
     from coroctl.decision.lease_types import PersistentState
     from coroctl.model import NodeId
@@ -31,8 +29,8 @@ def replace_state(sim_node: Node, backup: PersistentState | None) -> None:
         cluster.checker.terms_may_repeat()
     if all(one.decided.ballot < lost.decided.ballot for one in left if one is not None):
         cluster.checker.changes_may_be_undone()
-        if cluster.database is not None and (is_unnoticed or not finds_every_copy(cluster)):
-            cluster.database.unprotected |= cluster.database.acknowledged
+        if cluster.database is not None:
+            cluster.database.entry_forgotten(is_unnoticed=is_unnoticed)
 
 
 def sure_voters(cluster: Cluster) -> set[NodeId]:
@@ -42,13 +40,3 @@ def sure_voters(cluster: Cluster) -> set[NodeId]:
 
 def term_of(record: PersistentState) -> int:
     return max(record.vote.term if record.vote else 0, record.floor, record.decided.ballot.term)
-
-
-def finds_every_copy(cluster: Cluster) -> bool:
-    """Return whether a holder learns of the doubt, and all files name the same copies, none of which was destroyed."""
-    assert cluster.database is not None
-    return (
-        all(one.protocol == VERSION for one in cluster.sim_nodes.values())
-        and all(file.settings.replicas == cluster.template.replicas for file in cluster.files.values())
-        and not any(copy.was_destroyed for copy in cluster.database.copies.values())
-    )

@@ -294,6 +294,15 @@ def troubled_copy(run: Director) -> None:
     await_successor(run)
 
 
+def standby_without_comparison(run: Director) -> None:
+    """The master fails while a standby's daemon ignores `replica_position`."""
+    node = run.standby()
+    run.do(Kind.EARLIER_RELEASE, node)
+    run.wait(run.outage())
+    failover(run)
+    run.do(Kind.KILL, node, 100 * MS)
+
+
 def single_copy(run: Director) -> None:
     """Hit one of two hosts, go on with the other, and hit that one at about the time when the first returns."""
     lasts = run.outage() + SECOND
@@ -397,6 +406,7 @@ STORIES: tuple[tuple[Story, float, Callable[[Director], bool]], ...] = (
     (busy_mount, 3, has_disk),
     (interrupted_fence, 3, calls_agents),
     (troubled_copy, 6, has_database),
+    (standby_without_comparison, 0.5, lambda run: has_database(run) and not has_older_nodes(run)),
     (single_copy, 3, has_two_copies),
     (moving_vm, 20, has_vms),
     (migration_by_hand, 1, has_vms),
