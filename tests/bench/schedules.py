@@ -19,6 +19,5 @@ def table() -> list[Row]:
             f"moves of the lease per second of CPU, in {len(SEEDS)} schedules of the soak",
             f"{soak:.1f}, which is {soak / unaimed:.1f} times as many",
             f"{unaimed:.1f} with faults at random times and nodes",
-            "10 times",
         )
     ]

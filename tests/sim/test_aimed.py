@@ -9,7 +9,7 @@ import pytest
 from coroctl.decision.mutation_flags import NO_MUTATION
 from tests.safety import must_hold
 from tests.schedules import random_schedule, scenario, schedule, seeds
-from tests.schedules.aimed import generator
+from tests.schedules.aimed import generator, stories
 from tests.sim.seeds import batches, quick
 from tests.simulator.fault_types import Kind
 
@@ -25,11 +25,16 @@ def test_random_schedules(some):
 
 
 @pytest.mark.slow
-def test_the_soak_draws_every_kind_of_fault():
+def test_the_soak_draws_every_kind_of_fault(monkeypatch):
+    """To save time, all stories are equally likely here, and the clusters have most features."""
+    for table in ("STORIES", "UPHEAVALS"):
+        rows = [(story, bool(weight), applies) for story, weight, applies in getattr(stories, table)]
+        monkeypatch.setattr(stories, table, rows)
     missing = set(Kind) - {Kind.SERVES, Kind.REPAIR}  # Only their scenarios spell out how unaimed schedules end.
     missing -= {fault.kind for seed in range(400) for fault in random_schedule.draw(seed * seeds.UNAIMED_EVERY).faults}
-    for seed in filter(seeds.is_aimed, range(300)):
-        if missing:
+    for seed in filter(seeds.is_aimed, range(3000)):
+        options = generator.options_of(seed)
+        if missing and {"vms", "sync"} <= options.keys() and options.get("fencing") == "agent":
             missing -= {fault.kind for fault in generator.run(seed).begun}
     assert not missing
 

@@ -142,6 +142,9 @@ class Database:
         self.copy(holder).owed = self.within_reach(holder)
         if self.forgotten and not self.finds_every_copy():
             self.unprotected |= self.forgotten
+        if self.cluster.checker.forgotten_term and holder.state is not None and holder.state.claim.lease_id is not None:
+            for copy in self.copies.values():  # Operators reset limits above the new terms, as the contract asks.
+                copy.lowest_term = min(copy.lowest_term, holder.state.claim.lease_id.term)
 
     def entry_forgotten(self, *, is_unnoticed: bool) -> None:
         (self.unprotected if is_unnoticed else self.forgotten).update(self.acknowledged)
