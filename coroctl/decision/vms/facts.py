@@ -229,6 +229,7 @@ def differs(before: State, after: State) -> bool:
         or before.files.settings is not after.files.settings
         or before.disk.wanted.decided.suspended != after.disk.wanted.decided.suspended
         or before.disk.wanted.vote != after.disk.wanted.vote
+        or before.voter_state.given_up != after.voter_state.given_up
         or before.disk.wanted.former != after.disk.wanted.former
     )
 
@@ -237,4 +238,4 @@ def vm_facts_in(advertised: AdvertisedState | None) -> tuple[object, ...]:
     """Return the parts of a heartbeat that the VM core uses."""
     if advertised is None:
         return ()
-    return advertised.vm_status, advertised.lease_id, advertised.vote, advertised.stopping
+    return advertised.vm_status, advertised.lease_state, advertised.lease_id, advertised.vote, advertised.stopping
