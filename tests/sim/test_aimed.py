@@ -25,10 +25,11 @@ def test_random_schedules(some):
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(900)
 def test_the_soak_draws_every_kind_of_fault(monkeypatch):
-    """To save time, all stories are equally likely here, and the clusters have most features."""
+    """To save time, rare stories are more likely here, and the clusters have most features."""
     for table in ("STORIES", "UPHEAVALS"):
-        rows = [(story, bool(weight), applies) for story, weight, applies in getattr(stories, table)]
+        rows = [(story, weight**0.4, applies) for story, weight, applies in getattr(stories, table)]
         monkeypatch.setattr(stories, table, rows)
     missing = set(Kind) - {Kind.SERVES, Kind.REPAIR}  # Only their scenarios spell out how unaimed schedules end.
     missing -= {fault.kind for seed in range(400) for fault in random_schedule.draw(seed * seeds.UNAIMED_EVERY).faults}

@@ -340,17 +340,17 @@ def any_vm(run: Director) -> str:
 def moving_vm(run: Director) -> None:
     """Move a VM, and disturb the hypervisors, the inventory or the master meanwhile."""
     random, node = run.random, run.random.choice(run.hosts)
-    match random.randrange(8):
-        case 0 | 1:
+    match random.randrange(10):
+        case 0 | 1 | 2 | 3:
             fault = vm_schedule.own_fault(random, len(run.nodes))
             run.do(fault.kind, node, min(fault.us, run.outage()), *fault.extra)
-        case 2:
-            run.do(Kind.COMMAND_SLOW, node, SECOND, random.choice(("START", "MIGRATE")), random.randint(200, 5000))
-        case 3:
-            run.do(Kind.MIGRATION, node, run.outage(), random.choice(list(MigrationFault)).value)
         case 4:
-            run.do(Kind.PULL_SLOW, node, run.outage(), random.randint(500, 5000))
+            run.do(Kind.COMMAND_SLOW, node, SECOND, random.choice(("START", "MIGRATE")), random.randint(200, 5000))
         case 5:
+            run.do(Kind.MIGRATION, node, run.outage(), random.choice(list(MigrationFault)).value)
+        case 6:
+            run.do(Kind.PULL_SLOW, node, run.outage(), random.randint(500, 5000))
+        case 7:
             run.do(Kind.REPLICA_OLD, node, run.seconds(0.05, 1))
     (verb,) = random.choices(("MACHINE_MOVE", "MACHINE_ADOPT", "MACHINE_FORGET"), (8, 3, 1))
     run.ask(verb, random.choice(run.hosts), any_vm(run))
