@@ -111,10 +111,11 @@ def replica_lost(cluster: Cluster, fault: Fault) -> None:
 
 
 def replica_old(cluster: Cluster, fault: Fault) -> None:
-    """Kill the daemon, and restore an older copy of its replica."""
+    """Kill the daemon, and restore an older copy of its replica. The record of its pauses stays, as M4 assumes."""
     vm_core = killed(cluster, fault)
     if vm_core.former and spare(cluster, vm_core):
-        vm_core.kept = vm_core.former[0]
+        old, paused = vm_core.former[0], vm_core.kept.remembered.paused
+        vm_core.kept = old._replace(remembered=old.remembered._replace(paused=old.remembered.paused | paused))
 
 
 def spare(cluster: Cluster, vm_core: VmCore) -> bool:

@@ -90,6 +90,8 @@ class Database:
         """Commits that survive only if they are within reach: k was 0, or an entry was forgotten."""
         self.forgotten: set[Record] = set()
         """The commits from before the voters forgot their newest entry, until there is a master again."""
+        self.lacks_master = False
+        """Whether protocol 4 has left a node's entry without the last master, since that master began to serve."""
         self.contacts: dict[tuple[NodeId, NodeId, int], int] = {}
         """Since when a node can get the position of another one, from that incarnation of its daemon."""
         cluster.timeline.after(BEAT_US, self.beat)
@@ -132,6 +134,7 @@ class Database:
             self.acknowledged -= lost
         self.given_up.clear()
         self.forgotten.clear()
+        self.lacks_master = False
         copy.owed = None
         copy.lag_known_from, copy.kept_alone = 0, set()
         self.write(copy)
@@ -142,6 +145,8 @@ class Database:
         self.copy(holder).owed = self.within_reach(holder)
         if self.forgotten and not self.finds_every_copy():
             self.unprotected |= self.forgotten
+        if self.lacks_master and any(copy.was_destroyed for copy in self.copies.values()):
+            self.unprotected |= self.acknowledged.difference(*(copy.log or () for copy in self.copies.values()))
         if self.cluster.checker.forgotten_term and holder.state is not None and holder.state.claim.lease_id is not None:
             for copy in self.copies.values():  # Operators reset limits above the new terms, as the contract asks.
                 copy.lowest_term = min(copy.lowest_term, holder.state.claim.lease_id.term)
@@ -168,7 +173,7 @@ class Database:
             return set()
         claim, former = holder.state.claim, holder.state.voter_state.given_up
         found: set[Record] = set()
-        if claim.former_has_stopped and former is not None and former.node in self.copies:
+        if claim.former_has_stopped and former is not None and former.node in self.copies and not self.lacks_master:
             found |= self.copies[former.node].kept_alone.intersection(self.copies[former.node].log or ())
         self.note_contacts()
         for (asker, node, _), since in self.contacts.items():
@@ -197,6 +202,8 @@ class Database:
         """Return the master that the node's environment file has named last: a standby goes on following that one."""
         copy = self.copy(sim_node)
         if sim_node.state is not None:
+            known = sim_node.state.disk.wanted.decided.replication
+            self.lacks_master |= self.cluster.checker.ballots.protocol_4 and not (known and known.master)
             copy.follows = sim_node.state.replica.master or copy.follows
             copy.commits = in_force.commits(sim_node.state) or copy.commits
         return copy.follows

@@ -159,7 +159,7 @@ class VmChecker:
     def chain(self, position: Position) -> set[Position]:
         """Return the positions of all operations up to one."""
         found: set[Position] = set()
-        while position != NOTHING and position in self.made:
+        while position != NOTHING and position in self.made and position not in found:  # A reused epoch makes a cycle.
             found.add(position)
             position = self.made[position].on
         return found
