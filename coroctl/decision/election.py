@@ -189,7 +189,7 @@ def as_holder(ctx: StepContext, survey: Survey) -> None:
     others = (advertised.lease_id for advertised in ctx.heard.values() if advertised.lease_state is LeaseState.HOLDER)
     if survey.quorum_lost:
         holder.lose_lease(ctx, LeaseLoss.QUORUM_LOST)
-    elif own is not None and any(lease_id is not None and lease_id > own for lease_id in others):
+    elif ctx.decided.ballot > rollout.last_ballot(ctx) or (own and any(one and one > own for one in others)):
         # L17. The later lease is the valid one: a voter has voted for both (a clone, an old state file).
         holder.lose_lease(ctx, LeaseLoss.NEWER_HOLDER)
     elif ctx.now >= end:

@@ -54,6 +54,7 @@ _FILES = (
     "by-hand 2 0 stale=3",
 )
 _FORGET = "; ".join(f"state-lost {node} for=0.1" for node in (1, 2, 3))
+_FORGET_BEHIND = f"by-hand-everywhere 1 prio=1:1; {_FORGET}; position-fails 1 for=3; lag 2 for=1; lag 3 for=1"
 PLANS = (
     Plan("a single copy, and files", TWO_HOSTS, (*_CUTS, *each("repair; isolate {0}", 2, 3), *_SINGLE), _FILES, 5),
     Plan(
@@ -102,7 +103,7 @@ PLANS = (
         "three copies, and all state lost",
         THREE_COPIES,
         (*each("repair; isolate {0}", 1, 2), *each("lag {0}", 2, 3), "repair"),
-        (_FORGET, f"by-hand-everywhere 1 prio=1:1; {_FORGET}; position-fails 1 for=3; lag 2 for=1; lag 3 for=1"),
+        (_FORGET, _FORGET_BEHIND, f"{_FORGET_BEHIND}; position-fails 1 for=6; wait; ask 2 ACCEPT_DATA_LOSS 1"),
         5,
     ),
 )
@@ -143,6 +144,8 @@ def play(cluster: Cluster, move: str) -> None:
     for words in (part.split() for part in move.split(";")):
         if words == ["repair"]:
             repair(cluster)
+        elif words == ["wait"]:
+            cluster.run(MOVE_US)
         else:
             faults.begin(cluster, scenario.fault_of([str(cluster.timeline.now / SECOND), *words]))
     cluster.run(MOVE_US)

@@ -147,6 +147,9 @@ class Database:
             self.unprotected |= self.forgotten
         if self.lacks_master and any(copy.was_destroyed for copy in self.copies.values()):
             self.unprotected |= self.acknowledged.difference(*(copy.log or () for copy in self.copies.values()))
+        layouts = {(file.settings.replicas, file.settings.replica_sync) for file in self.cluster.files.values()}
+        if self.lacks_master and len(layouts) > 1:
+            self.given_up |= self.acknowledged  # The mark for a change of N or k is in no file.
         if self.cluster.checker.forgotten_term and holder.state is not None and holder.state.claim.lease_id is not None:
             for copy in self.copies.values():  # Operators reset limits above the new terms, as the contract asks.
                 copy.lowest_term = min(copy.lowest_term, holder.state.claim.lease_id.term)

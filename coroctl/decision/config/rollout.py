@@ -115,14 +115,17 @@ def propose(ctx: StepContext, entry: Entry, unaware: frozenset[NodeId] | None = 
         log(ctx, LogEvent.PROPOSED, entry.identity)
 
 
+def last_ballot(ctx: StepContext) -> Ballot:
+    """Return the highest ballot that this holder has used."""
+    assert ctx.claim.lease_id is not None
+    return Ballot(ctx.claim.lease_id.term, ctx.instance.incarnation >> peers.COUNTER_SHIFT, ctx.operations.ballot_count)
+
+
 def proposal_of(ctx: StepContext, entry: Entry) -> Proposal:
     """Return a proposal of the entry under this lease's next ballot, which is higher than all ballots before it."""
-    lease_id, number = ctx.claim.lease_id, ctx.operations.ballot_count + 1
-    assert lease_id is not None
-    ctx.operations = ctx.operations._replace(ballot_count=number)
-    ballot = Ballot(lease_id.term, ctx.instance.incarnation >> peers.COUNTER_SHIFT, number)
+    ctx.operations = ctx.operations._replace(ballot_count=ctx.operations.ballot_count + 1)
     source = NOBODY if member.is_here(ctx, entry.identity) else member.source_of(ctx, entry.identity)
-    return Proposal(entry._replace(ballot=ballot), source or ctx.instance.node)
+    return Proposal(entry._replace(ballot=last_ballot(ctx)), source or ctx.instance.node)
 
 
 def next_entry(ctx: StepContext) -> Entry | None:
@@ -258,8 +261,6 @@ def edit_failed(ctx: StepContext, number: int, why: str) -> None:
 
 def advance(ctx: StepContext, change: Change, entry: Entry) -> None:
     """Have the entry decided, or withdraw it; then answer the operator."""
-    if ctx.decided.ballot > entry.ballot:
-        return  # A later holder decides what becomes of it.
     if ctx.decided.ballot < entry.ballot:
         if not may_decide(ctx, change, entry):
             wait(ctx, change, entry)
