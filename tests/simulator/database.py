@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.daemon.peers.encryption import VERSION
 from coroctl.decision.events import CaughtUp, PositionFailed, PositionRead, Synchronous
 from coroctl.decision.replicas import in_force
 from coroctl.decision.replicas.types import Commits, ConfirmedMaster, DataPosition
 from coroctl.sim.clock import MS, SECOND
+from tests.simulator.network import VERSION
 
 if TYPE_CHECKING:
     from coroctl.model import NodeId
