@@ -323,3 +323,10 @@ def test_an_asynchronous_master_that_leaves_is_waited_for_unless_a_standby_has_i
     for question in (Question(stopped=(1,)), Question(change=Change(ChangeKind.SUSPEND, 1))):
         assert forecast(snapshot, None, question).service.after == after
     assert forecast(snapshot, None, MASTER_FAILS).service.after == 2
+
+
+def test_an_unfit_master_whose_standbys_lag_outlasts_one_of_them(state):
+    snapshot = state[0]._replace(mastership=state[0].mastership._replace(replica_sync=0))
+    primary, lagging = Replica(ReplicaHealth.PRIMARY, 1, 900), Replica(ReplicaHealth.FOLLOWING, 1, 800, 100)
+    snapshot = with_nodes(snapshot, replica=(primary, lagging, lagging), barred=("check-failed", "", ""))
+    assert forecast(snapshot, None, Question(lost=(2,))).service.after == 1

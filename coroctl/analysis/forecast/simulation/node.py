@@ -12,7 +12,6 @@ from coroctl.decision.lease_types import FAILS_CHECK, Ballot, FormerHolders, Per
 from coroctl.decision.vms import events as vm_events
 from coroctl.decision.vms.actions import Fence, RememberedVms, VmCommand
 from coroctl.decision.vms.types import Domain, Seen
-from coroctl.model import ReplicaHealth
 from coroctl.sim.clock import MS, SECOND, Clock
 from coroctl.sim.world.hypervisor import LIVE, SimHypervisor, SimVm
 from coroctl.sim.world.services import Services
@@ -83,7 +82,7 @@ class ReportedNode(QuietNode):
         self.state = state._replace(instance=instance, claim=claim, role_change=role_change, operations=operations)
         if reason in _CAUSES:
             self.deliver(_CAUSES[reason])
-        if told.replica is not None and told.replica.state in (ReplicaHealth.PRIMARY, ReplicaHealth.FOLLOWING):
+        if reported.catches_up(self.world.snapshot, told):
             self.deliver(events.CaughtUp(self.world.term))
         if told.watchdog_ms and self.world.needs_watchdogs:
             self.vm_core.deliver(vm_events.Watchdog(told.watchdog_ms * MS))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from itertools import permutations
 from typing import TYPE_CHECKING
 
-from coroctl.decision.lease_types import CANNOT_VOTE, Identity, Reason
+from coroctl.decision.lease_types import CANNOT_VOTE, MAY_STAY, Identity, Reason
 from coroctl.decision.replicas.types import DataPosition
 from coroctl.decision.settings import MS, Fencing, Member, Settings
 from coroctl.model import FailoverSettings, NodeStatus, ReplicaHealth, Role, Stale
@@ -59,6 +59,14 @@ def _member(node: Node, *, told: bool) -> Member:
 def reason_of(node: Node) -> Reason | None:
     """Return what bars the node from being master."""
     return _REASONS.get(node.barred or (node.cause.code if node.cause else ""))
+
+
+def catches_up(snapshot: Snapshot, node: Node) -> bool:
+    """Return whether the node's copy counts as caught up. A lag is taken to end, unless it keeps an unfit master."""
+    master = snapshot.node(snapshot.master)
+    if master is not None and reason_of(master) in MAY_STAY:
+        return node.nodeid == master.nodeid or (node.replica is not None and node.replica.lag_bytes == 0)
+    return node.replica is not None and node.replica.state in (ReplicaHealth.PRIMARY, ReplicaHealth.FOLLOWING)
 
 
 def takes_part(node: Node) -> bool:
