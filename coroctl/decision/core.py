@@ -61,7 +61,7 @@ def conclude(ctx: StepContext, before: State) -> tuple[State, list[Action]]:
     peers.find_heard(ctx)
     if ctx.alarms:
         peers.end_alarms(ctx)
-    if not ctx.instance.trusted:
+    if not ctx.disk.wanted.trusted:
         voter.regain_trust(ctx)
     own_copy.follow(ctx)
     eligibility.judge(ctx)
@@ -220,7 +220,6 @@ def boot(start: Start) -> tuple[State, list[Action]]:
                 start.mutation_flags,
                 grants_from=grants_from,
                 holdoff_until=start.now + settings.holdoff_us,
-                trusted=wanted.trusted,
             ),
             Files(settings, settings.entry, start.now, voters, start.staged),
             Disk(wanted, record),

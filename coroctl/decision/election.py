@@ -186,11 +186,9 @@ def as_holder(ctx: StepContext, survey: Survey) -> None:
     holder.advance(ctx)
     own, until = ctx.claim.lease_id, ctx.claim.lease_until()
     end = until or ctx.claim.until
-    others = (advertised.lease_id for advertised in ctx.heard.values() if advertised.lease_state is LeaseState.HOLDER)
     if survey.quorum_lost:
         holder.lose_lease(ctx, LeaseLoss.QUORUM_LOST)
-    elif ctx.decided.ballot > rollout.last_ballot(ctx) or (own and any(one and one > own for one in others)):
-        # L17. The later lease is the valid one: a voter has voted for both (a clone, an old state file).
+    elif is_superseded(ctx):
         holder.lose_lease(ctx, LeaseLoss.NEWER_HOLDER)
     elif ctx.now >= end:
         holder.lose_lease(ctx, LeaseLoss.NOT_RENEWED if until else LeaseLoss.NOT_RESUMED)
@@ -215,6 +213,13 @@ def as_holder(ctx: StepContext, survey: Survey) -> None:
         rollout.manage(ctx)
 
 
+def is_superseded(ctx: StepContext) -> bool:
+    """Return True if there is or was a later holder (L17): a voter is a clone, or has forgotten its vote."""
+    own = ctx.claim.lease_id
+    others = (one.lease_id for one in ctx.heard.values() if one.lease_state is LeaseState.HOLDER)
+    return ctx.decided.ballot > rollout.last_ballot(ctx) or any(own and other and other > own for other in others)
+
+
 def decide_role_change(ctx: StepContext, survey: Survey) -> None:
     """Begin a promotion, a demotion or a hand-over, if one is due."""
     fit, has_resources = survey.eligibility is Eligibility.MASTER, ctx.role_change.has_resources
@@ -223,7 +228,7 @@ def decide_role_change(ctx: StepContext, survey: Survey) -> None:
         eligible = survey.best != ctx.instance.node and survey.ranks[survey.best][0] is not Eligibility.NONE
         hand_over(ctx, survey.best if eligible else NOBODY)
     elif data_term := comparison.term_of_newer_data(ctx):
-        comparison.pass_term(ctx, data_term)
+        comparison.raise_term_above(ctx, data_term)
         hand_over(ctx, NOBODY)
     elif fit and ctx.claim.lease_id is not None and ctx.claim.lease_id.of_witness:
         hand_over(ctx, NOBODY)  # No later holder would wait for this lease: claim another one.

@@ -324,7 +324,7 @@ class AdvertisedState(NamedTuple):
     """The newest entry that the sender has accepted. Its file is on the sender's disk, or was decided before."""
     proposal: Proposal | None
     vm_status: VmStatus
-    """The state of the sender's VMs. Only the VM core (decision/vms/) uses it."""
+    """The state of the sender's VMs, for the VM core (decision/vms/). A claim's term must exceed its epoch (I2)."""
     former: FormerHolders = FormerHolders()
     """A voter sends this list together with its vote, and a holder sends it to its voters."""
     replica: ReplicaStatus = NO_STATUS

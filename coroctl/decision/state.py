@@ -46,8 +46,6 @@ class DaemonInstance(NamedTuple):
     grants_from: int = 0
     """The time from which on this node may vote (L9)."""
     holdoff_until: int = 0
-    trusted: bool = True
-    """False if the stored state was lost, or peers know a newer one: the terms of others must be heard first (L9)."""
     stopping: bool = False
     beats_left: int = 3
     """After a clean release: how many heartbeats the daemon still sends before it exits (L14)."""
@@ -352,7 +350,7 @@ class State(NamedTuple):
     operations: Operations = Operations()
     heartbeat: HeartbeatState = HeartbeatState()
     vm_status: VmStatus = NO_VMS
-    """The state of this node's VMs, for the heartbeats. The VM core provides it; nothing in this core depends on it."""
+    """The state of this node's VMs, for the heartbeats. The VM core provides it; this core reads only its epoch."""
     replica: ReplicaState = ReplicaState()
     alarms: frozenset[Alarm] = frozenset()
     numbers: int = 0

@@ -227,11 +227,11 @@ def test_a_vote_that_run_confirms_is_renewed_at_once() -> None:
 
 def test_lost_state_waits_for_terms_of_the_others() -> None:
     node = Node(lost=True)
-    assert not node.state.instance.trusted
+    assert not node.state.disk.wanted.trusted
     node.hear(TWO, advertised(term=8, vote=SECOND, vote_promise_us=9_000_000))
-    early = node.state.instance.trusted
+    early = node.state.disk.wanted.trusted
     node.hear(THREE, advertised(term=6))
-    assert (early, node.state.instance.trusted) == (False, True), "one of three may not know the latest vote"
+    assert (early, node.state.disk.wanted.trusted) == (False, True), "one of three may not know the latest vote"
     assert node.state.disk.durable.floor == 8
     assert node.state.instance.grants_from >= node.now + 9_000_000 - 5000, "the longest promise, not one's own"
 
@@ -239,12 +239,12 @@ def test_lost_state_waits_for_terms_of_the_others() -> None:
 def test_a_node_that_is_a_majority_by_itself_asks_whoever_else_there_is() -> None:
     """A cluster of one, or of unequal votes: more than all the others cannot be heard."""
     alone = Node(lost=True, settings=SETTINGS._replace(members=(Member(ME),)))
-    assert alone.state.instance.trusted
+    assert alone.state.disk.wanted.trusted
     heavy = Node(lost=True, settings=SETTINGS._replace(members=(Member(ME, votes=3), Member(TWO), Member(THREE))))
     trusted = []
     for peer, term in ((TWO, 6), (THREE, 4)):
         heavy.hear(peer, advertised(prio=10, term=term))
-        trusted.append(heavy.state.instance.trusted)
+        trusted.append(heavy.state.disk.wanted.trusted)
     assert trusted == [False, True]
     assert heavy.state.disk.wanted.floor == 6
 
@@ -256,7 +256,7 @@ def test_some_of_the_voters_vouch_only_when_no_candidate_counts_the_forgotten_vo
         node.feed(Tick(), wait_us)
         for peer in (2, 3, 4):
             node.hear(peer, advertised())
-        trusted.append(node.state.instance.trusted)
+        trusted.append(node.state.disk.wanted.trusted)
     assert trusted == [False, False, True]
 
 
@@ -267,10 +267,10 @@ def test_a_restored_state_file_starts_from_the_term_of_the_staged_entry() -> Non
 
 def test_lost_state_is_still_lost_after_a_restart() -> None:
     node = Node(lost=True)
-    assert not Node(node.state.disk.durable).state.instance.trusted
+    assert not Node(node.state.disk.durable).state.disk.wanted.trusted
     for peer in (TWO, THREE):
         node.hear(peer, advertised(term=6))
-    assert Node(node.state.disk.durable).state.instance.trusted
+    assert Node(node.state.disk.durable).state.disk.wanted.trusted
 
 
 def test_lost_state_may_have_lost_a_staged_file_too() -> None:
@@ -278,20 +278,20 @@ def test_lost_state_may_have_lost_a_staged_file_too() -> None:
     staged = decided(Identity(2, "x"), term=4)
     node.hear(TWO, advertised(term=8, staged=staged))
     actions = node.hear(THREE, advertised(term=6))
-    early = node.state.instance.trusted
+    early = node.state.disk.wanted.trusted
     fetch = next(action for action in [*node.actions, *actions] if isinstance(action, FetchFile))
     actions = node.feed(FileFetched(fetch.number, fetch.identity))
     stage = next(action for action in actions if isinstance(action, StageFile))
     node.feed(FileStaged(stage.number, stage.staged))
     node.hear(TWO, advertised(term=8, staged=staged))
-    assert (stage.staged, early, node.state.instance.trusted) == (staged, False, True)
+    assert (stage.staged, early, node.state.disk.wanted.trusted) == (staged, False, True)
 
 
 def test_peers_that_remember_a_later_life_make_it_doubt_its_state() -> None:
     node = Node(PersistentState(3))
     older = {ME: MessageId(9 << 20, 1)}
     node.feed(Heard(Heartbeat(TWO, INCARNATION, node.now, older, {}, advertised())))
-    assert not node.state.instance.trusted
+    assert not node.state.disk.wanted.trusted
     warned = [action.alarm for action in node.actions if isinstance(action, RaiseAlarm)]
     assert warned == [Alarm.OLDER_STATE]
 
@@ -300,7 +300,7 @@ def test_a_clone_makes_the_established_node_doubt_nothing() -> None:
     node = ready()
     clone = {ME: MessageId(9 << 20, 1)}
     node.feed(Heard(Heartbeat(TWO, INCARNATION, node.now, clone, {}, advertised())))
-    assert node.state.instance.trusted
+    assert node.state.disk.wanted.trusted
 
 
 def test_a_claimant_grants_nobody_else() -> None:

@@ -25,7 +25,7 @@ is healthy, but it is the only node whose datagrams reach the daemons of the oth
 def leave_broken(cluster: Cluster, wanted: tuple[tuple[int, str], ...]) -> None:
     """Break the wanted nodes for good, in their order, as long as a healthy majority is left."""
     forgetful = [sim_node for sim_node in cluster.sim_nodes.values() if sim_node.forgot]
-    broken = {one.node for one in forgetful if one.state is None or not one.state.instance.trusted}
+    broken = {one.node for one in forgetful if one.state is None or not one.state.disk.wanted.trusted}
     for node, fault_name in wanted:
         sim_node = cluster.sim_nodes[NodeId(node)]
         if fault_name == "hub":

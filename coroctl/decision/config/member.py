@@ -67,7 +67,7 @@ def follow(ctx: StepContext) -> None:
 def proposed(ctx: StepContext) -> Proposal | None:
     """Return the proposal with the highest ballot, if this node may still accept it."""
     disk, change = ctx.disk, ctx.operations.change
-    if not ctx.instance.trusted:
+    if not ctx.disk.wanted.trusted:
         return peers.accepted_elsewhere(ctx)
     own = change.proposal if change is not None and ctx.claim.lease_state is LeaseState.HOLDER else None
     every = filter(None, (own, *(advertised.proposal for advertised in ctx.heard.values())))

@@ -288,9 +288,7 @@ def costs_the_role(ctx: StepContext) -> bool:
 
     The master answers before that, since no node can answer afterwards.
     """
-    return ctx.role_change.has_resources and (
-        eligibility.suspended_by_operator(ctx) or eligibility.without_priority(ctx)
-    )
+    return ctx.role_change.has_resources and (eligibility.is_out_of_service(ctx) or eligibility.without_priority(ctx))
 
 
 def accepted(ctx: StepContext, entry: Entry) -> set[NodeId]:

@@ -43,7 +43,7 @@ def quorate(ctx: StepContext) -> bool:
     )
 
 
-def suspended_by_operator(ctx: StepContext) -> bool:
+def is_out_of_service(ctx: StepContext) -> bool:
     """Return True if this node is out of service until an operator resumes it. The entry says so before its file."""
     files, decided = ctx.files, ctx.decided
     known = decided if files.loaded.identity.version < decided.identity.version else files.loaded
@@ -100,7 +100,7 @@ LEASE_CHECKS: Checks = (
     (Reason.STARTING, lambda ctx: not ctx.instance.counter_stored),
     (Reason.LEFTOVERS, lambda ctx: bool(ctx.role_change.cleaning)),
     (Reason.DISK, lambda ctx: ctx.disk.retry_at > 0),
-    (Reason.UNTRUSTED, lambda ctx: not ctx.instance.trusted),
+    (Reason.UNTRUSTED, lambda ctx: not ctx.disk.wanted.trusted),
     (Reason.HOLDOFF, lambda ctx: not ctx.is_due(ctx.instance.holdoff_until)),
     (Reason.STOPPING, lambda ctx: ctx.instance.stopping),
     (Reason.NOT_QUORATE, lambda ctx: not quorate(ctx)),
@@ -111,7 +111,7 @@ LEASE_CHECKS: Checks = (
 """What bars this node from the lease, and with it from the address."""
 
 ADDRESS_CHECKS: Checks = (
-    (Reason.SUSPENDED, suspended_by_operator),
+    (Reason.SUSPENDED, is_out_of_service),
     (Reason.PRIO_ZERO, without_priority),
     (Reason.NO_REPLICATION, own_copy.is_missing),
     (Reason.UPLINK, lambda ctx: not ctx.environment.carrier),
@@ -172,7 +172,7 @@ def update_role(ctx: StepContext, survey: Survey) -> None:
     if ctx.claim.lease_state is LeaseState.HOLDER and role_change.has_resources:
         # During a promotion or demotion this node may still have the address: it is not suspended before that is over.
         role, why = (Role.MASTER, None) if role_change.serving else (role, why)
-    elif suspended_by_operator(ctx):
+    elif is_out_of_service(ctx):
         role, why = Role.SUSPENDED, Reason.SUSPENDED
     elif survey.quorum_lost:
         role, why = Role.SUSPENDED, Reason.HEARS_TOO_FEW if quorate(ctx) else Reason.NOT_QUORATE

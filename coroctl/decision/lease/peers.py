@@ -115,7 +115,7 @@ def leaps(ctx: StepContext, sender: NodeId, advertised: AdvertisedState) -> bool
 def learn_decision(ctx: StepContext, decided: Entry) -> None:
     """Take over a newer decided entry at once, whichever node sends it, before any vote is counted (C2)."""
     mine = ctx.decided
-    # An entry that has come through an earlier release lacks `replication`.
+    # An entry that has come through protocol 4 lacks `replication`.
     completes = mine.replication is None and decided.replication is not None and decided.ballot.term > 0
     if decided.ballot < mine.ballot or (decided.ballot == mine.ballot and not completes):
         return
@@ -189,7 +189,7 @@ def doubt_own_state(ctx: StepContext, heartbeat: Heartbeat) -> None:
     if message_id is None or message_id.incarnation == ctx.instance.incarnation or ctx.now >= ctx.instance.grants_from:
         return
     if message_id.incarnation >> COUNTER_SHIFT >= ctx.instance.incarnation >> COUNTER_SHIFT:
-        ctx.instance = ctx.instance._replace(trusted=False, grants_from=ctx.now + ctx.files.settings.promise_us)
+        ctx.instance = ctx.instance._replace(grants_from=ctx.now + ctx.files.settings.promise_us)
         ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(trusted=False))
         if Alarm.STATE_LOST not in ctx.alarms:
             # Without its state, a node begins to count anew. That peers know a higher counter is then no second
@@ -213,7 +213,7 @@ def find_heard(ctx: StepContext) -> None:
 def end_alarms(ctx: StepContext) -> None:
     """End the alarms about this node's state and about strange peers, once their causes are gone."""
     lately = ctx.now - ctx.files.settings.promise_us
-    if ctx.instance.trusted and not ctx.disk.wanted.in_doubt and ctx.now >= ctx.instance.grants_from:
+    if ctx.disk.wanted.trusted and not ctx.disk.wanted.in_doubt and ctx.now >= ctx.instance.grants_from:
         over(ctx, Alarm.STATE_LOST)
     if ctx.environment.leapt_at < lately:
         over(ctx, Alarm.MAD_TERM)

@@ -111,7 +111,7 @@ def objection(ctx: StepContext, node: NodeId) -> Refusal | None:
     instance, files, wanted = ctx.instance, ctx.files, ctx.disk.wanted
     if (
         (ctx.now < instance.grants_from and instance.mutation_flags.start_holdoff)
-        or not instance.trusted
+        or not wanted.trusted
         or not instance.counter_stored
     ):
         ctx.wake_at(instance.grants_from)
@@ -198,6 +198,6 @@ def regain_trust(ctx: StepContext) -> None:
         return
     longest = max((advertised.vote_promise_us for advertised in heard), default=0)
     term = max((ctx.voter_state.term, *(advertised.term for advertised in heard)))
-    ctx.instance = ctx.instance._replace(trusted=True, grants_from=max(ctx.instance.grants_from, ctx.now + longest))
+    ctx.instance = ctx.instance._replace(grants_from=max(ctx.instance.grants_from, ctx.now + longest))
     ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(vote=None, floor=term, trusted=True, in_doubt=True))
     former_holders.learn(ctx, heard)

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     Positions = dict[NodeId, DataPosition | None]
 
 PATIENCE_US = 5 * SECOND
-"""How long a holder waits for a position that it would like to have (R5)."""
+"""How long a holder waits for a position that it would like to have (R5), or for the mark that it owes (R10)."""
 ALARM_US = 3 * SECOND
 
 
@@ -86,7 +86,7 @@ def lacking(ctx: StepContext, now: Replication, known: Positions, not_ahead: set
 
 def majority_remembers(ctx: StepContext) -> bool:
     """Return True if this node and a majority with it have run, and had no doubt, since it last saw a master (R9)."""
-    seen_at = ctx.replica.master_at - ctx.files.settings.promise_us  # A master is missed only after a while.
+    seen_at = ctx.replica.master_changed_at - ctx.files.settings.promise_us  # A master is missed only after a while.
     steady = {node for node, one in ctx.heard.items() if ctx.peers[node].since <= seen_at and not one.replica.in_doubt}
     return seen_at > 0 and not is_in_doubt(ctx) and ctx.files.voters.has_majority(steady | {ctx.instance.node})
 
@@ -154,10 +154,10 @@ def term_of_newer_data(ctx: StepContext) -> int:
     return highest if highest >= first_taken else 0
 
 
-def pass_term(ctx: StepContext, data_term: int) -> None:
+def raise_term_above(ctx: StepContext, data_term: int) -> None:
     """Make the next term higher than the data's (R7). Unless this lease has opened that, a master was forgotten."""
     ctx.voter_state = ctx.voter_state._replace(term=max(ctx.voter_state.term, data_term))
-    if data_term > own_term(ctx) or not (ctx.replica.master_at or ctx.claim.resumed):
+    if data_term > own_term(ctx) or not (ctx.replica.master_changed_at or ctx.claim.resumed):
         ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(in_doubt=True))
 
 

@@ -52,7 +52,7 @@ def last_masters(ctx: StepContext, now: Replication) -> set[NodeId]:
 def with_file(ctx: StepContext, wanted: Replication | None, *, is_new: bool) -> Replication | None:
     """Return the next entry's `replication`, if its file says `wanted`. `is_new`: somebody has made that file by hand.
 
-    Such a file may have a mark by which a master of an earlier release has committed alone.
+    Such a file may have a mark by which a master with protocol 4 has committed alone.
     """
     before, flags = ctx.decided.replication, ctx.instance.mutation_flags
     if before is None and ctx.files.loaded.identity == ctx.decided.identity:

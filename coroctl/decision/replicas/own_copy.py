@@ -41,7 +41,7 @@ def follow(ctx: StepContext) -> None:
     if term < ctx.replica.asked:
         asks, master = False, None  # Its lease has ended, since a later one has begun.
     if master != ctx.replica.master:
-        ctx.replica = ctx.replica._replace(master=master, master_at=ctx.now)
+        ctx.replica = ctx.replica._replace(master=master, master_changed_at=ctx.now)
     if master is not None:
         if ctx.replica.reading is not None or ctx.replica.failed_at:
             ctx.replica = ctx.replica._replace(reading=None, failed_at=0)
@@ -51,7 +51,7 @@ def follow(ctx: StepContext) -> None:
 
 def is_in_doubt(ctx: StepContext) -> bool:
     """Return True if this node may have forgotten where the commits are (R9)."""
-    return ctx.disk.wanted.in_doubt or not ctx.instance.trusted
+    return ctx.disk.wanted.in_doubt or not ctx.disk.wanted.trusted
 
 
 def newest_holder(ctx: StepContext) -> tuple[int, bool, ConfirmedMaster | None]:

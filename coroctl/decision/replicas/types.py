@@ -97,7 +97,7 @@ class ReplicaState(NamedTuple):
     failed_at: int = 0
     """When the program last failed; 0 if it has succeeded since, or a master was confirmed."""
     master: ConfirmedMaster | None = None
-    master_at: int = 0
+    master_changed_at: int = 0
     """When `master` last changed; 0 if this run of the daemon has seen none."""
     caught_up: int = 0
     had_lagged: frozenset[NodeId] = frozenset()

@@ -60,7 +60,7 @@ class Facts(NamedTuple):
     is_master: bool
     """This node holds the lease as master: from the beginning of its promotion until its demotion begins."""
     suspended: bool
-    """This node is below quorum, or suspended by an operator."""
+    """This node is below quorum, suspended by an operator, or fenced by storage (D5)."""
     nodes: dict[NodeId, NodeFact]
     replicas: frozenset[NodeId]
     """The nodes that are configured with `replication: on`, and the witnesses."""
