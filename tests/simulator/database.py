@@ -6,11 +6,13 @@ term, and whenever a commit is acknowledged.
 
 from __future__ import annotations
 
+from itertools import dropwhile
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.events import CaughtUp, PositionFailed, PositionRead, Synchronous
 from coroctl.decision.replicas import in_force
 from coroctl.decision.replicas.types import Commits, ConfirmedMaster, DataPosition
+from coroctl.model import Stale
 from coroctl.sim.clock import MS, SECOND
 from tests.simulator.network import VERSION
 
@@ -90,6 +92,8 @@ class Database:
         """Commits that survive only if they are within reach: k was 0, or an entry was forgotten."""
         self.forgotten: set[Record] = set()
         """The commits from before the voters forgot their newest entry, until there is a master again."""
+        self.alone: set[Record] = set()
+        """The commits that were acknowledged since a standby last had to confirm one."""
         self.lacks_master = False
         """Whether protocol 4 has left a node's entry without the last master, since that master began to serve."""
         self.contacts: dict[tuple[NodeId, NodeId, int], int] = {}
@@ -147,12 +151,23 @@ class Database:
             self.unprotected |= self.forgotten
         if self.lacks_master and any(copy.was_destroyed for copy in self.copies.values()):
             self.unprotected |= self.acknowledged.difference(*(copy.log or () for copy in self.copies.values()))
-        layouts = {(file.settings.replicas, file.settings.replica_sync) for file in self.cluster.files.values()}
-        if self.lacks_master and len(layouts) > 1:
-            self.given_up |= self.acknowledged  # The mark for a change of N or k is in no file.
+        if self.lacks_master:
+            self.given_up |= self.marked_in_no_file()
         if self.cluster.checker.forgotten_term and holder.state is not None and holder.state.claim.lease_id is not None:
             for copy in self.copies.values():  # Operators reset limits above the new terms, as the contract asks.
                 copy.lowest_term = min(copy.lowest_term, holder.state.claim.lease_id.term)
+
+    def marked_in_no_file(self) -> set[Record]:
+        """Return the commits that a host with protocol 4 may lose, because it knows only the marks in its file."""
+        files = [file for file in self.cluster.files.values() if file.settings.replication is not None]
+        older = {node for node, one in self.cluster.sim_nodes.items() if one.had_protocol_4}
+        if not any(older.intersection(file.settings.replicas) for file in files):
+            return set()
+        if len({(file.settings.replicas, file.settings.replica_sync) for file in self.cluster.files.values()}) > 1:
+            return self.acknowledged
+        since_a_mark = dropwhile(lambda file: file.settings.replication.others is Stale.OFF, files)
+        replaced = any(file.by_hand and file.settings.replication.others is Stale.OFF for file in since_a_mark)
+        return self.alone if replaced else set()
 
     def entry_forgotten(self, *, is_unnoticed: bool) -> None:
         (self.unprotected if is_unnoticed else self.forgotten).update(self.acknowledged)
@@ -306,6 +321,10 @@ class Database:
             self.unprotected.add(copy.log[-1])
         if copy.opened >= term or copy.log[-1] in began_with:
             self.acknowledged.add(copy.log[-1])
+            if copy.commits.sync:
+                self.alone.clear()
+            else:
+                self.alone.add(copy.log[-1])
         elif not is_asynchronous:
             self.cluster.checker.violated("P9", f"{primary.node} acknowledges a commit after term {term} has begun")
 

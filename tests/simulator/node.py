@@ -70,6 +70,7 @@ class Node(SimNode):
         """Whether the next heartbeat names the highest term that a datagram can hold."""
         self.protocol = VERSION
         """The newest protocol version of the installed release. It counts from the daemon's next start."""
+        self.had_protocol_4 = False
         self.turn_us = 0
         """How long each step that the daemon begins waits for the event loop."""
         self.waiting = 0
@@ -111,7 +112,7 @@ class Node(SimNode):
         """Install a release with that newest protocol version. It has today's rules nevertheless."""
         self.protocol = protocol
         if protocol == 4:
-            self.cluster.checker.ballots.protocol_4 = True
+            self.had_protocol_4 = self.cluster.checker.ballots.protocol_4 = True
 
     def kill(self) -> None:
         if self.state is not None:

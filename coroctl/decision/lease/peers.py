@@ -125,6 +125,8 @@ def learn_decision(ctx: StepContext, decided: Entry) -> None:
             decided = accepted
         elif accepted.ballot <= decided.ballot:  # The state file can have the former format again.
             ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(accepted=None))
+    if decided.replication is None and ctx.files.loaded.replication is not None:  # It may have had a mark (R9).
+        ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(in_doubt=True))
     go_by(ctx, decided)
 
 

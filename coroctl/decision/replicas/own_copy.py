@@ -32,7 +32,7 @@ def follow(ctx: StepContext) -> None:
     if ctx.replica.asking_since and not (in_use and is_asking(ctx)):
         ctx.replica = ctx.replica._replace(asking_since=0, waits_for=(), abandoned=frozenset())
         over(ctx, Alarm.POSITIONS)
-    if ctx.disk.wanted.in_doubt and (in_force.replication(ctx) is None or newest_holder(ctx)[2]):
+    if ctx.disk.wanted.in_doubt and (in_force.replication(ctx) is None or has_entry_of_master(ctx)):
         ctx.disk = ctx.disk._replace(wanted=ctx.disk.wanted._replace(in_doubt=False))
     if not in_use:
         ctx.replica = ReplicaState(running=True) if ctx.replica.running else _UNUSED
@@ -52,6 +52,14 @@ def follow(ctx: StepContext) -> None:
 def is_in_doubt(ctx: StepContext) -> bool:
     """Return True if this node may have forgotten where the commits are (R9)."""
     return ctx.disk.wanted.in_doubt or not ctx.disk.wanted.trusted
+
+
+def has_entry_of_master(ctx: StepContext) -> bool:
+    """Return True if a confirmed master has reported this node's entry, so that no other node has passed it on."""
+    master = newest_holder(ctx)[2]
+    if master is None:
+        return False
+    return master.node == ctx.instance.node or ctx.heard[master.node].decided.ballot >= ctx.decided.ballot
 
 
 def newest_holder(ctx: StepContext) -> tuple[int, bool, ConfirmedMaster | None]:
