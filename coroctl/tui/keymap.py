@@ -1,4 +1,4 @@
-"""Apply the user's keys to the bindings of a screen.
+"""The base class of all screens: it applies the user's keys, and lets keys act only on the screen that is on top.
 
 Textual's own keymap lets a widget's default hide the key that the user gave to a screen. Here the user's key wins, but
 only where and while its action is available; elsewhere the default keeps the key. Key presses, the footer and the help
@@ -9,16 +9,21 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
+from textual.await_complete import AwaitComplete
 from textual.binding import BindingsMap
 from textual.screen import Screen
+
+from coroctl_widgets import ConfirmDialog, LiveTable
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
     from textual.binding import Binding
     from textual.dom import DOMNode
+    from textual.message import Message
 
 T = TypeVar("T")
+_DECISIONS = (ConfirmDialog.Accepted, ConfirmDialog.Dismissed, LiveTable.RowSelected)
 
 
 class UserKeysScreen(Screen[T]):
@@ -26,6 +31,15 @@ class UserKeysScreen(Screen[T]):
 
     FORMER_KEYS: ClassVar[Mapping[str, str]] = {}
     """Names that release 0.1 had on this screen, each with the binding that gets its keys in addition."""
+
+    def dismiss(self, result: T | None = None) -> AwaitComplete:
+        """Close this screen if it is on top. Textual would close whichever is, and again with each call."""
+        return super().dismiss(result) if self.is_active else AwaitComplete.nothing()
+
+    async def _on_message(self, message: Message) -> None:
+        """Drop a decision if an earlier key has closed or covered the screen: each key of a burst sends its own."""
+        if self.is_active or not isinstance(message, _DECISIONS):
+            await super()._on_message(message)
 
     @property
     def _modal_binding_chain(self) -> list[tuple[DOMNode, BindingsMap]]:

@@ -528,6 +528,8 @@ async def test_the_menu_offers_what_makes_sense_for_the_node(stand: Stand) -> No
         )
         await pilot.pause()
         assert set(IN_CONSOLE) - set(screen.offers()) == {
+            ChangeKind.PROMOTE,
+            ChangeKind.CONFIRM_DEAD,  # its corolistener still answers
             ChangeKind.SUSPEND,
             ChangeKind.ACCEPT_DATA_LOSS,
             ChangeKind.SINGLE_COPY,

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 from textual.binding import Binding
 from textual.containers import Vertical, VerticalScroll
 
-from coroctl.analysis.standing import shown_role
 from coroctl.changes import IN_CONSOLE, ChangeKind
 from coroctl.errors import CoroctlError
-from coroctl.model import NodeStatus, Role, label
+from coroctl.model import label
 from coroctl.tui.keymap import UserKeysScreen
 from coroctl.tui.messages import CommandsWanted, ShellWanted, Wanted
+from coroctl.tui.offers import offers
 from coroctl.tui.presenters.band import headline
 from coroctl_widgets import Band, Keys, Note, Notes
 from coroctl_widgets.band import Form
@@ -306,32 +306,4 @@ class NodeActing(ActingScreen):
 
     def offers(self) -> tuple[ChangeKind, ...]:
         node = self.chosen()
-        if node is None or self._view is None:
-            return ()
-        node = node._replace(role=shown_role(self._view.snapshot, node))
-        waits = any(alarm.action == ChangeKind.SINGLE_COPY.value for alarm in self._view.alarms)
-        return tuple(one for one in IN_CONSOLE if _makes_sense(one, node, commits_wait=waits))
-
-
-def _makes_sense(action: ChangeKind, node: Node, *, commits_wait: bool) -> bool:
-    match action:
-        case ChangeKind.PROMOTE | ChangeKind.PRIORITY | ChangeKind.CONFIRM_DEAD | ChangeKind.DRILL if node.witness:
-            return False
-        case ChangeKind.PROMOTE:
-            return node.role is not Role.MASTER
-        case ChangeKind.SUSPEND:
-            return node.role is not Role.SUSPENDED
-        case ChangeKind.RESUME:
-            return node.role is Role.SUSPENDED or node.role is None
-        case ChangeKind.MAINTENANCE | ChangeKind.DRILL:
-            return node.status is NodeStatus.JOINED
-        case ChangeKind.MAINTENANCE_END:
-            return node.maintenance is not None
-        case ChangeKind.SINGLE_COPY:
-            return commits_wait and node.role is Role.MASTER
-        case ChangeKind.ACCEPT_DATA_LOSS:
-            return node.replica is not None and node.replica.awaited
-        case ChangeKind.CONFIRM_DEAD:
-            return node.status is not NodeStatus.JOINED
-        case _:
-            return True
+        return () if node is None or self._view is None else offers(self._view, node)

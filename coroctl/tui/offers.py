@@ -1,0 +1,58 @@
+"""Decide which actions the console offers now: in its menus, its list of tasks and its lines of keys. Pure.
+
+This only leaves out what cannot apply. Whether a change may be made is for its preflight to say, so the key of an
+action that is not offered still opens the dialog, which gives the reason.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.analysis.standing import Standing, shown_role, standing
+from coroctl.changes import IN_CONSOLE, ChangeKind
+from coroctl.model import NodeStatus, Role
+
+if TYPE_CHECKING:
+    from coroctl.model import Node, Snapshot
+    from coroctl.tui.view import View
+
+
+def offers(view: View, node: Node) -> tuple[ChangeKind, ...]:
+    """Return the actions that apply to the node, in the order of the menu. Without quorum there are none."""
+    snapshot = view.snapshot
+    if not snapshot.is_for_corolistener or snapshot.quorate is False:
+        return ()
+    state, is_master = standing(snapshot, node), node.role is Role.MASTER
+    is_suspended, is_out = _is_suspended(snapshot, node), _is_in_maintenance(node)
+    drilled = snapshot.nodes if is_master else (node,)
+    commits_wait = any(alarm.action == ChangeKind.SINGLE_COPY.value for alarm in view.alarms)
+    applies = {
+        ChangeKind.PRIORITY: not node.witness,
+        ChangeKind.PROMOTE: in_service(snapshot, node) and not is_master,
+        ChangeKind.SUSPEND: not is_suspended,
+        ChangeKind.RESUME: (is_suspended and not is_out) or node.storage_fenced,
+        ChangeKind.CONFIRM_DEAD: node.status is not NodeStatus.JOINED and node.role is None and not node.witness,
+        ChangeKind.ACCEPT_DATA_LOSS: node.replica is not None and node.replica.awaited,
+        ChangeKind.MAINTENANCE: state in (Standing.ONLINE, Standing.SUSPENDED) and not (is_out and is_suspended),
+        ChangeKind.MAINTENANCE_END: node.maintenance is not None,
+        ChangeKind.SINGLE_COPY: is_master and commits_wait,
+        ChangeKind.DRILL: any(
+            in_service(snapshot, one) and one.role is not Role.MASTER and one.prio != 0 for one in drilled
+        ),
+    }
+    return tuple(one for one in IN_CONSOLE if applies[one])
+
+
+def in_service(snapshot: Snapshot, node: Node) -> bool:
+    """Return True if the node could be given the master role or a VM."""
+    is_out = node.witness or node.storage_fenced or _is_suspended(snapshot, node) or _is_in_maintenance(node)
+    return standing(snapshot, node) is Standing.ONLINE and not is_out
+
+
+def _is_suspended(snapshot: Snapshot, node: Node) -> bool:
+    """Older daemons report only the role."""
+    return bool(node.suspended) or shown_role(snapshot, node) is Role.SUSPENDED
+
+
+def _is_in_maintenance(node: Node) -> bool:
+    return node.maintenance is not None and node.maintenance.is_closed
