@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+from itertools import product
 from typing import TYPE_CHECKING
 
 import pytest
@@ -9,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coroctl_widgets import Band, Headline, Tone, Votes
-from coroctl_widgets.band import Form
+from coroctl_widgets.band import Form, shortened
 from tests.widgets import demos
 from tests.widgets.stage import Stage, Terminal, on_terminal
 
@@ -55,7 +57,7 @@ async def test_every_line_is_as_wide_as_the_terminal_and_harmless(form: Form, wi
 LONG = "check cable and ports (10.77.1.2 to 10.77.1.3); ip -s link counts errors, and ethtool those of the card"
 
 
-async def texts(value: Headline, width: int, most: int = 99) -> list[str]:
+async def texts(value: Headline, width: int, most: int = 20) -> list[str]:
     """What a band says, without the blanks between its words."""
     band = shown(value, Form.BADGE)
     async with Stage(band).run_test(size=(width, 20)) as pilot:
@@ -81,6 +83,48 @@ async def test_without_room_for_all_whole_parts_are_left_out() -> None:
     assert told[1:3] == ["next check cable and ports (10.77.1.2 to", "10.77.1.3); ip -s link counts errors …"]
 
 
+@pytest.mark.parametrize(
+    ("text", "left"),
+    [
+        ("check its power, then systemctl status corosync on it", "check its power …"),
+        ("coroctl confirm-dead n1, but only if it is off", None),
+        ("n1, n2, n3, n4, n5 and n6 are offline", None),
+        ("run sh -c 'sync; systemctl reboot' on it", None),
+        ("set replication: on for at least one more node", None),
+    ],
+)
+def test_no_command_list_or_condition_is_cut(text: str, left: str | None) -> None:
+    assert " ".join(shortened(text, 30, 1)) == (left or text)
+
+
+@pytest.mark.parametrize(("form", "width", "height"), [(Form.BADGE, 60, 4), (Form.BADGE, 80, 4), (Form.LARGE, 100, 5)])
+async def test_height_and_gauge_stay_whatever_is_said(form: Form, width: int, height: int) -> None:
+    band = shown(WELL, form)
+    async with Stage(band).run_test(size=(width, 20)):
+        long = ("", "short", LONG, "word " * 80)
+        for word, who, step, votes in product(("DOWN", "MAINTENANCE"), long, long, (None, Votes(9, 5, 9, 0))):
+            band.value = WELL._replace(word=word, who=who, next=step, votes=votes, more="a")
+            lines = ["".join(piece.text for piece in band.line(y)) for y in range(height + 1)]
+            assert [len(line) for line in lines] == [width] * height + [0]
+            assert re.search("┃.*9 of 9 votes" if votes else "·  votes unknown", "".join(lines))
+            assert "a More" in lines[-2] or not ("…" in "".join(lines) or long[-1] in (who, step))
+
+
+async def test_the_cause_stays_longest_and_then_the_command() -> None:
+    command = "pcs resource cleanup a-resource-with-a-long-name node=a-node-with-a-long-name"
+    value = WELL._replace(who=f"db failed on n1; {LONG}", next=command, more="a")
+    told = " ".join(await texts(value, 80, 4))
+    assert f"db failed on n1 … VMmanager next {command} a More" in told
+    cause = "db " * 30 + "failed"
+    assert "failed next … a More" in " ".join(await texts(value._replace(who=cause), 80, 4))
+
+
+async def test_a_title_has_a_small_gauge() -> None:
+    band = shown(WELL._replace(votes=Votes(2, 2, 3), who=LONG), Form.TITLE)
+    async with Stage(band).run_test(size=(60, 20)):
+        assert "━ ━┃╌ 2/3" in "".join(piece.text for piece in band.line(0))
+
+
 async def test_old_data_say_their_age() -> None:
     told = await texts(WELL._replace(who=LONG, next=LONG, stale=True, seen="stale: 12 s old"), 60)
     assert sum("stale: 12 s old" in line for line in told) == 1
@@ -104,6 +148,9 @@ def test_a_piece_a_vote_and_a_mark_at_the_quorum() -> None:
         (Votes(4, 3, 5, 1), "4 of 5 votes: one node can fail safely"),
         (Votes(5, 3, 5, 2), "5 of 5 votes: 2 nodes can fail safely"),
         (Votes(3, 3, 5, 0), "3 of 5 votes: no node can fail safely"),
+        (Votes(2, 2, 2, 0), "2 of 2 votes: no node can fail safely"),
+        (Votes(3, 2, 3, 0, some=False), "3 of 3 votes: no node can fail safely"),
+        (Votes(3, 2, 3, 0, some=True), "3 of 3 votes, but not every node can fail safely"),
         (Votes(1, 3, 5), "1 of 5 votes: 2 more needed"),
         (Votes(1, 1, 1), "1 of 1 vote"),
     ],

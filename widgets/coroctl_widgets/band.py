@@ -10,13 +10,13 @@ from textual.reactive import reactive
 
 from coroctl_widgets.letters import LETTERS
 from coroctl_widgets.line_widget import LineWidget, Piece, Tone
-from coroctl_widgets.text import cells, crop, neutral, wrap
+from coroctl_widgets.text import ELLIPSIS, cells, crop, fit, neutral, wrap
 
 if TYPE_CHECKING:
     from coroctl_widgets.line_widget import Line
 
 ROWS: Final = 3
-"""Lines of a large letter, and of the answers while there is no problem."""
+"""Lines of a large letter."""
 NARROW, WIDE = 60, 100
 """Below NARROW the answers stand under the badge. From WIDE on the margins have two cells."""
 GAP: Final = 2
@@ -27,12 +27,15 @@ LEAST: Final = 24
 """Cells below which an answer makes no sense."""
 MOST_NAME: Final = 24
 """Cells of the cluster's name, and of its label."""
-_PART: Final = re.compile("(?<=[;,:]) ")
-"""Where a long text may end."""
+_CLAUSE_END: Final = re.compile(
+    r"""\([^()]*\)|"[^"]*"|`[^`]*`|(?<!\w)'[^']*'|(;|:(?! (?:on|off)\b)|,(?= (?:and|or|so|then|which) )) """
+)
+"""Its group is where a long text may end: not in brackets, quotes, a list or a setting, nor before a condition."""
 MANY: Final = 10
 """From so many votes on, they are one piece."""
 BARS: Final = (20, 32)
 """Cells of all votes together, on a narrow and on a wide terminal."""
+LEAST_BAR: Final = 5
 PIECE: Final = 6
 
 
@@ -43,6 +46,8 @@ class Votes(NamedTuple):
     quorum: int
     expected: int
     spare: int | None = None
+    some: bool | None = None
+    """If `spare` is 0: whether some node can fail safely nevertheless. None: judge by the votes alone."""
 
     def __str__(self) -> str:
         votes = f"{self.present} of {self.expected} vote{'s' * (self.expected != 1)}"
@@ -52,7 +57,8 @@ class Votes(NamedTuple):
             case None:
                 return votes
             case 0:
-                which = ", but not every" if self.present == self.expected else ": no"
+                some = self.quorum < self.present == self.expected if self.some is None else self.some
+                which = ", but not every" if some else ": no"
                 return f"{votes}{which} node can fail safely"
             case 1:
                 return f"{votes}: one node can fail safely"
@@ -63,7 +69,8 @@ class Votes(NamedTuple):
         """Return a piece for each vote, dashed if it is missing, and a mark where the quorum is reached."""
         if self.expected < 1:
             return ""
-        if self.expected >= MANY:
+        if self.expected >= MANY or 2 * self.expected - 1 > width:
+            width = width if self.expected >= MANY else min(width, self.expected)
             filled, mark = (max(1, one * width // self.expected) for one in (self.present or 1, self.quorum))
             bar = "━" * min(filled, width) + "╌" * (width - filled)
             return f"{bar[:mark]}┃{bar[mark:]}"
@@ -98,6 +105,8 @@ class Headline(NamedTuple):
     """A key and what it does, which a title has in place of the clock."""
     via: str = ""
     """The way by which the data come, if they are not this host's. It stands before the clock."""
+    more: str = ""
+    """The key that shows what the band has no room for."""
 
 
 class Form(Enum):
@@ -111,8 +120,13 @@ class Form(Enum):
     """All answers, beside the verdict in large letters."""
 
 
+HEIGHTS: Final = {Form.TITLE: 1, Form.BADGE: ROWS + 1, Form.LARGE: ROWS + 2}
+_CALM: Final = {Tone.GOOD: "votes-ok", Tone.PRESS: "votes-press", Tone.DIM: "ink-muted"}
+"""The style of large letters and of the votes, for the tones that are no fault. PRESS is that of planned work."""
+
+
 class Band(LineWidget):
-    """It is as wide as the terminal, and as high as its texts need: what to do next is never cut."""
+    """It is as wide as the terminal. Its height does not depend on its texts, so that nothing below it moves."""
 
     DEFAULT_CSS = """
     Band { height: 1; }
@@ -123,16 +137,16 @@ class Band(LineWidget):
     def __init__(self, form: Form = Form.TITLE, *, id: str | None = None) -> None:  # noqa: A002 - Textual's name for it
         super().__init__(id=id)
         self.form = form
-        self._most = 99
+        self._most = 0
         self._lines: tuple[Line, ...] = ()
 
     @property
     def needed(self) -> int:
         """The height, in lines."""
-        return len(self._lines)
+        return max(len(self._lines), HEIGHTS[self.form])
 
-    def take_form(self, form: Form, most: int) -> None:
-        """Set the form, and the number of lines of text that there is room for."""
+    def take_form(self, form: Form, most: int = 0) -> None:
+        """Set the form. If nothing is below the band, `most` lets it grow to so many lines."""
         self.form, self._most = form, most
         self._lay_out()
 
@@ -168,7 +182,7 @@ class Band(LineWidget):
     def _title(self) -> Line:
         """Return the title of a screen, with the reason for the verdict if there is room."""
         said, badge, band = self.value, self._badge(), self._style("band")
-        now: Line = (*self._via(), self._now())
+        now: Line = (*self._small_gauge(), *self._via(), self._now())
         if said.hint is not None:
             now = (Piece(neutral(said.hint[0]), (band, Tone.PRESS.value)), Piece(f" {neutral(said.hint[1])}", (band,)))
         place = neutral("  ›  ".join(filter(None, (said.cluster, said.place))))
@@ -176,7 +190,8 @@ class Band(LineWidget):
         room = self.app.size.width - _width((*before, *now)) - self._margin - GAP
         left = (*before, Piece(crop(place, max(room, 0)), (self._style("ink"),)))
         room -= _width(left[-1:]) + GAP
-        reason = (Piece(crop(said.who, room), (band,)), self._blank(GAP)) if room >= LEAST else ()
+        who = crop(" ".join(shortened(said.who, room, 1)), room)
+        reason = (Piece(who, (band,)), self._blank(GAP)) if room >= LEAST else ()
         return self._across(left, (*reason, *now))
 
     def _answers(self) -> tuple[Line, ...]:
@@ -190,17 +205,23 @@ class Band(LineWidget):
         if room - _width(corner[0]) - GAP < LEAST:
             corner[0] = corner[0][-1:]
         beside = 0 if is_narrow else _width(corner[0]) + GAP
-        texts = self._texts(room, room - beside if room - beside >= LEAST else room)
-        if is_large:
-            texts = [(), *texts, ()]
-        elif is_narrow:
-            texts = [(), *texts]
+        height, is_apart = HEIGHTS[self.form], is_narrow or room - beside < LEAST  # the corner needs a line of its own
+        texts, is_cut = self._texts(room, room if is_apart else room - beside, max(self._most, height) - 1 - is_apart)
+        above = ROWS - (is_large or is_apart)
+        if len(texts) < above and not (is_large or self.value.stale):
+            texts.append((Piece(crop(self.value.seen, room), (self._style("band"),)),))
+        texts += [(self._blank(0),)] * (above - len(texts)) + [self._gauge(room)]
+        if is_apart or (is_large and len(texts) < height):
+            texts.insert(0, ())
+        texts += [()] * (height - len(texts))
         found = []
         for y, text in enumerate(texts):
             before = self._large(y - 1) if is_large else side if y == 0 else (self._blank(indent),)
+            if is_cut and self.value.more and not is_narrow and y == height - 1:
+                before = self._pointer(before)
             left = (*before, *text)
             right: Line = ()
-            if corner and (text or is_narrow or y == len(texts) - 1):
+            if corner and (text or is_apart or y == len(texts) - 1):
                 fitting = (
                     one for one in (corner[0], corner[0][-1:]) if _width((*left, *one)) + GAP + self._margin <= width
                 )
@@ -210,34 +231,65 @@ class Band(LineWidget):
         return tuple(found)
 
     def _large(self, row: int) -> Line:
-        """Return a line of the large word. A good verdict is drawn on the band, a bad one in a filled block."""
+        """Return a line of the large word. A fault is drawn in a filled block, anything else on the band."""
         letters = [large(letter) for letter in self.value.word]
         text = " ".join(letter[row] for letter in letters) if 0 <= row < ROWS else ""
         width = max(BLOCK, sum(len(letter[0]) + 1 for letter in letters) + 3)
-        style = {Tone.GOOD: "votes-ok", Tone.DIM: "ink-muted"}.get(self.value.tone, self._style("fill"))
+        style = _CALM.get(self.value.tone, self._style("fill"))
         return (Piece(f"  {text}".ljust(width), (style,)), self._blank(3))
 
-    def _texts(self, room: int, first: int) -> list[Line]:
-        """Return the answers in lines of at most `room` cells; the first one has `first`."""
+    def _pointer(self, side: Line) -> Line:
+        """Return an empty line below the verdict with the key that shows the rest."""
+        (blank, styles), *rest = side
+        key = Piece(crop(f"  {self.value.more}", len(blank) - 2), styles if rest else self._key_styles())
+        return (key, Piece(fit(" More", len(blank) - cells(key.text)), styles), *rest)
+
+    def _key_styles(self) -> tuple[str, ...]:
+        return (self._style("band"), Tone.PRESS.value) if self.look.truecolor else (self._style("ink"),)
+
+    def _texts(self, room: int, first: int, most: int) -> tuple[list[Line], bool]:
+        """Return at most `most` lines of `room` cells, of which the first has `first`, and whether something is cut.
+
+        The cause, which `who` begins with, gets its lines first; then the first clause of the next step; then the rest.
+        """
         said, band, ink = self.value, self._style("band"), self._style("ink")
-        # What to do next gets the most lines.
-        found: list[Line] = [(Piece(one, (ink,)),) for one in shortened(said.who, room, self._most - ROWS, first)]
+        head: Line = ()
         if said.next:
-            key = f"{neutral(said.key)} " if said.key else ""
-            press = (band, Tone.PRESS.value) if self.look.truecolor else (ink,)
-            head: Line = (Piece(key, press), Piece("next  ", (ink,)))
-            indent = _width(head)
-            for one in shortened(said.next, room - indent, self._most - len(found) - 1):
-                found.append((*head, Piece(one, (band,))))
-                head = (self._blank(indent),)
-        else:
-            found.append((Piece(crop(said.since, room), (band,)),))
-        if said.votes is not None:
-            bar, text = said.votes.bar(BARS[self.app.size.width >= WIDE]), str(said.votes)
-            bar = f"{bar}  " if bar and cells(bar) + GAP + cells(text) <= room else ""
-            style = "votes-ok" if said.tone is Tone.GOOD else ink
-            found.append((Piece(bar, (style,)), Piece(crop(text, room), (band,))))
-        return found + [()] * (ROWS - len(found))
+            head = (Piece(f"{neutral(said.key)} " * bool(said.key), self._key_styles()), Piece("next  ", (ink,)))
+        second, indent = said.next or said.since, _width(head)
+        cause = wrap(re.sub("; .*", f" {ELLIPSIS}", said.who), room, first)
+        least = len(shortened(second, room - indent, 1))
+        who = shortened(said.who, room, most - (least if len(cause) + least <= most else bool(second)), first)
+        if len(who) > most:
+            who = [*who[: most - 1], f"{wrap(who[most - 1], max(room - 2, 1))[0]} {ELLIPSIS}"]
+        below = shortened(second, room - indent, most - len(who))
+        is_cut = len(who) + len(below) > most
+        if is_cut:
+            below = [ELLIPSIS][: most - len(who)]
+        found: list[Line] = [(Piece(one, (ink,)),) for one in who]
+        found += [(*((self._blank(indent),) if y else head), Piece(one, (band,))) for y, one in enumerate(below)]
+        return found, is_cut or any(one.endswith(ELLIPSIS) for one in (*who, *below))
+
+    def _gauge(self, room: int) -> Line:
+        """Return the votes as a bar and in words. To fit, the bar shrinks first, and then the words."""
+        votes, longest = self.value.votes, BARS[self.app.size.width >= WIDE]
+        text = str(votes or "votes unknown")
+        if cells(text) + GAP + LEAST_BAR > room:
+            text = re.split("[:,]", text)[0]
+        width = max(min(longest, room - cells(text) - GAP), LEAST_BAR)
+        if votes and cells(votes.bar(width)) + GAP + cells(text) > room:
+            width -= 1  # for the mark
+        return self._bar(votes.bar(width) if votes else "·" * min(width, BARS[0]), f"  {text}")
+
+    def _small_gauge(self) -> Line:
+        votes = self.value.votes
+        text = f" {votes.present}/{votes.expected}  " if votes else " votes?  "
+        return self._bar(votes.bar(LEAST_BAR) if votes else "···", text)
+
+    def _bar(self, bar: str, text: str) -> Line:
+        band = self._style("band")
+        style = _CALM.get(self.value.tone, self._style("ink")) if self.value.votes else band
+        return (Piece(bar, (style,)), Piece(text, (band,)))
 
     def _corner(self) -> list[Line]:
         """Return the texts at the right ends of the lines, each in the first one that has room for it.
@@ -292,10 +344,9 @@ def large(letter: str) -> tuple[str, ...]:
 
 
 def shortened(text: str, width: int, most: int, first: int = 0) -> list[str]:
-    """Return a text in at most `most` lines, if there are so many parts: those that do not fit are left out whole."""
-    parts, width = _PART.split(text), max(width, 1)
+    """Return a text in `most` lines, unless its first clause needs more. Clauses are left out whole, from the end."""
+    ends, width = [one.start() for one in _CLAUSE_END.finditer(text) if one[1]], max(width, 1)
     lines = wrap(text, width, first)
-    while len(lines) > max(most, 1) and len(parts) > 1:
-        parts.pop()
-        lines = wrap(f"{' '.join(parts).rstrip(';,:')} …", width, first)
+    while len(lines) > max(most, 1) and ends:
+        lines = wrap(f"{text[: ends.pop()]} {ELLIPSIS}", width, first)
     return lines

@@ -77,6 +77,7 @@ _TABLE: Final[Mapping[str, tuple[str, str, str, str]]] = {
     "ink-err":    ("bold #fff1ef on #451519", "bold #3a0505 on #fbd9d5", "bold bright_white on red", "bold reverse"),
     "ink-muted":  ("bold #f7fafd",           "bold #0a1017",           "bold bright_white",       "bold"),
     "votes-ok":   ("#46d3a2 on #12251f",     "#00714f on #dff2ea",     "bright_green",            ""),
+    "votes-press": ("#69b7ff on #171e29",    "#0a5bb0 on #eaf0f7",     "bright_cyan",             ""),
     # A cluster's own label, in the colour that its user has chosen.
     **{colour: (f"bold {colour}", f"bold {colour}", f"bold {colour}", "bold") for colour in LABELS},
 }

@@ -35,8 +35,6 @@ WIDE, HIGH = 100, 32
 """The smallest terminal with large letters."""
 LEAST_WIDTH, LEAST_HEIGHT = 60, 18
 """On a smaller terminal there is only the band."""
-LEAST_ANSWERS = 5
-"""Lines that the answers in the band may take on any terminal; on larger ones it is a quarter."""
 
 
 def key_of(screen: Screen[Any], name: str) -> str:
@@ -122,7 +120,7 @@ class Page(UserKeysScreen[None]):
         self.set_class(width >= WIDE, "-wide")
         is_large = width >= WIDE and height >= HIGH and self.band.look.large
         form = Form.TITLE if self.place and not is_tiny else Form.LARGE if is_large else Form.BADGE
-        self.band.take_form(form, height if is_tiny else max(height // 4, LEAST_ANSWERS))
+        self.band.take_form(form, height if is_tiny else 0)
         if self.has_class("-tiny") and not is_tiny:
             self.call_after_refresh(self.focus_next)  # what is hidden loses the focus
         self.set_class(is_tiny, "-tiny")
@@ -134,7 +132,9 @@ class Page(UserKeysScreen[None]):
 
     def show_age(self, view: View | None) -> None:
         """Show the verdict and the age of the data, when nothing else has changed."""
-        self.band.value = headline(view, self.place, key_of(self, "next-step"), at_stake=self._at_stake)
+        said = headline(view, self.place, key_of(self, "next-step"), at_stake=self._at_stake)
+        has_more = view is not None and view.alarms and not self.has_class("-tiny")
+        self.band.value = said._replace(more=key_of(self, "alarms")) if has_more else said
 
     @property
     def place(self) -> str:
