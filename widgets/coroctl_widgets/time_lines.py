@@ -109,6 +109,8 @@ class Timeline(NamedTuple):
     """A moment whose column is marked in all lanes."""
     label: str = ""
     """Stands in a line of its own, below the marked column."""
+    has_axis: bool = True
+    """Without the line of the axis, there are only the lanes."""
 
 
 class Scale(NamedTuple):
@@ -142,13 +144,13 @@ class TimeLines(LineWidget):
     @property
     def needed(self) -> int:
         """The height that shows every line."""
-        return 1 + len(self.value.lanes) + bool(self.value.label)
+        return self.value.has_axis + len(self.value.lanes) + bool(self.value.label)
 
     def watch_value(self) -> None:
         self.repaint()
 
     def line(self, y: int) -> Line:
-        return painted(self.value, y, self.size.width)
+        return painted(self.value, y + (not self.value.has_axis), self.size.width)
 
 
 def painted(value: Timeline, y: int, width: int) -> Line:

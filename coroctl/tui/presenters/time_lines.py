@@ -99,6 +99,13 @@ def timeline(now: Present, period_s: float = DAY_S, most: int = MOST_NODES, firs
     return Timeline(f"Last {SPANS[span]}", now.end - span, now.end, tuple(lanes))
 
 
+def brief(now: Present) -> Timeline:
+    """Return the service's lane alone. It has no axis, so its name says how far it goes back."""
+    whole = timeline(now, most=0)
+    lanes = (lane._replace(name=whole.title.lower()) for lane in whole.lanes if lane.periods)
+    return whole._replace(lanes=tuple(lanes), has_axis=False)
+
+
 def _period(story: Story, now: Present, begin: float, end: float, mark: Mark, name: str = "") -> Period:
     """Return a period. What lasted when the records were read still does, because every change has them read again."""
     return Period(begin, now.end if end >= story.past.until else end, mark, name)
