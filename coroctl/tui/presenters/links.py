@@ -7,8 +7,10 @@ from math import log10
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.analysis.alarms import Alarm, Kind
+from coroctl.analysis.alarms.link_states import addresses, link_states
 from coroctl.analysis.alarms.links import Parted, Partition, parted, reachability
-from coroctl.model import NodeStatus, label
+from coroctl.model import NodeStatus, label, named
+from coroctl.words import listed
 from coroctl_widgets import Align, Cell, Column, Note, Row, Tone, spark
 from coroctl_widgets.table.columns import GAP
 
@@ -242,3 +244,28 @@ def no_links(snapshot: Snapshot) -> str:
     """Return the reason why the table is empty."""
     gaps = [gap.reason for gap in snapshot.gaps if gap.what == "links"]
     return gaps[0] if gaps else snapshot.reason or f"{snapshot.viewer} has no links"
+
+
+def node_cells(snapshot: Snapshot) -> dict[NodeId, Cell]:
+    """Return each node's cell in the column Links."""
+    cells = {}
+    for node, tally in link_states(snapshot).tallies.items():
+        calm = Tone.DIM if tally.is_partial or not tally.total else Tone.NORMAL
+        cells[node] = Cell(str(tally), calm if tally.up == tally.total else Tone.WARN if tally.up else Tone.BAD)
+    return cells
+
+
+def problems(snapshot: Snapshot, node: NodeId) -> tuple[Note, ...]:
+    """Return a line for each of a node's links that is down, and a grey one for those that are not seen."""
+    own = [link for link in link_states(snapshot).links if node in link.pair and link.expected and not link.up]
+    ends = [(link, other) for link in own for other in link.pair if other != node]
+    found = []
+    for number in sorted({link.number for link in own if link.is_fault}):
+        others = [other for link, other in ends if link.is_fault and link.number == number]
+        known = addresses(snapshot)
+        path = " to ".join(known.get((one, number), "?") for one in ((node,) if others[1:] else (node, *others)))
+        names = listed((named(snapshot, other) for other in others), 3)
+        found.append(Note(f"link {number} to {names} is down ({path})", Tone.WARN))
+    if unseen := {named(snapshot, other): None for link, other in ends if link.up is None}:
+        found.append(Note(f"its links to {listed(unseen, 3)} are not seen from here", Tone.DIM))
+    return tuple(found)
