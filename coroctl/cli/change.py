@@ -189,6 +189,10 @@ def preflight_lines(
         if verbose or check.verdict is not Verdict.PASS or check.name == _MAY_COME_BACK
     ]
     effects = [(topic(effect.what), plain(effect.text)) for effect in preflight_result.effects]
+    happens = [
+        f"What {'would' if preflight_result.failing(operation.force) else 'will'} happen:",
+        *map(folded, _indented(effects)),
+    ]
     difference = [
         "Changes to corosync.conf:",
         *(f"  {plain(line)}".rstrip() for line in preflight_result.difference),
@@ -197,12 +201,7 @@ def preflight_lines(
         f"Preflight: {' '.join(filter(None, words))}: {count}",
         *_indented(rows),
         *(difference if preflight_result.difference else []),
-        *(
-            []
-            if preflight_result.nothing
-            else [f"What {'would' if preflight_result.failing(operation.force) else 'will'} happen:"]
-        ),
-        *([] if preflight_result.nothing else map(folded, _indented(effects))),
+        *(happens if effects and not preflight_result.nothing else []),
         *([f"From the command line: {command} --yes"] if verbose else []),
     ]
 
@@ -221,6 +220,7 @@ def report_lines(report: Report) -> list[str]:
             role_name(node.role),
         )
         for node in report.nodes
+        if report.verdict != "refused"
     ]
     return [*([plain(report.sentence)] if report.done else []), *_indented(rows)]
 

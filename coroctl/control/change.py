@@ -7,6 +7,7 @@ block; the console calls them on a thread. This module prints nothing.
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING, NamedTuple, Protocol
@@ -36,6 +37,8 @@ ANSWER_S = 5.0
 """How long a completed switchover waits for the service's first answer, in order to show the downtime."""
 ATTEMPTS = 3
 """How often a preflight is requested if its forecast is late. The daemon goes on computing it meanwhile."""
+MOVED_ON = "changed since you looked"
+_INTERNALS = re.compile(rf"{MOVED_ON}: the (term |(configuration|file) is \d)")
 
 
 class Step(NamedTuple):
@@ -167,6 +170,8 @@ def follow(
 ) -> Report:
     """Have the daemon make the change, and follow it until its outcome is known or the time is up."""
     begin, is_told = daemon.now(), False
+    held: list[Step] = []  # Until the change is accepted, what happens may be a failover or another change.
+    tell: Callable[[Step], object] = held.append
     progress = (
         VmProgress(operation, daemon.names(), daemon.vms())
         if operation.action in ABOUT_VMS
@@ -185,10 +190,13 @@ def follow(
             is_told = True
             on_step(Step(daemon.now() - begin, "requested"))
         for line in news(wait_s, answer):
-            on_step(Step(daemon.now() - begin, line))
+            tell(Step(daemon.now() - begin, line))
 
     outcome = daemon.ask(lambda answer: look(LOOK_AGAIN_S, answer))
     look(0)
+    tell = on_step
+    for step in held if outcome.verdict != "refused" else ():
+        tell(step)
     made = outcome.verdict == "ok"
     missing = _settle(progress, look, daemon.now) if made else ""
     if not made:
@@ -197,7 +205,12 @@ def follow(
     moves = moves and not (made and preflight.removes_this_node)  # this node cannot see who serves then
     if missing and (why := progress.failure()):
         return Report(progress.failed, why, "", progress.nodes(made=True), took_s, moves)
-    return Report(outcome.verdict, outcome.why, missing, progress.nodes(made=made), took_s, moves)
+    return Report(outcome.verdict, in_plain_words(outcome.why), missing, progress.nodes(made=made), took_s, moves)
+
+
+def in_plain_words(why: str) -> str:
+    """Replace a refusal that names terms or hashes. The lease holder and earlier releases send only that sentence."""
+    return f"{MOVED_ON}: the master or the configuration is no longer the same" if _INTERNALS.match(why) else why
 
 
 class _LocalDaemon:

@@ -43,6 +43,8 @@ class PreflightResult(NamedTuple):
     """Whether the node that was asked is not in the list afterwards, and so cannot follow the change."""
     host: str = ""
     """The host that was asked over ssh; empty for this node. It is not sent."""
+    downtime_s: float | None = None
+    """How long clients are expected to wait in the switchover; None if there is none, or no forecast."""
 
     @property
     def lacks_forecast(self) -> bool:

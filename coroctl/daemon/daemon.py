@@ -159,7 +159,7 @@ class Daemon:
                 self.reporter.answer_to,
                 lambda edit, wanted: drafted(edit, wanted, file.now.data, self._files, file.draft_settings),
                 vm_core_loop,
-                Forecaster(self._snapshot, note).predict,
+                Forecaster(self._snapshot, note, self.node_info.steps).predict,
                 self._setting_trials.everywhere,
             )
         )

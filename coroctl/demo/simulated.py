@@ -32,6 +32,7 @@ from coroctl.decision.operator_requests import COLD, ChangeKind, Edit
 from coroctl.decision.vms.facts import facts_of
 from coroctl.demo.records import SAMPLE_S, RecordingCluster
 from coroctl.demo.story import ENCORE_S, NIGHT, PRIOS, STORY, Act, populated
+from coroctl.errors import CoroctlError
 from coroctl.model import Link, Mastership, Node, NodeId, NodeStatus, Snapshot, Source
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import Cluster, edited
@@ -55,6 +56,7 @@ LATE_S = 1.0
 ANSWER_S = 30.0
 """How long the answer to a request is waited for, in virtual seconds."""
 
+NO_SETTINGS = "The simulated cluster's settings cannot be changed: it has no hosts on which to check a value."
 MASTERSHIP = Mastership(address="10.0.0.100/32", device="eth0", service="vmmgr.service", membership_ms=3500)
 _NAMES = {NodeId(number): f"node{number}" for number in range(1, len(PRIOS) + 1)}
 _SHOWN = events.HISTORY | {"recovered", "machine-paused", "machine-granted"}
@@ -114,6 +116,8 @@ class Simulated:
         """Run the daemon's own checks."""
         from coroctl.workers.forecast import predict
 
+        if operation.action is ChangeKind.SET:
+            raise CoroctlError(NO_SETTINGS)
         with self._lock:
             node = _observer(self._cluster)
             assert node.state is not None
@@ -125,7 +129,7 @@ class Simulated:
             looked_up = LookedUp(Draft(settings=after), Fit(""), Lookup())
             if edit.verb in MAY_MOVE_ROLE:
                 change = question(surveyed(node.state, now), plan)
-                looked_up = looked_up._replace(prediction=predict(_status(node), change))
+                looked_up = looked_up._replace(prediction=predict(_status(node), change, self._cluster.records))
             return run_checks(node.state, now, _facts(node), plan, None, looked_up, _known(node))
 
     def carry_out(

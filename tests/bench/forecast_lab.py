@@ -10,6 +10,7 @@ from contextlib import suppress
 from random import Random
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from coroctl.analysis.history.records import records_of
 from coroctl.decision.actions import Step
 from coroctl.decision.lease_types import PASSING
 from coroctl.errors import LabError
@@ -17,7 +18,6 @@ from coroctl.lab import lifecycle as labs
 from coroctl.lab.host.processes import this_process
 from coroctl.lab.lifecycle import Wanted
 from coroctl.lab.vms import vms
-from coroctl.sources.history.read import records_of
 from tests.lab.corolistener.cluster import edit
 from tests.lab.lab import Lab
 

@@ -38,7 +38,8 @@ def test_a_clean_stop_is_explained_with_the_command_to_run_and_the_downtime_of_t
     snapshot, vms = state
     found = forecast(snapshot, vms, Question(stopped=(1,)))
     found = found._replace(service=found.service._replace(downtime_s=0.012, begins_s=1.0, ready_s=21.0))
-    assert dict(text.lines(found, snapshot))["virtual IP"] == "does not answer for less than 0.1 s"
+    assert dict(text.lines(found, snapshot))["downtime"] == "about 20 s, until the service runs on node2"
+    assert "node2 takes over after about 20 s" in text.headline(found, snapshot)
     said = "\n".join(ok_to_stop_command.lines(answer(snapshot, found), ["node1"], snapshot))
     assert "db and mail would stay down: a node that shuts down cleanly keeps its VMs" in said
     assert "node2 becomes master, after about 20 s of downtime" in said
@@ -79,12 +80,11 @@ def said(snapshot, vms, question, topic):
 
 def test_the_loss_of_the_master_in_words(state):
     assert text.whole(forecast(*state, MASTER_FAILS), state[0]) == [
-        "If node1 fails now: node2 takes over after about 2.2 s; 2 VMs restart after about 6.4 s.",
+        "If node1 fails now: node2 takes over after about 2.9 s; 2 VMs restart after about 6.4 s.",
         "",
         "  quorum      kept: 2 of 3 votes, 2 needed",
         "  master      node2 takes over from node1",
-        "  virtual IP  does not answer for about 2.2 s",
-        "  service     runs on node2 after about 2.9 s",
+        "  downtime    about 2.9 s, until the service runs on node2",
         "  VMs         db and mail restart on node3 after about 6.4 s",
         "  memory      enough; free afterwards: 48 GiB on node3",
         "  also        node1 is fenced",

@@ -22,7 +22,7 @@ from coroctl.words import size
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from coroctl.analysis.forecast.values import Forecast, Move, Service
+    from coroctl.analysis.forecast.values import Forecast, Move
     from coroctl.model import Manager, Mastership, Node, NodeId, Snapshot, View
 
 LAG_BYTES: Final = 16 << 20
@@ -227,17 +227,10 @@ def _is_silent(view: View) -> bool:
     return view.availability is None and (view.problem is None or view.problem.code in NO_CONTACT)
 
 
-def _downtime_s(service: Service) -> float | None:
-    """Return how long clients wait: the virtual IP answers before the service has started."""
-    if service.ready_s is None:
-        return service.downtime_s
-    return max(service.downtime_s or 0, service.ready_s - service.begins_s)
-
-
 def _interruptions(snapshot: Snapshot, forecast: Forecast) -> Iterator[Note]:
     service = forecast.service
     if service is not None and service.after not in (None, service.before):
-        yield Note("master-changes", {"node": service.after, "downtime": _downtime_s(service)})
+        yield Note("master-changes", {"node": service.after, "downtime": service.unserved_s})
     groups: dict[tuple[str, NodeId, float | None], list[str]] = {}
     for move in forecast.moves:
         if move.target is not None:

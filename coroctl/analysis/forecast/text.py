@@ -53,7 +53,7 @@ def headline(found: Forecast, snapshot: Snapshot) -> str:
     if down := [move for move in found.moves if move.target is None]:
         parts.append(f"{_counted(down)} {agreeing(len(down), 'stays', 'stay')} down")
     if service is not None and service.after is not None and service.after != service.before:
-        parts.append(f"{named(snapshot, service.after)} takes over{_after(service.downtime_s)}")
+        parts.append(f"{named(snapshot, service.after)} takes over{_after(service.unserved_s)}")
     if moved := [move for move in found.moves if move.target is not None and not move.live]:
         last_s = max((move.after_s for move in moved if move.after_s is not None), default=None)
         parts.append(f"{_counted(moved)} {agreeing(len(moved), 'restarts', 'restart')}{_after(last_s)}")
@@ -107,10 +107,9 @@ def _service(service: Service | None, snapshot: Snapshot) -> dict[str, Iterable[
         return {"master": [f"{after} stays master"]}
     former = f" from {named(snapshot, service.before)}" if service.before not in (None, service.after) else ""
     found: dict[str, Iterable[str]] = {"master": [f"{after} takes over{former}"]}
-    if mastership is not None and mastership.address and service.downtime_s is not None:
-        found["virtual IP"] = [f"does not answer for {roughly(service.downtime_s)}"]
-    if mastership is not None and mastership.service:
-        found["service"] = [f"runs on {after}{_after(service.ready_s)}"]
+    if service.unserved_s is not None:
+        until = f", until the service runs on {after}" if mastership is not None and mastership.service else ""
+        found["downtime"] = [f"{roughly(service.unserved_s)}{until}"]
     return found
 
 

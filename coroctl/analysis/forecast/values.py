@@ -11,6 +11,9 @@ from coroctl.changes import ChangeKind
 from coroctl.decision.settings import Member
 from coroctl.model import NodeId
 
+MEASURED_WITHIN_S = 30 * 86_400.0
+"""A forecast uses the durations that the nodes have recorded in this time."""
+
 
 class Change(NamedTuple):
     """An operator's change of the configuration."""
@@ -85,6 +88,13 @@ class Service(NamedTuple):
     """Why no node serves afterwards."""
     eligible: tuple[NodeId, ...] = ()
     """The nodes that could be master afterwards."""
+
+    @property
+    def unserved_s(self) -> float | None:
+        """The downtime that clients feel, which is the one to show: the virtual IP answers before the service does."""
+        if self.ready_s is None:
+            return self.downtime_s
+        return max(self.downtime_s or 0, self.ready_s - self.begins_s)
 
 
 class Move(NamedTuple):

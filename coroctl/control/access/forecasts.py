@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from contextlib import suppress
 from functools import cache, partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
 
+from coroctl.analysis.forecast.values import MEASURED_WITHIN_S
 from coroctl.errors import CoroctlError
 from coroctl.sources import qnetd
 from coroctl.sources.managers import forecast as managers
@@ -22,7 +23,6 @@ if TYPE_CHECKING:
 
     Events = Callable[[float], Iterable[Record]]
 
-MEASURED_WITHIN_S: Final = 30 * 86_400.0
 _measured: WeakKeyDictionary[ClusterAccess, tuple[object, Times]] = WeakKeyDictionary()
 
 

@@ -16,7 +16,7 @@ from coroctl.interpreter import command
 from coroctl.typed_json import plain, read
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable
+    from collections.abc import Awaitable, Callable, Hashable
 
     from coroctl.analysis.forecast.values import Change
     from coroctl.daemon.event_log.entries import Note
@@ -30,7 +30,11 @@ KEPT_S = 15.0
 
 
 class Forecaster:
-    def __init__(self, status: Callable[[], Json], note: Note) -> None:
+    def __init__(
+        self, status: Callable[[], Json], note: Note, steps: Callable[[], Awaitable[list[str]]] | None = None
+    ) -> None:
+        """`steps` returns the events from which the service's usual times are taken."""
+        self._steps = steps
         self._status = status
         self._note = note
         self._tasks: dict[Hashable, asyncio.Task[Prediction]] = {}
@@ -42,7 +46,7 @@ class Forecaster:
             if sum(not task.done() for task in self._tasks.values()) >= MOST_PROCESSES:
                 return _failed("other forecasts are running; try again")
             try:
-                request = json.dumps({"status": self._status(), "change": plain(change)}).encode()
+                request = {"status": self._status(), "change": plain(change)}
             except Exception as error:  # noqa: BLE001 - not even a bug in a forecast may end the daemon
                 return self._logged(_internal(error))
             self._tasks[key] = asyncio.create_task(self._guarded(request))
@@ -50,9 +54,10 @@ class Forecaster:
         done, _ = await asyncio.wait({self._tasks[key]}, timeout=within_s)
         return done.pop().result() if done else _failed("the simulation has not finished yet; try again")
 
-    async def _guarded(self, request: bytes) -> Prediction:
+    async def _guarded(self, request: Json) -> Prediction:
         try:
-            return self._logged(await _computed(request))
+            steps = await self._steps() if self._steps else []
+            return self._logged(await _computed(json.dumps({**request, "steps": steps}).encode()))
         except Exception as error:  # noqa: BLE001 - as above
             return self._logged(_internal(error))
 

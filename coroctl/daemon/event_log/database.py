@@ -157,13 +157,14 @@ def read_since(path: Path, after: int, limit: int) -> list[StoredEvent]:
     return _read(path, "id > ? ORDER BY id", after, limit)
 
 
-def read_newest(path: Path, since_us: float, limit: int) -> list[StoredEvent]:
+def read_newest(path: Path, since_us: float, limit: int, *, steps: bool = False) -> list[StoredEvent]:
     """Return the newest `limit` rows from that moment on, oldest first. Raises sqlite3.Error.
 
     The search ends at the newest row that is older. Rows before it are none of these, whatever a wrong clock gave them.
     """
     last_older = "SELECT id FROM events WHERE time_us < ?1 ORDER BY id DESC LIMIT 1"
-    return _read(path, f"id > coalesce(({last_older}), -1) ORDER BY id DESC", since_us, limit)[::-1]
+    kind = "AND event = 'step'" if steps else ""
+    return _read(path, f"id > coalesce(({last_older}), -1) {kind} ORDER BY id DESC", since_us, limit)[::-1]
 
 
 def _read(path: Path, which: str, number: float, limit: int) -> list[StoredEvent]:

@@ -210,14 +210,16 @@ class EventLog:
         last = rows[-1].id if rows else after
         return (rows + [recent[number] for number in sorted(recent) if number > last])[:limit]
 
-    async def newest(self, since_us: float, limit: int) -> list[StoredEvent]:
+    async def newest(self, since_us: float, limit: int, *, steps: bool = False) -> list[StoredEvent]:
         """Return the newest `limit` rows from that moment on, oldest first; from memory if the database lacks them."""
         recent = {row.id: row for row in (*self._tail, *self._stored.waiting()) if row.time_us >= since_us}
         try:
-            stored = {row.id: row for row in await asyncio.to_thread(read_newest, self._path, since_us, limit)}
+            stored = {
+                row.id: row for row in await asyncio.to_thread(read_newest, self._path, since_us, limit, steps=steps)
+            }
         except sqlite3.Error:
             stored = {}
-        return [row for _, row in sorted((stored | recent).items())][-limit:]
+        return [row for _, row in sorted((stored | recent).items()) if not steps or row.event == "step"][-limit:]
 
     async def close(self, within_s: float = 2.0) -> bool:
         """Write the waiting rows and end the thread. Return False if the disk was too slow for that."""
@@ -336,7 +338,7 @@ def _fresh_start() -> int:
 async def newest_events(event_log: EventLog, wanted: LogWanted) -> AsyncGenerator[bytes, None]:
     """Yield the wanted events, the oldest first, as pieces of a log (docs/reference/sockets.md)."""
     since_us = float("-inf") if wanted.since is None else wanted.since * 1e6
-    found = await event_log.newest(since_us, wanted.lines + 1)
+    found = await event_log.newest(since_us, wanted.lines + 1, steps=wanted.steps)
     kept = found[max(len(found) - wanted.lines, 0) :]
     for start in range(0, len(kept), PIECE):
         lines = [[row.time_us / 1e6, json.dumps(as_json(row))] for row in kept[start : start + PIECE]]

@@ -53,6 +53,8 @@ class LogWanted(NamedTuple):
     context: int = 0
     """The number of lines around each match."""
     follow: bool = False
+    steps: bool = False
+    """Of the events, return only the steps of role changes. An earlier release ignores this, and sends all kinds."""
 
 
 def log_wanted(row: Mapping[str, Any]) -> LogWanted:
@@ -72,6 +74,7 @@ def log_wanted(row: Mapping[str, Any]) -> LogWanted:
         flag(row, "invert"),
         0 if row.get("context") is None else whole_number(row, "context", 0, MOST_CONTEXT),
         flag(row, "follow"),
+        flag(row, "steps"),
     )
 
 

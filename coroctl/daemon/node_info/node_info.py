@@ -8,9 +8,11 @@ from __future__ import annotations
 
 import asyncio
 import json
-from contextlib import aclosing
+import time
+from contextlib import aclosing, suppress
 from typing import TYPE_CHECKING, Any
 
+from coroctl.analysis.forecast.values import MEASURED_WITHIN_S
 from coroctl.conf.document import Document
 from coroctl.daemon.event_log.event_log import EventLog, newest_events
 from coroctl.daemon.event_log.log_query import LogName, LogWanted, as_row
@@ -45,6 +47,7 @@ PEER_S = 4.0
 """Seconds to wait for another node, which may have to start a process."""
 FIT_S = 2.0
 SYSTEMD_S = 1.0
+STEPS_S, MOST_STEPS = 0.7, 200
 
 
 class NodeInfo:
@@ -89,6 +92,20 @@ class NodeInfo:
                     if last:
                         return
         raise ReaderError("the log transfer was interrupted")
+
+    async def steps(self) -> list[str]:
+        """Return the events with the times of the service's stops and starts, from the nodes that answer soon."""
+        wanted = LogWanted(LogName.EVENTS, MOST_STEPS, time.time() - MEASURED_WITHIN_S, steps=True)
+        found: list[str] = []
+
+        async def fetch(node: NodeId) -> None:
+            with suppress(CoroctlError, TimeoutError):
+                async with asyncio.timeout(STEPS_S), aclosing(self.log(node, wanted)) as pieces:
+                    async for piece in pieces:
+                        found.extend(text for _, text in json.loads(piece)["lines"])
+
+        await asyncio.gather(*map(fetch, {self._node, *self._network.heard()}))
+        return found
 
     async def hosts(self, nodes: Collection[NodeId]) -> dict[str, Any]:
         """Return data about each node's host, or why it is unknown; in bounded time."""

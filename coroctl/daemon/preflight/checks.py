@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.preflight.inputs import Subject
 
 VIEW, IDLE = "view", "idle"
+NO_MASTER = "there is no master to make the change"
 VMS_SHOWN = 8
 _CHECKED = [reason for reason, _ in ADDRESS_CHECKS]
 WITH_CARRIER = (None, *_CHECKED[_CHECKED.index(Reason.UPLINK) + 1 :])
@@ -54,7 +55,7 @@ def quorate_here(subject: Subject) -> Iterator[Check]:
 def _holder(subject: Subject) -> Iterator[Check]:
     holder = surveyed_holder(subject.ctx)
     well = f"{subject.label(holder.node)} holds the lease and will make the change" if holder else ""
-    yield safe("holder", well, "no node holds the lease, so no node can make the change")
+    yield safe("holder", well, NO_MASTER)
 
 
 def _current(subject: Subject) -> Iterator[Check]:
@@ -121,10 +122,11 @@ def view(subject: Subject) -> Iterator[Check]:
     identity, seen = subject.plan.wanted, Identity(subject.seen.version, subject.seen.digest)
     moved = []
     if holder is not None and holder.lease_id.term != subject.seen.term:
-        moved.append(f"the term is {holder.lease_id.term}, not {subject.seen.term}")
+        master = master_of(subject.ctx)
+        moved.append(f"{subject.label(master)} has become master" if master else "the master has changed")
     if identity != seen:
-        moved.append(f"the configuration is {identity}, not {seen}")
-    yield safe(VIEW, "" if moved else "term and configuration have not changed", " and ".join(moved))
+        moved.append("the configuration was changed")
+    yield safe(VIEW, "" if moved else "master and configuration have not changed", ", and ".join(moved))
 
 
 def _source(subject: Subject) -> Iterator[Check]:
@@ -281,7 +283,7 @@ def _configuration(subject: Subject) -> Iterator[Check]:
     if identity == ctx.decided.identity:
         yield Check("configuration", Verdict.PASS, f"{subject.label(node)} has the cluster's file")
     else:
-        text = f"{subject.label(node)} has {identity}, not the cluster's file: nodes that have it are preferred"
+        text = f"{subject.label(node)} does not have the cluster's file: nodes that have it are preferred"
         yield Check("configuration", _grave(subject), text)
 
 

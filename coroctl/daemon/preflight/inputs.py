@@ -45,6 +45,10 @@ class Prediction(NamedTuple):
     """Whether the forecast could not be computed, as opposed to a state from which none can start."""
     fatal: str = ""
     """The sentence that the cluster would not survive one more failure afterwards; empty if it would."""
+    downtime_s: float | None = None
+    """How long clients are not served."""
+    is_timed: bool = False
+    """Whether the service's stop and start were measured, and not assumed."""
 
 
 NOT_ASKED = Prediction(why="no forecast was requested")

@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING
 
 from coroctl.catalogue import reasons
 from coroctl.changes import ChangeKind, Effect, Seen
-from coroctl.control.preflight import SILENCE_MS, PreflightResult
+from coroctl.control.preflight import PreflightResult
 from coroctl.daemon.preflight import checks, proxmox_check, replica_checks, setting_checks, vm_checks, votes
 from coroctl.daemon.preflight.inputs import Known, LookedUp, Plan, RoleMove, Subject
 from coroctl.daemon.preflight.observed import master_of, surveyed, surveyed_holder
 from coroctl.daemon.preflight.role_move import STAYS, is_predicted, may_move_role, role_move
 from coroctl.decision.config.closed_ports import is_readmission
 from coroctl.model import rank
-from coroctl.words import listed
+from coroctl.words import listed, roughly
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
@@ -73,6 +73,7 @@ def run_checks(
         risks_quorum=votes.quorum_at_risk(subject),
         difference=looked_up.draft.lines if plan.verb in WHOLE else (),
         removes_this_node=plan.after.member(ctx.instance.node) is None,
+        downtime_s=looked_up.prediction.downtime_s if forecast.loses and forecast.gains else None,
     )
 
 
@@ -206,13 +207,17 @@ def _address(subject: Subject) -> str:
         moves = f"{what} leaves {subject.label(loses)}, and {subject.label(gains)} takes {others}"
     if subject.without_systemd is not None:
         return f"{moves} when systemd answers on {subject.label(subject.without_systemd)}"
-    settings = subject.ctx.files.settings
-    if settings.replica_sync is not None or settings.service_first:
-        return f"{moves} {_when(subject)}; the downtime lasts until the service has started there"
-    silence = (
-        f"with a downtime of less than {SILENCE_MS / 1000:g} s" if mastership.address else "without a gap in the lease"
-    )
-    return f"{moves} {_when(subject)}, {silence}"
+    return f"{moves} {_when(subject)}{_downtime(subject)}"
+
+
+def _downtime(subject: Subject) -> str:
+    """Describe how long clients wait. No time is assumed for the start of a database."""
+    prediction, is_database = subject.looked_up.prediction, subject.ctx.files.settings.replica_sync is not None
+    if prediction.downtime_s is None or (is_database and not prediction.is_timed):
+        return "; the downtime lasts until the service has started there"
+    text = f", with {roughly(prediction.downtime_s)} of downtime"
+    is_assumed = subject.facts.mastership.service and not prediction.is_timed
+    return f"{text} if the service is quick (not measured yet)" if is_assumed else text
 
 
 def _other_ips(subject: Subject) -> str:

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.catalogue import reasons
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
-from coroctl.daemon.preflight.checks import Finder, quorate_here, safe, view, way_to_empty
+from coroctl.daemon.preflight.checks import NO_MASTER, Finder, quorate_here, safe, view, way_to_empty
 from coroctl.daemon.preflight.observed import master_of, surveyed_holder
 from coroctl.daemon.status.vms import notices, waits
 from coroctl.decision.lease.former_holders import waited_for
@@ -82,7 +82,7 @@ def stops_vm(subject: Subject) -> bool:
 def _holder(subject: Subject) -> Iterator[Check]:
     holder = surveyed_holder(subject.ctx)
     if holder is None:
-        yield safe("holder", "", "no node holds the lease, so no node can make the change")
+        yield safe("holder", "", NO_MASTER)
     else:
         name = subject.label(holder.node)
         well = f"{name} is master and will make the change" if master_of(subject.ctx) == holder.node else ""

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import json
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.history.evidence.live import EARLIER_S, read_logs
+from coroctl.analysis.history.records import records_of
 from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import Past, Record, Story
 from coroctl.model import NodeId
@@ -67,23 +67,3 @@ def _records(answers: Answers) -> Iterator[Record]:
 
 def _by_time(records: Iterable[Record]) -> tuple[Record, ...]:
     return tuple(sorted({(one.node, one.id): one for one in records}.values(), key=lambda one: one.at))
-
-
-def records_of(node: NodeId, lines: Iterable[str]) -> Iterator[Record]:
-    """Yield the events that a node has sent, and skip malformed lines."""
-    for text in lines:
-        try:
-            told = json.loads(text)
-            yield Record(
-                node,
-                int(told["id"]),
-                told["time_us"] / 1e6,
-                str(told["event"]),
-                str(told["level"]),
-                dict(told["details"]),
-                told["actor"] or "",
-                told["origin"] or "",
-                str(told["line"]),
-            )
-        except (ValueError, KeyError, TypeError, RecursionError):
-            continue

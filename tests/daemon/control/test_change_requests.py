@@ -220,7 +220,7 @@ async def test_two_operators_at_once(tmp_path: Path) -> None:
         assert sorted(report.verdict for report in reports) == ["ok", "refused"]
         assert [report.why[:24] for report in reports if report.why] == ["changed since you looked"]
         late = await done(cluster, TWO, OperationRequest(ChangeKind.PRIORITY, THREE, 7), outlooks[ONE])
-        assert late.why.startswith("changed since you looked: the configuration is 2:")
+        assert late.why.startswith("changed since you looked: the configuration was changed")
 
 
 async def test_the_same_id_twice_is_one_change(tmp_path: Path) -> None:
