@@ -91,6 +91,13 @@ def can_lose(snapshot: Snapshot) -> int | None:
     return margin(snapshot).can_lose
 
 
+def some_can_fail(snapshot: Snapshot) -> bool:
+    """Return whether there is a member whose failure the cluster survives."""
+    if not snapshot.quorate or (snapshot.mastership is not None and snapshot.master is None):
+        return False
+    return len(margin(snapshot).fatal) < sum(node.status is NodeStatus.JOINED for node in snapshot.nodes)
+
+
 def fails_over(snapshot: Snapshot) -> bool:
     """Return whether another node would take the master's place by itself, even if commits or VMs then wait."""
     found = margin(snapshot)

@@ -67,7 +67,7 @@ def test_what_it_rests_on() -> None:
     assert line(WELL, "seen from") == "seen from n1 (1), source corosync"
     assert (
         line(WELL, "votes")
-        == "votes     2 of 2 expected, quorum 2, not every node can fail safely, flags Quorate 2Node"
+        == "votes     2 of 2 expected, quorum 2, no node can fail safely, flags Quorate 2Node"
     )
     assert line(WELL, "ring") == "ring      1.a"
     assert line(WELL, "config") == "config    version 7, sha256 abababababab (/etc/corosync/corosync.conf)"

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Alarm", "ClusterVerdict", "Kind", "NextStep", "Severity", "State", "alarms", "judge", "next_step"]
 
-_ORDER: Final = {key: (row.impact, place) for place, (key, row) in enumerate(ROWS.items())}
+_ORDER: Final = {key: (row.rank, place) for place, (key, row) in enumerate(ROWS.items())}
 
 
 def alarms(snapshot: Snapshot, now: float) -> tuple[Alarm, ...]:

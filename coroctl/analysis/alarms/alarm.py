@@ -86,6 +86,10 @@ class Alarm(NamedTuple):
         """The number of the link to `node` that has the problem; None if it is not about a link."""
         return self.finding.fields.get("link")
 
+    @property
+    def is_forecast(self) -> bool:
+        return self.finding.key in ROWS and ROWS[self.finding.key].is_forecast
+
     def consequences(self) -> set[tuple[str, NodeId | None]]:
         """Return the key and the node of each alarm that may follow from this one."""
         row, fields = ROWS.get(self.finding.key), self.finding.fields

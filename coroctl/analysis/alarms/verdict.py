@@ -65,7 +65,8 @@ class ClusterVerdict(NamedTuple):
     @property
     def reason(self) -> str:
         """`fact` and `trouble` in one sentence."""
-        return (", but " if self.state in _WORKS else ": ").join(filter(None, (self.fact, self.trouble)))
+        contrast = "; " if " but " in self.trouble else ", but "
+        return (contrast if self.state in _WORKS else ": ").join(filter(None, (self.fact, self.trouble)))
 
 
 _WORKS: Final = frozenset({State.SERVING, State.QUORATE, State.AT_RISK})

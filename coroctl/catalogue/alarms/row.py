@@ -71,3 +71,14 @@ class AlarmRow(NamedTuple):
     @property
     def code(self) -> str:
         return self.key.partition("/")[0]
+
+    @property
+    def is_forecast(self) -> bool:
+        """Whether it tells only what the next failure would do, without naming the present fault first."""
+        names_fault = self.sentence.startswith("{cause}") or self.key in ("margin/several", "margin/stopping")
+        return self.key.startswith("margin") and not names_fault
+
+    @property
+    def rank(self) -> tuple[Impact, bool, Impact]:
+        """The place among alarms, the worst first. A forecast follows all that is broken now: that may be its cause."""
+        return max(self.impact, DEGRADED) if self.is_forecast else self.impact, self.is_forecast, self.impact

@@ -13,6 +13,7 @@ from coroctl.analysis.alarms.cluster import described
 from coroctl.analysis.alarms.verdict import spare_nodes
 from coroctl.analysis.alarms.verdict import to_json as verdict_to_json
 from coroctl.analysis.standing import last_served, shown_role, shown_state
+from coroctl.analysis.margin import some_can_fail
 from coroctl.analysis.workloads import Workload, state_of, tally, workloads
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
@@ -117,7 +118,8 @@ def _votes(snapshot: Snapshot, spare: int | None) -> str:
         return ""
     text = f"{quorum.present} of {quorum.expected} expected, quorum {quorum.needed}"
     if spare is not None:
-        text += f", {plural(spare, 'node') if spare else 'not every node'} can fail safely"
+        which = plural(spare, "node") if spare else "not every node" if some_can_fail(snapshot) else "no node"
+        text += f", {which} can fail safely"
     return f"{text}, flags {' '.join(quorum.flags)}" if quorum.flags else text
 
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.alarms import Severity, State
+from coroctl.analysis.alarms import Kind, Severity, State
 from coroctl.analysis.alarms.verdict import CRITICAL, code_of, spare_nodes
+from coroctl.analysis.margin import some_can_fail
 from coroctl.model import Availability, Source, label
 from coroctl.words import clock, date, elapsed
 from coroctl_widgets import Headline, Tone, Votes
@@ -50,6 +51,8 @@ def headline(view: View | None, place: str = "", key: str = "", *, at_stake: boo
         since = f"{since}, after a {failover}"
     elif failover and verdict.since is not None and view.now - verdict.since < RECENT_S:
         who = f"{who}; {failover} at {date(verdict.since, view.now)}"
+    if verdict.state is State.AT_RISK and view.alarms[0].kind is not Kind.MARGIN:
+        who += next((f"; {one.text}" for one in view.alarms if one.is_forecast), "")
     spare = None if _TONES[verdict.state] is Tone.BAD else spare_nodes(snapshot, view.alarms)
     return Headline(
         verdict.state.value,
@@ -126,4 +129,4 @@ def votes(snapshot: Snapshot, spare: int | None) -> Votes | None:
         return None
     # With auto_tie_breaker, one half of the votes is enough for one of the halves.
     needed = min(quorum.needed, quorum.present) if snapshot.quorate else quorum.needed
-    return Votes(quorum.present, needed, quorum.expected, spare)
+    return Votes(quorum.present, needed, quorum.expected, spare, some_can_fail(snapshot) if spare == 0 else None)
