@@ -15,6 +15,7 @@ PARTS = {
     "moving": "downtime of a move from keepalived, and of the way back",
     "database": "time without commits in four faults beside Patroni, under pgbench",
     "console": "commands and console on a lab of 16 nodes",
+    "console_release": "first frame, keys, idle CPU and bytes of the console, beside those of release cfa4e69a",
     "nodes": "the console with 64 simulated nodes",
     "remote": "the console over ssh, and a wall of 50 clusters",
     "log": "a log of 1 GiB",
@@ -35,7 +36,7 @@ HEAD = ("measured", "coroctl", "beside it", "aim")
 
 
 def parser() -> argparse.ArgumentParser:
-    listed = "\n".join(f"  {name:14}{what}" for name, what in PARTS.items())
+    listed = "\n".join(f"  {name:17}{what}" for name, what in PARTS.items())
     made = argparse.ArgumentParser(
         prog="python -m tests.bench",
         description=__doc__,
@@ -47,7 +48,7 @@ def parser() -> argparse.ArgumentParser:
         "--rounds",
         type=_positive,
         metavar="N",
-        help="runs of each row in contenders (5), faults, moving and database (3), and failover (20)",
+        help="runs of each row in contenders (5), faults, moving, database and console_release (3), and failover (20)",
     )
     made.add_argument(
         "--load",
@@ -84,6 +85,7 @@ def main() -> int:
     load = {"load_s": args.load} if args.load else {}
     options = {
         "failover": rounds,
+        "console_release": rounds,
         "moving": rounds,
         "forecast_lab": rounds,
         "faults": {**rounds, "only": args.only},

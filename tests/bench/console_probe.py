@@ -1,7 +1,8 @@
-"""Runs on a lab node for `tests.bench`: the console on a pty of 120x40, watched from outside of it.
+"""Runs on a lab node for `tests.bench`: the console on a pty, by default of 120x40, watched from outside of it.
 
 ``frame`` prints the seconds to the first frame. ``live`` prints what the console costs while nothing
 happens, then, for each node that leaves, the time from corosync's callback here to the screen there.
+``tree FOLDER COLUMNSxLINES`` prints samples of what the console of the sources in that folder costs.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ import subprocess
 import sys
 import termios
 import time
+from collections import defaultdict
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -30,16 +32,21 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 SETTLE_S, QUIET_S, DEADLINE_S = 8.0, 20.0, 60.0
+FIRST_FRAME = b"History"
+"""A word of the last line."""
+STARTS, IDLE_S, DRAWN_S = 3, 8.0, 0.12
+DOWN, UP = b"\x1b[B", b"\x1b[A"
 
 
 class OnAPty:
     """The console, and what it writes."""
 
-    def __init__(self, command: Sequence[str] = ("coroctl", "console")) -> None:
+    def __init__(self, command: Sequence[str] = ("coroctl", "console"), size: str = "120x40") -> None:
         self.begin = time.monotonic()
         self.written: list[tuple[float, bytes]] = []
+        self.columns, self.lines = map(int, size.split("x"))
         self.master, slave = pty.openpty()
-        fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", 40, 120, 0, 0))
+        fcntl.ioctl(slave, termios.TIOCSWINSZ, struct.pack("HHHH", self.lines, self.columns, 0, 0))
         environment = os.environ | {"TERM": "xterm-256color"}
         self.process = subprocess.Popen(
             list(command), stdin=slave, stdout=slave, stderr=slave, env=environment, start_new_session=True
@@ -55,7 +62,7 @@ class OnAPty:
 
     def first_shown(self, text: str) -> float:
         """When the screen first showed the text. The bytes alone do not tell: only cells that change are written."""
-        screen = pyte.Screen(120, 40)
+        screen = pyte.Screen(self.columns, self.lines)
         stream = pyte.ByteStream(screen)
         for at, data in self.written:
             stream.feed(data)
@@ -78,6 +85,16 @@ class OnAPty:
             count += len(self.read(left))
         return count
 
+    def press(self, key: bytes) -> tuple[float, int]:
+        """Return the seconds until the key's effect is drawn completely, and the bytes of that."""
+        begin = time.monotonic()
+        os.write(self.master, key)
+        count, end = len(self.read(DEADLINE_S)), time.monotonic()
+        assert count, f"{key!r} has changed nothing"
+        while more := self.read(DRAWN_S):
+            count, end = count + len(more), time.monotonic()
+        return end - begin, count
+
     def cpu_s(self) -> float:
         fields = Path(f"/proc/{self.process.pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
@@ -98,7 +115,7 @@ class OnAPty:
 def frame() -> None:
     """Until the whole first screen stands there: its last line is the footer."""
     console = OnAPty()
-    print(json.dumps(console.until(b"Help") - console.begin))
+    print(json.dumps(console.until(FIRST_FRAME) - console.begin))
     console.close()
 
 
@@ -123,6 +140,42 @@ def live() -> None:
     console.close()
 
 
+def tree(folder: str, size: str) -> None:
+    """Several starts; after the last one a quiet while, and then the cursor keys in the table of nodes."""
+    os.environ |= {"PYTHONPATH": f"{folder}:{folder}/widgets:{folder}/bindings", "LC_ALL": "C.UTF-8"}
+    program = f"import coroctl.cli.main as cli; assert cli.__file__.startswith({folder!r}); cli.main()"
+    found: dict[str, list[float]] = defaultdict(list)
+    for left in reversed(range(STARTS)):
+        console = OnAPty((sys.executable, "-P", "-c", program, "console"), size)
+        found["first frame, s"].append(console.until(FIRST_FRAME) - console.begin)
+        found["first verdict, s"].append(console.until(b"MASTER") - console.begin)
+        if left:
+            console.close()
+    console.drain(SETTLE_S / 2)
+    daemon = int(subprocess.check_output(["systemctl", "show", "--value", "-p", "MainPID", "corolistener"]))
+    before = {(who, pid): _cpu_s(pid) for who, pid in (("console", console.process.pid), ("daemon", daemon))}
+    found["idle output, B/s"].append(console.drain(IDLE_S) / IDLE_S)
+    for (who, pid), cpu_s in before.items():
+        found[f"idle CPU of the {who}, %"].append((_cpu_s(pid) - cpu_s) / IDLE_S * 100)
+    for key in (DOWN, DOWN, UP, UP) * 3:
+        seconds, count = console.press(key)
+        found["cursor key, ms"].append(seconds * 1000)
+        found["cursor key, bytes"].append(count)
+    console.close()
+    print(json.dumps(found))
+
+
+def _cpu_s(pid: int) -> float:
+    """Return the CPU time of a process with its descendants. Its own is exact: clock ticks are too coarse for it."""
+    try:
+        own = time.clock_gettime(~pid << 3 | 2)  # as clock_getcpuclockid(3)
+        ended = sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[13:15]))
+    except OSError:
+        return 0.0
+    children = subprocess.run(["pgrep", "-P", str(pid)], capture_output=True, check=False).stdout.split()
+    return own + ended / os.sysconf("SC_CLK_TCK") + sum(_cpu_s(int(one)) for one in children)
+
+
 def _one_leaves(console: OnAPty, quorum: Quorum) -> float:
     """Seconds between the callback here and "nodeN has left" on the screen."""
     answer: dict[int, float] = {}
@@ -141,4 +194,4 @@ def _one_leaves(console: OnAPty, quorum: Quorum) -> float:
 
 
 if __name__ == "__main__":
-    {"frame": frame, "live": live}[sys.argv[1]]()
+    {"frame": frame, "live": live, "tree": tree}[sys.argv[1]](*sys.argv[2:])
