@@ -43,6 +43,8 @@ class Row(NamedTuple):
     severity: Severity
     sentence: str
     advice: str = ""
+    bookkeeping: bool = False
+    """Whether an event only accompanies what has happened. History lists it, but the overview does not."""
 
 
 def fill(template: str, fields: Mapping[str, Any], names: Names) -> str:

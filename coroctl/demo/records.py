@@ -44,7 +44,7 @@ class RecordingCluster(Cluster):
         self._silent_since: int | None = None
         self._handed_over_at: int | None = None
         self.downtime: Downtime | None = None
-        """What the latest master has ended. Only that of a switchover is measured."""
+        """What the latest master has ended."""
         self.booted: dict[NodeId, int] = {}
         self._edits: dict[Identity, Edit] = {}
         self._requests: set[str] = set()
@@ -94,12 +94,14 @@ class RecordingCluster(Cluster):
             if action.event is LogEvent.INCARNATION:
                 details["uptime_s"] = round((self.timeline.now - self.booted.get(node, 0)) / SECOND, 1)
         self.write(node, event, details)
+        if action.event is LogEvent.MASTER and self.downtime and self.downtime.ms is not None:
+            self.write(node, "service-answers", {"downtime_ms": self.downtime.ms})
 
     def _measure(self, node: NodeId, action: Log) -> None:
         if action.event is LogEvent.HAND_OVER:
             self._handed_over_at = self.timeline.now
         elif action.event is LogEvent.MASTER:
-            since, self._handed_over_at = self._handed_over_at, None
+            since, self._handed_over_at = self._handed_over_at or self._silent_since, None
             self.downtime = Downtime(action.term, node, None if since is None else (self.timeline.now - since) // MS)
 
     def alarm_raised(self, sim_node: SimNode, action: RaiseAlarm) -> None:

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from coroctl.analysis.history.snapshot_diff import Observation
+from coroctl.analysis.history.snapshot_diff import Observation, changes
 from coroctl.analysis.history.values import Past
 from coroctl.analysis.vms import VmList
 from coroctl.catalogue import events
@@ -52,6 +52,8 @@ if TYPE_CHECKING:
 WARM_UP_S = 10
 """Virtual seconds that pass before the show begins, so that there is a master."""
 STEP_S = 0.05
+QUIET_S = 1.0
+"""While nothing happens, the state is published this often, as by a real source."""
 LATE_S = 1.0
 ANSWER_S = 30.0
 """How long the answer to a request is waited for, in virtual seconds."""
@@ -157,12 +159,15 @@ class Simulated:
     def _run(self) -> None:
         due = time.monotonic()
         updates = show(self._cluster, lambda: self._is_told, self._night)
+        shown: Update | None = None
         while True:
             with self._lock:
                 self._latest = update = next(updates)
                 self._vms = _known(_observer(self._cluster))
             self._begun.set()
-            self._publish(update)
+            if not shown or update.notes or update.at - shown.at >= QUIET_S or changes(shown.snapshot, update.snapshot):
+                shown = update
+                self._publish(update)
             # Keep to real time, because events are shown with the time of day; but do not catch up after a long pause.
             now = time.monotonic()
             due = max(due + STEP_S, now - LATE_S)

@@ -7,6 +7,7 @@ import time
 from collections import deque
 from typing import TYPE_CHECKING
 
+from coroctl.analysis.history.takeovers import FAILOVER
 from coroctl.errors import CoroctlError
 from coroctl.tui.presenters.history import DAY_S
 from coroctl.tui.view import Bell
@@ -29,6 +30,8 @@ RECORDED_S = 2.0
 """After a change, the nodes need about this long until they have recorded what follows from it."""
 SLOWEST_S = 60.0
 """While changes keep coming, the pause between two readings grows to this: each reading costs every node CPU time."""
+HURRY_S = 300.0
+"""A failover ends that pause, but only once in this time."""
 JUDGE_S = 10.0
 """Some alarms depend on the time, so even an unchanged snapshot is judged again after so long."""
 
@@ -52,6 +55,7 @@ class Follower:
         self._bell = Bell()
         self._taken: Update | None = None
         self._period_s = DAY_S
+        self._pause_s, self._hurried_at = 0.0, float("-inf")
         self._show: Callable[[View], None] | None = None
         self._closed, self._changed, self._wanted = threading.Event(), threading.Event(), threading.Event()
         """`_changed`: an event has occurred, so the history is out of date. `_wanted`: the user waits for it."""
@@ -85,9 +89,9 @@ class Follower:
             self._app.call_later(self.show_updates)
 
     def show_updates(self) -> None:
-        """Show what waits now. Later updates are shown later, so that keys come in between."""
-        for _ in range(len(self.waiting)):
-            self._take(self.waiting.popleft())
+        """Take what waits now, and draw only its result. Later updates come later, so that keys come in between."""
+        for left in reversed(range(len(self.waiting))):
+            self._take(self.waiting.popleft(), show=not left)
         if self.waiting:
             self._app.call_later(self.show_updates)
 
@@ -108,21 +112,28 @@ class Follower:
             return self._take(latest)
         return view._replace(age=time.monotonic() - latest.at, now=self.current.clock())
 
-    def _take(self, update: Update) -> View:
+    def _take(self, update: Update, *, show: bool = True) -> View:
         before = self.current.view
         seen, self._taken = self.current.history, update
         view = self.current.take(update, time.monotonic() - update.at)
         if view.history is not seen or (before is not None and _downtime(before) != _downtime(view)):
             self._changed.set()
+            self._hurry(view)
         if self._bell.due(view.alarms, time.monotonic()) and self._app.profile.bell:
             self._app.bell()
-        if self._show is not None:
+        if show and self._show is not None:
             self._show(view)
         return view
 
+    def _hurry(self, view: View) -> None:
+        """Have the cause of a failover read soon, however many changes came before it."""
+        if any(one.code == FAILOVER and one.at >= self._hurried_at + HURRY_S for one in view.history.seen[-1:]):
+            self._pause_s, self._hurried_at = 0.0, view.now
+            self._app.set_timer(RECORDED_S, self._wanted.set)
+
     def _recall(self, closed: threading.Event, changed: threading.Event, wanted: threading.Event) -> None:
         """Read the history on a thread: at the start, after every change, and when there are new samples."""
-        story, pause_s = self.current.history.story, 0.0
+        story, self._pause_s = self.current.history.story, 0.0
         while not closed.is_set():
             try:
                 story = self.cluster.history(story, self._period_s)
@@ -131,8 +142,8 @@ class Follower:
                 self._app.call_later(self._show_past, None, str(error))
             read_at = time.monotonic()
             changed.wait(SAMPLES_S)
-            pause_s = next_pause(pause_s, time.monotonic() - read_at)
-            wanted.wait(pause_s)
+            self._pause_s = next_pause(self._pause_s, time.monotonic() - read_at)
+            wanted.wait(self._pause_s)
             changed.clear()
             wanted.clear()
 

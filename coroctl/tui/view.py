@@ -8,9 +8,11 @@ from coroctl.analysis.alarms import Severity, alarms, judge
 from coroctl.analysis.alarms.samples import LinkSamples
 from coroctl.analysis.history.moves.live import Places
 from coroctl.analysis.history.snapshot_diff import changes
+from coroctl.analysis.history.takeovers import Takeovers
 from coroctl.analysis.history.values import Happening, History
 from coroctl.catalogue import reasons
 from coroctl.model import label
+from coroctl.tui.presenters.time_lines import Moment, moment_of
 from coroctl.words import common_domain
 
 if TYPE_CHECKING:
@@ -25,7 +27,7 @@ if TYPE_CHECKING:
 REST_S = 10.0
 """The bell rings at most once in this time."""
 KEPT = 1000
-"""The number of events, and of moves, that this console remembers having seen."""
+"""The number of events, of moves and of moments that this console remembers having seen."""
 
 
 class View(NamedTuple):
@@ -42,6 +44,8 @@ class View(NamedTuple):
     history: History = History()
     label: tuple[str, str] = ("", "")
     """The user's own name for the cluster, and its colour."""
+    moments: tuple[Moment, ...] = ()
+    """Each state that this console has seen. They continue the time lines from where the records end."""
 
 
 class Current:
@@ -55,6 +59,7 @@ class Current:
         self.view: View | None = None
         self._samples = LinkSamples()
         self._places = Places()
+        self._takeovers = Takeovers()
         self._see(notices)
 
     def take(self, update: Update, age: float) -> View:
@@ -63,9 +68,15 @@ class Current:
         self._samples.take(snapshot, update.at)
         self._see([*update.notes, *changes(self.view.snapshot if self.view else None, snapshot)])
         self._see_moves(update.snapshot, now)
+        if (seen := self._takeovers.added(self.history.seen, snapshot, now)) is not self.history.seen:
+            self.history = self.history._replace(seen=seen)
         found = alarms(snapshot, now)
         verdict = judge(snapshot, found)
-        self.view = View(snapshot, age, now, found, verdict, self._samples, self.history, self._label)
+        view = View(snapshot, age, now, found, verdict, self._samples, self.history, self._label)
+        moments, moment = self.view.moments if self.view else (), moment_of(view)
+        if not moments or moments[-1]._replace(at=now) != moment:
+            moments = (*moments, moment)[-KEPT:]
+        self.view = view._replace(moments=moments)
         return self.view
 
     def recall(self, story: Story | None, why: str) -> None:

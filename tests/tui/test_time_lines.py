@@ -47,8 +47,9 @@ def test_the_axis_fits_the_data(seconds, title):
 def test_the_last_cell_is_the_present_whatever_the_records_say():
     address = (Period(NOW - 80_000, NOW - 9, PeriodState.SERVES, ONE), Period(NOW - 9, NOW - 5, PeriodState.SILENT))
     story = Story(PAST, (), address, (*joined(80_000), Period(NOW - 9, NOW - 5, PeriodState.LOST, TWO)))
-    assert [line[-2:] for line in lines(view_of(story))[1:]] == ["╳━", "──", "○─", "──"]
-    assert lines(view_of(story, changed(THREE, WELL, status=NodeStatus.LEFT, heard_ms=None, role=None)))[-1][-1] == "○"
+    assert [line[-7:] for line in lines(view_of(story))[1:]] == ["╳━ n1 ━", "───────", "○──────", "───────"]
+    without_three = changed(THREE, WELL, status=NodeStatus.LEFT, heard_ms=None, role=None)
+    assert lines(view_of(story, without_three))[-1].endswith("○╌╌╌╌╌")
 
 
 def test_time_lines_move_once_a_minute_at_most():

@@ -1,7 +1,8 @@
 """What was so when: lines over minutes or days, one below the other, and an axis in the rule of the title.
 
 The owner passes periods. However short one is, it gets a cell; of several in one cell, the worst is seen. If lanes
-say what is so now, the last cell shows only that.
+say what is so now, the last cell shows only that; it is widened for a present owner whose period is too short for its
+name.
 """
 
 from __future__ import annotations
@@ -159,13 +160,16 @@ def painted(value: Timeline, y: int, width: int) -> Line:
     left = INDENT + names + 2
     has_present = width > left and any(lane.now for lane in value.lanes)
     scale = Scale.of(value, max(width - left - has_present, 0))
+    wider = max((cells(_new_owner(lane, scale)) for lane in value.lanes), default=0)
+    owner = _new_owner(value.lanes[y - 1], scale) if 0 < y <= len(value.lanes) else ""
+    scale = Scale.of(value, scale.width - wider)
     column = _column(value, scale, has_present=has_present)
     if y == 0:
         return _axis(value.title, left, scale, max(width, left))
     if y > len(value.lanes):
         return _label(value.label, left + column, width) if y == len(value.lanes) + 1 and column is not None else ()
     lane = value.lanes[y - 1]
-    pieces = [*(_course if lane.samples else _periods)(lane, scale), *[_present(lane)] * has_present]
+    pieces = [*(_course if lane.samples else _periods)(lane, scale), *_present(lane, owner, wider) * has_present]
     before = Piece(" " * INDENT + fit(lane.name, names, Align.NAME) + "  ")
     return (before, *(pieces if column is None else _with_mark(pieces, column)))
 
@@ -179,8 +183,21 @@ def _column(value: Timeline, scale: Scale, *, has_present: bool) -> int | None:
     return next(iter(scale.cells(value.marked, value.marked)), 0)
 
 
-def _present(lane: Lane) -> Piece:
-    return Piece(" ") if lane.now is None else Piece(SIGNS[lane.now][0], (_STYLES[lane.now],))
+def _new_owner(lane: Lane, scale: Scale) -> str:
+    """Return the piece of line that names the present owner, if the last period has no room for that."""
+    if lane.now is not Mark.HELD or not lane.periods or (last := lane.periods[-1]).mark is not Mark.HELD:
+        return ""
+    size = cells(neutral(last.name))
+    text = f" {fit(last.name, min(size, MOST_NAME), Align.NAME)} {SIGNS[Mark.HELD][1]}"
+    is_named = len(scale.cells(last.begin, last.end)) >= size + len("╳━━  ━")
+    return "" if is_named or not size or 2 * cells(text) > scale.width else text
+
+
+def _present(lane: Lane, owner: str, wider: int) -> Line:
+    if lane.now is None:
+        return (Piece(" " * (1 + wider)),)
+    first, other = SIGNS[lane.now]
+    return (Piece(first + owner + other * (wider - cells(owner)), (_STYLES[lane.now],)),)
 
 
 def _with_mark(pieces: Iterable[Piece], column: int) -> Iterator[Piece]:

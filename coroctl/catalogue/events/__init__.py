@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 _RECORDED: Final = {row: level for table in (IN_HISTORY, ONLY_IN_LOG) for level, rows in table.items() for row in rows}
 ROWS: Final = {row.code: row for row in (*_RECORDED, *OBSERVED)}
 HISTORY: Final = frozenset(row.code for rows in IN_HISTORY.values() for row in rows)
+BOOKKEEPING: Final = frozenset(code for code, row in ROWS.items() if row.bookkeeping)
 _COMMANDS: Final = {kind.value: kind.command for kind in ChangeKind}
 _UNKNOWN: Final = {"warning": Severity.WARNING, "alert": Severity.CRITICAL}
 

@@ -40,6 +40,8 @@ def upgraded(event: str, level: str, details: Mapping[str, Any], actor: str, ori
     text = str(details.get("text", ""))
     if event == "changed":
         found |= change_of(str(details.get("what", "")))
+        if by == "corolistener" and details.get("verb", found.get("verb")) == "priority":
+            found["cause"] = "automatic"
     elif event == "node-failed":
         found["cause"] = next((cause for begin, cause in _FAILURES.items() if text.startswith(begin)), "")
         if after := re.search(r"; (\d+\.\d) s after it was lost$", text):

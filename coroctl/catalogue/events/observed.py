@@ -9,10 +9,14 @@ from coroctl.catalogue.row import Row
 
 _VOTES: Final = "[: {present} of {expected} votes]"
 _ENDS: Final = "[ to {node:node}][ between {nodes:nodes}]"
+_DOWNTIME: Final = "[, {seconds:seconds} of downtime]"
 
 OBSERVED: Final = (
-    Row("role/master", INFO, "{node:node} is now master"),
-    Row("role/slave", INFO, "{node:node} is now standby"),
+    Row("took-over", INFO, f"{{node:node}} took over from {{former:node}}{_DOWNTIME}"),
+    Row("took-over/failover", WARNING, f"failover from {{former:node}} to {{node:node}}{_DOWNTIME}"),
+    Row("took-over/found", OK, "{node:node} is serving"),
+    Row("role/master", INFO, "{node:node} is now master", bookkeeping=True),
+    Row("role/slave", INFO, "{node:node} is now standby", bookkeeping=True),
     Row("role/suspended", WARNING, "{node:node} is now suspended"),
     Row("is-offline", WARNING, "{node:node} is offline"),
     Row("offline", WARNING, "{nodes:nodes} went offline"),
@@ -20,16 +24,16 @@ OBSERVED: Final = (
     Row("no-quorum", CRITICAL, f"no quorum{_VOTES}"),
     Row("quorum/lost", CRITICAL, f"quorum lost{_VOTES}"),
     Row("quorum", OK, f"the cluster has quorum{_VOTES}"),
-    Row("ring", INFO, "new ring {ring}"),
+    Row("ring", INFO, "new ring {ring}", bookkeeping=True),
     Row("expected-votes", WARNING, "expected votes changed from {before} to {expected}"),
     Row("link/down", WARNING, f"link {{link}}{_ENDS} is down"),
     Row("link/up", OK, f"link {{link}}{_ENDS} is up"),
     Row("link/slow", WARNING, "link latency of up to {ms:int} ms for {seconds:seconds}"),
     Row("node-added", INFO, "{node:node} was added to the configuration"),
     Row("node-removed", INFO, "{node:node} was removed from the configuration"),
-    Row("priority", INFO, "the priority of {node:node} changed from {before} to {priority}"),
-    Row("loaded", INFO, "{node:node} loaded configuration {version}"),
-    Row("file-changed", INFO, "{file}[ on {node:node}] is now version {version} ({digest})"),
+    Row("priority", INFO, "the priority of {node:node} changed from {before} to {priority}", bookkeeping=True),
+    Row("loaded", INFO, "{node:node} loaded configuration {version}", bookkeeping=True),
+    Row("file-changed", INFO, "{file}[ on {node:node}] is now version {version} ({digest})", bookkeeping=True),
     Row("moved", INFO, "{what} moved from {former}[ to {to}]"),
     Row("moved/promoted", INFO, "{what} {names:verb was/were} promoted on {to}[ (previously on {former})]"),
     Row("moved/demoted", INFO, "{what} {names:verb was/were} demoted on {former}"),

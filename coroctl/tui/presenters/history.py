@@ -7,14 +7,16 @@ from bisect import bisect_left
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from coroctl.analysis.history.moves.lines import line_of
+from coroctl.analysis.history.takeovers import FAILOVER
 from coroctl.analysis.history.values import OF_INCIDENT
+from coroctl.catalogue.events import BOOKKEEPING
 from coroctl.catalogue.row import Severity
 from coroctl.model import NodeStatus
 from coroctl.words import brief, time_of_day
 from coroctl_widgets import Cell, Column, Note, Row, Tone
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Sequence
+    from collections.abc import Callable, Sequence
 
     from coroctl.analysis.history.incidents.values import Clue, Incident
     from coroctl.analysis.history.values import Happening, History
@@ -32,11 +34,9 @@ SYMPTOMS = frozenset({
     "link/up", "watching", "source-lost", "source-back", "corosync-lost", "incarnation", "start", "stalled",
     "alarm", "raised", "resolved", "manager", "service-back", "node-check-fails", "node-check-passes",
     "node-failed", "fencing-failed", "watchdog-not-fed", "recovery", "machine-granted/recovered",
-    "changed/priority", "changed/promote", "changed/suspend", "changed/resume", "priority", "loaded", "file-changed",
+    "changed/priority", "changed/promote", "changed/suspend", "changed/resume",
 })  # fmt: skip
 """The events that an incident's line stands for, by their code or its first part. Any other keeps its own line."""
-BOOKKEEPING = "changed/mark"
-"""A maintenance records its stage many times. Its moves and suspensions are events of their own."""
 WARNING, ALARM = Cell("WARNING", Tone.WARN, badge=True), Cell("CRITICAL", Tone.BAD, badge=True)
 _BADGES = {Severity.WARNING: WARNING, Severity.CRITICAL: ALARM}
 COLUMNS = (Column("time", "Time", 15), Column("level", "", 10), Column("what", "Event", 20, grow=1))
@@ -64,13 +64,16 @@ def _is_symptom(one: Happening) -> bool:
     return not SYMPTOMS.isdisjoint((one.code, one.code.partition("/")[0], *variants))
 
 
-def _updated(incident: Incident, online: Collection[str], short: Shorten) -> Incident:
-    """Return an incident that does not call a node offline which has rejoined since the logs were read."""
-    still = (one for one in incident.open if one.code != "still-offline" or short(one.node) not in online)
-    return incident._replace(open=tuple(still))
+def _updated(incident: Incident, present: Snapshot | None, short: Shorten) -> Incident:
+    """Return the incident without what has ended since the logs were read: an absence, or a time without a master."""
+    if present is None:
+        return incident
+    over = {("still-offline", node.name) for node in present.nodes if node.status is NodeStatus.JOINED}
+    over |= set() if present.master is None else {("no-master", "")}
+    return incident._replace(open=tuple(one for one in incident.open if (one.code, short(one.node)) not in over))
 
 
-def entries(history: History, since: float = 0.0, online: Collection[str] = ()) -> list[Entry]:
+def entries(history: History, since: float = 0.0, present: Snapshot | None = None) -> list[Entry]:
     """Return the incidents that had not ended by `since`, and the other events from then on, by time.
 
     What this console has seen after the records were read is in no incident yet. Its own notices never are.
@@ -88,10 +91,10 @@ def entries(history: History, since: float = 0.0, online: Collection[str] = ()) 
     rest = (
         one
         for one in history.happenings
-        if one.at >= since and one.code not in (BOOKKEEPING, OF_INCIDENT) and not is_told(one)
+        if one.at >= since and one.code != OF_INCIDENT and one.code not in BOOKKEEPING and not is_told(one)
     )
-    lines = (entry(_updated(one, online, short), short) for one in incidents)
-    found = [*lines, *(Entry(one.at, one.severity, one.text) for one in rest)]
+    lines = (entry(_updated(one, present, short), short) for one in incidents)
+    found = [*lines, *(Entry(one.at, one.severity, one.text, one.code == FAILOVER) for one in rest)]
     return sorted(found, key=lambda one: one.at)
 
 
@@ -100,14 +103,16 @@ def recent(history: History, now: float, snapshot: Snapshot | None = None, most:
 
     The newest failure always stays in sight. It takes a second line if it is too long; in a tall list every entry does.
     """
-    online = {node.name for node in (snapshot.nodes if snapshot else ()) if node.status is NodeStatus.JOINED}
-    found = entries(history, now - DAY_S, online)
+    found = entries(history, now - DAY_S, snapshot)
     room = width - sum(column.width + 2 for column in BRIEF[:-1]) - 2
     last = next((one for one in reversed(found) if one.is_incident and one.severity is not Severity.INFO), None)
+    if most == 1 and last and found[-1].at - last.at < NEAR_S:
+        found = [last]
     lines: list[tuple[Cell, ...]] = []
     newest = slice(0, 0)
     for one in found:
-        text, *rest = _halves(one.text, room) if one is last or most >= TALL else (one.text,)
+        has_two = most >= TALL or (one is last and most >= (2 if one is found[-1] else 3))
+        text, *rest = _halves(one.text, room) if has_two else (one.text,)
         if one is last:
             newest = slice(len(lines), len(lines) + 1 + len(rest))
         lines.append(cells(one._replace(text=text), brief(one.at, now)))

@@ -12,7 +12,7 @@ from coroctl.model import label
 from coroctl_widgets.time_lines import DAY_S, HOUR_S, MINUTE_S, Lane, Mark, Period, Sample, Timeline
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator, Mapping
 
     from coroctl.analysis.history.values import Story
     from coroctl.model import Node, NodeId, Snapshot
@@ -47,6 +47,15 @@ _PRESENT: Final = {
 }
 
 
+class Moment(NamedTuple):
+    """What the console has seen from a time on. None stands for what is not known."""
+
+    at: float
+    service: Mark | None
+    master: NodeId | None
+    nodes: Mapping[NodeId, Mark | None]
+
+
 class Present(NamedTuple):
     """What time lines show of a view. Without a change in the cluster, it changes once a minute."""
 
@@ -55,13 +64,20 @@ class Present(NamedTuple):
     service: Mark | None
     """The state of the virtual IP or, without corolistener, of quorum."""
     nodes: tuple[tuple[NodeId, str, Mark | None], ...]
+    moments: tuple[Moment, ...]
+
+
+def moment_of(view: View) -> Moment:
+    snapshot = view.snapshot
+    nodes = {node.nodeid: _node_mark(snapshot, node) for node in snapshot.nodes}
+    return Moment(view.now, _service_mark(view), snapshot.master, nodes)
 
 
 def present(view: View) -> Present:
-    story, snapshot = view.history.story, view.snapshot
-    end = max(view.now // MINUTE_S * MINUTE_S, story.past.until if story else 0.0)
-    nodes = tuple((node.nodeid, label(node), _node_mark(snapshot, node)) for node in snapshot.nodes)
-    return Present(story, end, _service_mark(view), nodes)
+    story, moments = view.history.story, view.moments or (moment_of(view),)
+    end = max(view.now // MINUTE_S * MINUTE_S, story.past.until if story else 0.0, *(one.at for one in moments[1:]))
+    nodes = tuple((node.nodeid, label(node), moments[-1].nodes.get(node.nodeid)) for node in view.snapshot.nodes)
+    return Present(story, end, moments[-1].service, nodes, moments)
 
 
 def _service_mark(view: View) -> Mark | None:
@@ -106,16 +122,36 @@ def brief(now: Present) -> Timeline:
     return whole._replace(lanes=tuple(lanes), has_axis=False)
 
 
-def _period(story: Story, now: Present, begin: float, end: float, mark: Mark, name: str = "") -> Period:
-    """Return a period. What lasted when the records were read still does, because every change has them read again."""
-    return Period(begin, now.end if end >= story.past.until else end, mark, name)
+def _continued(
+    recorded: Iterable[Period], until: float, now: Present, state: Callable[[Moment], tuple[Mark | None, str]]
+) -> tuple[Period, ...]:
+    """Return the periods that were recorded up to `until`, followed by the marks and names that were seen since."""
+    periods = list(recorded)
+    runs = [(next(same).at, value) for value, same in groupby(now.moments, state)]
+    ends = [*(at for at, _ in runs[1:]), now.end]
+    seen = ((value, end) for (_, value), end in zip(runs, ends, strict=True) if end >= until)
+    begin = until
+    for (mark, name), end in seen:
+        same = (one for one in periods if one.end >= begin and (one.mark, one.name) == (mark, name))
+        if begin == until and (lasting := next(same, None)):
+            periods[periods.index(lasting)] = lasting._replace(end=end)
+        elif mark is not None:
+            periods.append(Period(begin, end, mark, name))
+        begin = end
+    return tuple(periods)
 
 
 def _service(story: Story, now: Present) -> Iterator[Lane]:
     names: dict[NodeId | None, str] = dict([*story.past.names.items(), *(one[:2] for one in now.nodes)])
+    until = story.past.until
+
+    def serving(one: Moment) -> tuple[Mark | None, str]:
+        """Quorum alone says nothing about the virtual IP."""
+        return None if one.service is Mark.WELL else one.service, names.get(one.master, "") * (one.service is Mark.HELD)
+
     if any(one.state is PeriodState.SERVES for one in story.address):
-        served = (_period(story, now, *one[:2], _MARKS[one.state], names.get(one.node, "")) for one in story.address)
-        yield Lane("virtual IP", tuple(served), now=now.service)
+        served = (Period(one.begin, one.end, _MARKS[one.state], names.get(one.node, "")) for one in story.address)
+        yield Lane("virtual IP", _continued(served, until, now, serving), now=now.service)
         return
     changes = [(next(same).at, quorate) for quorate, same in groupby(story.analysis.states, lambda one: one.quorate)]
     formed = next((at for at, quorate in changes if quorate), None)
@@ -123,19 +159,23 @@ def _service(story: Story, now: Present) -> Iterator[Lane]:
         changes = [one for one in changes if one[0] >= formed]
     periods = tuple(
         Period(begin, end, Mark.WELL if quorate else Mark.SILENT)
-        for (begin, quorate), (end, _) in pairwise([*changes, (now.end, None)])
+        for (begin, quorate), (end, _) in pairwise([*changes, (until, None)])
         if quorate is not None
     )
     if periods:
-        yield Lane("quorum", periods, now=now.service)
+        yield Lane("quorum", _continued(periods, until, now, lambda one: (one.service, "")), now=now.service)
 
 
 def _nodes(story: Story, now: Present, begin: float, most: int, first: set[str]) -> list[Lane]:
     periods: dict[NodeId | None, list[Period]] = {}
     for one in story.nodes:
-        periods.setdefault(one.node, []).append(_period(story, now, one.begin, one.end, _MARKS[one.state]))
+        periods.setdefault(one.node, []).append(Period(one.begin, one.end, _MARKS[one.state]))
     nodes = now.nodes or [(node, name, None) for node, name in story.past.names.items()]
-    lanes = [Lane(name, tuple(periods.get(node, ())), now=mark) for node, name, mark in nodes]
+
+    def periods_of(node: NodeId) -> tuple[Period, ...]:
+        return _continued(periods.get(node, ()), story.past.until, now, lambda one: (one.nodes.get(node), ""))
+
+    lanes = [Lane(name, periods_of(node), now=mark) for node, name, mark in nodes]
     if len(lanes) <= most:
         return lanes
 

@@ -222,7 +222,10 @@ def _outage(incident: Incident, steps: Mapping[str, Step], still: set[str]) -> I
     if "no-master" in still:
         yield "no master"
     elif (step := steps.get("took-over")) and incident.severity is Severity.INFO:
-        yield "switchover" + ("" if step.node in incident.nodes else plain(f" to {step.node}"))
+        # The gap between two virtual IPs is shorter than what clients feel, so only the measured downtime is given.
+        felt = downtime(incident) if any(clue.code == "service-answers" for clue in step.clues) else ""
+        to = "" if step.node in incident.nodes else step.node
+        yield filled("switchover[ to {to}][, {felt} of downtime]", {"to": to, "felt": felt})
     elif step:
         slow = (step.fields.get("seconds") or 0) >= NOTICED_S
         within = "after" if "at_least" in step.fields else "in"
