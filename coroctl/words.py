@@ -50,6 +50,11 @@ def listed(words: Iterable[str], most: int | None = None) -> str:
     return f"{', '.join(parts[:-1])} and {parts[-1]}" if len(parts) > 1 else "".join(parts)
 
 
+def guest_label(name: str, title: str) -> str:
+    """Return ``mail (vm:100)``, or only the identifier of a guest without a known name."""
+    return f"{title} ({name})" if title else name
+
+
 def common_domain(names: Iterable[str]) -> str:
     """Return the end that several host names share, such as ``.fra1.example.com``; empty for a single name."""
     domains = [name.split(".")[:0:-1] for name in names]

@@ -5,17 +5,18 @@ from __future__ import annotations
 from collections import Counter
 from enum import IntEnum
 from functools import lru_cache
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.analysis.placement import score_text
 from coroctl.catalogue.alarms.managers import why
+from coroctl.catalogue.row import fill
 from coroctl.model import ManagedResource
+from coroctl.words import guest_label, to_the_second
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from coroctl.model import Ban, Guest, Manager, Node, NodeId
-
-INFINITY: Final = 1_000_000
+    from coroctl.model import Ban, Fitness, Guest, Manager, Node, NodeId, StorageFault
 
 
 class Urgency(IntEnum):
@@ -32,6 +33,11 @@ class Workload(NamedTuple):
     title: str = ""
     is_managed: bool = True
     """False for a guest without HA, which may be stopped without being a problem."""
+    faults: tuple[str, ...] = ()
+    """What endangers a guest, whatever its state."""
+    lock: str = ""
+    """A lock that is not known to be stale."""
+    lacks_storage: bool = False
 
     @property
     def label(self) -> str:
@@ -53,9 +59,9 @@ class Workload(NamedTuple):
     @property
     def urgency(self) -> Urgency:
         one = self.resource
-        if self.is_managed and one.is_broken:
+        if self.lacks_storage or (self.is_managed and one.is_broken):
             return Urgency.BROKEN
-        if one.fail_counts or one.bans or self.lacks_instances:
+        if one.fail_counts or one.bans or self.lacks_instances or self.faults:
             return Urgency.NOTABLE
         return Urgency.OFF if self.is_off else Urgency.RUNNING if one.state == "running" else Urgency.NOTABLE
 
@@ -68,19 +74,16 @@ class Workload(NamedTuple):
     def scores(self) -> str:
         """The promotion scores, the highest first."""
         ranked = sorted(self.resource.scores, key=lambda one: -one[1])
-        return ", ".join(f"{node} {_score(score)}" for node, score in ranked)
+        return ", ".join(f"{node} {score_text(score)}" for node, score in ranked)
 
     @property
     def remarks(self) -> str:
-        """Why it does not run, its bans, and its fail counts."""
+        """Why it does not run, its faults, bans, fail counts and lock."""
         one = self.resource
         bans = () if one.cause == "banned" else map(ban_text, one.bans)
-        counts = ", ".join(f"{_score(count)} on {node}" for node, count in one.fail_counts)
-        return "; ".join(filter(None, (why(one.cause, one.detail), *bans, counts and f"fail count {counts}")))
-
-
-def _score(number: int) -> str:
-    return str(number) if abs(number) < INFINITY else f"{'-' * (number < 0)}INFINITY"
+        counts = ", ".join(f"{score_text(count)} on {node}" for node, count in one.fail_counts)
+        lesser = counts and f"fail count {counts}", self.lock and f"locked ({self.lock})"
+        return "; ".join(filter(None, (*self.faults, why(one.cause, one.detail), *bans, *lesser)))
 
 
 def ban_text(ban: Ban) -> str:
@@ -93,15 +96,32 @@ def workloads(manager: Manager | None) -> tuple[Workload, ...]:
     if manager is None:
         return ()
     found = {one.name: Workload(one) for one in manager.resources}
-    found |= {guest.name: _of_guest(guest, found.get(guest.name)) for guest in manager.guests}
+    found |= {guest.name: _of_guest(guest, found.get(guest.name), manager) for guest in manager.guests}
     return tuple(sorted(found.values(), key=lambda one: one.urgency))
 
 
-def _of_guest(guest: Guest, with_ha: Workload | None) -> Workload:
+def _of_guest(guest: Guest, with_ha: Workload | None, manager: Manager) -> Workload:
     one = with_ha.resource if with_ha else ManagedResource(guest.name, guest.name.partition(":")[0], guest.state)
     state = guest.state if (one.state, guest.state) == ("running", "paused") else one.state
     one = one._replace(state=state, nodes=one.nodes or (guest.node,), since=one.since or guest.since)
-    return Workload(one, guest.title, is_managed=with_ha is not None)
+    storages = [each for each in manager.storage_faults if guest.name in each.guests]
+    faults, lock = [*map(storage_text, storages)], guest.lock
+    if lock and ("stale-lock", guest.name) in manager.problems:
+        faults, lock = [*faults, f"stale lock ({lock})"], ""
+    if ("pvestatd", guest.node) in manager.problems and state != "template":
+        faults.append("pvestatd is silent")
+    lacks_storage = any(each.state == "inactive" for each in storages)
+    return Workload(one, guest.title, with_ha is not None, tuple(faults), lock, lacks_storage)
+
+
+def storage_text(fault: StorageFault) -> str:
+    return f"{fault.name} is {f'{fault.percent}% ' if fault.percent else ''}{fault.state}"
+
+
+def labels(manager: Manager | None, names: Iterable[str]) -> list[str]:
+    """Return resources as a sentence names them: a guest also by the name that the operator has given it."""
+    titles = {one.name: one.title for one in manager.guests} if manager else {}
+    return [guest_label(name, titles.get(name, "")) for name in names]
 
 
 def find(manager: Manager | None, name: str | None) -> Workload | None:
@@ -116,6 +136,8 @@ def tally(found: Iterable[Workload]) -> list[tuple[str, bool]]:
 
 def state_of(one: Workload) -> str:
     """Return the state. A guest without HA is "off", because "stopped" is the word for a fault."""
+    if one.lacks_storage and one.resource.state == "running":
+        return "no storage"
     return "off" if one.is_off and one.resource.state == "stopped" else one.resource.state
 
 
@@ -134,3 +156,30 @@ def counts(manager: Manager, nodes: Iterable[Node]) -> dict[NodeId, int]:
 def name_of(manager: Manager, node: Node) -> str:
     """Return the name by which the cluster manager knows a node."""
     return next((one.name for one in manager.nodes if one.node == node.nodeid), node.name)
+
+
+def node_facts(manager: Manager, name: str) -> dict[str, str]:
+    """Return by label what bears on the resources of a node, beside its state."""
+    own = manager.fitness_of(name)
+    attributes = [f"{key} is {value}" for key, value in own.attributes if not key.startswith("#health")]
+    scores = ((one.name, score) for one in manager.resources for node, score in one.scores if node == name)
+    attributes += (f"promotion score {score_text(score)} for {resource}" for resource, score in scores)
+    facts = {
+        "health": ": ".join(filter(None, (own.rating or own.health, health_attributes(own)))),
+        "storage": ", ".join(storage_text(one) for one in manager.storage_faults if name in one.nodes),
+        "attributes": ", ".join(attributes),
+    }
+    return {label: text for label, text in facts.items() if text}
+
+
+def health_attributes(node: Fitness) -> str:
+    """Return those that are not green."""
+    return ", ".join(
+        f"{key} is {value}" for key, value in node.attributes if key.startswith("#health") and value != "green"
+    )
+
+
+def last_change(manager: Manager | None, now: float) -> str:
+    if manager is None or (change := manager.last_change) is None:
+        return ""
+    return to_the_second(change.at, now) + fill("[ by {user}][ via {client}][ on {origin}]", change._asdict(), {})

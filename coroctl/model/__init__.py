@@ -10,7 +10,20 @@ earlier releases do not send it.
 """
 
 from coroctl.model.corosync import Configuration, Pause, Qdevice, Quorum, Token
-from coroctl.model.managers import Ban, Guest, Loss, ManagedNode, ManagedResource, Manager, OtherNode, Subsystem
+from coroctl.model.managers import (
+    Ban,
+    Factor,
+    Fitness,
+    Guest,
+    LastChange,
+    Loss,
+    ManagedNode,
+    ManagedResource,
+    Manager,
+    OtherNode,
+    StorageFault,
+    Subsystem,
+)
 from coroctl.model.mastership import Downtime, FailoverSettings, Lease, Mastership, Transition, VirtualIp
 from coroctl.model.nodes import (
     FROM_COROSYNC,
@@ -48,9 +61,12 @@ __all__ = [
     "Cause",
     "Configuration",
     "Downtime",
+    "Factor",
     "FailoverSettings",
     "Failure",
+    "Fitness",
     "Guest",
+    "LastChange",
     "Lease",
     "Link",
     "LinkPeers",
@@ -78,6 +94,7 @@ __all__ = [
     "Source",
     "Stage",
     "Stale",
+    "StorageFault",
     "Stranded",
     "Subsystem",
     "Token",

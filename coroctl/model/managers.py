@@ -22,6 +22,56 @@ class OtherNode(NamedTuple):
     state: str
 
 
+class Fitness(NamedTuple):
+    """What Pacemaker knows about an online node that bears on where resources run."""
+
+    name: str
+    attributes: Annotated[tuple[tuple[str, str], ...], dict] = ()
+    """Those that a rule or the health strategy uses."""
+    health: str = ""
+    """``green``, ``yellow`` or ``red``; empty without a strategy or a health attribute."""
+    score: int = 0
+    """What its health adds to each resource's score there."""
+    failed_pings: tuple[str, ...] = ()
+    """The attributes which show that it does not reach all its ping targets."""
+
+    @property
+    def rating(self) -> str:
+        """The colour of bad health, or a negative score that crm_mon still calls green; otherwise empty."""
+        return self.health if self.health in ("red", "yellow") else str(self.score) if self.score < 0 else ""
+
+
+class Factor(NamedTuple):
+    """Something that draws a resource of Pacemaker to a node or, with a negative score, keeps it away."""
+
+    node: str
+    cause: str
+    """``attribute``, ``health``, ``constraint`` or, without a node, ``colocation``."""
+    detail: str
+    score: int
+    promoted_only: bool = False
+
+
+class LastChange(NamedTuple):
+    """The last change of Pacemaker's configuration."""
+
+    at: float
+    user: str = ""
+    client: str = ""
+    origin: str = ""
+
+
+class StorageFault(NamedTuple):
+    """A storage of Proxmox VE that is ``inactive`` or ``full`` on some nodes."""
+
+    name: str
+    state: str
+    nodes: tuple[str, ...]
+    guests: tuple[str, ...] = ()
+    """The active guests on these nodes that have a disk on it."""
+    percent: int | None = None
+
+
 class Ban(NamedTuple):
     """A constraint that ``crm_resource --ban`` or ``--move`` has left, and that is still in force."""
 
@@ -58,6 +108,7 @@ class ManagedResource(NamedTuple):
     bans: tuple[Ban, ...] = ()
     since: float | None = None
     """When it was last started or promoted where it runs, in seconds since 1970."""
+    factors: tuple[Factor, ...] = ()
 
     @property
     def is_down(self) -> bool:
@@ -86,6 +137,7 @@ class Guest(NamedTuple):
     """``running``, ``stopped``, ``paused``, ``template`` or ``unknown``."""
     since: float | None = None
     """When its process was started on that node, in seconds since 1970."""
+    lock: str = ""
 
 
 class Subsystem(NamedTuple):
@@ -135,6 +187,9 @@ class Manager(NamedTuple):
     """Which of ``pcs`` and ``crm`` are installed."""
     inputs: str = ""
     """A checksum of what else Pacemaker's scheduler depends on: constraints, tickets and node attributes."""
+    fitness: tuple[Fitness, ...] = ()
+    last_change: LastChange | None = None
+    storage_faults: tuple[StorageFault, ...] = ()
 
     @property
     def basis(self) -> object:
@@ -143,7 +198,8 @@ class Manager(NamedTuple):
             (self.facts, self.nodes, self.other_nodes, self.problems, self.changed, self.inputs),
             [one._replace(scores=(), since=None) for one in self.resources],
             [(one.name, node, score > 0, score < 0) for one in self.resources for node, score in one.scores],
-            [(one.name, one.node, one.state) for one in self.guests],
+            [(one.name, one.node, one.state, one.lock) for one in self.guests],
+            [(one.name, one.state, one.nodes) for one in self.storage_faults],
             [(one.name, one.health) for one in self.subsystems],
         )
 
@@ -164,3 +220,12 @@ class Manager(NamedTuple):
     def state_of(self, nodeid: NodeId) -> str:
         """Return the node's state; empty if the cluster manager does not tell it."""
         return next((one.state for one in self.nodes if one.node == nodeid), "")
+
+    def fitness_of(self, name: str) -> Fitness:
+        return next((one for one in self.fitness if one.name == name), Fitness(name))
+
+    def condition_of(self, nodeid: NodeId) -> str:
+        """Return the node's state or, if it is online and not healthy, its health."""
+        online = (one.name for one in self.nodes if (one.node, one.state) == (nodeid, "online"))
+        rating = self.fitness_of(next(online, "")).rating
+        return f"health {rating}" if rating else self.state_of(nodeid)

@@ -20,7 +20,7 @@ def test_all_guests_are_named(tmp_path):
     pve = sample(10)
     pve.guests[101].status, pve.guests[104].status = "paused", "template"
     found = read(pve.write(tmp_path)).manager
-    assert found.guests[0] == ("vm:100", "mail", "n1", "running", pve.guests[100].started)
+    assert found.guests[0] == ("vm:100", "mail", "n1", "running", pve.guests[100].started, "")
     assert [found.guests[n].state for n in (1, 3, 4, 9)] == ["paused", "running", "template", "stopped"]
     assert (len(found.resources), found.subsystems, found.losses, told(found)) == (8, (), (), {})
 
@@ -28,7 +28,7 @@ def test_all_guests_are_named(tmp_path):
 def test_the_guests_of_a_dead_node_keep_their_names(tmp_path):
     pve = sample(5)
     pve.offline.add("n2")
-    assert read(pve.write(tmp_path)).manager.guests[4] == ("vm:104", "wiki", "n2", "unknown", None)
+    assert read(pve.write(tmp_path)).manager.guests[4] == ("vm:104", "wiki", "n2", "unknown", None, "")
 
 
 def test_since_changes_only_with_a_restart(tmp_path):

@@ -9,11 +9,13 @@ from functools import lru_cache
 from typing import Final, NamedTuple
 
 Texts = Mapping[str, str]
-"""Files by their paths in /etc/pve. A guest's configuration is under its number, and `UNREADABLE` lists failures."""
+"""Files by their paths in /etc/pve. A guest's configuration is under its number, and `UNREADABLE` lists failures.
+If guests are locked, ``locked`` has the times of their files, and ``tasks`` the node's list of tasks."""
 
 UNREADABLE: Final = "unreadable"
 STALE_S: Final = 60
 """pvestatd reports every 10 s. If it hangs, its last lines stay in .rrd for five minutes."""
+VOLUME: Final = re.compile(r"(?:ide|sata|scsi|virtio|efidisk|tpmstate|mp|unused)\d+|rootfs")
 _HEADER: Final = re.compile(r"([\w-]+):\s*(\S+)")
 _KEY: Final = re.compile(r"pve[\d.]*-(vm|node)[\d.-]*/([^:]+)")
 """The first field in .rrd: pve2.3-vm/ID or, since release 9, pve-vm-9.0/ID."""
@@ -102,14 +104,26 @@ def replica_of(job: Section, node: str) -> str:
     return job.values.get("source" if job.values.get("target") == node else "target", "")
 
 
-def active_storages(texts: Texts) -> dict[str, set[str]]:
-    """Return them for each node that reports any. pvestatd omits the others, whose last lines grow old."""
-    lines = re.findall(r"(?m)^pve[\d.]*-storage[\d.-]*/([^/:]+)/([^:]+):(\d+)", texts.get(".rrd", ""))
+def volume_of(drive: Mapping[str, str]) -> str:
+    return drive.get("") or drive.get("file") or drive.get("volume", "")
+
+
+def storages_of(configuration: str) -> set[str]:
+    """Return the storages of the disks that a guest uses."""
+    keys = settings(configuration)
+    drives = (options(keys[key]) for key in keys if VOLUME.fullmatch(key) and not key.startswith("unused"))
+    return {volume_of(drive).partition(":")[0] for drive in drives if drive.get("media") != "cdrom"}
+
+
+def active_storages(texts: Texts) -> dict[str, dict[str, int]]:
+    """Return them by node, with the percentage in use. pvestatd omits the others, whose last lines grow old."""
+    lines = re.findall(r"(?m)^pve[\d.]*-storage[\d.-]*/([^/:]+)/([^:]+):(\d+):?(\d*):?(\d*)", texts.get(".rrd", ""))
     newest: dict[str, int] = {}
-    active: dict[str, set[str]] = {}
-    for node, name, at in sorted(lines, key=lambda line: -int(line[2])):
+    active: dict[str, dict[str, int]] = {}
+    for node, name, at, total, used in sorted(lines, key=lambda line: -int(line[2])):
         if newest.setdefault(node, int(at)) - int(at) <= STALE_S:
-            active.setdefault(node, set()).add(name)
+            percent = int(_count(used) * 100 / _count(total) + 0.5) if _count(total) else 0
+            active.setdefault(node, {}).setdefault(name, percent)
     return active
 
 

@@ -9,6 +9,7 @@ import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.forecast.proxmox_files import (
+    VOLUME,
     Section,
     active_storages,
     is_true,
@@ -17,6 +18,7 @@ from coroctl.analysis.forecast.proxmox_files import (
     replica_of,
     sections,
     settings,
+    volume_of,
 )
 from coroctl.catalogue.forecast import Note
 from coroctl.words import listed
@@ -34,7 +36,6 @@ REMARKS: Final = ("from-replica",)
 _SHARED: Final = ("nfs", "cifs", "glusterfs", "rbd", "cephfs", "iscsi", "iscsidirect", "zfs", "drbd", "pbs")
 """The types of storage that are shared without saying so."""
 _LOCAL: Final = ("dir", "btrfs", "lvm", "lvmthin", "zfspool")
-_VOLUME: Final = re.compile(r"(?:ide|sata|scsi|virtio|efidisk|tpmstate|mp|unused)\d+|rootfs")
 _DEVICE: Final = re.compile(r"(hostpci|usb|virtiofs|serial|parallel|dev)\d+")
 _MAPPINGS: Final = {"hostpci": "pci", "usb": "usb", "virtiofs": "directory"}
 _EVERYWHERE: Final = ("socket", "spice", "/dev/net/tun", "/dev/fuse")
@@ -79,7 +80,7 @@ class Needs:
         if not config:
             yield Note("guest-unread")
         for key, value in config.items():
-            if _VOLUME.fullmatch(key):
+            if VOLUME.fullmatch(key):
                 if journey.is_migration or not key.startswith("unused"):
                     yield from self._volume(journey, key, options(value), has_snapshots="parent" in config)
             elif device := _DEVICE.fullmatch(key):
@@ -92,7 +93,7 @@ class Needs:
                 yield _note("guest-locked", value)
 
     def _volume(self, journey: Journey, key: str, drive: dict[str, str], *, has_snapshots: bool) -> Iterator[Note]:
-        volume = drive.get("") or drive.get("file") or drive.get("volume", "")
+        volume = volume_of(drive)
         if volume in ("none", "cdrom") or volume.startswith("/"):
             if volume != "none" and not is_true(drive.get("shared")):
                 yield _note("host-path", key)

@@ -27,7 +27,8 @@ def silent(name: str) -> Manager | MissingData:
 def _pacemaker(sections: Sections) -> Manager | None:
     texts = {name: data.decode(errors="replace").strip() for name, data in sections.items()}
     status, configuration = texts["status"], texts.get("configuration", "")
-    found = pacemaker.read(status, configuration, zone_in(texts.get("zone", ""))) if "<" in status else None
+    zone, health = zone_in(texts.get("zone", "")), texts.get("health", "")
+    found = pacemaker.read(status, configuration, zone, health) if "<" in status else None
     if found is None:
         stored = texts.get("stored", "")
         cib = None if stored.endswith("Permission denied") else stored

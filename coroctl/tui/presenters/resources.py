@@ -5,9 +5,11 @@ from __future__ import annotations
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis import placement
 from coroctl.analysis.alarms import Kind
 from coroctl.analysis.history.moves.move import Move, former_node
-from coroctl.analysis.workloads import Urgency, find, state_of, tally, workloads
+from coroctl.analysis.workloads import Urgency, find, name_of, node_facts, state_of, tally, workloads
+from coroctl.analysis.workloads import last_change as change_text
 from coroctl.tui.presenters import alarms
 from coroctl.words import brief, common_domain, moment
 from coroctl_widgets import Align, Cell, Column, Note, Row, Tone
@@ -16,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from coroctl.analysis.workloads import Workload
-    from coroctl.model import Manager, Snapshot
+    from coroctl.model import Manager, Node, Snapshot
     from coroctl.tui.view import View
 
 ALARMS = 2
@@ -86,6 +88,8 @@ def _state(one: Workload) -> Cell:
         return Cell(f"- {state}", Tone.DIM)
     if one.urgency is Urgency.BROKEN:
         return Cell(f"{_SIGNS.get(state, '!')} {state}", Tone.BAD)
+    if one.faults and state == "running":
+        return Cell(f"! {state}", Tone.WARN)
     return Cell(f"{_SIGNS.get(state, '▸')} {state}", Tone.NORMAL if state == "running" else Tone.WARN)
 
 
@@ -123,14 +127,40 @@ def details(snapshot: Snapshot, name: str, moves: Iterable[Move] = ()) -> tuple[
         "since": moment(resource.since) if resource.since else "",
         "previously on": former_node(resource, moves),
         "details": one.remarks,
+        **placement.explained(resource),
         "constraints": ", ".join(ban.id for ban in resource.bans),
     }
     return tuple(Note(text, label=label) for label, text in facts.items() if text)
 
 
-def below_table(snapshot: Snapshot, name: str | None) -> tuple[Note, ...]:
-    """Return those facts about the selected resource that a narrow table cuts or leaves out."""
-    return tuple(one for one in details(snapshot, name or "") if one.label in ("active", "scores", "since", "details"))
+def about_resource(snapshot: Snapshot, name: str, moves: Iterable[Move] = ()) -> tuple[Note, ...]:
+    """Return what is wrong with a resource and why it runs where it does, the most important first."""
+    if (one := find(snapshot.manager, name)) is None:
+        return ()
+    resource, former = one.resource, former_node(one.resource, moves)
+    facts = {
+        "problem" if one.urgency < Urgency.RUNNING else "details": one.remarks,
+        **placement.explained(resource),
+        "scores": one.scores,
+        "active": one.instances,
+        "since": moment(resource.since) + (former and f", previously on {former}") if resource.since else "",
+        "HA": "" if one.is_managed else "no: it stays down if its node fails",
+    }
+    tone = Tone.BAD if one.urgency is Urgency.BROKEN else Tone.WARN
+    return tuple(
+        Note(text, tone if label == "problem" else Tone.NORMAL, label) for label, text in facts.items() if text
+    )
+
+
+def about_node(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:
+    """Return a node's health, its faulty storages, and the attributes that decide placement."""
+    if (manager := snapshot.manager) is None:
+        return ()
+    return tuple(Note(text, label=label) for label, text in node_facts(manager, name_of(manager, node)).items())
+
+
+def last_change(snapshot: Snapshot, now: float) -> tuple[Note, ...]:
+    return (Note(text, Tone.DIM, "last change"),) if (text := change_text(snapshot.manager, now)) else ()
 
 
 def count(manager: Manager | None, width: int) -> tuple[Note, ...]:

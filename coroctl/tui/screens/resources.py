@@ -51,7 +51,7 @@ class ResourcesScreen(Page):
     @on(LiveTable.RowHighlighted)
     def _show_selected(self) -> None:
         if self._view is not None:
-            self._selected.value = resources.below_table(self._view.snapshot, self._panel.table.cursor_key)
+            self._selected.value = resources.about_resource(self._view.snapshot, self._panel.table.cursor_key or "")
 
     def commands_wanted(self) -> CommandsWanted | None:
         return self._panel.commands_wanted()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.placement import in_words, obstacles
 from coroctl.model import ManagedResource
 from coroctl.sources.managers.pacemaker import instances, placement
 from coroctl.sources.managers.pacemaker.elements import (
@@ -26,19 +27,27 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
     from xml.etree.ElementTree import Element
 
+    from coroctl.sources.managers.pacemaker.attributes import Factors
+
 _DOWN: Final = ("stopped", "failed", "unpromoted")
 _BAD_PROBES: Final = {"2": "rejects its parameters", "5": "lacks its agent or software"}
 
 
 def resources(
-    told: Element, configuration: Element | None, nodes: Mapping[str, str], obstacle: str
+    told: Element, configuration: Element | None, nodes: Mapping[str, str], obstacle: str, factors: Factors
 ) -> tuple[ManagedResource, ...]:
     """Return the resources. `nodes`: each node's state, by name. `obstacle`: the cause that keeps all from starting."""
     found = find(told)
     bans = [] if configuration is None else [*instances.leftover_bans(told, configuration)]
-    rows = {}
+    rows, is_busy = {}, is_in_transition(told)
     for one in found:
         row = instances.detailed(_explained(_row(one, nodes), one, told, nodes, obstacle), one, told, bans)
+        names = [one.name, *map(id_of, reversed(one.around))]
+        row = row._replace(factors=factors.of(names))
+        if row.state == "unmanaged":
+            row = _unmanaged(row, told, nodes, in_maintenance=factors.is_set("maintenance", names))
+        elif row.cause == "no-node" or (row.cause == "unknown" and not is_busy):
+            row = _kept_off(row, one, told, nodes)
         row = rows[one.name] = _counted(row, one, told, configuration, nodes)
         if row.cause == "unknown" and (ticket := _missing_ticket(one, row.state, told, configuration)):
             rows[one.name] = row._replace(cause="ticket", detail=ticket)
@@ -49,7 +58,7 @@ def resources(
             known_as.setdefault(name, []).append(one.name)
     edges = [(a, b) for then, first in needs for a in known_as.get(then, ()) for b in known_as.get(first, ())]
     _follow(rows, edges)
-    if is_in_transition(told):
+    if is_busy:
         rows |= {name: row._replace(state="starting", cause="") for name, row in rows.items() if row.cause == "unknown"}
     for one in found:
         if configuration is not None and (rows[one.name].state, rows[one.name].cause) == ("stopped", "unknown"):
@@ -182,6 +191,27 @@ def _explained(
     if unclean := [name for name, state in nodes.items() if state == "unclean"]:
         return row._replace(cause="fencing", detail=", ".join(unclean))
     return row._replace(cause="unknown")
+
+
+def _unmanaged(
+    row: ManagedResource, told: Element, nodes: Mapping[str, str], *, in_maintenance: bool
+) -> ManagedResource:
+    if told.find("summary/cluster_options[@maintenance-mode='true']") is not None:
+        return row._replace(cause="maintenance-mode")
+    if resting := [name for name in row.nodes if nodes.get(name) == "maintenance"]:
+        return row._replace(cause="node-maintenance", detail=", ".join(resting))
+    return row._replace(cause="maintenance") if in_maintenance else row
+
+
+def _kept_off(row: ManagedResource, one: Found, told: Element, nodes: Mapping[str, str]) -> ManagedResource:
+    """Return the row with attributes or health as its cause, if they bar the nodes that nothing else does."""
+    barring = [each for each in obstacles(row) if each.cause != "constraint" and nodes[each.node] == "online"]
+    rest = (name for name in nodes if all(each.node != name for each in barring))
+    others = {name: _why_not(name, nodes[name], one.names, told, row.state) for name in rest}
+    if not barring or not all(others.values()):
+        return row
+    detail = "; ".join((in_words(barring), *(f"{name} {why}" for name, why in others.items())))
+    return row._replace(cause=barring[0].cause, detail=detail)
 
 
 def _unplaced(

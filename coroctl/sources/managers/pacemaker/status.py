@@ -11,8 +11,9 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 from xml.etree import ElementTree
 
-from coroctl.model import ManagedNode, Manager, NodeId, OtherNode
-from coroctl.sources.managers.pacemaker import fencing
+from coroctl.model import Fitness, LastChange, ManagedNode, Manager, NodeId, OtherNode
+from coroctl.sources.managers.pacemaker import attributes, fencing
+from coroctl.sources.managers.pacemaker.elements import seconds
 from coroctl.sources.managers.pacemaker.losses import ONLY_WATCHDOG
 from coroctl.sources.managers.pacemaker.resources import failure_text, resources, shortfalls
 from coroctl.sources.managers.pacemaker.times import convert_to_utc, zone_here
@@ -34,6 +35,7 @@ STARTING_S: Final = 60
 """How long after its start Pacemaker may lack a DC. It waits 20 s for one (dc-deadtime) before an election."""
 SILENT: Final = Manager(NAME, (("answer", "none"),), problems=(("silent", ""),))
 SHELLS: Final = ("pcs", "crm")
+_NODE_ATTRIBUTES: Final = "//nodes/node|//transient_attributes"
 _FOLDERS: Final = ("usr/sbin", "usr/bin", "usr/local/sbin", "usr/local/bin")
 _STATES: Final = ("unclean", "offline", "pending", "standby", "maintenance")
 """The states of a node that is not simply online. The first one that applies says most."""
@@ -65,7 +67,11 @@ def ask(timeout_s: float, root: Path = Path("/"), more_s: float = 0) -> Manager 
     if found.nodes or found.other_nodes:
         with suppress(ProgramFailed):  # What crm_mon has reported is still true.
             query = [CIBADMIN, "--query", "--scope", "configuration"]
-            found = read(text, output(query, deadline + more_s - time.monotonic()), zone) or found
+            configuration, hidden = output(query, deadline + more_s - time.monotonic()), ""
+            if "node-health-strategy" in configuration or f'attribute="{attributes.HEALTH}' in configuration:
+                query = [CIBADMIN, "--query", "--xpath", _NODE_ATTRIBUTES]
+                hidden = output(query, deadline + more_s - time.monotonic())
+            found = read(text, configuration, zone, hidden) or found
     shells = (name for name in SHELLS if any((root / folder / name).exists() for folder in _FOLDERS))
     return found._replace(shells=tuple(shells))
 
@@ -117,10 +123,11 @@ def stopped(cib: str | None, *, is_enabled: bool) -> Manager | None:
     return Manager(NAME, (("state", "stopped"),), problems=(problem,))
 
 
-def read(text: str, configuration: str = "", zone: tzinfo = UTC) -> Manager | None:
+def read(text: str, configuration: str = "", zone: tzinfo = UTC, hidden: str = "") -> Manager | None:
     """Return what crm_mon's XML says; None if Pacemaker does not run. Raises ProgramFailed if it reports an error.
 
     `configuration`: that section of the CIB, if it was read. `zone`: the node's time zone.
+    `hidden`: the CIB's node attributes, for those on health.
     """
     told = _parsed(text)
     status = told.find("status")
@@ -152,27 +159,30 @@ def read(text: str, configuration: str = "", zone: tzinfo = UTC) -> Manager | No
         obstacle = obstacle or "quorum"
     changed = next((one.get("time", "") for one in told.iterfind("summary/last_change")), "")
     convert_to_utc(told, zone)
-    found = resources(told, config, states, obstacle)
+    known = _parsed("<configuration/>") if config is None else config
+    fitness = tuple(attributes.fitness(told, known, _parsed(hidden or "<nodes/>")))
+    found = resources(told, config, states, obstacle, attributes.Factors(told, known, fitness))
     manager = Manager(NAME, tuple(facts), tuple(nodes), tuple(problems), found, tuple(others), changed)
+    manager = manager._replace(fitness=fitness, last_change=_last_change(told))
     if config is None:
         return manager._replace(unexamined="cibadmin cannot read the configuration")
     problems += shortfalls(found, told, config, states)
-    return manager._replace(problems=tuple(problems), inputs=_inputs(told, config))
+    return manager._replace(problems=tuple(problems), inputs=_inputs(told, config, fitness))
 
 
-def _inputs(told: Element, configuration: Element) -> str:
-    """Return `Manager.inputs`. Node attributes count only if a rule uses them: agents rewrite others all the time."""
-    used = {one.get(key) for one in configuration.iter() for key in ("attribute", "score-attribute", "node-attribute")}
-    attributes = [
-        (node.get("name"), one.attrib)
-        for node in told.iterfind("node_attributes/node")
-        for one in node
-        if one.get("name", "") in used
-    ]
+def _last_change(told: Element) -> LastChange | None:
+    one = told.find("summary/last_change")
+    if one is None or (at := seconds(one.get("time", ""))) is None:
+        return None
+    return LastChange(at, one.get("user", ""), one.get("client", ""), one.get("origin", ""))
+
+
+def _inputs(told: Element, configuration: Element, fitness: tuple[Fitness, ...]) -> str:
+    """Return `Manager.inputs`. Node attributes count only if they are used: agents rewrite others all the time."""
     parts = (configuration, *told.iterfind("nodes"), *told.iterfind("bans"), *told.iterfind("tickets"))
     # A resource's parameters can be secret.
     facts = [one.attrib for part in parts for each in part.iter() if each.tag != "instance_attributes" for one in each]
-    return f"{zlib.crc32(repr((attributes, facts)).encode()):08x}"
+    return f"{zlib.crc32(repr((fitness, facts)).encode()):08x}"
 
 
 def _parsed(text: str) -> Element:

@@ -42,16 +42,18 @@ def with_guests(manager: Manager, texts: Texts, online: set[str], before: Sequen
 
 
 def _guest(name: str, status: Status, texts: Texts, before: Guest | None) -> Guest:
+    text = texts.get(number_of(name), "")
+    lock = settings(text).get("lock", "") if "lock:" in text else ""
     if not status.word:
-        config = settings(texts.get(number_of(name), ""))
+        config = settings(text)
         title = status.title or config.get("name") or config.get("hostname") or (before.title if before else "")
         is_template = is_true(config.get("template")) or (before and before.state == "template")
-        return Guest(name, title, status.node, "template" if is_template else "unknown")
+        return Guest(name, title, status.node, "template" if is_template else "unknown", lock=lock)
     since: float | None = status.started
     if since and before and before.since and abs(since - before.since) <= SAME_START_S:
         since = before.since
     state = "paused" if status.is_active and status.word != "running" else status.word
-    return Guest(name, status.title, status.node, state, since)
+    return Guest(name, status.title, status.node, state, since, lock)
 
 
 def _checked(resource: ManagedResource, status: Status, guest: Guest, leaving: set[str]) -> ManagedResource:

@@ -9,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.forecast.proxmox_files import UNREADABLE, number_of, sections, usage
+from coroctl.analysis.forecast.proxmox_files import UNREADABLE, number_of, usage
 from coroctl.errors import CoroctlError
 from coroctl.sources.managers.proxmox.status import NOT_MOUNTED, Files, parse
 from coroctl.sources.run_command import output
@@ -113,15 +113,20 @@ def _texts(pve: Path, names: Iterable[str]) -> dict[str, str]:
 
 
 def _configurations(pve: Path, texts: dict[str, str]) -> dict[str, str]:
-    """Return those of the HA guests, and of the guests whose names are not in .rrd. The parser reports what lacks."""
-    managed = {number_of(one.name) for one in sections(texts.get("ha/resources.cfg", ""))}
-    found = {}
+    """Return those of all guests and, if one is locked, this node's tasks. The parser reports what lacks."""
+    found, locked = {}, []
     with suppress(ValueError):
         for name, status in usage(texts).guests.items():
-            if (number := number_of(name)) in managed or not status.title:
-                file = pve / f"nodes/{status.node}/{'lxc' if name.startswith('ct:') else 'qemu-server'}/{number}.conf"
-                with suppress(OSError):
-                    found[number] = file.read_bytes().decode(errors="replace")
+            number = number_of(name)
+            file = pve / f"nodes/{status.node}/{'lxc' if name.startswith('ct:') else 'qemu-server'}/{number}.conf"
+            with suppress(OSError):
+                found[number] = file.read_bytes().decode(errors="replace")
+                if "lock:" in found[number]:
+                    locked.append(f"{file.name} {file.stat().st_mtime:.0f}")
+    if locked:
+        with suppress(OSError):
+            tasks = (pve / "../../var/log/pve/tasks/active").read_text(errors="replace")
+            found |= {"locked": "\n".join(locked), "tasks": tasks}
     return found
 
 

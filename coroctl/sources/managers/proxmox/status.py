@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from coroctl.analysis.forecast.proxmox_files import Texts, number_of, sections
 from coroctl.conf.cluster import identity
 from coroctl.model import Guest, ManagedNode, ManagedResource, Manager, NodeId
+from coroctl.sources.managers.proxmox.faults import silent_nodes, stale_locks, storage_faults
 from coroctl.sources.managers.proxmox.guests import with_guests, with_losses
 from coroctl.sources.managers.proxmox.subsystems import with_ceph, with_replication
 
@@ -59,7 +60,12 @@ def parse(files: Files, before: Sequence[Guest] = ()) -> Manager:
     if "ceph.conf" in texts:
         found = with_ceph(found, files.ceph)
     try:
-        found = with_guests(found, texts, online, before)
+        silent = silent_nodes(texts, online, files.now) if files.is_writable else set()
+        found = with_guests(found, texts, online - silent, before)
+        problems = [("pvestatd", name) for name in sorted(silent)]
+        problems += (("stale-lock", name) for name in stale_locks(texts, node, found.guests, files.now))
+        storages = tuple(storage_faults(texts, online - silent, found.guests))
+        found = found._replace(problems=(*found.problems, *problems), storage_faults=storages)
         found = with_replication(found, texts.get("replication.cfg", ""), files.replication, node, files.now)
         if not files.is_writable:
             return found._replace(unexamined="/etc/pve is read-only")

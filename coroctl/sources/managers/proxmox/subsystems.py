@@ -63,7 +63,9 @@ def with_replication(manager: Manager, config: str, state: str, node: str, now: 
 
 
 def with_other_views(manager: Manager, views: Sequence[Manager]) -> Manager:
-    """Return the manager with what all nodes together know of replication."""
+    """Return the manager with what all nodes together know of replication, and of locks."""
+    if stale := [one for view in views for one in view.problems if one[0] == "stale-lock"]:
+        manager = manager._replace(problems=tuple(dict.fromkeys((*manager.problems, *stale))))
     known = [one for view in (*views, manager) for one in view.subsystems if one.name == REPLICATION]
     if not any(one.unseen for one in manager.subsystems):
         return manager

@@ -43,10 +43,15 @@ report_pacemaker() {
         section stored; grep -E -m1 '<(primitive|bundle)' var/lib/pacemaker/cib/cib.xml 2>&1
         return ;;
     esac
-    section configuration
     case $rounds$old in
-    [34]*'<configuration'*) printf %s "$old" | sed -n '/^<configuration/,/^<\/configuration/p' ;;
-    *) $sudo_cibadmin cibadmin --query --scope configuration | without_secrets ;;
+    [34]*'<configuration'*) xml=$(printf %s "$old" | sed -n '/^<configuration/,/^<\/configuration/p') ;;
+    *) xml=$($sudo_cibadmin cibadmin --query --scope configuration | without_secrets) ;;
+    esac
+    section configuration; printf '%s\n' "$xml"
+    case $xml in *node-health-strategy* | *'attribute="#health'*)  # crm_mon omits these attributes.
+        section health
+        $sudo_cibadmin cibadmin --query --xpath '//nodes/node|//transient_attributes' |
+            awk '!/<nvpair / || / name="#health/' ;;
     esac
 }
 

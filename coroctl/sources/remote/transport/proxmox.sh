@@ -29,17 +29,21 @@ pve_shared() (
         mapping/pci.cfg mapping/usb.cfg mapping/directory.cfg; do
         if [ -f $file ] && [ -r $file ]; then set -- "$@" $file; elif [ -e $file ]; then echo unreadable:$file; fi
     done
+    [ ! -r .rrd ] || echo .rrd:
     [ ! -e ceph.conf ] || echo ceph.conf:
     awk -F: -v OFS=: -v wanted="^[ \t]+($keys)([ \t\r]|\$)" '
         FILENAME == ".vmlist" { gsub(/, "version": [0-9]+/, ""); print FILENAME, $0; next }
-        FILENAME == ".rrd" && $1 ~ /^pve[0-9.]*-storage/ { print FILENAME, $1, $2; next }
+        FILENAME == ".rrd" && $1 ~ /^pve[0-9.]*-storage/ {
+            print FILENAME, $1, $2, 100, ($3 + 0 > 0 ? int($4 * 100 / $3 + 0.5) : 0); next
+        }
         FILENAME == ".rrd" { if ($1 ~ /-(vm|node)[-\/]/) print FILENAME, $1, $2, $3, $4, $5, $6, "", "", $9, $10; next }
         FILENAME == "datacenter.cfg" { if (/^(ha|crs):/) print FILENAME, $0; next }
         /^[ \t]+map[ \t]/ && match($0, /[ \t,]node=[^,]*/) { $0 = " map " substr($0, RSTART, RLENGTH) }
         /^[^ \t#]/ || $0 ~ wanted { print FILENAME, $0 }' "$@" </dev/null || echo unreadable:files
 )
 
-# The configurations of the HA guests, and of the guests whose names are not in .rrd.
+# The configurations of the HA guests, and of the guests whose names are not in .rrd. Of the others, only locks and
+# the storages of disks. If a guest is locked, also since when at least, and this node's tasks.
 pve_configurations() (
     cd etc/pve || exit
     keys='name|hostname|memory|template|lock|parent|rootfs|vga|ivshmem|amd-sev|intel-tdx'
@@ -51,9 +55,26 @@ pve_configurations() (
             while ((getline line < ".rrd") > 0) { split(line, part, "[/:]"); named[part[2]] = 1 }
         }
         { number = $4; sub(/\.conf$/, "", number) }
-        number ~ /^[0-9]+$/ && (number in managed || !(number in named)) {
-            while ((getline line < $0) > 0 && line !~ /^\[/) if (line ~ wanted) print number ":" line
+        number ~ /^[0-9]+$/ {
+            is_whole = number in managed || !(number in named)
+            while ((getline line < $0) > 0 && line !~ /^\[/) {
+                if (line ~ /^lock:/) locked[$0] = has_locks = 1
+                else if (line !~ wanted) continue
+                else if (!is_whole && (line ~ /media=cdrom/ || !match(line, /^[^:]*:[^:]*:/))) continue
+                else if (!is_whole) line = substr(line, 1, RLENGTH)
+                print number ":" line
+            }
             close($0)
+        }
+        END {
+            if (!has_locks) exit
+            while ((got = (getline line < "../../var/log/pve/tasks/active")) > 0) {
+                split(line, part, ":"); split(part[9], ending, " ")
+                print "tasks:UPID:::::" part[6] ":" part[7] ":: 0 " ending[2]
+            }
+            if (got == 0) print "tasks:"
+            fflush()
+            for (file in locked) print file | "xargs stat -c \"locked:%n %Y\""
         }'
 )
 

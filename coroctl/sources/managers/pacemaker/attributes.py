@@ -1,0 +1,145 @@
+"""Find the node attributes that decide placement, each node's health, and what both mean for a resource. Pure."""
+
+from __future__ import annotations
+
+import operator
+from typing import TYPE_CHECKING, Final
+
+from coroctl.model import Factor, Fitness
+from coroctl.sources.managers.pacemaker.elements import INFINITY, PROMOTED, has_flag, has_role, option, score
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping, Sequence
+    from xml.etree.ElementTree import Element
+
+HEALTH: Final = "#health"
+_BUILT_IN: Final = ("#uname", "#id", "#kind", "#is_dc", "#cluster-name", "#site-name")
+_COMPARE: Final = {
+    "lt": operator.lt, "lte": operator.le, "eq": operator.eq, "ne": operator.ne, "gte": operator.ge, "gt": operator.gt,
+}  # fmt: skip
+
+
+def fitness(told: Element, configuration: Element, hidden: Element) -> Iterator[Fitness]:
+    """Yield the nodes that have such attributes. `hidden`: the CIB's, since crm_mon omits those that begin with #."""
+    used = {one.get(key) for one in configuration.iter() for key in ("attribute", "score-attribute", "node-attribute")}
+    base, colours = _health_scores(configuration)
+    listed = {node.get("name"): [*node] for node in told.iterfind("node_attributes/node")}
+    for node in told.iterfind("nodes/node[@online='true']"):
+        name = node.get("name", "")
+        sets = (one for tag in ("node", "transient_attributes") for one in hidden.iter(tag))
+        own = (pair for one in sets if one.get("id") == node.get("id") for pair in one.iter("nvpair"))
+        pairs = {pair.get("name", ""): pair for pair in (*own, *listed.get(name, ()))}
+        values = {key: pair.get("value", "") for key, pair in sorted(pairs.items())}
+        health = {key: value.lower() for key, value in values.items() if colours and key.startswith(HEALTH)}
+        scores = [base, *(colours.get(value, score(value)) for value in health.values())]
+        # crm_mon has the colour since 2.1.3, and `expected` for the attribute of a running ping resource.
+        colour = next((one for one in ("red", "yellow") if one in (node.get("health"), *health.values())), "")
+        pings = (key for key, pair in pairs.items() if key in used and (key == "pingd" or pair.get("expected")))
+        found = Fitness(
+            name,
+            tuple((key, value) for key, value in values.items() if key in used or key in health),
+            colour or ("green" if health else ""),
+            -INFINITY if min(scores) <= -INFINITY else sum(scores),
+            tuple(key for key in pings if score(values[key]) < score(pairs[key].get("expected", "1"))),
+        )
+        if found != Fitness(name):
+            yield found
+
+
+def _health_scores(configuration: Element) -> tuple[int, dict[str, int]]:
+    """Return the score that each node begins with, and those of the colours; none if health is ignored."""
+
+    def setting(name: str) -> str:
+        return option(configuration, configuration.iterfind("crm_config/*"), f"node-health-{name}").lower()
+
+    strategy = setting("strategy")
+    colours = {"red": -INFINITY, "yellow": -INFINITY if strategy == "only-green" else 0, "green": 0}
+    if strategy in ("progressive", "custom"):
+        colours |= {name: score(value) for name in colours if (value := setting(name))}
+    elif strategy not in ("migrate-on-red", "only-green"):
+        return 0, {}
+    return score(setting("base")) if strategy == "progressive" else 0, colours
+
+
+class Factors:
+    """What speaks for and against each node. Negative scores of rules are crm_mon's; only their words are ours."""
+
+    def __init__(self, told: Element, configuration: Element, nodes: Sequence[Fitness]) -> None:
+        self._configuration = configuration
+        self._unhealthy = [one for one in nodes if one.score < 0]
+        self._elements = {one.get("id", ""): one for one in configuration.iterfind(".//*[@id]")}
+        known = {one.name: dict(one.attributes) for one in nodes}
+        online = (node.get("name", "") for node in told.iterfind("nodes/node[@online='true']"))
+        self._values = {name: {**known.get(name, {}), "#uname": name} for name in online}
+        self._found: dict[str, list[Factor]] = {}
+        for name, factor in (*self._bans(told), *self._preferences()):
+            self._found.setdefault(name, []).append(factor)
+
+    def of(self, names: Sequence[str]) -> tuple[Factor, ...]:
+        """`names`: a primitive, and then what contains it."""
+        found = [factor for name in names for factor in self._found.get(name, ())]
+        if self._unhealthy and not self.is_set("allow-unhealthy-nodes", names):
+            found += (Factor(one.name, "health", one.rating, one.score) for one in self._unhealthy)
+        return tuple(dict.fromkeys(found))
+
+    def is_set(self, meta_attribute: str, names: Sequence[str]) -> bool:
+        owners = (*map(self._elements.get, names), self._configuration.find("rsc_defaults"))
+        sets = (each for one in owners if one is not None for each in one.iterfind("meta_attributes"))
+        return option(self._configuration, sets, meta_attribute).lower() in ("true", "yes", "y", "on", "1")
+
+    def _bans(self, told: Element) -> Iterator[tuple[str, Factor]]:
+        for ban in told.iterfind("bans/ban"):
+            if (node := ban.get("node", "")) in self._values:
+                weight, is_role = score(ban.get("weight", "")), has_flag(ban, "promoted-only", "master_only")
+                yield ban.get("resource", ""), Factor(node, *self._cause(ban.get("id", ""), node), weight, is_role)
+
+    def _preferences(self) -> Iterator[tuple[str, Factor]]:
+        for one in self._configuration.iterfind("constraints/*[@rsc]"):
+            name, weight, is_role = one.get("rsc", ""), score(one.get("score", "")), has_role([*one.iter()], PROMOTED)
+            if weight > 0 and one.tag == "rsc_colocation":
+                yield name, Factor("", "colocation", one.get("with-rsc", ""), weight)
+            elif weight > 0 and one.get("node") in self._values:
+                yield name, Factor(one.get("node", ""), "constraint", one.get("id", ""), weight, is_role)
+            for rule in map(self._resolved, one.iterfind("rule")):
+                for node, values in self._values.items():
+                    weight = score(rule.get("score") or values.get(rule.get("score-attribute", ""), ""))
+                    if weight >= 0 and (holds := self._holds(rule, values)) is not None:
+                        cause = self._cause(rule.get("id", ""), node)
+                        if holds or cause[0] == "attribute":
+                            yield name, Factor(node, *cause, weight * holds, is_role)
+
+    def _resolved(self, rule: Element) -> Element:
+        return self._elements.get(rule.get("id-ref", ""), rule)
+
+    def _cause(self, constraint: str, node: str) -> tuple[str, str]:
+        """Return the attributes that decide a rule on the node or, if there are none, the constraint."""
+        rule, values = self._elements.get(constraint), self._values[node]
+        if rule is None:
+            return "constraint", constraint
+        holds = self._holds(rule, values) is not False
+        deciding = (one.get("attribute") for one in rule.iter("expression") if _is_true(one, values) in (holds, None))
+        names = dict.fromkeys(one for one in (*deciding, rule.get("score-attribute")) if one and one not in _BUILT_IN)
+        said = " and ".join(f"{name} is {values.get(name, 'not set')}" for name in names)
+        return ("attribute", said) if said else ("constraint", constraint)
+
+    def _holds(self, rule: Element, values: Mapping[str, str]) -> bool | None:
+        results = {self._holds(one, values) if one.tag == "rule" else _is_true(one, values) for one in rule}
+        decisive = rule.get("boolean-op") == "or"
+        return decisive if decisive in results else None if None in results or not results else not decisive
+
+
+def _is_true(expression: Element, values: Mapping[str, str]) -> bool | None:
+    """Return None for what only the scheduler can evaluate, such as dates, versions and parameters."""
+    name, operation, wanted = (expression.get(key, "") for key in ("attribute", "operation", "value"))
+    if not name or name in _BUILT_IN[1:] or "%" in name or expression.get("value-source", "literal") != "literal":
+        return None
+    if operation not in _COMPARE:
+        return (name in values) == (operation == "defined")
+    if name not in values:
+        return operation == "ne"
+    kind = expression.get("type", "string" if operation in ("eq", "ne") else "number")
+    convert = str.lower if kind == "string" else float
+    try:
+        return None if kind == "version" else bool(_COMPARE[operation](convert(values[name]), convert(wanted)))
+    except ValueError:
+        return None
