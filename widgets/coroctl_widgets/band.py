@@ -188,6 +188,8 @@ class Band(LineWidget):
         place = neutral("  ›  ".join(filter(None, (said.cluster, said.place))))
         before = (*badge, *self._label())
         room = self.app.size.width - _width((*before, *now)) - self._margin - GAP
+        if cells(place) > room and not (said.stale or said.hint):  # The clock gives way.
+            now, room = now[:-1], room + _width(now[-1:])
         left = (*before, Piece(crop(place, max(room, 0)), (self._style("ink"),)))
         room -= _width(left[-1:]) + GAP
         who = crop(" ".join(shortened(said.who, room, 1)), room)
