@@ -80,7 +80,8 @@ def read(clusters: Sequence[Cluster], timeout_s: float | None = None) -> list[Fo
 
 def lines(found: Sequence[Found]) -> list[str]:
     """Return a table of the clusters, the worst first."""
-    rows = sorted(map(_row, found), key=lambda row: _STATES.index(State(row[1])))
+    places = {state.value: place for place, state in enumerate(_STATES)}
+    rows = sorted(map(_row, found), key=lambda row: places.get(row[1], places[State.SERVING.value]))
     return table(("CLUSTER", "VERDICT", "ONLINE", "REASON"), [[plain(cell) for cell in row] for row in rows])
 
 
@@ -91,7 +92,7 @@ def _row(found: Found) -> tuple[str, ...]:
     online = sum(node.status is NodeStatus.JOINED for node in snapshot.nodes)
     step = f". Next: {verdict.next.text}" if verdict.next else ""
     count = f"{online}/{len(snapshot.nodes)}" if online else "-"
-    return found.name, verdict.state.value, count, f"{verdict.reason or snapshot.reason}{step}"
+    return found.name, verdict.word, count, f"{verdict.reason or snapshot.reason}{step}"
 
 
 def conclude(found: Sequence[Found], problems: Sequence[str]) -> int:

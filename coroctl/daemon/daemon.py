@@ -47,6 +47,7 @@ from coroctl.daemon.service.supervisors import GuardLink, Systemd, SystemdProbe
 from coroctl.daemon.state import state_file
 from coroctl.daemon.state.runtime_file import read_run
 from coroctl.daemon.status.own_links import OwnLinks
+from coroctl.daemon.status.planned_work import PlannedWork
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.report import status, visible
 from coroctl.daemon.status.shared_alarms import Shared
@@ -93,6 +94,7 @@ class Daemon:
         self._tasks = Tasks(self.core_loop.fail)
         self._event_log = event_log
         self.recent_history = RecentHistory()
+        self.work = PlannedWork()
         self.reporter = Reporter(
             event_log,
             self.recent_history,
@@ -119,7 +121,7 @@ class Daemon:
             file.settings_of,
             self.peer_network.pull,
             lambda text: note("configuration-file", text=text),
-            lambda identity, author: self._change_requests.changed(identity, author),
+            lambda identity, author: self.change_requests.changed(identity, author),
         )
 
         # What a master does
@@ -149,7 +151,7 @@ class Daemon:
         )
         self._configuring: asyncio.Task[None] | None = None
         self._setting_trials = SettingTrials(self, self._master_configured)
-        self._change_requests: ChangeRequests = ChangeRequests(
+        self.change_requests: ChangeRequests = ChangeRequests(
             DaemonParts(
                 ready.name,
                 self.core_loop,
@@ -164,10 +166,10 @@ class Daemon:
             )
         )
         self._single_copy = AutomaticSingleCopy(
-            self._tasks, self._change_requests.ask_for_setting, note, self._replica_reports
+            self._tasks, self.change_requests.ask_for_setting, note, self._replica_reports
         )
         self._sockets: Sockets = Sockets(
-            paths.run, self._snapshot, self._change_requests, self.node_info, event_log, vms=vm_core_loop.inventory_json
+            paths.run, self._snapshot, self.change_requests, self.node_info, event_log, vms=vm_core_loop.inventory_json
         )
         self.downtime_meter = DowntimeMeter(self, self._tasks, note, self._sockets.snapshots.changed)
         self.service_record = self.downtime_meter.record
@@ -334,10 +336,12 @@ class Daemon:
         if (source := (state.files, state.disk.wanted)) != self._contacts_from:
             self._contacts_from = source
             self.peer_network.keep(contacts(state))
-        if self._shared.is_due(clock.now_us(), self.recent_history.alarms):
+        own = self.peer_network.transport.own_report
+        self.work.stepped(state, clock.now_us(), {**self.peer_network.transport.reports, self.ready.node: own})
+        if own.work != self.work.shared or self._shared.is_due(clock.now_us(), self.recent_history.alarms):
             self._share_alarms()
         if self._sockets.snapshots.watchers:
-            seen = (*visible(state), self.peer_network.transport.reports)
+            seen = (*visible(state), self.work.own, self.peer_network.transport.reports)
             if seen != self._seen:
                 self._seen = seen
                 self._sockets.snapshots.changed()

@@ -21,6 +21,7 @@ from coroctl.model import LinkPeers, Mastership, Node, NodeId, NodeStatus, Troub
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from coroctl.daemon.control.change_requests import ChangeRequests
     from coroctl.daemon.core_loop import CoreLoop
     from coroctl.daemon.corosync_events import View
     from coroctl.daemon.file_in_force import FileInForce
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.service.supervisors import GuardLink
     from coroctl.daemon.startup_checks import Ready
     from coroctl.daemon.status.own_links import OwnLinks
+    from coroctl.daemon.status.planned_work import PlannedWork
     from coroctl.daemon.status.recent_history import RecentHistory
     from coroctl.daemon.status.service_record import ServiceRecord
     from coroctl.daemon.vip.service_network import ServiceNetworkWatch
@@ -56,6 +58,8 @@ class Observed(Protocol):
     links: OwnLinks
     core_loop: CoreLoop
     recent_history: RecentHistory
+    work: PlannedWork
+    change_requests: ChangeRequests
     service_record: ServiceRecord
     file: FileInForce
     peer_network: PeerNetwork
@@ -136,6 +140,7 @@ def _mastership(daemon: Observed) -> Mastership:
         longest_stall_ms=daemon.core_loop.longest_stall_us // 1000,
         dropped=tuple(daemon.peer_network.dropped().items()),
         single_copy_after_s=effective_after_s(cluster, state.files.settings, transport.speaking_before) if state else 0,
+        work=(*daemon.work.own, *daemon.node_info.claims.slot.work(now_us() / 1e6)),
     )
 
 
@@ -143,7 +148,8 @@ def report_of(daemon: Observed) -> NodeReport:
     """Return what this node's heartbeats report."""
     ips = daemon.master.resources.config.virtual_ips
     alarms = for_heartbeat(daemon.recent_history.alarms, warnings_of(daemon), ips)
-    return NodeReport(alarms, tuple(sorted(fenced_by(daemon).items())), _own_links(daemon))
+    fenced = tuple(sorted(fenced_by(daemon).items()))
+    return NodeReport(alarms, fenced, _own_links(daemon), daemon.work.shared, daemon.change_requests.forecast_ms)
 
 
 def _own_links(daemon: Observed) -> tuple[LinkPeers, ...] | None:

@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import json
+from collections import defaultdict
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.history.values import Record
 from coroctl.catalogue import events
+from coroctl.control.maintenance.claim import Slot
+from coroctl.daemon.peers.change_author import ChangeAuthor
 from coroctl.daemon.status.event_details import describe
+from coroctl.daemon.status.node_report import NodeReport
+from coroctl.daemon.status.planned_work import PlannedWork
 from coroctl.decision.actions import Log, LogEvent, Step
 from coroctl.model import Downtime
 from coroctl.sim.clock import MS, SECOND
@@ -49,6 +54,17 @@ class RecordingCluster(Cluster):
         self._edits: dict[Identity, Edit] = {}
         self._requests: set[str] = set()
         self._term = 0
+        self.work: dict[NodeId, PlannedWork] = defaultdict(PlannedWork)
+        self.slot = Slot()
+
+    def reports(self) -> dict[NodeId, NodeReport]:
+        return {node: NodeReport(work=one.shared) for node, one in self.work.items()}
+
+    def follow_work(self, sim_node: SimNode) -> None:
+        if sim_node.state is None:
+            self.work.pop(sim_node.node, None)
+        else:
+            self.work[sim_node.node].stepped(sim_node.state, sim_node.clock.read(self.timeline.now), self.reports())
 
     def start(self) -> None:
         super().start()
@@ -85,6 +101,7 @@ class RecordingCluster(Cluster):
 
     def record(self, node: NodeId, action: Log | VmLog) -> None:
         super().record(node, action)
+        self.follow_work(self.sim_nodes[node])
         event, details = describe(action)
         if isinstance(action, Log):
             self._term = max(self._term, action.term)
@@ -118,9 +135,11 @@ class RecordingCluster(Cluster):
         self._requests.add(ident)
         details: Details = {"request": ident, "verb": edit.verb.value, "node": edit.node, "value": edit.value}
         self.write(sim_node.node, "asked", details | ({"text": edit.text} if edit.text else {}), OPERATOR)
+        edit = edit._replace(actor=ChangeAuthor(who=OPERATOR).text)
         return super().request(sim_node, edit, ident)._replace(despite_failback=True)  # The preflight has asked.
 
     def edit(self, sim_node: SimNode, action: EditFile) -> None:
+        self.follow_work(sim_node)
         known = set(self.files)
         super().edit(sim_node, action)
         self._edits |= dict.fromkeys(self.files.keys() - known, action.edit)

@@ -18,7 +18,7 @@ from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
 from coroctl.control.change import Report, Step, follow
 from coroctl.control.drill.values import Probe
-from coroctl.control.maintenance.claim import Slot, Standing, bid_of
+from coroctl.control.maintenance.claim import Standing, bid_of
 from coroctl.daemon.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
 from coroctl.daemon.preflight.observed import surveyed
 from coroctl.daemon.preflight.preflight import run_checks
@@ -78,7 +78,6 @@ class Simulated:
         self._is_told = True
         """Whether the story goes on; it ends with the user's first change."""
         self._vms: Known | None = None
-        self._slot = Slot()
         self._publish: Callable[[Update], object] = lambda _update: None
         self._latest: Update | None = None
         self._begun, self._stopping = threading.Event(), threading.Event()
@@ -142,7 +141,7 @@ class Simulated:
         return follow(_Daemon(self._cluster, self._lock, self._stopping, operation), operation, preflight, tell)
 
     def claim(self, bid: Json) -> Json:
-        found: Json = plain(Standing(self._slot.answer(bid_of(bid), time.monotonic()), majority=True))
+        found: Json = plain(Standing(self._cluster.slot.answer(bid_of(bid), time.monotonic()), majority=True))
         return found
 
     def probe(self) -> Json:
@@ -266,6 +265,8 @@ def _remember(cluster: Cluster, histories: Mapping[NodeId, RecentHistory], wall:
     for node, sim_node in cluster.sim_nodes.items():
         if sim_node.state is not None:
             histories[node].stepped(sim_node.state, _clock(sim_node), wall)
+        if isinstance(cluster, RecordingCluster):
+            cluster.follow_work(sim_node)
 
 
 def still() -> Snapshot:
@@ -296,6 +297,9 @@ def snapshot(cluster: Cluster, histories: Mapping[NodeId, RecentHistory] | None 
         if sim_node.state is not None
     }
     facts = _facts(observer, histories[observer.node])._replace(reachability=reachability)
+    if isinstance(cluster, RecordingCluster):
+        work = (*cluster.work[observer.node].own, *cluster.slot.work(time.monotonic()))
+        facts = facts._replace(mastership=facts.mastership._replace(work=work), reports=cluster.reports())
     told = snapshot_of(status(observer.state, _clock(observer), facts))
     nodes = tuple(one._replace(links=_links(observer, one.nodeid)) for one in told.nodes)
     return told._replace(source=Source.SIMULATION, nodes=nodes, gaps=())

@@ -24,7 +24,16 @@ from coroctl.model.managers import (
     StorageFault,
     Subsystem,
 )
-from coroctl.model.mastership import Downtime, FailoverSettings, Lease, Mastership, Transition, VirtualIp
+from coroctl.model.mastership import (
+    ON_TIME_S,
+    Downtime,
+    FailoverSettings,
+    Lease,
+    Mastership,
+    Transition,
+    VirtualIp,
+    Work,
+)
 from coroctl.model.nodes import (
     FROM_COROSYNC,
     PASSING_REASONS,
@@ -54,6 +63,7 @@ from coroctl.model.vms import Failure, Paused, Stranded, VmNotice, VmSummary, Wa
 __all__ = [
     "FROM_COROSYNC",
     "FROM_SNAPSHOT",
+    "ON_TIME_S",
     "PASSING_REASONS",
     "Attachment",
     "Availability",
@@ -105,6 +115,7 @@ __all__ = [
     "VmNotice",
     "VmSummary",
     "Wait",
+    "Work",
     "label",
     "named",
     "rank",

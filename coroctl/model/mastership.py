@@ -92,6 +92,32 @@ class Downtime(NamedTuple):
     """None if no running corolistener knows of an earlier answer, as after the cluster's start."""
 
 
+ON_TIME_S = 10
+
+
+class Work(NamedTuple):
+    """The record of something planned that is under way (docs/internals/planned-work.md)."""
+
+    kind: str
+    """switchover, change, join, maintenance or drill."""
+    node: NodeId | None = None
+    """The node that it is about; of a switchover, the next master."""
+    by: str = ""
+    """Who asked for it; empty if nobody did, or if that is not known."""
+    command: str = ""
+    """Of a change: the command that requests it, without ``coroctl``."""
+    version: int = 0
+    """Of a change: the version of the configuration before it."""
+    age_s: int = 0
+    """Always 0 for a maintenance or a drill, which have no time limit."""
+    allowed_s: int = ON_TIME_S
+    done: bool = False
+
+    @property
+    def is_on_time(self) -> bool:
+        return self.age_s < self.allowed_s
+
+
 class Mastership(NamedTuple):
     """What this node's corolistener reports in addition to the roles."""
 
@@ -134,6 +160,7 @@ class Mastership(NamedTuple):
     """None until the master's ports have answered and `service_check` has passed, and if its release does not tell."""
     single_copy_after_s: int = 0
     """After how long without its only standby a master commits alone; 0 if the key is unset, or cannot be relied on."""
+    work: tuple[Work, ...] = ()
 
     @property
     def more_ips(self) -> str:

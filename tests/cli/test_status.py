@@ -53,8 +53,10 @@ def line(snapshot: Snapshot, begin: str) -> str:
 
 def test_the_verdict_comes_first() -> None:
     reserve = "the failure of one node can stop the service"
-    assert status.lines(WELL)[0] == f"VMmanager: AT RISK, 2 of 2 votes present, but {reserve}"
-    assert status.lines(WELL)[1].startswith("  next      use three nodes")
+    assert status.lines(WELL)[0].startswith("VMmanager: AT RISK, 2 of 2 votes present, but link 1 ")
+    mended = WELL._replace(nodes=tuple(node._replace(links=node.links[:1]) for node in WELL.nodes))
+    assert status.lines(mended)[0] == f"VMmanager: AT RISK, 2 of 2 votes present, but {reserve}"
+    assert status.lines(mended)[1].startswith("  next      use three nodes")
     assert (
         status.lines(WELL._replace(quorate=False))[0]
         == "VMmanager: NO QUORUM, n1 has no quorum: 2 of 2 votes present, 2 needed"
@@ -65,10 +67,7 @@ def test_the_verdict_comes_first() -> None:
 
 def test_what_it_rests_on() -> None:
     assert line(WELL, "seen from") == "seen from n1 (1), source corosync"
-    assert (
-        line(WELL, "votes")
-        == "votes     2 of 2 expected, quorum 2, no node can fail safely, flags Quorate 2Node"
-    )
+    assert line(WELL, "votes") == "votes     2 of 2 expected, quorum 2, no node can fail safely, flags Quorate 2Node"
     assert line(WELL, "ring") == "ring      1.a"
     assert line(WELL, "config") == "config    version 7, sha256 abababababab (/etc/corosync/corosync.conf)"
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.alarms import cluster, corolistener, links, managers, vms
+from coroctl.analysis.alarms import cluster, corolistener, links, managers, vms, work
 from coroctl.analysis.alarms.alarm import Alarm, Kind, worded
 from coroctl.analysis.alarms.verdict import ClusterVerdict, NextStep, State, judge, next_step
 from coroctl.catalogue.alarms import ROWS
@@ -90,6 +90,7 @@ def _everything(snapshot: Snapshot, now: float) -> list[Alarm]:
     found += corolistener.mastership(snapshot)
     found += vms.about_vms(snapshot, now)
     found += managers.manager(snapshot)
+    found += work.overdue(snapshot)
     if snapshot.views:
         from coroctl.analysis.alarms.views import from_outside
 
@@ -98,4 +99,5 @@ def _everything(snapshot: Snapshot, now: float) -> list[Alarm]:
         found = cluster.allowing_for_maintenance(snapshot, found)
         found += cluster.margin(snapshot, found)
     names = {node.nodeid: label(node) for node in snapshot.nodes}
-    return [worded(one, snapshot, names) for one in sorted(found, key=lambda one: _ORDER[one.key])]
+    ranked = sorted(work.allowing_for_work(snapshot, found), key=lambda one: _ORDER[one.key])
+    return [worded(one, snapshot, names)._replace(is_early=work.is_early(one, snapshot, now)) for one in ranked]

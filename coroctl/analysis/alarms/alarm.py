@@ -75,6 +75,8 @@ class Alarm(NamedTuple):
     finding: Finding = Finding("", None, {})
     brief: str = ""
     """`text` without the statement that no node serves."""
+    is_early: bool = False
+    """Whether it is likely to end by itself within seconds, so that its advice can wait."""
 
     @property
     def code(self) -> str:

@@ -151,6 +151,9 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
         deaf = [node.nodeid for node in apart if node.cause is not None and node.cause.code == "one-way"]
         if deaf and here is not None and here.current is False:  # such as lost nodes that return after serve-alone
             return found("master.none/outdated", nodes=deaf)
+        silent = [node.nodeid for node in snapshot.nodes if node.role is None and node.votes != 0]
+        if silent and snapshot.would_know_master and any(node.barred == "untrusted" for node in snapshot.nodes):
+            return found("master.none/new", nodes=silent)
         key = "master.none" if snapshot.would_know_master else "master.none/minority"
         return found(key, reasons=_reasons(snapshot, snapshot.nodes), nodes=[node.nodeid for node in snapshot.nodes])
     if mounted := reports.get((holder.nodeid, "failover.still-mounted")):
@@ -163,7 +166,8 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
     if awaited and positions:
         if len(awaited) == 1 and _is_marked(holder) and not _is_marked(snapshot.node(awaited[0])):
             return found("master.data-awaited/stale", holder.nodeid, nodes=awaited)
-        return found("master.data-awaited", holder.nodeid, nodes=awaited)
+        is_new = all(node.has_served is False for node in snapshot.nodes if node.replica)
+        return found("master.data-awaited/new" if is_new else "master.data-awaited", holder.nodeid, nodes=awaited)
     if holder.eligible is not False:
         return found("manager", holder.nodeid, reason=holder.reason, service=mastership.service)
     online = [node for node in snapshot.nodes if node.status is NodeStatus.JOINED and not node.witness]

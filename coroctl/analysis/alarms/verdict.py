@@ -10,6 +10,7 @@ from enum import Enum
 from typing import Final, NamedTuple
 
 from coroctl.analysis.alarms.alarm import Alarm, Kind, nobody_serves, serves
+from coroctl.analysis.alarms.work import Progress, progress
 from coroctl.analysis.margin import can_lose
 from coroctl.catalogue.alarms.row import Impact
 from coroctl.model import Manager, NodeId, Snapshot, named
@@ -58,13 +59,24 @@ class ClusterVerdict(NamedTuple):
     """Since when that node serves, or nobody does, in seconds since 1970; None if it is not known."""
     next: NextStep | None
     """None if there is no alarm."""
+    work: Progress | None = None
+    """The planned work that is on time, unless a fault matters more. `state` stays DOWN while no node serves."""
+    can_wait: bool = False
+    """Whether it is too early to show `next` to a person."""
 
     def __str__(self) -> str:
-        return ", ".join(filter(None, (self.state.value, self.reason)))
+        return ", ".join(filter(None, (self.word, self.reason)))
+
+    @property
+    def word(self) -> str:
+        """The state, unless the master role is being moved on purpose."""
+        return self.work.word if self.work and self.work.switches else self.state.value
 
     @property
     def reason(self) -> str:
         """`fact` and `trouble` in one sentence."""
+        if self.work is not None:
+            return "; ".join(filter(None, (str(self.work), self.fact, self.trouble)))
         contrast = "; " if " but " in self.trouble else ", but "
         return (contrast if self.state in _WORKS else ": ").join(filter(None, (self.fact, self.trouble)))
 
@@ -88,6 +100,24 @@ _SCREENS: Final = {
 
 def judge(snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict:
     """Return the verdict. `alarms`: those of the snapshot, the worst first."""
+    verdict = _without_work(snapshot, alarms)._replace(can_wait=bool(alarms) and alarms[0].is_early)
+    work = progress(snapshot, is_green=verdict.state is State.SERVING)
+    if work is None or not snapshot.quorate or any(one.impact is Impact.OUTAGE for one in alarms):
+        return verdict
+    others = [one for one in alarms if not _is_part_of_work(one)]
+    if not work.switches and (verdict.state not in _WORKS or any(one.impact < Impact.MINOR for one in others)):
+        return verdict
+    if not alarms or alarms[0].text == work.text:
+        return verdict._replace(work=work, trouble="", can_wait=True)
+    trouble = verdict.trouble.removeprefix(f"{work.text}; ")
+    return verdict._replace(work=work, trouble=trouble, can_wait=_is_part_of_work(alarms[0]))
+
+
+def _is_part_of_work(alarm: Alarm) -> bool:
+    return alarm.is_early or alarm.finding.key in ("node.suspended/maintenance", "node.suspended/unfinished")
+
+
+def _without_work(snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict:
     state, fact = _fact(snapshot)
     since = snapshot.mastership.since if snapshot.mastership else None
     if not alarms:
@@ -174,4 +204,5 @@ def to_json(verdict: ClusterVerdict) -> dict[str, object]:
         "reason": verdict.reason,
         "since": verdict.since,
         "next": verdict.next._asdict() if verdict.next else None,
+        "work": verdict.work._asdict() if verdict.work else None,
     }

@@ -136,9 +136,11 @@ ROWS = (
         "when the work is done, start {node:node}, then run coroctl maintenance {node:node word} --end",
         explains="node.suspended/maintenance daemon/maintenance flapping token.lost host/member",
         command="maintenance", on=ANY_NODE),
+    Row("node.joining", DEGRADED, "{node:node} is joining", "wait; if it is not ready in 10 s, another alarm says why"),
     Row("node/fenced", DEGRADED, "{node:node} was fenced at {at:clock}", "power on {node:node}"),
     Row("node/link-up", DEGRADED, "{node:node} is not a member, although its link is up",
-        "check that {node:node} reaches every other node, and has the same corosync.conf and /etc/corosync/authkey"),
+        "after a start, it joins within seconds; otherwise check that {node:node} reaches every other node,"
+        " and has the same corosync.conf"),
     Row("node/host-up", DEGRADED, "{node:node} is not a member, although its corolistener is running",
         "run coroctl status on {node:node}, and check that it reaches every other node"),
     Row("node.flapping", DEGRADED, "{node:node} left the cluster {count:int} times in 10 minutes",

@@ -36,7 +36,7 @@ _CHANGE: Final = r"(?P<verb>[a-z-]+(?: add| remove)?)(?: of node)? (?P<node>\d{1
 
 def upgraded(event: str, level: str, details: Mapping[str, Any], actor: str, origin: str) -> dict[str, Any]:
     """Return an event's details, with those that today's daemon would add, and with its author as `by`."""
-    found: dict[str, Any] = {"by": by} if (by := _author(actor, origin)) else {}
+    found: dict[str, Any] = {"by": by} if (by := author_of(actor, origin)) else {}
     text = str(details.get("text", ""))
     if event == "changed":
         found |= change_of(str(details.get("what", "")))
@@ -72,7 +72,7 @@ def change_of(what: str) -> dict[str, str | int]:
     return {**fields, "stage": stage[1]} if stage else fields
 
 
-def _author(actor: str, origin: str) -> str:
+def author_of(actor: str, origin: str) -> str:
     """Return ``root from 10.1.1.7``: the user as the kernel knew them; their name and origin as they claim."""
     if actor.startswith("single_copy_after_s at "):
         return "single_copy_after_s"

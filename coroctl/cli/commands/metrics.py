@@ -203,6 +203,8 @@ def _corolistener(snapshot: Snapshot) -> Iterable[Family]:
 
 def _alarms(alarms: Sequence[Alarm], verdict: ClusterVerdict) -> Iterable[Family]:
     yield Family("coroctl_verdict", "The verdict on the cluster, as label", [({"state": verdict.state.value}, 1)])
+    if verdict.work is not None:
+        yield Family("coroctl_planned_work", "Planned work that is on time", [({"work": verdict.work.word}, 1)])
     counted: dict[tuple[str, str], int] = {}
     for one in alarms:
         counted[one.code, one.severity.value] = counted.get((one.code, one.severity.value), 0) + 1

@@ -12,8 +12,8 @@ from coroctl.analysis.alarms import to_json as alarms_to_json
 from coroctl.analysis.alarms.cluster import described
 from coroctl.analysis.alarms.verdict import spare_nodes
 from coroctl.analysis.alarms.verdict import to_json as verdict_to_json
-from coroctl.analysis.standing import last_served, shown_role, shown_state
 from coroctl.analysis.margin import some_can_fail
+from coroctl.analysis.standing import last_served, shown_role, shown_state
 from coroctl.analysis.workloads import Workload, state_of, tally, workloads
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
@@ -75,7 +75,7 @@ def lines(snapshot: Snapshot) -> list[str]:
     verdict = judge(snapshot, found)
     subsystems = snapshot.manager.subsystems if snapshot.manager else ()
     facts = [
-        ("next", plain(verdict.next.text) if verdict.next else ""),
+        ("next", plain(verdict.next.text) if verdict.next and not found[0].is_early else ""),
         ("seen from", _asked(snapshot)),
         ("votes", _votes(snapshot, spare_nodes(snapshot, found))),
         ("qdevice", plain(f"{device.name}: {described(device)}") if (device := snapshot.qdevice) else ""),

@@ -15,6 +15,7 @@ from coroctl.control.change import Report, Step
 from coroctl.control.drill.plan import Plan, as_preflight, excuse, plan_of, priorities, to_restore
 from coroctl.control.drill.switchovers import Ended, Switchovers, probes_of
 from coroctl.control.drill.values import FAILURE_CHARS, NO_PORT, Result, Trial
+from coroctl.control.maintenance.claim import DRILL
 from coroctl.control.maintenance.claimant import Claimant, this_run
 from coroctl.control.maintenance.procedure import present
 from coroctl.control.maintenance.steps import Stopped
@@ -53,7 +54,7 @@ class Drill:
         self.cluster, self.changes, self.timeout_s = cluster, changes or cluster, timeout_s
         self.tell: Callable[[str], object] = lambda _text: None
         self.is_stopping = False
-        self._claimant = claimant or Claimant(cluster.claim, this_run())
+        self._claimant = claimant or Claimant(cluster.claim, this_run(), prefix=DRILL)
         self._told: set[Hashable] = set()
         self._trials: list[Trial] = []
         self._undone: list[str] = []

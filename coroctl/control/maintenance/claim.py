@@ -10,6 +10,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from coroctl.model import Work
 from coroctl.typed_json import JsonError, read
 
 if TYPE_CHECKING:
@@ -18,6 +19,8 @@ if TYPE_CHECKING:
 CLAIM_S: Final = 30.0
 RENEW_S: Final = 5.0
 WHO_CHARS: Final = 128
+DRILL: Final = "drill"
+"""How `Bid.run` begins for a drill. Earlier releases would not pass a field of its own on."""
 
 
 class Bid(NamedTuple):
@@ -58,6 +61,10 @@ class Slot:
         if bid.run:
             self._bid, self._until = bid, now if bid.release else now + CLAIM_S
         return None
+
+    def work(self, now: float) -> tuple[Work, ...]:
+        """Return the drill that has the slot, if one has."""
+        return (Work("drill", by=self._bid.who),) if now < self._until and self._bid.run.startswith(DRILL) else ()
 
 
 def standing(answers: Sequence[Rival | None], nodes: int) -> Standing:

@@ -29,10 +29,10 @@ NO_MAJORITY: Final = "too few corolisteners answer to exclude another run of mai
 
 
 class Claimant:
-    def __init__(self, send: Callable[[Json], Json], who: str, renew_s: float = RENEW_S) -> None:
+    def __init__(self, send: Callable[[Json], Json], who: str, renew_s: float = RENEW_S, prefix: str = "") -> None:
         """`send` passes a bid to a daemon. It raises Rejected with the code ``verb`` if that knows no claims."""
         self._send, self._renew_s = send, renew_s
-        self._bid = Bid(os.urandom(16).hex(), "".join(filter(str.isprintable, who))[:WHO_CHARS])
+        self._bid = Bid(prefix + os.urandom(16).hex(), "".join(filter(str.isprintable, who))[:WHO_CHARS])
 
     def check(self, pause: Callable[[float], object], tell: Callable[[str], object]) -> Check:
         """Return whether the claim is free. Another run's claim is watched until it is renewed, or has expired."""

@@ -75,6 +75,8 @@ class ChangeRequests:
     def __init__(self, daemon: DaemonParts) -> None:
         self._daemon = daemon
         self._denied: dict[int, int] = {}
+        self.forecast_ms = 0
+        """The forecast downtime of the last switchover that has passed the checks here."""
 
     async def preflight(self, edit: Edit, seen: Seen | None) -> dict[str, Any]:
         """Return checks and effects (sockets.md). Refused if the node is unlisted, or a new one listed."""
@@ -191,7 +193,10 @@ class ChangeRequests:
             found = await self._look(request.edit, Seen(request.term, *request.identity), within_s)
         except Refused as refused:
             return str(refused)
-        return refusal(found, forced)
+        why = refusal(found, forced)
+        if not why and found.downtime_s is not None:
+            self.forecast_ms = round(found.downtime_s * 1000)
+        return why
 
     def _is_known(self, request: str) -> bool:
         operations = self._state().operations

@@ -24,7 +24,7 @@ PEER_S = 2.0
 class RunClaims:
     def __init__(self, node: NodeId, pull: PullClient, nodes: Callable[[], Collection[NodeId]]) -> None:
         self._node, self._pull, self._nodes = node, pull, nodes
-        self._slot = Slot()
+        self.slot = Slot()
 
     async def bid(self, bid: Bid) -> Json:
         """Put a client's bid to every node, and return the standing, in bounded time."""
@@ -42,7 +42,7 @@ class RunClaims:
 
     def answer(self, bid: Bid) -> Json:
         """Return this node's own answer."""
-        return {"rival": plain(self._slot.answer(bid, now_us() / 1e6))}
+        return {"rival": plain(self.slot.answer(bid, now_us() / 1e6))}
 
     async def _ask(self, node: NodeId, bid: Bid) -> Json:
         try:

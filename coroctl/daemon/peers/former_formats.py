@@ -33,7 +33,7 @@ CODES_SINCE_6 = frozenset({"OLD_RELEASE", "NOT_ACCEPTED"})
 
 
 class NodeReportFormat:
-    """Codec for NodeReport as a list of codes and texts. The links are left out."""
+    """Codec for NodeReport as a list of codes and texts. The links and the work are left out."""
 
     _rows: Several[tuple[str, str]] = Several(Record(tuple, code=Text(DETAIL_MAX), detail=Text(DETAIL_MAX)), ALARMS_MAX)
 

@@ -60,7 +60,7 @@ from coroctl.decision.vms.types import (
     Wait,
     WaitsFor,
 )
-from coroctl.model import Attachment, Downtime, LinkPeers, NodeId, ReplicaHealth, Stale, VirtualIp
+from coroctl.model import Attachment, Downtime, LinkPeers, NodeId, ReplicaHealth, Stale, VirtualIp, Work
 
 VERSIONS = range(OLDEST, VERSION + 1)
 NODES_MAX = 1024
@@ -306,11 +306,24 @@ SHARED_ALARM = Record(
     nodes=Several(NODE, NODES_MAX),
     ips=Several(Record(VirtualIp, ip=Text(ID_MAX), prefix=BYTE, device=Text(ID_MAX)), IPS_MAX),
 )
+WORK = Record(
+    Work,
+    kind=Text(ID_MAX),
+    node=optional(NODE),
+    by=Text(DETAIL_MAX),
+    command=Text(ID_MAX),
+    version=CONFIG_VERSION,
+    age_s=COUNT,
+    allowed_s=COUNT,
+    done=FLAG,
+)
 NODE_REPORT = Record(
     NodeReport,
     alarms=Several(SHARED_ALARM, ALARMS_MAX),
     fenced=Several(Numbers(tuple, node=NODE, wall_s=VALUE), NODES_MAX),
     links=optional(Several(Record(LinkPeers, number=BYTE, connected=NODES, down=NODES), LISTS_MAX)),
+    work=Several(WORK, LISTS_MAX),
+    forecast_ms=COUNT,
 )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from coroctl.model import LinkPeers, NodeId, VirtualIp
+    from coroctl.model import LinkPeers, NodeId, VirtualIp, Work
 
 FORMER_ADDRESSES = "FORMER_ADDRESSES"
 ALARMS_MAX = 16
@@ -33,6 +33,10 @@ class NodeReport(NamedTuple):
     """The nodes that the sender has fenced and not heard since, and when, in seconds since 1970."""
     links: tuple[LinkPeers, ...] | None = None
     """Since protocol version 6; None if not known."""
+    work: tuple[Work, ...] = ()
+    """Since protocol version 6."""
+    forecast_ms: int = 0
+    """Since protocol version 6: the forecast downtime of the last switchover that was requested at the sender."""
 
     def alarm(self, code: str) -> SharedAlarm | None:
         return next((alarm for alarm in self.alarms if alarm.code == code), None)

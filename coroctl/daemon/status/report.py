@@ -40,7 +40,10 @@ def status(state: State, now: int, facts: DaemonFacts) -> Json:
     nodes = [_node_row(ctx, facts, _node(ctx, facts, node, holder)) for node in _known(ctx, facts)]
     replication = in_force.replication(state)
     sync, successor = replication.sync if replication else None, lagging_successor(ctx)
-    mastership = plain(_mastership(facts, holder)._replace(replica_sync=sync, switchover_waits_for=successor))
+    work = (*facts.mastership.work, *(one for node in ctx.heard for one in facts.report(node).work))
+    mastership = plain(
+        _mastership(facts, holder)._replace(replica_sync=sync, switchover_waits_for=successor, work=work)
+    )
     pre_vote = ctx.heartbeat.advertised.pre_vote if ctx.heartbeat.advertised else NOBODY
     return {
         "schema": SCHEMA,

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.alarms import Kind, Severity, State
 from coroctl.analysis.alarms.verdict import CRITICAL, code_of, spare_nodes
 from coroctl.analysis.margin import some_can_fail
+from coroctl.catalogue.alarms.row import Impact
 from coroctl.model import Availability, Source, label
 from coroctl.words import clock, date, elapsed
 from coroctl_widgets import Headline, Tone, Votes
@@ -54,9 +55,16 @@ def headline(view: View | None, place: str = "", key: str = "", *, at_stake: boo
     if verdict.state is State.AT_RISK and view.alarms[0].kind is not Kind.MARGIN:
         who += next((f"; {one.text}" for one in view.alarms if one.is_forecast), "")
     spare = None if _TONES[verdict.state] is Tone.BAD else spare_nodes(snapshot, view.alarms)
+    if (work := verdict.work) is not None:
+        who = "; ".join(filter(None, (work.text, verdict.fact, verdict.trouble)))
+        who, since = (who, work.asked) if verdict.can_wait else (verdict.reason, "")
+        spare = None if work.switches else spare
+    step = None if verdict.can_wait else step
+    if verdict.can_wait and work is None:
+        since = "this usually ends by itself within seconds"
     return Headline(
-        verdict.state.value,
-        Tone.BAD if verdict.state is State.AT_RISK and code_of(view.alarms) == CRITICAL else _TONES[verdict.state],
+        work.word if work else verdict.word,
+        _tone(view),
         who,
         since,
         step.text if step else "",
@@ -70,6 +78,15 @@ def headline(view: View | None, place: str = "", key: str = "", *, at_stake: boo
         *view.label,
         via=_via(snapshot),
     )
+
+
+def _tone(view: View) -> Tone:
+    verdict = view.verdict
+    if verdict.state is not State.UNKNOWN and code_of(view.alarms) == CRITICAL:
+        return Tone.BAD
+    if verdict.work is not None:
+        return Tone.WARN if any(one.impact < Impact.MINOR and not one.is_early for one in view.alarms) else Tone.PRESS
+    return _TONES[verdict.state]
 
 
 def _sentence(snapshot: Snapshot, verdict: ClusterVerdict, now: float) -> str:

@@ -51,6 +51,7 @@ def _is_connecting(snapshot: Snapshot, found: Card) -> bool:
 def _seen(name: str, view: View) -> Card:
     """Return a card whose colour is the exit code of ``check``."""
     said, verdict = headline(view), view.verdict
+    said = said._replace(tone=Tone.GOOD) if said.tone is Tone.PRESS else said
     code = code_of(view.alarms)
     if code == WARNING and view.snapshot.has_manager:  # That it cannot be read may be folded into another alarm.
         code = code_of(all_alarms(view.snapshot, view.now))
@@ -75,6 +76,8 @@ def _seen(name: str, view: View) -> Card:
 
 def _healthy(view: View) -> str:
     manager, verdict = view.snapshot.manager, view.verdict
+    if verdict.work is not None:
+        return verdict.reason
     if view.snapshot.master is None:
         counts = ", ".join(text for text, _ in tally(workloads(manager)))
         return f"quorate; {manager.name}: {counts or 'no resources'}" if manager else "quorate"
@@ -97,7 +100,7 @@ def mark(shown: Card) -> Mark | None:
     if shown.stale or shown.tone is Tone.DIM:
         return None
     if shown.tone is Tone.GOOD:
-        return Mark.HELD if shown.word == State.SERVING.value else Mark.WELL
+        return Mark.WELL if shown.word == State.QUORATE.value else Mark.HELD
     return Mark.SILENT if shown.word in _OUTAGES else Mark.TROUBLE
 
 

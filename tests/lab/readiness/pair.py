@@ -82,7 +82,11 @@ class Pair(ExitStack):
         return [line for line in lines if STANDBY in line and re.search(r"\[[a-z][\w.-]*\]", line)]
 
     def wait_ok(self) -> None:
-        assert within(_RESTORED_S, lambda: self.check().returncode == 0, every_s=1), self.check().stdout
+        assert within(_RESTORED_S, self._is_ok, every_s=1), self.check().stdout
+
+    def _is_ok(self) -> bool:
+        check = self.check()
+        return check.returncode == 0 and "SERVING" in check.stdout  # A switchover in progress is OK, too.
 
     def restore(self) -> None:
         """Have the master serve again, and wait until `coroctl check` is OK."""

@@ -57,8 +57,11 @@ def wait_healthy(lab):
     def is_healthy(found):
         copies = [node["replica"] for node in found["nodes"] if node["replica"]]
         current = all(one["lag_bytes"] == 0 and one["stale"] == "off" for one in copies)
-        return current and all(
-            re.search(r"flapping|starved|token|latency|margin\.copies", one["code"]) for one in found["alarms"]
+        settled = not found["verdict"]["work"] and all(node["barred"] != "handed-over" for node in found["nodes"])
+        return (
+            current
+            and settled
+            and all(re.search(r"flapping|starved|token|latency|margin\.copies", one["code"]) for one in found["alarms"])
         )
 
     for name in lab.names:

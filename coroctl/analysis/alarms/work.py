@@ -1,0 +1,145 @@
+"""Tell what planned work explains from what is a fault, and word that work (docs/internals/planned-work.md). Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from coroctl.analysis.alarms.alarm import Finding, found
+from coroctl.analysis.margin import can_lose
+from coroctl.model import ON_TIME_S, PASSING_REASONS, Node, NodeId, NodeStatus, Snapshot, Work, named
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+_ABSENT: Final = ("node/link-up", "node/host-up", "daemon", "daemon/unreachable", "configuration/corolistener")
+"""What a node that starts goes through."""
+_VERSIONS: Final = ("configuration", "configuration/corolistener", "configuration/not-loaded")
+_LINKS_LAG_S: Final = 2
+"""Links are read once a second, and the membership at once."""
+
+
+class Progress(NamedTuple):
+    """The work that is under way, for people."""
+
+    word: str
+    text: str
+    node: NodeId | None
+    by: str
+    switches: bool = False
+    """Whether the master role is moving."""
+
+    @property
+    def asked(self) -> str:
+        return "because failback is on" if self.by == "failback" else self.by and f"asked by {self.by}"
+
+    def __str__(self) -> str:
+        return ", ".join(filter(None, (self.text, self.asked)))
+
+
+def allowing_for_work(snapshot: Snapshot, every: Iterable[Finding]) -> list[Finding]:
+    """Return the findings without those that work explains. A node that is joining has one finding that says so."""
+    timely = [one for one in _records(snapshot) if one.is_on_time]
+    kept = []
+    for finding in every:
+        cause = finding.fields.get("because", finding) if finding.key.startswith("margin") else finding
+        work = next((one for one in timely if _explains(one, cause, snapshot)), None)
+        if work is None:
+            kept.append(finding)
+        elif work.kind == "join" or cause.key == "node/never-seen":
+            joining = found("node.joining", work.node)
+            instead = joining if cause is finding else found(finding.key, because=joining)
+            kept += [] if instead in kept else [instead]
+    return kept
+
+
+def _explains(work: Work, finding: Finding, snapshot: Snapshot) -> bool:
+    key, node = finding.key, snapshot.node(work.node)
+    if work.kind == "change":
+        if key == "node/never-seen":
+            return work.command == "node add" and finding.node == work.node
+        versions = {finding.fields.get(name, work.version) for name in ("version", "loaded")}
+        return key in _VERSIONS and versions <= {work.version, work.version + 1}
+    if node is None:
+        return False
+    if work.kind == "join":
+        is_about_it = work.node in (finding.node, finding.fields.get("viewer", snapshot.local))
+        if key == "link/last":
+            return is_about_it and work.age_s < _LINKS_LAG_S
+        is_refused = any(one.cause is not None and one.cause.code == "other-key" for one in snapshot.nodes)
+        return is_about_it and key in _ABSENT and not work.done and not is_refused
+    return work.kind == "switchover" and _follows_from_switchover(finding, snapshot, node)
+
+
+def _follows_from_switchover(finding: Finding, snapshot: Snapshot, successor: Node) -> bool:
+    if successor.role is None or successor.status is not NodeStatus.JOINED:
+        return False
+    match finding.key:
+        case "master.none":
+            return True
+        case "manager":
+            return finding.node == successor.nodeid
+        case "master.none-may" | "master.none-may/suspended" | "manager.unreachable" | "manager.unreachable/some":
+            lease = snapshot.mastership.lease if snapshot.mastership else None
+            return lease is not None and lease.holder != successor.nodeid  # The former master is stopping.
+        case "failover.no-successor":
+            return any(one.barred in PASSING_REASONS and one.prio and not one.suspended for one in snapshot.nodes)
+        case "margin.copies/behind":
+            return not snapshot.missing_copies
+    return False
+
+
+def overdue(snapshot: Snapshot) -> list[Finding]:
+    late = (one for one in _records(snapshot) if not one.done and not one.is_on_time)
+    return [found("master.overdue", one.node, work=str(_worded(one, snapshot)), limit=one.allowed_s) for one in late]
+
+
+def is_early(finding: Finding, snapshot: Snapshot, now: float) -> bool:
+    """Return whether the finding usually ends by itself, and has not yet lasted long enough to need its advice."""
+    if finding.key not in ("master.none", "manager"):
+        return finding.fields.get("because", finding).key in ("node.joining", "blind.host/connecting")
+    since, view = snapshot.mastership.since if snapshot.mastership else None, snapshot.view_of(snapshot.local)
+    return since is not None and abs(now + ((view.skew_ms or 0) / 1000 if view else 0) - since) < ON_TIME_S
+
+
+def progress(snapshot: Snapshot, *, is_green: bool) -> Progress | None:
+    """Return the work that matters most now. A step of a drill or of a maintenance has the word of that.
+
+    `is_green`: the alarms allow SERVING. That promises a spare, so a switchover then lasts until there is one.
+    """
+    timely = [one for one in _records(snapshot) if one.is_on_time]
+    shown = (
+        one
+        for one in timely
+        if _shows(one, snapshot) or (one.kind == "switchover" and is_green and not can_lose(snapshot))
+    )
+    going = {one.kind: _worded(one, snapshot) for one in sorted(shown, key=lambda one: not one.done)}
+    step, purpose = going.get("switchover") or going.get("change"), going.get("drill") or going.get("maintenance")
+    if step and step.switches:
+        return step._replace(word=purpose.word) if purpose else step
+    return purpose or step or going.get("join")
+
+
+def _shows(work: Work, snapshot: Snapshot) -> bool:
+    if work.kind == "switchover":  # Its author and this node do not hear of the new master at the same moment.
+        return snapshot.master is None or not (work.done or snapshot.master == work.node)
+    return not work.done and bool(work.by or work.kind != "change")
+
+
+def _worded(work: Work, snapshot: Snapshot) -> Progress:
+    name = named(snapshot, work.node) if work.node else ""
+    if work.kind == "switchover" or work.command == "promote":
+        return Progress("SWITCHING", f"switchover to {name}", work.node, work.by, switches=True)
+    if work.kind == "maintenance" or work.command == "node mark":
+        is_out = any(one.suspended for one in snapshot.nodes if one.nodeid == work.node)
+        return Progress(
+            "MAINTENANCE", f"{name} is {'in' if is_out else 'entering or leaving'} maintenance", work.node, work.by
+        )
+    if work.kind == "join":
+        return Progress("JOINING", f"{name} is joining", work.node, work.by)
+    if work.kind == "drill":
+        return Progress("DRILL", "a drill is testing the standbys", work.node, work.by)
+    return Progress("CHANGING", f"applying {work.command} {name}".rstrip(), work.node, work.by)
+
+
+def _records(snapshot: Snapshot) -> tuple[Work, ...]:
+    return snapshot.mastership.work if snapshot.mastership else ()
