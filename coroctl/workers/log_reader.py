@@ -13,7 +13,7 @@ import sys
 import time
 from typing import TYPE_CHECKING
 
-from coroctl.sources.logs.journal import JOURNAL, Journal
+from coroctl.sources.logs.journal import JOURNAL, MOST_LINES, Journal
 from coroctl.workers.resource_limits import allow_processor_time, become_humble, say, say_often
 from coroctl_widgets.logfile import times
 from coroctl_widgets.logfile.excerpt import Excerpt
@@ -43,7 +43,8 @@ def main() -> int:
             _tell_evidence(asked["since"] or 0.0, asked["lines"], asked["path"])
             return 0
         matcher = None if asked["grep"] is None else Matcher(Pattern(asked["grep"], asked["invert"]))
-        file = Journal() if asked["path"] == JOURNAL else LogFile(asked["path"], links=False)
+        read = asked["lines"] + 1 if matcher is None else MOST_LINES
+        file = Journal(read) if asked["path"] == JOURNAL else LogFile(asked["path"], links=False)
         say(PULSE)
         say_often(PULSE, PULSE_S)
         last, since, context, follow = asked["lines"], asked["since"], asked["context"], asked["follow"]

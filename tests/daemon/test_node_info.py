@@ -214,9 +214,14 @@ async def test_only_so_many_read_at_a_time_and_who_goes_makes_room(
         follower = pair.here.log(HERE, LogWanted(LOG, follow=True))
         await anext(follower)
         with pytest.raises(ReaderError, match="1 readers are already running"):
+            await log_lines(pair, LogWanted(LOG, follow=True), HERE)
+        reader = pair.here.log(HERE, LogWanted(LOG))
+        await anext(reader)
+        with pytest.raises(ReaderError, match="1 readers are already running"):
             await log_lines(pair, LogWanted(LOG), HERE)
-        await follower.aclose()
+        await reader.aclose()
         assert len(await log_lines(pair, LogWanted(LOG), HERE)) == 1
+        await follower.aclose()
     assert children() == []
 
 
@@ -228,7 +233,8 @@ async def test_logs_under_way_leave_room_for_files(tmp_path: Path) -> None:
             await anext(one)
         assert (await pair.here._pull.look(THERE, About.LOAD, 5.0))["cores"] > 0
         with pytest.raises(ReaderError, match="8 readers are already running"):
-            await log_lines(pair, LogWanted(LOG))
+            await log_lines(pair, LogWanted(LOG, follow=True))
+        assert len(await log_lines(pair, LogWanted(LOG))) == 1
         for one in followers:
             await one.aclose()
 

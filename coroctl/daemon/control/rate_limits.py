@@ -73,12 +73,12 @@ class Usage:
         self._accounts: dict[int, _Account] = {}
         self._total = 0
 
-    def admit(self, uid: int, may_change: Callable[[], bool]) -> str:
+    def admit(self, uid: int, may_change: Callable[[], bool], exempt: int = 0) -> str:
         """Count a new connection and return "", or return why it is refused. Call `leave` only for counted ones."""
         account = self._accounts.get(uid)
         if self._total >= self._limits.connections and not may_change():
             return f"too many connections: {self._limits.connections} of all users"
-        if account is not None and account.connections >= self._limits.connections_a_user:
+        if account is not None and account.connections - exempt >= self._limits.connections_a_user:
             return f"too many connections: {self._limits.connections_a_user} of user id {uid}"
         if account is None:
             account = self._accounts[uid] = _Account(self._limits)

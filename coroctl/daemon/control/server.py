@@ -80,6 +80,8 @@ class Sockets:
         self.connections: set[Connection] = set()
         self._tasks = Tasks()
         self._followers: dict[Connection, asyncio.Task[None]] = {}
+        self._following_logs: set[Connection] = set()
+        """`NodeInfo` limits these. If they counted for their user, a few consoles would lock that user out."""
         self._check: asyncio.TimerHandle | None = None
         self._refusals: refusals.Refusals | None = None
 
@@ -142,7 +144,8 @@ class Sockets:
     def _admit(self, client: socket.socket, *, control: bool) -> None:
         client.setblocking(False)
         actor = actor_of(client)
-        why = self.usage.admit(actor.uid, lambda: control or may_open(actor, self._control_gid))
+        logs = sum(one.actor.uid == actor.uid for one in self._following_logs)
+        why = self.usage.admit(actor.uid, lambda: control or may_open(actor, self._control_gid), exempt=logs)
         if why:
             with client, suppress(OSError):
                 client.send(protocol.error(Refused("busy", why)))
@@ -234,11 +237,14 @@ class Sockets:
 
         def ended(_: object) -> None:
             self._followers.pop(connection, None)
+            self._following_logs.discard(connection)
             connection.streaming = False
 
         pieces = self._node_info.log(node, wanted)
         task = self._work(connection, call, lambda: send_log(connection, call.id, pieces))
         connection.streaming = wanted.follow
+        if wanted.follow:
+            self._following_logs.add(connection)
         self._followers[connection] = task
         task.add_done_callback(ended)
 

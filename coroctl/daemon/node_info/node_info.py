@@ -74,7 +74,10 @@ class NodeInfo:
         self._host_meter = HostMeter(self._subject)
         self.loads = Loads(others.pull, lambda: others.heard() if watched() else ())
         self.claims = RunClaims(node, others.pull, lambda: [one.nodeid for one in loaded().cluster.nodes if one.nodeid])
-        self._own, self._others, self._routed = Places(OWN_READERS), Places(OWN_READERS), Places(ROUTED)
+        self._own, self._others, self._routed = (
+            {False: Places(most), True: Places(most)} for most in (OWN_READERS, OWN_READERS, ROUTED)
+        )
+        """By whether the log is followed. Every open console follows some, and must not keep `why` from reading."""
 
     async def close(self) -> None:
         await self._host_meter.close()
@@ -84,7 +87,7 @@ class NodeInfo:
         node = node or self._node
         here = node == self._node
         source = self._read(wanted) if here else self._pull.log(node, wanted, PEER_S)
-        with self._own if here else self._routed:
+        with (self._own if here else self._routed)[wanted.follow]:
             async with aclosing(source):
                 async for piece in source:
                     last = _checked(piece)
@@ -171,7 +174,7 @@ class NodeInfo:
 
     async def _read_for_another(self, wanted: LogWanted) -> AsyncGenerator[bytes, None]:
         try:
-            with self._others:
+            with self._others[wanted.follow]:
                 async with aclosing(self._read(wanted)) as pieces:
                     async for piece in pieces:
                         yield piece

@@ -9,6 +9,7 @@ import errno
 import os
 import select
 import subprocess
+from contextlib import suppress
 from glob import glob
 from typing import Final
 
@@ -43,6 +44,9 @@ class Journal(MemoryFile):
         said = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False).stdout
         text, found, cursor = said.rpartition(b"-- cursor: ")
         self._after = [f"--after-cursor={cursor.decode().strip()}"] if found else []
+        if found and _boot_id() not in cursor:
+            # --follow shows only this boot, and in a container a sandboxed service sees the boot ID of the host.
+            self._after.append("--boot=all")
         self._follower: subprocess.Popen[bytes] | None = None
         super().__init__(text if found else said)
 
@@ -65,11 +69,20 @@ class Journal(MemoryFile):
             self._follower.communicate()
 
 
+def _boot_id() -> bytes:
+    with suppress(OSError), open("/proc/sys/kernel/random/boot_id", "rb") as file:  # noqa: PTH123
+        return file.read().strip().replace(b"-", b"")
+    return b""
+
+
 def check_access() -> None:
     """Raise PermissionError if this user may not read the system's journal: journalctl would just show less."""
-    folders = journal_folders()
-    if folders and not any(os.access(f"{folder}/system.journal", os.R_OK) for folder in folders):
+    if journal_folders() and not is_readable():
         raise PermissionError(errno.EACCES, "only root and members of the group systemd-journal may read it")
+
+
+def is_readable() -> bool:
+    return any(os.access(f"{folder}/system.journal", os.R_OK) for folder in journal_folders())
 
 
 def journal_folders() -> list[str]:

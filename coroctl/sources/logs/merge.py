@@ -22,7 +22,7 @@ AT_ONCE = 24
 SILENT_S = 25.0
 """After this time without data the corolistener is frozen: it sends something every 5 s, and gives up after 15."""
 AGAIN_S = 5.0
-"""After this time a node that has not sent its log is asked again, if the log is followed."""
+"""After this time a node that has not sent its log is asked again, if the log is followed; later less often."""
 HOLD_S = 0.5
 """How long a new line waits for earlier lines from other nodes."""
 MOST = 10_000
@@ -81,7 +81,7 @@ class MergedLog(MemoryFile):
         super().__init__(self._text(float("inf")))
 
     def receive(self, timeout_s: float) -> bytes:
-        self._listen(min(timeout_s, HOLD_S / 2))
+        self._listen(min(timeout_s, AGAIN_S if self._merger.is_empty else HOLD_S / 2))
         return self._text(time.monotonic() - HOLD_S)
 
     def close(self) -> None:
@@ -141,8 +141,9 @@ class MergedLog(MemoryFile):
         self._disconnect(log)
         self._unread.discard(log.node)
         now = time.monotonic()
+        log.failures = log.failures + 1 if log.node in self.silent else 0
         if self._wanted.get("follow"):
-            self._waiting.append((now + AGAIN_S, log))
+            self._waiting.append((now + AGAIN_S * min(1 + log.failures // 4, 6), log))
         if log.node in self.silent:
             return
         self.silent.add(log.node)
@@ -166,6 +167,7 @@ class NodeLog:
     def __init__(self, node: NodeId) -> None:
         self.node = node
         self.stream: LogStream | None = None
+        self.failures = 0
         self.heard = 0.0
         """When the node has last sent something, by time.monotonic()."""
         self._newest: float | None = None

@@ -36,6 +36,10 @@ class Merger:
                 self._times[line.node] = line.time
             self._waiting[line.node].append((self._times[line.node], now, line))
 
+    @property
+    def is_empty(self) -> bool:
+        return not any(self._waiting.values())
+
     def ready(self, before: float) -> Iterator[NodeLine]:
         """Yield lines in order, up to the first that arrived after `before`: an earlier line might still follow it."""
         while heads := [lines for lines in self._waiting.values() if lines]:
