@@ -48,6 +48,7 @@ DOES = {
     "machines": "Open the VMs.",
     "resources": "Open the resources of Pacemaker or Proxmox VE.",
     "log": "Open the log.",
+    "problems": "Show only the problems in the log, or all lines again.",
     "alarms": "Open the alarms.",
     "configuration": "Open corosync.conf.",
     "what-if": "Forecast the failure of the selected node.",

@@ -15,7 +15,7 @@ from coroctl.sources.config.values import LoadedFile, Reading
 from coroctl_widgets.logfile.converted_file import open_file
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
     from typing import IO
 
     from coroctl.analysis.forecast.values import Forecast, Question
@@ -57,6 +57,9 @@ class SimulatedCluster(Simulated):
 
     def logs(self, snapshot: Snapshot | None) -> list[Log]:  # noqa: ARG002
         return [Log("corolistener", "all nodes", self._path, open_file)]
+
+    def live_log(self, snapshot: Snapshot, nodes: Mapping[NodeId, str], lines: int) -> Log:  # noqa: ARG002
+        return self.logs(snapshot)[0]
 
     def history(self, known: Story | None, period_s: float = 86_400.0) -> Story:  # noqa: ARG002
         from coroctl.analysis.history.story import story_of  # not for the first frame

@@ -24,6 +24,7 @@ from coroctl.tui.messages import ActionEnded, CommandsWanted, Opened, ResourceOp
 from coroctl.tui.presenters import resources
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import Choice, ChoiceScreen
+from coroctl.tui.screens.log_panel import LogPanel
 from coroctl.tui.screens.modal import LiveDialog
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import ActingScreen, NodeActing, Page, key_of, name_of
@@ -124,6 +125,9 @@ class ClusterApp(TerminalApp):
         elif isinstance(self.screen, Page):
             self.switch_screen(self._screen_of(place, node))
 
+    def action_problems(self) -> None:
+        self.action_open("problems")
+
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Disable the key of the screen that is open, and those of screens that this cluster does not have."""
         if action == "reconnect":
@@ -136,11 +140,16 @@ class ClusterApp(TerminalApp):
 
     def _screen_of(self, place: str, node: Node | None) -> Page:
         """Create a screen. Its module is imported only now, so that the first frame comes soon."""
-        view = self._current.view
-        module = import_module(f"coroctl.tui.screens.{'vms' if place == 'machines' else place}")
+        view, live = self._current.view, self._overview.live_log
+        module = import_module("coroctl.tui.screens." + {"machines": "vms", "problems": "log"}.get(place, place))
         match place:
-            case "log":
-                screen = module.LogScreen(view, self.cluster, self._current.clock())
+            case "log" | "problems":
+                only = place == "problems" or any(one.only_problems for one in self.screen.query(LogPanel))
+                screen = module.LogScreen(
+                    view, self.cluster, self._current.clock(), like=live.source, only_problems=only
+                )
+            case "alarms":
+                screen = module.AlarmsScreen(view, live)
             case "machines":
                 screen = module.VmsScreen(view, self.cluster, actions=self._acts)
             case "history":
@@ -228,7 +237,8 @@ class ClusterApp(TerminalApp):
     def _open_node(self, node: NodeId) -> None:
         from coroctl.tui.screens.node import NodeScreen
 
-        self.push_screen(NodeScreen(node, self._current.view, self.cluster, actions=self._acts))
+        shared = self._overview.forecaster, self._overview.live_log
+        self.push_screen(NodeScreen(node, self._current.view, self.cluster, *shared, actions=self._acts))
 
     @on(ResourceOpened)
     def open_resource(self, message: ResourceOpened) -> None:

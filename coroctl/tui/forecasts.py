@@ -35,7 +35,7 @@ BATCH: Final = 4
 LIFE_S: Final = 60
 """Seconds for which an answer is shown. It is renewed after a third of that or, during a rest, after two thirds."""
 LONG_LIFE_S: Final = 900
-"""The same for the forecast of a failure without a cluster manager, which follows from what `_facts` compares."""
+"""The same for a forecast that follows from what `_facts` compares."""
 clock = time.time
 """Measures ages. The monotonic clock stands still while a laptop sleeps."""
 MEMORY_SHARE, MEMORY_MIB = 0.1, 256
@@ -74,6 +74,7 @@ def _of_node(node: Node) -> object:
         (node.nodeid, node.name, node.status, node.role, node.prio, node.votes, node.config_sha256),
         (node.current, node.eligible, node.can_vote, node.fenced_at, node.cause and node.cause.code),
         [(link.number, link.connected) for link in node.links],
+        node.own_links,
         (node.suspended, node.storage_fenced, node.barred, node.watchdog_ms, node.free_mib is None, node.attachments),
         [one.code for one in node.alarms],
         node.replica and (node.replica.state, node.replica.data_term, node.replica.awaited),
@@ -114,7 +115,9 @@ class _Known(NamedTuple):
 def _stamped(snapshot: Snapshot, answer: Forecast | CoroctlError, asked_at: float) -> _Known:
     if isinstance(answer, CoroctlError):
         return _Known(answer, clock(), LIFE_S)
-    known = _Known(answer, asked_at, LIFE_S if snapshot.has_manager or answer.question.stopped else LONG_LIFE_S)
+    stop_varies = snapshot.qdevice is not None or any(node.replica for node in snapshot.nodes)
+    varies = snapshot.has_manager or (stop_varies and answer.question.stopped)
+    known = _Known(answer, asked_at, LIFE_S if varies else LONG_LIFE_S)
     return known if known.age_s else _Known(CoroctlError("the answer came too late"), clock(), LIFE_S)
 
 

@@ -10,8 +10,9 @@ from coroctl.control.operations import OperationRequest
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import Member, Settings
 from coroctl.demo.records import RecordingCluster
-from coroctl.tui.presenters.node import headline
+from coroctl.tui.presenters.answers import role
 from tests.maintenance.stepped import Stepped
+from tests.tui.test_presenters import view
 
 WITNESS = 3
 
@@ -41,5 +42,5 @@ def test_promoting_it_offers_no_override(cluster):
 
 
 def test_its_page_does_not_present_it_as_a_problem(cluster):
-    said = headline(cluster.latest().snapshot, cluster.node(WITNESS))
-    assert said.text == "node3 is the witness: it votes, and never becomes master"
+    said = role(view(cluster.latest().snapshot), cluster.node(WITNESS))
+    assert said.text == "witness: it votes, and never becomes master"

@@ -137,6 +137,9 @@ class FakeCluster(LocalCluster):
         fetched = [one for one in super().logs(snapshot) if one.whose != "this node"]
         return [Log(name, "this node", path, open_log) for name, path in self.known_logs] + fetched
 
+    def live_log(self, *_: object) -> Log:
+        return self.logs(None)[0]
+
 
 def console_of(
     feed: Feed,

@@ -10,9 +10,11 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.sources.remote.views import combined
 from coroctl.tui.presenters.what_if import COMPUTING
+from coroctl.tui.screens.answers_panel import AnswersPanel
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.help import HelpScreen
 from coroctl.tui.screens.log import LogScreen
+from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.resources import ResourcesScreen
 from coroctl_widgets import AnnotatedText, ConfirmDialog, Keys, LiveTable, LogView, Notes
 from tests.alarms.outside import everybody
@@ -102,11 +104,16 @@ async def whole(pilot: Pilot[None], condition: Callable[[Screen[object]], bool] 
 
 
 def _forecasts_are_missing(app: App[None]) -> bool:
-    is_loading = any(one.name == "loads forecasts" and not one.is_finished for one in app.workers)
+    is_loading = any(
+        one._view is not None and one.live_log.tail.lines is None
+        for one in app.screen_stack
+        if isinstance(one, Overview)
+    )
     page = next(one for one in reversed(app.screen_stack) if not one.is_modal)
     tables = (one for one in page.query(LiveTable) if one.display)
     texts = [cell.text for table in tables for row in table.rows for cell in row.cells]
     texts += [note.text for one in (page, app.screen) for notes in one.query(Notes) for note in notes.value]
+    texts += [note.text for one in page.query(AnswersPanel) for note in one.notes[: max(one.size.height - 1, 0)]]
     return is_loading or COMPUTING in texts
 
 

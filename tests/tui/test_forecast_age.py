@@ -12,7 +12,7 @@ from coroctl.tui import forecasts
 from coroctl.tui.presenters.what_if import COMPUTING
 from tests.tui import gallery, managed
 from tests.tui.feeds import shows
-from tests.tui.screens.test_what_if import Engine, console, seen
+from tests.tui.screens.test_what_if import Engine, answered, console, seen
 
 
 class Scheduler(Engine):
@@ -66,11 +66,12 @@ async def test_neither_a_hidden_screen_nor_a_late_answer_brings_an_old_forecast_
         await shows(pilot, "recovers")
         await gallery.whole(pilot)
         await pilot.press("l")
+        asked = len(engine.asked)
         engine.gate.clear()
         await at(pilot, now)
-        assert len(engine.asked) == 3
+        assert len(engine.asked) == asked
         await pilot.press("escape")
-        while len(engine.asked) == 3:
+        while len(engine.asked) == asked:
             await pilot.pause()
         assert "recovers" not in seen(pilot)
         await at(pilot, 2 * now)
@@ -82,13 +83,13 @@ async def test_neither_a_hidden_screen_nor_a_late_answer_brings_an_old_forecast_
 async def test_an_idle_overview_of_corolistener_rarely_computes(at):
     engine = Engine()
     async with console(engine) as (pilot, _):
-        await shows(pilot, "any two")
+        await answered(pilot)
         await at(pilot, 290)
         await shows(pilot, "under 5 min old")
-        assert len(engine.asked) == 3
+        assert len(engine.asked) == 4
         await at(pilot, 301)
         await shows(pilot, "under 1 min old")
-        assert len(engine.asked) == 6
+        assert len(engine.asked) == 8
 
 
 @pytest.mark.parametrize(

@@ -22,9 +22,9 @@ from coroctl.model import (
     Source,
 )
 from coroctl.tui.presenters import alarms
+from coroctl.tui.presenters.answers import role as role_of
 from coroctl.tui.presenters.band import headline, votes
 from coroctl.tui.presenters.node import facts, unavailable
-from coroctl.tui.presenters.node import headline as node_headline
 from coroctl.tui.presenters.overview import columns, count, more, rows
 from coroctl.tui.view import View, shortened
 from coroctl_widgets import Tone, Votes
@@ -96,7 +96,7 @@ def test_role_state_and_details_agree(known: dict[str, object], role: str, state
 def test_without_quorum_an_older_daemon_is_not_shown_as_suspended() -> None:
     shown = changed(TWO, role=Role.SUSPENDED)._replace(quorate=False)
     assert (cell(shown, 1, "role")[0], cell(shown, 1, "status")[0]) == ("-", "‖ no quorum")
-    assert "no quorum" in node_headline(shown, shown.nodes[1]).text
+    assert "no quorum" in role_of(view(shown), shown.nodes[1]).text
 
 
 @pytest.mark.parametrize(
@@ -208,9 +208,9 @@ def test_nobody_is_ready_to_take_over_if_the_next_failure_ends_the_majority() ->
     two = WELL._replace(nodes=WELL.nodes[:2], quorum=Quorum(2, 2, 2, 2, ("Quorate",), "1.a"))
     for shown in (two, changed(THREE, status=NodeStatus.LEFT)):
         assert cell(shown, 1, "why")[0] == "can be promoted"
-        assert "take over" not in node_headline(shown, shown.nodes[1]).text
+        assert "take over" not in role_of(view(shown), shown.nodes[1]).text
     assert cell(WELL, 1, "why")[0] == "ready to take over"
-    assert node_headline(WELL, WELL.nodes[1]).text == "n2 is a standby and is ready to take over"
+    assert role_of(view(WELL), WELL.nodes[1]).text == "slave (standby): n1 has a higher priority; ready to take over"
 
 
 def test_the_title_counts_what_needs_attention() -> None:
@@ -230,7 +230,7 @@ def test_other_alarms_stay_few_and_leave_out_what_the_band_says() -> None:
     assert [[cell.text for cell in row.cells] for row in more(wrong, 3)] == [
         ["", "CRITICAL", "a"],
         ["", "WARNING", "b"],
-        ["", "", "and 2 more"],
+        ["", "WARNING", "b"],
     ]
     assert len(more(wrong, 9)) == 4
     assert more(wrong, 0) == more(wrong, 1) == []

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple, Protocol
 from coroctl.sources.feed import Feed
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from coroctl.analysis.forecast.values import Forecast, Question
     from coroctl.analysis.history.values import Story
@@ -37,6 +37,10 @@ class Log(NamedTuple):
     """The file's path, or a title if the log has none."""
     open: Callable[[str], LogFile]
     """Opens the log, given `path`. Blocks; raises OSError."""
+
+
+def whose_log(snapshot: Snapshot, nodes: Mapping[NodeId, str]) -> str:
+    return "all nodes" if len(nodes) == len(snapshot.nodes) else f"{len(nodes)} of {len(snapshot.nodes)} nodes"
 
 
 class Changes(Protocol):
@@ -81,6 +85,9 @@ class ClusterAccess(Feed, Changes, Protocol):
 
     def logs(self, snapshot: Snapshot | None) -> Sequence[Log]:
         """Return the logs, at least one. The first is the default, and its `open` also opens other files by path."""
+
+    def live_log(self, snapshot: Snapshot, nodes: Mapping[NodeId, str], lines: int) -> Log:
+        """Return the newest `lines` of each of these nodes, or of this node if there is no way to the others."""
 
     def configuration(self, file: str) -> Reading:
         """Read and check the file that `Snapshot.configuration` names. A failure is in the result."""

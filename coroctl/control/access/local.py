@@ -8,7 +8,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from coroctl.control.access.interface import Log
+from coroctl.control.access.interface import Log, whose_log
 from coroctl.control.change import ChangeClient
 from coroctl.errors import CoroctlError
 from coroctl.model import label
@@ -18,7 +18,7 @@ from coroctl.sources.live import Watch
 from coroctl.sources.query import CONF, node_list
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from coroctl.analysis.forecast.values import Forecast, Question
     from coroctl.analysis.history.values import Story
@@ -124,10 +124,22 @@ class LocalCluster(Watch):
             ]
         return found
 
-    def _fetched(self, name: str, nodes: dict[NodeId, str], _title: str) -> LogFile:
+    def live_log(self, snapshot: Snapshot, nodes: Mapping[NodeId, str], lines: int) -> Log:
+        from coroctl.sources.logs.journal import JOURNAL, is_readable
+        from coroctl.sources.logs.known_logs import open_log
+
+        if snapshot.mastership is not None:
+            return Log(
+                JOURNAL, whose_log(snapshot, nodes), JOURNAL, partial(self._fetched, JOURNAL, nodes, lines=lines)
+            )
+        return (
+            Log(JOURNAL, "this node", JOURNAL, partial(open_log, lines=lines)) if is_readable() else self.logs(None)[0]
+        )
+
+    def _fetched(self, name: str, nodes: Mapping[NodeId, str], _title: str, lines: int = 0) -> LogFile:
         from coroctl.sources.logs.merge import MOST, MergedLog
 
-        wanted = {"name": f"{name}.log", "lines": MOST, "follow": True}
+        wanted = {"name": f"{name}.log", "lines": lines or MOST, "follow": True}
         return MergedLog(self._client, nodes, wanted, patience_s=PATIENCE_S)
 
     def shell_command(self, snapshot: Snapshot, node: Node) -> list[str]:

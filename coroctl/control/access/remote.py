@@ -11,7 +11,7 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Final
 
 from coroctl.catalogue import hosts
-from coroctl.control.access.interface import Log
+from coroctl.control.access.interface import Log, whose_log
 from coroctl.errors import CoroctlError
 from coroctl.model import Cause, label
 from coroctl.sources.config.values import LoadedFile, Reading
@@ -19,7 +19,7 @@ from coroctl.sources.remote.feed import RemoteFeed
 from coroctl.sources.remote.transport.route import ssh_command
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Mapping, Sequence
 
     from coroctl.analysis.forecast.values import Forecast, Question
     from coroctl.analysis.history.values import Story
@@ -122,10 +122,20 @@ class RemoteCluster(RemoteFeed):
             Log(name, whose, title, partial(self._open_log, name, node, title)) for name, whose, title, node in titled
         ]
 
+    def live_log(self, snapshot: Snapshot, nodes: Mapping[NodeId, str], lines: int) -> Log:
+        return Log(LOGS[0], whose_log(snapshot, nodes), LOGS[0], lambda _: self._merged(LOGS[0], nodes, lines))
+
+    def _merged(self, name: str, nodes: Mapping[NodeId, str], lines: int) -> LogFile:
+        from coroctl.sources.logs.merge import MergedLog
+        from coroctl.sources.remote.logs import RemoteLogs
+
+        wanted = {"name": f"{name}.log", "lines": lines, "follow": True}
+        return MergedLog(RemoteLogs(self.host), nodes, wanted, patience_s=PATIENCE_S)
+
     def _open_log(self, name: str, node: NodeId | None, title: str, path: str) -> LogFile:
         """Open the log with that title or, given another path, that file of the main host."""
-        from coroctl.sources.logs.merge import MOST, MergedLog
-        from coroctl.sources.remote.logs import RemoteFile, RemoteLogs
+        from coroctl.sources.logs.merge import MOST
+        from coroctl.sources.remote.logs import RemoteFile
 
         try:
             main = self.main_host()
@@ -137,8 +147,7 @@ class RemoteCluster(RemoteFeed):
         names = {
             one.nodeid: label(one) for one in (latest.snapshot.nodes if latest else ()) if node in (None, one.nodeid)
         }
-        wanted = {"name": f"{name}.log", "lines": MOST // max(len(names), 1), "follow": True}
-        return MergedLog(RemoteLogs(self.host), names, wanted, patience_s=PATIENCE_S)
+        return self._merged(name, names, MOST // max(len(names), 1))
 
     def configuration(self, file: str) -> Reading:
         """Read the main host's file. Lint leaves out the rules about a host, since this one is no node."""

@@ -5,15 +5,15 @@ from __future__ import annotations
 from itertools import dropwhile
 from typing import TYPE_CHECKING
 
-from coroctl.analysis.alarms.alarm import serves
 from coroctl.analysis.alarms.cluster import described
-from coroctl.analysis.margin import fails_over, is_ready
-from coroctl.analysis.standing import Standing, last_served, shown_role, standing
+from coroctl.analysis.margin import is_ready
+from coroctl.analysis.standing import last_served, shown_role
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.control.operations import role_name
 from coroctl.model import Availability, ReplicaHealth, Role, label
+from coroctl.tui.presenters.history import entry
 from coroctl.tui.presenters.overview import node_state, over_ssh, replica_lag
-from coroctl.words import clock, elapsed, moment, plural
+from coroctl.words import brief, elapsed, moment, plural
 from coroctl_widgets import Note, Tone, spark
 
 if TYPE_CHECKING:
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
     from coroctl.model import Manager, Node, NodeId, Snapshot
     from coroctl.sources.host.types import Host, Traffic, UnitState
+    from coroctl.tui.view import View
 
 GIB = 1 << 30
 FULL = 0.9
@@ -30,15 +31,7 @@ SILENT_MS = 2000
 """Milliseconds without a heartbeat after which a node counts as unreachable."""
 COURSE = 28
 """Samples in a graph: so many fit beside the other texts on 60 columns."""
-_PROBLEMS = {
-    Standing.OFFLINE: "{} is offline",
-    Standing.NON_MEMBER: "{} is reachable, but not in {}'s corosync membership",
-    Standing.UNREACHABLE: "{} is unreachable: all links are down",
-    Standing.NO_HEARTBEAT: "{} is a corosync member, but no heartbeats arrive from its corolistener",
-    Standing.NO_QUORUM: "{} has no quorum; it recovers automatically when quorum returns",
-    Standing.UNKNOWN: "the state of {} is unknown",
-    Standing.SUSPENDED: "{} is suspended: it cannot become master, and its VMs are paused",
-}
+MOST_INCIDENTS = 3
 
 
 def line(name: str, text: str, tone: Tone = Tone.NORMAL) -> Note:
@@ -46,28 +39,13 @@ def line(name: str, text: str, tone: Tone = Tone.NORMAL) -> Note:
     return Note(text, tone, f"{name:<{LABEL}}")
 
 
-def headline(snapshot: Snapshot, node: Node) -> Note:
-    """Return what the node does for the cluster, in one sentence."""
-    name = label(node)
-    if node.fenced_at is not None:
-        return Note(f"{name} was fenced at {clock(node.fenced_at)}", Tone.BAD)
-    if (state := standing(snapshot, node)) in _PROBLEMS:
-        text = _PROBLEMS[state].format(name, snapshot.viewer)
-        return Note(text, Tone.WARN if state is Standing.SUSPENDED else Tone.BAD)
-    if node.role is Role.MASTER:
-        return Note(serves(name, snapshot.mastership), Tone.HOLD)
-    if node.witness and node.role is Role.SLAVE:
-        return Note(f"{name} is the witness: it votes, and never becomes master", Tone.STRONG)
-    if snapshot.mastership is not None and snapshot.mastership.switchover_waits_for == node.nodeid:
-        return Note(f"{name} becomes master as soon as its replica has caught up", Tone.WARN)
-    if node.eligible:
-        if not is_ready(snapshot, node):
-            return Note(f"{name} is a standby, but is not ready for a failover", Tone.WARN)
-        if node.replica is not None and node.replica.lag_bytes != 0:
-            return Note(f"{name} is a standby, but its replica is not known to be current", Tone.WARN)
-        how = "is ready to take over" if fails_over(snapshot) else "can be promoted"
-        return Note(f"{name} is a standby and {how}", Tone.STRONG)
-    return Note(f"{name} is online{f', but cannot take over: {node.reason}' if node.reason else ''}", Tone.STRONG)
+def incidents(view: View, node: Node) -> tuple[Note, ...]:
+    """Return a line for each of the last incidents in which the node had a part."""
+    if (story := view.history.story) is None:
+        return ()
+    name = story.past.name(node.nodeid)
+    own = [one for one in story.incidents if name in (*one.nodes, one.successor, *one.affected)][-MOST_INCIDENTS:]
+    return tuple(line(brief(one.begin, view.now), entry(one, story.past.short).text) for one in own)
 
 
 def facts(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms import Severity
 from coroctl.analysis.alarms.cluster import current_version
-from coroctl.analysis.margin import can_lose, fails_over, is_ready
+from coroctl.analysis.margin import fails_over, is_ready
 from coroctl.analysis.standing import Standing, shown_role, shown_state, standing
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
@@ -131,7 +131,7 @@ def _cells(node: Node, view: View, current: int | None, vms: Mapping[NodeId, int
         _load(node),
         Cell(node.address or "-", Tone.DIM),
         _config(node, snapshot, current),
-        Cell(_details(node, view), Tone.DIM),
+        Cell(details(node, view), Tone.DIM),
     )
 
 
@@ -191,7 +191,7 @@ def _load(node: Node) -> Cell:
     return Cell(text, Tone.WARN if share >= BUSY else Tone.NORMAL, rank=share)
 
 
-def _details(node: Node, view: View) -> str:
+def details(node: Node, view: View) -> str:
     """Return a few words about the node's state or role."""
     snapshot, state = view.snapshot, standing(view.snapshot, node)
     if node.fenced_at is not None:
@@ -205,7 +205,7 @@ def _details(node: Node, view: View) -> str:
     if node.role is Role.MASTER and snapshot.mastership is not None and snapshot.mastership.since is not None:
         return f"since {brief(snapshot.mastership.since, view.now)}"
     if node.eligible and snapshot.master not in (None, node.nodeid):
-        return _readiness(node, snapshot)
+        return readiness(node, snapshot)
     if state is Standing.NO_QUORUM and node.role is Role.SUSPENDED and not shown_role(snapshot, node):
         return "waiting for quorum"
     if node.cause and node.cause.code == "suspended":
@@ -213,7 +213,7 @@ def _details(node: Node, view: View) -> str:
     return why_not_master(snapshot, node)
 
 
-def _readiness(standby: Node, snapshot: Snapshot) -> str:
+def readiness(standby: Node, snapshot: Snapshot) -> str:
     if snapshot.mastership is not None and snapshot.mastership.switchover_waits_for == standby.nodeid:
         return "master once caught up"
     if not is_ready(snapshot, standby):
@@ -277,24 +277,17 @@ def _sign(snapshot: Snapshot, node: Node) -> tuple[str, Tone]:
 
 
 def more(view: View, most: int) -> list[Row]:
-    """Return a line for each alarm that the band does not show, at most `most`; the last may count the others."""
-    rest = view.alarms[1:]
-    shown = rest if len(rest) <= most else rest[: max(most - 1, 0)]
-    found = [(history.ALARM if one.severity is Severity.CRITICAL else history.WARNING, one.text) for one in shown]
-    if len(shown) < len(rest) and shown:
-        found.append((Cell(""), f"and {len(rest) - len(shown)} more"))
-    return [Row(str(number), (Cell(""), badge, Cell(text))) for number, (badge, text) in enumerate(found)]
+    """Return a line for each of the worst alarms that the band does not show."""
+    badges = {Severity.CRITICAL: history.ALARM}
+    return [
+        Row(str(number), (Cell(""), badges.get(one.severity, history.WARNING), Cell(one.text)))
+        for number, one in enumerate(view.alarms[1 : most + 1])
+    ]
 
 
-def attention(snapshot: Snapshot) -> int:
-    """Return how many nodes need attention, with the master."""
-    return sum(_is_notable(snapshot, node) for node in snapshot.nodes)
-
-
-def failure_lines(snapshot: Snapshot) -> int:
-    """Return the lines of the panel "If it fails now": one for each online node, and one for a second failure."""
-    online = sum(node.status is NodeStatus.JOINED for node in snapshot.nodes)
-    return online + (online > 2 and bool(can_lose(snapshot))) if snapshot.quorate else 0
+def answer_lines(snapshot: Snapshot) -> int:
+    """Return the height that the answers want, with their title: the same for every row."""
+    return bool(snapshot.nodes) * (8 if snapshot.manager else 6 if snapshot.is_for_corolistener else 5)
 
 
 def nothing(snapshot: Snapshot) -> str:

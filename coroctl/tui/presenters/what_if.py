@@ -1,4 +1,4 @@
-"""Turn forecasts into what the screen "What if" and the panel "If it fails now" show. Pure.
+"""Turn forecasts into what the screen "What if" shows. Pure.
 
 The sentences are those of ``coroctl what-if`` and ``coroctl ok-to-stop``.
 """
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from coroctl.errors import CoroctlError
-    from coroctl.model import Node, NodeId, Snapshot
+    from coroctl.model import Node, Snapshot
     from coroctl.tui.view import View
 
 Answer: TypeAlias = "Forecast | CoroctlError | None"
@@ -72,9 +72,6 @@ def _missing(answer: CoroctlError | None) -> str:
     return COMPUTING if answer is None else f"no forecast: {answer}"
 
 
-# The overview's panel.
-
-
 def panel_columns(snapshot: Snapshot) -> tuple[Column, ...]:
     names = _name_width(snapshot, 10)
     return (
@@ -84,51 +81,25 @@ def panel_columns(snapshot: Snapshot) -> tuple[Column, ...]:
     )
 
 
-def panel_questions(snapshot: Snapshot, vms: Mapping[NodeId, int], lines: int) -> list[Question]:
-    """Return the failures for so many lines: of all nodes, or else of those that have the most to lose."""
-    nodes = online(snapshot)
-    if len(nodes) > lines:
-        nodes.sort(key=lambda node: (node.nodeid != snapshot.master, -(node.votes or 0), -vms.get(node.nodeid, 0)))
-        del nodes[lines - 1 :]
-    return [Question(lost=(node.nodeid,)) for node in nodes]
-
-
-def panel_rows(snapshot: Snapshot, questions: Sequence[Question], answers: Answers, lines: int) -> list[Row]:
-    """Return a row for each question, and one about the other nodes or about a second failure."""
-    names = {node.nodeid: label(node) for node in snapshot.nodes}
-    found = [(Cell(names[one.lost[0]]), *_in_brief(answers.get(one), snapshot)) for one in questions]
-    if lines and (others := len(online(snapshot)) - len(questions)):
-        found.append((Cell(f"{others} others", Tone.DIM), _NONE, Cell("see What if", Tone.DIM)))
-    elif len(found) < lines:
-        found += _second_failure([answers.get(one) for one in questions])
-    return [Row(str(number), cells) for number, cells in enumerate(found)]
-
-
 def is_at_stake(answers: Sequence[Answer], *, before: bool) -> bool:
     """Return whether something would stay down after one of these failures; `before` while that is being computed."""
     outcomes = {one.outcome for one in answers if isinstance(one, Forecast)}
     return bool(outcomes & {Outcome.DEGRADED, Outcome.DOWN}) or (before and None in answers)
 
 
-def _in_brief(answer: Answer, snapshot: Snapshot) -> tuple[Cell, Cell]:
+def in_brief(answer: Answer, snapshot: Snapshot) -> tuple[Cell, Cell]:
+    """Return what a failure would do, as a word and a sentence."""
     if isinstance(answer, Forecast):
         return outcome(answer), Cell(text.headline(answer, snapshot))
     return outcome(answer), Cell(_missing(answer), Tone.DIM)
 
 
-def _second_failure(answers: Sequence[Answer]) -> list[tuple[Cell, Cell, Cell]]:
-    """Return the row about two failures, if the forecasts of all single ones tell what the next one does."""
-    fatal = [one.next_failure.fatal for one in answers if isinstance(one, Forecast) and one.next_failure]
-    if len(fatal) < len(answers):
-        return []
-    if not any(fatal):
-        return [(Cell("any two"), _NONE, Cell("the cluster survives a second failure", Tone.DIM))]
-    is_any = all(len(nodes) == len(answers) - 1 for nodes in fatal)
-    name, verb = ("any two", "stops") if is_any else ("two nodes", "can stop")
-    return [(Cell(name), _WORDS[Outcome.DOWN], Cell(f"a second failure {verb} the cluster"))]
-
-
-# The screen.
+def stop_in_brief(forecast: Answer, snapshot: Snapshot) -> tuple[Cell, Cell]:
+    """Return the answer of ``ok-to-stop``, as a word and a sentence."""
+    if not isinstance(forecast, Forecast):
+        return in_brief(forecast, snapshot)
+    answer = ok_to_stop.answer(snapshot, forecast)
+    return _VERDICTS[answer.verdict], Cell(ok_to_stop.summary(answer, snapshot))
 
 
 def columns(snapshot: Snapshot, *, labels: bool = True) -> tuple[Column, ...]:
@@ -244,12 +215,7 @@ def switch_off(snapshot: Snapshot, nodes: Sequence[Node], answers: Answers) -> l
     """Return for each node whether it may be shut down now, and why."""
     found = []
     for node in nodes:
-        forecast = answers.get(ok_to_stop.question((node.nodeid,)))
-        if isinstance(forecast, Forecast):
-            answer = ok_to_stop.answer(snapshot, forecast)
-            cells = _VERDICTS[answer.verdict], Cell(ok_to_stop.summary(answer, snapshot))
-        else:
-            cells = _in_brief(forecast, snapshot)
+        cells = stop_in_brief(answers.get(ok_to_stop.question((node.nodeid,))), snapshot)
         found.append(Row(str(node.nodeid), (Cell(label(node)), *cells)))
     return found
 

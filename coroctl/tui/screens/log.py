@@ -44,16 +44,33 @@ class LogScreen(Page):
     ]
     PLACE = "Log"
 
-    def __init__(self, view: View | None, cluster: ClusterAccess, now: float, moment: Moment | None = None) -> None:
-        """`now`: in seconds since 1970. Without a `moment`, this node's log is followed."""
+    def __init__(
+        self,
+        view: View | None,
+        cluster: ClusterAccess,
+        now: float,
+        moment: Moment | None = None,
+        *,
+        like: Log | None = None,
+        only_problems: bool = False,
+    ) -> None:
+        """`now`: in seconds since 1970. Without a `moment`, follow the log that is `like` this one, or the first."""
         super().__init__(view)
         self._brief = Brief(now)
         self._logs = {(one.name, one.whose): one for one in cluster.logs(view.snapshot if view else None)}
         self._moment = moment
-        self._chosen = first = next(iter(self._logs.values())) if moment is None else self._log_of(moment)
+        self._only_problems = only_problems
+        usual = (like and self._logs.get((like.name, like.whose))) or next(iter(self._logs.values()))
+        self._chosen = first = usual if moment is None else self._log_of(moment)
         self._origins = list(dict.fromkeys(whose for _, whose in self._logs))
         self._log = LogView(
-            first.path, opened=first.open, explain=_explained, brief=self._brief, reworded=REWORDED, id="view"
+            first.path,
+            opened=first.open,
+            explain=_explained,
+            brief=self._brief,
+            reworded=REWORDED,
+            weight=self._brief.weigh,
+            id="view",
         )
 
     def _log_of(self, moment: Moment) -> Log:
@@ -67,13 +84,18 @@ class LogScreen(Page):
 
     def on_mount(self) -> None:
         self.call_after_refresh(self._go_to_moment)
+        if self._only_problems:
+            self.call_after_refresh(self.action_problems)
+
+    def action_problems(self) -> None:
+        self._log.toggle_problems()
 
     def _go_to_moment(self) -> None:
         if self._moment is not None:
             self._log.go_to(self._moment.at)
 
     def parts(self) -> ComposeResult:
-        yield Keys(order=("corolistener", "corosync", "journal", "whose-log"))
+        yield Keys(order=("corolistener", "corosync", "journal", "whose-log", "problems"))
         yield self._log
 
     def show(self, view: View) -> None:

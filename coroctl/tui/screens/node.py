@@ -1,4 +1,4 @@
-"""The screen of one node: its state in the cluster, its links, and its host."""
+"""The screen of one node: the answers in full, its links, its host, its part in the cluster, and its log."""
 
 from __future__ import annotations
 
@@ -9,8 +9,10 @@ from textual.containers import VerticalScroll
 
 from coroctl.errors import CoroctlError
 from coroctl.model import label
-from coroctl.tui.presenters import alarms, links
+from coroctl.tui.presenters import alarms, answers, links
 from coroctl.tui.presenters import node as node_facts
+from coroctl.tui.screens.answers_panel import AnswersPanel, action_words, fitted
+from coroctl.tui.screens.log_panel import LogPanel
 from coroctl.tui.screens.page import NodeActing
 from coroctl_widgets import Heading, LiveTable, Note, Notes, Tone
 
@@ -20,6 +22,8 @@ if TYPE_CHECKING:
     from coroctl.control.access.interface import ClusterAccess
     from coroctl.model import Node, NodeId
     from coroctl.sources.host.types import Host
+    from coroctl.tui.forecasts import Forecaster
+    from coroctl.tui.live_log import LiveLog
     from coroctl.tui.view import View
 
 LOOK_S = 2.0
@@ -34,17 +38,28 @@ class NodeScreen(NodeActing):
 
     CSS = """
     #page { height: 1fr; scrollbar-size: 0 0; }
-    #standing { height: 1; margin-top: 1; text-style: bold; }
+    NodeScreen #answers, NodeScreen #live-log { margin-top: 1; min-height: 4; }
     NodeScreen #links { height: 2; }
     #warnings, #services, #machine, #host { display: none; }
     """
 
-    def __init__(self, node: NodeId, view: View | None, cluster: ClusterAccess, *, actions: bool = False) -> None:
+    def __init__(
+        self,
+        node: NodeId,
+        view: View | None,
+        cluster: ClusterAccess,
+        forecaster: Forecaster,
+        live: LiveLog,
+        *,
+        actions: bool = False,
+    ) -> None:
         super().__init__(view, actions=actions)
         self._node = node
         self._look = cluster.host_reader(view.snapshot, node) if view else None
         self._past: deque[Host] = deque(maxlen=60)
-        self._standing = Notes(id="standing")
+        self._forecaster = forecaster
+        self._answers = AnswersPanel()
+        self._log = LogPanel(live)
         self._facts = Notes(id="facts")
         self._warnings = Notes(id="warnings")
         self._links_title = Heading("Links")
@@ -56,7 +71,7 @@ class NodeScreen(NodeActing):
 
     def parts(self) -> ComposeResult:
         with VerticalScroll(id="page"):
-            yield self._standing
+            yield self._answers
             yield self._warnings
             yield self._links_title
             yield self._links
@@ -65,6 +80,11 @@ class NodeScreen(NodeActing):
             yield self._machine
             yield Heading("In the cluster")
             yield self._facts
+            yield self._log
+
+    def action_problems(self) -> None:
+        self._log.toggle_problems()
+        self._log.scroll_visible(animate=False)
 
     def chosen(self) -> Node | None:
         """Return the screen's node, or None if it is not in the configuration any more."""
@@ -84,16 +104,28 @@ class NodeScreen(NodeActing):
         snapshot = view.snapshot
         node = snapshot.node(self._node)
         if node is None:
-            self._standing.value = (Note(f"node {self._node} is no longer in the configuration", Tone.WARN),)
             self._links.set_rows(())
             return
-        self._standing.value = (node_facts.headline(snapshot, node),)
-        self._facts.show_lines(node_facts.facts(snapshot, node))
-        self._warnings.show_lines(alarms.whole(alarm for alarm in view.alarms if alarm.node == self._node))
+        self._log.node = label(node)
+        self._log.show(view)
+        self._facts.show_lines((*node_facts.facts(snapshot, node), *node_facts.incidents(view, node)))
+        self._warnings.show_lines(alarms.whole(answers.concerning(view, node)))
         self._show_links(view, node)
         if self._look is None:
             text = f"Services and load of {label(node)} are not available from here"
             self._show_services((node_facts.line("host", text, Tone.DIM),))
+
+    def show_age(self, view: View | None) -> None:
+        super().show_age(view)
+        notes: tuple[Note, ...] = (Note(f"node {self._node} is no longer in the configuration", Tone.WARN),)
+        asked = answers.questions(self.chosen())
+        if view is not None and (node := self.chosen()) is not None:
+            known = self._forecaster.ask(self, view.snapshot, asked, lambda: self.show_age(view))
+            notes = answers.of_node(view, node, known)
+        self._answers.styles.height = 1 + len([*fitted(notes, self.app.size.width - 4, len(notes) * 3)])
+        self._answers.show(
+            self.place, notes, {**action_words(self.offers()), "ssh": "Log in"}, self._forecaster.age(asked)
+        )
 
     def _show_links(self, view: View, node: Node) -> None:
         """Show all of the node's links if it reports them, else those between the local node and this one."""

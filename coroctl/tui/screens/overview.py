@@ -1,4 +1,4 @@
-"""The first screen: the verdict, nodes, resources, other alarms, recent events, VMs, and what a failure would do."""
+"""The first screen: the verdict, nodes, resources, the answers for the selected row, recent events, and the log."""
 
 from __future__ import annotations
 
@@ -10,15 +10,21 @@ from typing import TYPE_CHECKING, ClassVar
 from textual import on
 from textual.binding import Binding
 from textual.containers import Horizontal, Vertical
+from textual.events import DescendantFocus
 
 from coroctl.analysis import workloads
 from coroctl.errors import CoroctlError
-from coroctl.model import NodeId
+from coroctl.model import NodeId, label
 from coroctl.tui.forecasts import Forecaster
+from coroctl.tui.layout import ALL, BRIEF_ANSWERS, Heights, share
+from coroctl.tui.live_log import LiveLog
 from coroctl.tui.messages import Opened
-from coroctl.tui.presenters import history, links, overview, time_lines, vms
-from coroctl.tui.screens.page import WIDE, NodeActing, key_of
+from coroctl.tui.presenters import history, overview, time_lines, vms
+from coroctl.tui.screens.answers_panel import AnswersPanel, action_words
+from coroctl.tui.screens.log_panel import LogPanel
+from coroctl.tui.screens.page import HIGH, WIDE, NodeActing, hints
 from coroctl.tui.screens.resource_panel import ResourcePanel
+from coroctl.words import plural
 from coroctl_widgets import Heading, LiveTable, NodeMap, Note, TimeLines, Tone
 from coroctl_widgets.band import Form
 
@@ -34,14 +40,10 @@ if TYPE_CHECKING:
     from coroctl.model import Node
     from coroctl.tui.messages import CommandsWanted
     from coroctl.tui.view import View
+    from coroctl_widgets import Row
 
-FIXED = 7
-"""Lines that are always there: two titles, each with an empty line above it, the table's heading, and the last two."""
-LEAST_EVENTS = 3
-MORE_RESOURCES = 4
-"""Further rows of resources that come before the time lines."""
-MOST_FAILURES = 9
-"""Lines of the panel "If it fails now". Each costs a forecast."""
+FOOT = 2
+"""The note and the keys."""
 BESIDE = 44
 """Cells that the VMs take from the events."""
 LOOK_S = 5.0
@@ -59,8 +61,10 @@ class Overview(NodeActing):
     FORMER_KEYS: ClassVar[Mapping[str, str]] = {"nodes": "next-part", "events": "history", "whole-log": "log"}
 
     CSS = """
-    #map, #also, #also-title, #own-links, #own-links-title, #guests, #fails, #fails-title { display: none; }
-    #map, #lines { margin-top: 1; }
+    #map, #also, #also-title, #guests, #lines, #lane { display: none; }
+    #map { margin: 1 0; }
+    #lane { height: 1; }
+    #past-title, #vms-title { margin-top: 0; }
     #nodes { height: 4; }
     #past { width: 1fr; }
     #guests { width: 41; margin-left: 3; }
@@ -79,10 +83,11 @@ class Overview(NodeActing):
         self._also_title = Heading("Other alarms", id="also-title")
         self._also = LiveTable(history.BRIEF, id="also")
         self._lines = TimeLines(id="lines")
-        self._links_title = Heading("Links", id="own-links-title")
-        self._links = LiveTable(links.COLUMNS, id="own-links")
-        """Shown where corolistener does not run, or nothing is known of the past."""
-        self._told: tuple[History, int, int] | None = None
+        self._lane = TimeLines(id="lane")
+        """The master's time line alone, if there is no room for all."""
+        self._told: tuple[History, int] | None = None
+        self._rows: dict[int, list[Row]] = {}
+        """The recent events, by the height of their list."""
         self._drawn: time_lines.Present | None = None
         self._past_title = Heading("Recent events", id="past-title")
         self._events = LiveTable(history.BRIEF, history.recent(past, now), newest_last=True, id="events")
@@ -90,42 +95,71 @@ class Overview(NodeActing):
         self._guests = Vertical(id="guests")
         self._vms_title = Heading("VMs", id="vms-title")
         self._vms = LiveTable(vms.BRIEF, id="vms")
-        self._fails_title = Heading("If it fails now", id="fails-title")
-        self._fails = LiveTable((), empty="", id="fails")
-        self._fails_lines = 0
-        self._fails_shown: object = None
-        self._can_forecast: bool | None = None
-        """Whether the code for forecasts is loaded; None until it is needed."""
-        for one in (self._also, self._links, self._events, self._vms, self._fails):
+        self._answers = AnswersPanel()
+        self._can_answer: bool | None = None
+        """Whether the code for the answers is loaded; None until it is needed."""
+        self._aged: View | None = None
+        """The view with its present age."""
+        self._heights = Heights()
+        for one in (self._also, self._events, self._vms):
             one.can_focus = False
         self._cluster = cluster
         self.forecaster = Forecaster(cluster)
         """The forecasts of this cluster, which the other screens share."""
+        self.live_log = LiveLog(cluster, lambda: self.call_later(self._show_log))
+        self._log = LogPanel(self.live_log)
 
     def parts(self) -> ComposeResult:
         yield self._nodes_title
         yield self._map
         yield self._nodes_table
         yield self._resources
+        yield self._answers
         yield self._also_title
         yield self._also
         yield self._lines
-        yield self._links_title
-        yield self._links
         with self._lower:
             with Vertical(id="past"):
                 yield self._past_title
+                yield self._lane
                 yield self._events
             with self._guests:
                 yield self._vms_title
                 yield self._vms
-        yield self._fails_title
-        yield self._fails
+        yield self._log
 
     def on_mount(self) -> None:
         self.set_focus(self._nodes_table)
         self._past_title.value = self._leads_to("history", "History")
         self._look_again = self.read_often(LOOK_S, self._cluster.vm_list, self._show_vms, self._wants_vms)
+
+    def on_unmount(self) -> None:
+        self.live_log.stop()
+
+    def _load_once(self) -> None:
+        if self._can_answer is None and self._view is not None and self.is_running:
+            self._can_answer = False
+            self.call_after_refresh(self.run_worker, self._load, name="loads answers")
+
+    async def _load(self) -> None:
+        """Import on a thread, and only then read the logs, so that the first view of the cluster waits for neither."""
+        await asyncio.to_thread(import_module, "coroctl.tui.presenters.answers")
+        self._can_answer = True
+        if self._view is not None and self.is_running:
+            self.live_log.follow(self._view)
+            self._answer_again()
+
+    def _show_log(self) -> None:
+        for screen in (one for one in self.app.screen_stack if one.is_current):
+            for panel in screen.query(LogPanel):
+                panel.update()
+
+    def action_problems(self) -> None:
+        if self._heights.log < 2:
+            super().action_problems()
+        else:
+            self._log.toggle_problems()
+            self.make_room()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Leave `q` to the application: from here it ends the console."""
@@ -141,15 +175,16 @@ class Overview(NodeActing):
             self.show(view)
         if first and self.is_running:
             self._look_again()
+        self._load_once()
+        if self._can_answer and self.is_running:
+            self.live_log.follow(view)
 
     def on_screen_resume(self) -> None:
         if self._view is not None:
             self.show(self._view)
 
     def show(self, view: View) -> None:
-        super().show(view)
-        snapshot = view.snapshot
-        self._nodes_title.value = overview.count(snapshot, self.app.size.width)
+        self._view, snapshot = view, view.snapshot
         hint = self._leads_to("next-part", "Select") if snapshot.manager and self.app.size.width >= 80 else ()
         self._resources.show(view, self.app.size.width, *(hint and (Note("   "), *hint)))
         table = self._nodes_table
@@ -157,6 +192,43 @@ class Overview(NodeActing):
         table.set_table(overview.columns(snapshot), overview.rows(view, self._located()))
         self._guests.display = self._wants_vms() and bool(self.vm_list and self.vm_list.vms)
         self.make_room()
+        self._log.show(view)
+        super().show(view)
+
+    def show_age(self, view: View | None) -> None:
+        self._aged = view
+        self._load_once()
+        self._answer()
+        super().show_age(view)
+
+    def _answer_again(self) -> None:
+        self.show_age(self._aged)
+
+    @on(LiveTable.RowHighlighted, "#nodes, #resources")
+    @on(DescendantFocus)
+    def _answer(self) -> None:
+        """Show the answers for the selected row, and ask for the forecasts that are missing."""
+        if (view := self._aged) is None or not self._can_answer:
+            return
+        from coroctl.tui.presenters import answers, what_if
+
+        snapshot, on_resource = view.snapshot, self.focused is self._resources.table
+        node = None if on_resource or self.has_class("-tiny") else self.chosen()
+        is_brief = self._heights.answers <= BRIEF_ANSWERS
+        own = answers.questions(node)[: 1 if is_brief else None]
+        asked = own if is_brief else [*own, *answers.failures(snapshot, self._located())]
+        known = self.forecaster.ask(self, snapshot, asked, self._answer_again)
+        self._at_stake = what_if.is_at_stake([known.get(one) for one in asked if one.lost], before=self._at_stake)
+        keys = {"actions": "Commands"} if self.offers_commands else {}
+        if node is not None:
+            keys |= {**action_words(self.offers()), "what-if": "What if", "open": "Details"}
+            keys |= {"ssh": "Log in"} if snapshot.views or node.nodeid != snapshot.local else {}
+            notes = answers.of_node(view, node, known, self.vm_list)
+            self._answers.show(label(node), notes, keys, self.forecaster.age(own))
+        elif on_resource and (one := workloads.find(snapshot.manager, self._resources.table.cursor_key)):
+            self._answers.show(one.label, answers.of_resource(view, one.resource.name), {**keys, "open": "Details"})
+        else:
+            self._answers.show("", (), {})
 
     def _located(self) -> Mapping[NodeId, int]:
         """Return the number of VMs on each node, if this screen has read them, or that of resources."""
@@ -176,118 +248,73 @@ class Overview(NodeActing):
             self.set_focus(other)
 
     def make_room(self) -> None:
-        """Share the lines: nodes, resources and events first, then other alarms, time lines, links and forecasts."""
+        """Give each panel its lines. None of them depends on the cursor."""
         if (view := self._view) is None:
             return
-        room = self.size.height - self.band.needed - FIXED - LEAST_EVENTS
+        if self._drawn != (present := time_lines.present(view)):
+            self._drawn = present
+            self._lines.value, self._lane.value = time_lines.timeline(present), time_lines.brief(present)
         is_many = len(view.snapshot.nodes) > overview.MANY and self.band.form is Form.LARGE
-        self._map.display = is_many
         self._map.value = overview.dots(view.snapshot) if is_many else ()
-        lines = self._map.lines_at(self.size.width - 4)
-        self._map.styles.height = max(lines, 1)
-        room -= (lines + 2) * is_many
-        wanted = overview.attention(view.snapshot) + 3 if is_many else self._nodes_table.needed
-        least = self._resources.least
-        has_events = not least or room >= wanted - 1 + least + 3 * (len(view.alarms) > 1)
-        room += 0 if has_events else LEAST_EVENTS + 2
-        height = min(wanted, max(room - min(least, room * 3 // 5), 3) + 1)
-        room -= height - 1
-        listed = max(min(least, room), 0)
-        room -= listed
-        room -= self._place_alarms(view, room)
-        if listed:  # forecasts and further resources matter more than the time lines
-            room -= self._place_failures(view, room if has_events else 0)
-            missing = self._resources.needed - listed
-            room -= self._place_lines(view, room - min(missing, MORE_RESOURCES) if has_events else 0)
-            more = max(min(missing, room), 0)
-            listed, room = listed + more, room - more
-            room -= self._place_links(view, room - LEAST_EVENTS)
-        else:
-            room -= self._place_lines(view, room)
-            room -= self._place_links(view, room)
-            room -= self._place_failures(view, room // 2 if is_many else room - 1)
-        # Healthy nodes of a large cluster get half of the lines that are left, and the events the other half.
-        taller = min(self._nodes_table.needed, height + max(room, 0) // 2) if is_many else height
-        self._nodes_table.styles.height = taller
-        left = max(room - taller + height, 0)
-        events = left + LEAST_EVENTS if has_events else left - 2
-        self._lower.display = events > 0
-        self._resources.fit(listed if events > 0 else listed + left)
+        top, others = int(self.size.height >= HIGH), len(view.alarms[1:])
+        wanted = Heights(
+            nodes=self._nodes_table.needed + 1,
+            map=(self._map.lines_at(self.size.width - 4) + 2) * is_many,
+            resources=self._resources.needed,
+            answers=overview.answer_lines(view.snapshot),
+            alarms=others and others + 1,
+            lanes=(self._lines.needed + 1) * bool(self._lines.value.lanes),
+            events=1 + max(len(self._recent(view, ALL)), len(self._vms.rows) * self._guests.display, 1),
+            log=ALL,
+            gaps=3 + bool(others),
+        )
+        room = self.size.height - self.band.needed - FOOT - top
+        given = self._heights = share(room, wanted, log_first=self._log.only_problems)
+        self._place(given, top)
+        self._count(view, others, max(given.alarms - 1, 0))
+        self._events.set_rows(self._recent(view, max(given.events - 1, 1)))
+
+    def _place(self, given: Heights, top: int) -> None:
+        self._lane.display = given.lanes == 1 and bool(self._lane.value.lanes)
+        for part, height in (
+            (self._map, given.map - 2),
+            (self._nodes_table, max(given.nodes - 1, 1)),
+            (self._answers, given.answers),
+            (self._also_title, min(given.alarms, 1)),
+            (self._also, given.alarms - 1),
+            (self._lines, given.lanes - 1),
+            (self._lower, given.events and given.events + (given.lanes == 1)),
+        ):
+            part.display, part.styles.height = height > 0, max(height, 0)
+        self._log.display = given.log > 0
+        titled = [one for one in (self._answers, self._also_title, self._lower, self._log) if one.display]
+        gaps = {self._nodes_title: top, self._lines: 1, **{one: place < given.gaps for place, one in enumerate(titled)}}
+        for one, gap in gaps.items():
+            one.styles.margin = (int(gap), 0, 0, 0)
+        self._resources.fit(given.resources)
         if self.focused is self._resources.table and not self._resources.display:
             self.set_focus(self._nodes_table)
-        self._tell(view, max(events, 1))
 
-    def _place_alarms(self, view: View, room: int) -> int:
-        """Like the following methods, show a panel if it fits, and return the lines that it takes."""
-        also = overview.more(view, min(room - 2, 6))
-        self._also_title.display = self._also.display = bool(also)
-        self._also_title.value = self._leads_to("alarms", "Alarms")
-        self._also.styles.height = max(len(also), 1)
-        self._also.set_rows(also)
-        return (len(also) + 2) * bool(also)
+    def _count(self, view: View, others: int, listed: int) -> None:
+        """List the alarms that the band does not show, and count those for which there is no room."""
+        self._also.set_rows(overview.more(view, listed))
+        missing = (Note(f"{plural(others - listed, 'more alarm')}   ", Tone.WARN),) * (others > listed)
+        if listed:
+            self._also_title.value, missing = (*missing, *self._leads_to("alarms", "Alarms")), ()
+        width = self.app.size.width - sum(len(one.text) for one in missing)
+        self._nodes_title.value = (*missing, *overview.count(view.snapshot, width))
 
-    def _place_lines(self, view: View, room: int) -> int:
-        if self._drawn != (present := time_lines.present(view)):
-            self._drawn, self._lines.value = present, time_lines.timeline(present)
-        self._lines.display = bool(self._lines.value.lanes) and self._lines.needed < room
-        self._lines.styles.height = self._lines.needed
-        return (self._lines.needed + 1) * self._lines.display
-
-    def _place_links(self, view: View, room: int) -> int:
-        has_past = bool(self._lines.value.lanes) and view.snapshot.is_for_corolistener
-        self._links.set_rows(() if has_past else links.rows(view.snapshot.nodes, view.samples))
-        has_links = bool(self._links.rows) and self._links.needed + 2 < room
-        self._links_title.display = self._links.display = has_links
-        self._links_title.value = links.count(view.snapshot.nodes)
-        self._links.styles.height = self._links.needed
-        return (self._links.needed + 2) * has_links
-
-    def _place_failures(self, view: View, room: int) -> int:
-        """Show the panel "If it fails now" if it fits, at least with two nodes. Returns the lines that it takes."""
-        wanted = overview.failure_lines(view.snapshot)
-        lines = min(wanted, MOST_FAILURES, room - 2)
-        lines = self._fails_lines = lines if lines >= min(wanted, 3) else 0
-        self._fails_title.display = self._fails.display = bool(lines)
-        self._fails.styles.height = max(lines, 1)
-        if lines and self._can_forecast is None:
-            self._can_forecast = False
-            self.run_worker(self._load_forecasts(), name="loads forecasts")
-        self._show_failures()
-        return lines and lines + 2
-
-    async def _load_forecasts(self) -> None:
-        """Import on a thread, so that the first view of the cluster does not wait for it."""
-        await asyncio.to_thread(import_module, "coroctl.tui.presenters.what_if")
-        self._can_forecast = True
-        self._show_failures()
-
-    def _show_failures(self) -> None:
-        if self._view is None or not self._can_forecast:
-            return
-        from coroctl.tui.presenters import what_if
-
-        snapshot, lines = self._view.snapshot, 0 if self.has_class("-tiny") else self._fails_lines
-        questions = what_if.panel_questions(snapshot, self._located(), lines) if lines else []
-        answers = self.forecaster.ask(self, snapshot, questions, self._show_failures)
-        age = self.forecaster.age(questions)
-        self._fails_title.value = (Note(age and f"{age}   ", Tone.DIM), *self._leads_to("what-if", "What if"))
-        shown = ([(one, answers.get(one)) for one in questions], lines, overview.failure_lines(snapshot))
-        if shown != self._fails_shown:
-            self._fails_shown, rows = shown, what_if.panel_rows(snapshot, questions, answers, lines)
-            self._fails.set_table(what_if.panel_columns(snapshot), rows)
-            self._at_stake = what_if.is_at_stake([answers.get(one) for one in questions], before=self._at_stake)
-            self.show_age(self._view)
-
-    def _tell(self, view: View, lines: int) -> None:
+    def _recent(self, view: View, lines: int) -> list[Row]:
         width = self.size.width - (4 if self.size.width >= WIDE else 2) - BESIDE * self._guests.display
-        if self._told != (view.history, lines, width):
-            self._told = view.history, lines, width
-            self._events.set_rows(history.recent(view.history, view.now, view.snapshot, lines, width))
+        if self._told != (view.history, width):
+            self._told, self._rows = (view.history, width), {}
+        if lines not in self._rows:
+            self._rows[lines] = history.recent(view.history, view.now, view.snapshot, lines, width)
+        return self._rows[lines]
 
     def _leads_to(self, name: str, place: str) -> tuple[Note, ...]:
         """Return the hint at the key that opens a screen; nothing if the user has given that key away."""
-        key = key_of(self, name)
-        return (Note(key, Tone.PRESS), Note(f" {place}", Tone.DIM)) if key else ()
+        return hints(self, {name: place}, ALL) if self.is_running else ()
 
     def _wants_vms(self) -> bool:
         """Whether there are some, but not too many, and room for them."""

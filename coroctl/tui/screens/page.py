@@ -16,11 +16,11 @@ from coroctl.tui.keymap import UserKeysScreen
 from coroctl.tui.messages import CommandsWanted, ShellWanted, Wanted
 from coroctl.tui.offers import offers
 from coroctl.tui.presenters.band import headline
-from coroctl_widgets import Band, Keys, Note, Notes
+from coroctl_widgets import Band, Keys, Note, Notes, Tone
 from coroctl_widgets.band import Form
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Mapping
 
     from textual.app import ComposeResult
     from textual.binding import BindingType
@@ -43,6 +43,19 @@ def key_of(screen: Screen[Any], name: str) -> str:
         return ""
     named = (one.binding for one in screen.active_bindings.values() if one.binding.id == name)
     return next((screen.app.get_key_display(binding) for binding in named), "")
+
+
+def hints(screen: Screen[Any], words: Mapping[str, str], width: int) -> tuple[Note, ...]:
+    """Return the end of a title: the keys of the bindings with these IDs, each with its word, while they fit."""
+    active = {one.binding.id: one.binding for one in reversed(screen.active_bindings.values())}
+    found: list[Note] = []
+    for name in (name for name in words if name in active):
+        key = "   " * bool(found) + screen.app.get_key_display(active[name])
+        more = [*found, Note(key, Tone.PRESS), Note(f" {words[name]}", Tone.DIM)]
+        if sum(len(one.text) for one in more) > width - len(" ── "):
+            break
+        found = more
+    return tuple(found)
 
 
 class Page(UserKeysScreen[None]):
@@ -68,6 +81,7 @@ class Page(UserKeysScreen[None]):
         Binding("a", "app.open('alarms')", "Alarms", id="alarms"),
         Binding("c", "app.open('configuration')", "Config", id="configuration"),
         Binding("w", "app.open('what_if')", "What if", id="what-if"),
+        Binding("exclamation_mark", "problems", "Problems", show=False, key_display="!", id="problems"),
         Binding("x", "app.next_step", "Next step", show=False, id="next-step"),
         Binding("tab", "app.focus_next", "Next panel", show=False, id="next-part"),
         Binding("colon,ctrl+p", "app.go_to", "Search", id="palette"),
@@ -197,6 +211,10 @@ class Page(UserKeysScreen[None]):
     def action_menu(self) -> None:
         if (wanted := self.commands_wanted()) is not None:
             self.post_message(wanted)
+
+    def action_problems(self) -> None:
+        """Open the log with only its problems. A screen that shows a log filters that one."""
+        self.call_later(self.app.run_action, "problems")
 
     def action_leave(self) -> None:
         self.dismiss()

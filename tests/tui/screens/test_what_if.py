@@ -13,7 +13,7 @@ from coroctl.changes import ChangeKind
 from coroctl.errors import CoroctlError
 from coroctl.model import Load, Maintenance, Manager, NodeId, NodeStatus, Role, Stage, VmSummary
 from coroctl.tui import forecasts
-from coroctl.tui.presenters import what_if
+from coroctl.tui.presenters import answers, what_if
 from coroctl.tui.screens.change_dialog import ActionScreen
 from tests.alarms.build import ONE, THREE, TWO, WELL, changed, link, node
 from tests.tui import gallery
@@ -70,24 +70,30 @@ def seen(pilot):
     return "\n".join(strip.text for strip in pilot.app.screen._compositor.render_strips())
 
 
+async def answered(pilot):
+    await shows(pilot, "If it fails")
+    await gallery.whole(pilot)
+
+
 async def test_the_panel_asks_again_only_after_a_change_and_never_shows_an_old_answer():
     engine = Engine()
     async with console(engine) as (pilot, feed):
-        await shows(pilot, "a second failure stops the cluster")
-        assert engine.asked == [Question(lost=(one,)) for one in (ONE, TWO, THREE)]
+        await answered(pilot)
+        assert engine.asked == [Question(stopped=(ONE,)), *(Question(lost=(one,)) for one in (ONE, TWO, THREE))]
         feed.say(changed(TWO, heard_ms=7, load=Load(0.4, 4), links=(link(0, TWO, 999), link(1, TWO))))
         await shows(pilot, "10%")
-        assert len(engine.asked) == 3
+        assert len(engine.asked) == 4
         engine.gate.clear()
         feed.say(changed(TWO, prio=7))
         await shows(pilot, what_if.COMPUTING)
         assert "recovers" not in seen(pilot)
+        assert "yes:" not in seen(pilot)
         for prio in range(8, 13):  # while the answer for priority 7 is under way
             feed.say(changed(TWO, prio=prio))
             await pilot.pause()
         engine.gate.set()
-        await shows(pilot, "a second failure stops the cluster")
-        assert len(engine.asked) == 3 + 1 + 3
+        await answered(pilot)
+        assert len(engine.asked) == 4 + 1 + 4
 
 
 @pytest.mark.parametrize("outcome", [Outcome.DEGRADED, Outcome.DOWN])
@@ -97,7 +103,7 @@ async def test_the_band_calls_no_failure_safe_that_the_panel_does_not(outcome):
         return found if snapshot.node(TWO).prio == 7 else [one._replace(outcome=outcome) for one in found]
 
     async with console(engine) as (pilot, feed):
-        await shows(pilot, "any two")
+        await answered(pilot)
         assert "fail safely" not in seen(pilot)
         feed.say(changed(TWO, prio=7))
         await shows(pilot, "one node can fail safely")
@@ -121,10 +127,10 @@ async def test_a_cluster_that_changes_again_must_wait_for_its_forecasts(monkeypa
     monkeypatch.setattr(forecasts, "REST", 10**9)
     engine = Engine()
     async with console(engine) as (pilot, feed):
-        await shows(pilot, "any two")
+        await answered(pilot)
         feed.say(changed(TWO, prio=7))
         await shows(pilot, what_if.COMPUTING)
-        assert len(engine.asked) == 3
+        assert len(engine.asked) == 4
         await pilot.press("w")
         await shows(pilot, "recovers")
 
@@ -132,13 +138,14 @@ async def test_a_cluster_that_changes_again_must_wait_for_its_forecasts(monkeypa
 async def test_nothing_is_computed_for_a_panel_that_cannot_be_seen():
     engine = Engine()
     async with console(engine, size=(80, 18)) as (pilot, feed):
+        await gallery.whole(pilot)
         await pilot.press("a")
         await pilot.resize_terminal(120, 40)
         feed.say(changed(TWO, prio=7))
         await gallery.whole(pilot)
-        assert engine.asked == []
+        assert engine.asked == [Question(stopped=(ONE,))]
         await pilot.press("escape")
-        await shows(pilot, "any two")
+        await answered(pilot)
 
 
 @pytest.mark.parametrize(
@@ -197,6 +204,8 @@ async def test_ticking_copying_and_the_way_to_a_switchover():
 async def test_a_large_cluster_costs_only_the_forecasts_that_are_shown():
     engine = Engine()
     async with console(engine, large(64, "hypervisor-in-the-second-hall-{}"), (80, 24)) as (pilot, _):
+        await gallery.whole(pilot)
+        assert engine.asked.pop() == Question(stopped=(ONE,))
         await pilot.press("colon", *"if 64", "enter")
         await shows(pilot, "8 of 64, near the cursor")
         await gallery.whole(pilot)
@@ -205,8 +214,6 @@ async def test_a_large_cluster_costs_only_the_forecasts_that_are_shown():
         assert "63 of 64" in seen(pilot)
 
 
-def test_a_short_panel_lists_the_nodes_with_most_to_lose():
-    snapshot = large(16)
-    questions = what_if.panel_questions(snapshot, {NodeId(9): 40, NodeId(4): 3}, 4)
-    rows = what_if.panel_rows(snapshot, questions, {}, 4)
-    assert [row.cells[0].text for row in rows] == ["n1", "n9", "n4", "13 others"]
+def test_the_overview_tests_the_failures_of_the_nodes_with_most_to_lose():
+    questions = answers.failures(large(16), {NodeId(9): 40, NodeId(4): 3})
+    assert [one.lost[0] for one in questions] == [1, 9, 4, 2, 3, 5, 6, 7]

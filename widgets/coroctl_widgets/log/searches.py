@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from coroctl_widgets.logfile.session import Session
 
 FAILED: Final = "the search was interrupted"
+_PROBLEMS: Final = Matcher(Pattern("", problems=True))
 
 
 class _Task(Enum):
@@ -43,6 +44,7 @@ class Searches:
         """What is in progress, in words; empty if nothing is."""
         self.complaint = ""
         """Why the last search or filter has no result; empty if there is no error."""
+        self.only_problems = False
         self._view = view
         self._display = display
         self._turn = asyncio.Lock()
@@ -54,7 +56,11 @@ class Searches:
     @property
     def filters(self) -> bool:
         """Whether a filter hides lines."""
-        return self._selected is not None
+        return bool(self._filters)
+
+    @property
+    def _filters(self) -> list[Matcher]:
+        return [*filter(None, [self._selected]), *[_PROBLEMS] * self.only_problems]
 
     @property
     def searches(self) -> bool:
@@ -63,6 +69,8 @@ class Searches:
 
     def about(self, hits: int, context: int) -> Iterable[str]:
         """Yield the filter and the search in words."""
+        if self.only_problems:
+            yield "only problems" + f" ({hits} lines)" * (self._selected is None)
         if self._selected is not None:
             pattern = self._selected.pattern
             most = "newest " if hits >= MOST else ""
@@ -85,7 +93,7 @@ class Searches:
             return
         async with self._turn:
             self.doing, self.complaint = "searching", ""
-            matchers = [self._wanted] if self._selected is None else [self._wanted, self._selected]
+            matchers = [self._wanted, *self._filters]
             await self._run(_Task.MATCH, matchers, lambda session: session.from_here(not up), most=1, up=up)
 
     async def select(self, text: str) -> None:
@@ -100,11 +108,11 @@ class Searches:
         async with self._turn:
             await self._end(_Task.FILTER, _Task.NEW_LINES)
             self.doing = self.complaint = ""
-            if self._selected is None:
+            if not self.filters:
                 self._view.do(lambda session: session.unselect())
                 return
             self.doing = "filtering"
-            await self._run(_Task.FILTER, [self._selected], lambda session: session.select())
+            await self._run(_Task.FILTER, self._filters, lambda session: session.select())
 
     async def select_new(self, low: int, high: int) -> None:
         """Let the filter search lines that were added to the file."""
@@ -112,8 +120,8 @@ class Searches:
             search = self._running.get(_Task.NEW_LINES)
             if search is not None and not search.over:
                 search.ask(low, high, MOST, up=False)
-            elif self._selected is not None:
-                await self._run(_Task.NEW_LINES, [self._selected], lambda _: (low, high), up=False)
+            elif self.filters:
+                await self._run(_Task.NEW_LINES, self._filters, lambda _: (low, high), up=False)
 
     async def cancel(self) -> None:
         """End what goes through the existing lines. The filter keeps what it has found, and selects new lines."""
@@ -126,6 +134,7 @@ class Searches:
         async with self._turn:
             await self._end(*_Task)
             self._wanted = self._selected = None
+            self.only_problems = False
             self.doing = self.complaint = ""
             self._mark()
 

@@ -22,7 +22,7 @@ from coroctl_widgets.log.prompt import Editor
 from coroctl_widgets.log.reader_thread import Reader
 from coroctl_widgets.log.searches import Searches
 from coroctl_widgets.logfile.file import LogFile
-from coroctl_widgets.logfile.levels import weigh
+from coroctl_widgets.logfile.levels import Weight, weigh
 from coroctl_widgets.logfile.matching import Display, PatternError
 from coroctl_widgets.logfile.session import Session
 from coroctl_widgets.text import neutral
@@ -96,6 +96,7 @@ class LogView(Vertical):
         reworded: tuple[str, str] | None = None,
         bad: re.Pattern[str] | None = None,
         warn: re.Pattern[str] | None = None,
+        weight: Callable[[str], Weight] | None = None,
         name: str | None = None,
         id: str | None = None,  # noqa: A002 - Textual's name for it
         classes: str | None = None,
@@ -104,13 +105,14 @@ class LogView(Vertical):
 
         `brief` returns a line in the form that is shown until the user wants to see lines as they are written.
         With `reworded` (the expressions of `matching.Display`), searches match that form, too; `brief` is pickled.
-        `bad` and `warn` find errors and warnings, in place of the usual words.
+        `bad` and `warn` find errors and warnings, in place of the usual words; `weight` replaces both, and is pickled.
         """
         super().__init__(name=name, id=id, classes=classes)
         self._explain = explain
         self._opened = opened
         self._session = Session(path, opened)
-        self._lines = LogLines(path, brief, partial(weigh, bad=bad, warn=warn))
+        weight = weight or partial(weigh, bad=bad, warn=warn)
+        self._lines = LogLines(path, brief, weight)
         self._status = StatusLine()
         self._lines.keys = self._take_key
         self._editor: Editor | None = None
@@ -119,7 +121,7 @@ class LogView(Vertical):
         self._polling = False
         self._asking = ""
         self._typed = dict.fromkeys(PROMPTS, "")
-        self._searches = Searches(self, Display(brief, *reworded) if reworded else None)
+        self._searches = Searches(self, Display(brief, *reworded, weight) if reworded else None)
         self._around = CONTEXTS[0]
 
     @property
@@ -173,6 +175,11 @@ class LogView(Vertical):
         self._lines.name_source(title or path)
         self.refresh_bindings()  # the key that opens this file may be disabled now
         self.do()
+
+    def toggle_problems(self) -> None:
+        """Show only warnings and errors, or all lines again."""
+        self._searches.only_problems = not self._searches.only_problems
+        self._spawn(self._searches.select_anew())
 
     def go_to(self, moment: float) -> None:
         """Put the cursor on the first line that is not before a moment, in seconds since 1970."""

@@ -10,6 +10,7 @@ import re
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from coroctl_widgets.logfile import levels
 from coroctl_widgets.logfile.lines import end_of
 
 if TYPE_CHECKING:
@@ -33,6 +34,8 @@ class Pattern(NamedTuple):
     """A regular expression."""
     inverse: bool = False
     """Select the lines that do not match."""
+    problems: bool = False
+    """Select warnings and errors, whatever `text` is."""
 
 
 class Display(NamedTuple):
@@ -44,6 +47,7 @@ class Display(NamedTuple):
     """A regular expression that finds the lines in which `show` changes more. Only these cost time in a search."""
     volatile: str = ""
     """A regular expression for times and counters: parts of such lines that change only numbers on the screen."""
+    weigh: Callable[[str], levels.Weight] = levels.weigh
 
 
 class PatternError(ValueError):
@@ -58,6 +62,7 @@ class Matcher:
         self.pattern = pattern
         self.inverse = pattern.inverse
         self._show = display.show if display else str
+        self._weigh = display.weigh if display else levels.weigh
         text = pattern.text.replace("\xa0", " ")
         small = not any(letter.isupper() for letter in re.sub(r"\\.", "", text))
         flags = re.IGNORECASE if small else re.NOFLAG
@@ -82,11 +87,13 @@ class Matcher:
         self._words = re.compile(words if plain or not re.search(r"[\d\\[.$^]", words.replace(".*", "")) else "", flags)
         self._volatile = re.compile(display.volatile if display else "")
         self._has_words: dict[str, bool] = {}
-        self._each = not text.isascii() or bool(ACROSS.search(text))
+        self._each = pattern.problems or not text.isascii() or bool(ACROSS.search(text))
 
     def matches(self, line: bytes) -> bool:
         """Return True if the pattern selects this line. The line may have its newline or not."""
         line = line.rstrip(b"\r\n")
+        if self.pattern.problems:
+            return self._weigh(line.decode("utf-8", "replace")) is not levels.Weight.NORMAL
         found = self._is_in(line) or (_has_no_break(line) and self._is_in(line.replace(NO_BREAK, b" ")))
         if not found and any(one.search(line) for one in self._differing):
             found = self._is_shown(line.decode("utf-8", "replace"))

@@ -8,10 +8,14 @@ from typing import Final, NamedTuple
 
 from coroctl.analysis.history.lines.cleaning import bare
 from coroctl.analysis.history.lines.entries import MERGED, EntryParser, event_of
+from coroctl.analysis.history.lines.explain import explain
+from coroctl.analysis.history.lines.programs import ERRORS, WARNINGS, level_and_text
 from coroctl.catalogue import events
+from coroctl.catalogue.row import Severity
 from coroctl.model import NodeId
 
 _SUBSYSTEM: Final = re.compile(r"^\[\w+ *\] ")
+_SEVERITIES: Final = {**dict.fromkeys(ERRORS, Severity.CRITICAL), **dict.fromkeys(WARNINGS, Severity.WARNING)}
 
 
 class Readable(NamedTuple):
@@ -22,6 +26,18 @@ class Readable(NamedTuple):
     who: str
     """The node; empty if the line does not name it."""
     text: str
+
+
+def severity(line: str, names: Mapping[NodeId, str], newest: float) -> Severity | None:
+    """Return how much a line matters: by the catalogue, else by the level that it states; None if neither tells."""
+    entry = EntryParser(newest).parse(bare(line))
+    if entry and (event := event_of(entry)):
+        name, details = event
+        lacks_members = name == "members" and len(str(details.get("nodes", "")).split()) < len(names)
+        return Severity.WARNING if lacks_members else events.row_of(name, details, entry.level).severity
+    known = explain(line)
+    level = known.severity if known else entry and (entry.level or level_and_text(entry.message)[0])
+    return _SEVERITIES.get(level, Severity.INFO) if level else None
 
 
 def readable(line: str, names: Mapping[NodeId, str], newest: float) -> Readable:

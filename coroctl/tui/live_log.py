@@ -1,0 +1,96 @@
+"""Follow the nodes' logs on a thread, and keep their newest lines for all screens that show them."""
+
+from __future__ import annotations
+
+import threading
+from itertools import chain
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from coroctl.model import NodeStatus, label
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Mapping
+
+    from coroctl.control.access.interface import ClusterAccess, Log
+    from coroctl.model import NodeId, Snapshot
+    from coroctl.tui.presenters.log import Logged
+    from coroctl.tui.view import View
+
+MOST_NODES: Final = 7
+"""Each costs a connection to corolistener, and a reader on that node."""
+FIRST_LINES: Final = 300
+"""The lines that each node sends at first."""
+KEPT: Final = 500
+"""So many problems are kept, and as many lines of any kind."""
+AGAIN_S: Final = 5.0
+
+
+class Tail(NamedTuple):
+    lines: tuple[Logged, ...] | None = None
+    """By time; None until the log has been read."""
+    silent: tuple[str, ...] = ()
+    """The nodes that do not send their logs."""
+    error: str = ""
+
+
+def followed(snapshot: Snapshot) -> dict[NodeId, str]:
+    """Return all nodes or, of too many, the master, this node and the first that are online."""
+    first = (snapshot.master, snapshot.local)
+    nodes = sorted(snapshot.nodes, key=lambda one: (one.nodeid not in first, one.status is not NodeStatus.JOINED))
+    return {one.nodeid: label(one) for one in nodes[:MOST_NODES]}
+
+
+class LiveLog:
+    def __init__(self, cluster: ClusterAccess, changed: Callable[[], object]) -> None:
+        """`changed` is called on the thread, after each change of `tail`."""
+        self.tail = Tail()
+        self.source: Log | None = None
+        self._cluster, self._changed = cluster, changed
+        self._basis: object = None
+        self._stopped = threading.Event()
+        self._now = 0.0
+
+    def follow(self, view: View) -> None:
+        """Begin to read, or begin again if the nodes or the way to them have changed."""
+        snapshot, self._now = view.snapshot, view.now
+        nodes = followed(snapshot)
+        if self._basis != (basis := (nodes, len(snapshot.nodes), snapshot.mastership is None)):
+            self.stop()
+            self._basis, self._stopped = basis, threading.Event()
+            work = (snapshot, nodes, self._stopped)
+            threading.Thread(target=self._work, args=work, name="follows the logs", daemon=True).start()
+
+    def stop(self) -> None:
+        self._stopped.set()
+
+    def _work(self, snapshot: Snapshot, nodes: Mapping[NodeId, str], stopped: threading.Event) -> None:
+        source = self._cluster.live_log(snapshot, nodes, FIRST_LINES)
+        while not stopped.is_set():
+            self.source = source
+            try:
+                self._read(source, snapshot, stopped)
+            except OSError as error:
+                self._publish(Tail((), error=f"cannot read {source.path}: {error.strerror or error}"), stopped)
+                stopped.wait(AGAIN_S)
+
+    def _read(self, source: Log, snapshot: Snapshot, stopped: threading.Event) -> None:
+        from coroctl.sources.logs.merge import MergedLog
+        from coroctl.tui.presenters.log import logged, newest
+        from coroctl_widgets.logfile.excerpt import Excerpt
+
+        names = {node.nodeid: label(node) for node in snapshot.nodes}
+        lines: tuple[Logged, ...] = ()
+        with source.open(source.path) as file:
+            excerpt = Excerpt(file, last=FIRST_LINES * MOST_NODES, follow=True)
+            for found in chain([excerpt.now()], excerpt.more()):
+                if stopped.is_set():
+                    return
+                if fresh := [*logged((line.text for line in found if line), names, self._now)]:
+                    lines = newest((*lines, *fresh), KEPT)
+                silent = sorted(file.silent) if isinstance(file, MergedLog) else ()
+                self._publish(Tail(lines, tuple(names[node] for node in silent)), stopped)
+
+    def _publish(self, tail: Tail, stopped: threading.Event) -> None:
+        if tail != self.tail and not stopped.is_set():
+            self.tail = tail
+            self._changed()

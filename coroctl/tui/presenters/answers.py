@@ -1,0 +1,183 @@
+"""Answer for one node or resource: why it has its role, whether it may be stopped, and what is wrong with it. Pure.
+
+The most important lines come first. In each, the words before the first colon are the answer.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from coroctl.analysis import workloads
+from coroctl.analysis.alarms import Kind, Severity
+from coroctl.analysis.forecast import ok_to_stop
+from coroctl.analysis.forecast.values import Question
+from coroctl.analysis.standing import Standing, shown_role, standing
+from coroctl.catalogue.reasons import why_not_master
+from coroctl.model import NodeStatus, Role, label, rank
+from coroctl.tui.presenters import band, links, overview, resources, what_if
+from coroctl.words import date, elapsed, listed, plural
+from coroctl_widgets import Note, Tone
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from coroctl.analysis.alarms import Alarm
+    from coroctl.analysis.vms import VmList
+    from coroctl.model import Node, NodeId, Snapshot
+    from coroctl.tui.presenters.what_if import Answers
+    from coroctl.tui.view import View
+    from coroctl_widgets import Cell
+
+SAME_S: Final = 10.0
+"""By how much the logs and this node's corolistener may differ about the time of a takeover."""
+MOST_FAILURES: Final = 8
+_ABSENT: Final = {
+    Standing.FENCED: "it was fenced",
+    Standing.OFFLINE: "it is offline",
+    Standing.NON_MEMBER: "it is not a corosync member",
+    Standing.UNREACHABLE: "all links to it are down",
+    Standing.NO_HEARTBEAT: "it is a corosync member, but its corolistener sends no heartbeats",
+    Standing.NO_QUORUM: "it has no quorum, and recovers when quorum returns",
+    Standing.UNKNOWN: "corosync does not report its state",
+}
+
+
+def questions(node: Node | None) -> list[Question]:
+    """Return the forecasts that `of_node` needs: of a stop and, if the node is online, of a failure."""
+    if node is None:
+        return []
+    return [ok_to_stop.question((node.nodeid,)), *[Question(lost=(node.nodeid,))] * (node.status is NodeStatus.JOINED)]
+
+
+def failures(snapshot: Snapshot, vms: Mapping[NodeId, int]) -> list[Question]:
+    """Return the failures that test the band's "can fail safely": of the nodes that have the most to lose."""
+    is_tested = snapshot.manager is not None and snapshot.manager.losses is not None
+    nodes = what_if.online(snapshot) if snapshot.quorate and not is_tested else []
+    nodes.sort(key=lambda node: (node.nodeid != snapshot.master, -(node.votes or 0), -vms.get(node.nodeid, 0)))
+    return [Question(lost=(node.nodeid,)) for node in nodes[:MOST_FAILURES]]
+
+
+def of_node(view: View, node: Node, answers: Answers, vms: VmList | None = None) -> tuple[Note, ...]:
+    snapshot, (stop, *failure) = view.snapshot, questions(node)
+    found = [
+        role(view, node)._replace(label="Role"),
+        _forecast(view, "Reboot", *what_if.stop_in_brief(answers.get(stop), snapshot)),
+        _problem(view, node)._replace(label="Problem"),
+        *(_forecast(view, "If it fails", *what_if.in_brief(answers.get(one), snapshot)) for one in failure),
+    ]
+    if runs := _runs(snapshot, node, vms):
+        found.append(Note(runs, label="Runs"))
+    return tuple(found)
+
+
+def of_resource(view: View, name: str) -> tuple[Note, ...]:
+    return resources.below_table(view.snapshot, name)
+
+
+def _forecast(view: View, name: str, word: Cell, why: Cell) -> Note:
+    if view.age > band.FRESH_S:
+        return Note(f"unknown: the data is {elapsed(view.age)} old", Tone.WARN, name)
+    if not word.text:
+        return Note(why.text, Tone.DIM, name)
+    return Note(f"{word.text}: {why.text}", word.tone, name)
+
+
+def role(view: View, node: Node) -> Note:
+    """Return the node's role, and the reason for it as far as there is evidence."""
+    snapshot, state = view.snapshot, standing(view.snapshot, node)
+    if node.role is Role.MASTER:
+        return Note(f"master: {_takeover(view, node) or _precedence(snapshot, node)}", Tone.HOLD)
+    if shown_role(snapshot, node) is Role.SUSPENDED:
+        return Note(f"suspended: {overview.details(node, view)}; it cannot become master", Tone.WARN)
+    if state in _ABSENT:
+        is_known = state in (Standing.FENCED, Standing.NO_QUORUM) or (state is Standing.OFFLINE and snapshot.quorate)
+        return Note(f"{'none' if is_known else 'unknown'}: {_ABSENT[state]}")
+    if node.witness:
+        return Note("witness: it votes, and never becomes master")
+    if node.role is None:
+        votes = "a corosync member" + ("" if node.votes is None else f" with {plural(node.votes, 'vote')}")
+        if snapshot.manager and (cell := overview.node_role(snapshot, node)).text != "-":
+            return Note(f"{cell.text} in {snapshot.manager.name}: {votes}", cell.tone)
+        return Note(f"unknown: corolistener does not report it; {votes}" if snapshot.is_for_corolistener else votes)
+    master = snapshot.node(snapshot.master)
+    if master is None or not node.eligible:
+        verdict = "cannot take over: " if node.eligible is False else ""
+        return Note(f"slave (standby): {verdict}{why_not_master(snapshot, node) or 'no reason is reported'}")
+    if _rank(node) > _rank(master):
+        why = f"{label(master)} still holds the lease"
+    else:
+        why = f"{label(master)} has {'a lower node ID' if node.prio == master.prio else 'a higher priority'}"
+    return Note(f"slave (standby): {why}; {overview.readiness(node, snapshot)}")
+
+
+def _rank(node: Node) -> tuple[int, int]:
+    return rank(node.prio, node.nodeid)
+
+
+def _takeover(view: View, master: Node) -> str:
+    """Return how the master got its role, if the logs show that very takeover."""
+    story, told = view.history.story, view.snapshot.mastership
+    if story is None or told is None or told.since is None:
+        return ""
+    from coroctl.analysis.history.incidents.text import renamed, title
+
+    steps = ((step, one) for one in story.incidents for step in one.steps if step.code == "took-over")
+    step, incident = max(steps, key=lambda pair: pair[0].at, default=(None, None))
+    if not step or not incident or step.node != story.past.name(master.nodeid) or abs(step.at - told.since) > SAME_S:
+        return ""
+    former, is_planned = step.fields["former"], incident.severity is Severity.INFO
+    how = f"{'switchover' if is_planned else 'failover'} from {story.past.short(former)} at {date(step.at, view.now)}"
+    is_cause = is_planned or incident.nodes == (former,)
+    return f"{how}; {title(renamed(incident, story.past.short))}" if is_cause else how
+
+
+def _precedence(snapshot: Snapshot, master: Node) -> str:
+    """Return why the master stays. That is not why it was elected: a new master may raise its own priority."""
+    others = [one for one in snapshot.nodes if one.nodeid != master.nodeid and not one.witness]
+    best = max(others, key=_rank, default=master)
+    if (best.prio or 0) <= (master.prio or 0):
+        return "it holds the lease, and no node has a higher priority now"
+    state = standing(snapshot, best)
+    but = _ABSENT.get(state) or ("it has not taken over" if best.eligible else "it cannot take over")
+    return f"{label(best)} has a higher priority, but {but}"
+
+
+def concerning(view: View, node: Node) -> list[Alarm]:
+    """Return the alarms about this node, alone or with others. What a failure would do is not a problem of now."""
+
+    def about(alarm: Alarm) -> tuple[object, ...]:
+        fields = alarm.finding.fields
+        return alarm.node, fields.get("other"), fields.get("here"), *(fields.get("nodes") or ())
+
+    found = (one for one in view.alarms if node.nodeid in about(one))
+    return [one for one in found if one.kind is not Kind.MARGIN or standing(view.snapshot, node) is not Standing.ONLINE]
+
+
+def _problem(view: View, node: Node) -> Note:
+    state, of_links = standing(view.snapshot, node), links.problems(view.snapshot, node.nodeid)
+    down = [one.text for one in of_links if one.tone is Tone.WARN]
+    alarms = [one for one in concerning(view, node) if one.code != "link" or not down]
+    texts = [*(one.text.removeprefix(f"{label(node)}: ") for one in alarms), *down]
+    if texts := texts or ([_ABSENT[state]] if state in _ABSENT else []):
+        is_critical = any(one.severity is Severity.CRITICAL for one in alarms)
+        word = ("CRITICAL" if is_critical else "WARNING") + f" ({len(texts)})" * (len(texts) > 1)
+        return Note(f"{word}: {'; '.join(texts)}", Tone.BAD if is_critical else Tone.WARN)
+    if view.age > band.FRESH_S:
+        return Note("unknown", Tone.DIM)
+    doubts = [f"the cluster has {plural(len(view.alarms), 'alarm')}"] * bool(view.alarms)
+    doubts += [one.text for one in of_links]
+    return Note("; ".join(("none known on this node", *doubts)) if doubts else "none", Tone.DIM)
+
+
+def _runs(snapshot: Snapshot, node: Node, vms: VmList | None) -> str:
+    told, manager = snapshot.mastership, snapshot.manager
+    found = []
+    if told is not None and node.role is Role.MASTER:
+        found += [told.address.partition("/")[0] + told.more_ips, told.service]
+    if manager is not None:
+        name = workloads.name_of(manager, node)
+        here = (one for one in workloads.workloads(manager) if name in one.resource.nodes)
+        active = (one for one in here if not one.is_off and one.resource.state not in ("stopped", "failed"))
+        found += [one.label + " (promoted)" * (name in one.resource.promoted) for one in active]
+    found += [one.name for one in (vms.vms if vms else ()) if one.node == node.nodeid and one.state == "running"]
+    return listed(filter(None, found), 12) if node.status is NodeStatus.JOINED else ""
