@@ -145,9 +145,7 @@ class ClusterApp(TerminalApp):
         match place:
             case "log" | "problems":
                 only = place == "problems" or any(one.only_problems for one in self.screen.query(LogPanel))
-                screen = module.LogScreen(
-                    view, self.cluster, self._current.clock(), like=live.source, only_problems=only
-                )
+                screen = module.LogScreen(view, self.cluster, self._current.clock(), only_problems=only)
             case "alarms":
                 screen = module.AlarmsScreen(view, live)
             case "machines":

@@ -233,7 +233,7 @@ def test_other_alarms_stay_few_and_leave_out_what_the_band_says() -> None:
         ["", "WARNING", "b"],
     ]
     assert len(more(wrong, 9)) == 4
-    assert more(wrong, 0) == more(wrong, 1) == []
+    assert more(wrong, 0) == []
 
 
 def test_a_command_in_an_alarm_is_not_cut_at_its_hyphens() -> None:

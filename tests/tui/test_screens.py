@@ -184,7 +184,9 @@ async def test_a_node_that_leaves_the_configuration(stage: Stage) -> None:
         await stage.show(pilot, WELL, "G", "enter")
         stage.feed.say(WELL._replace(nodes=WELL.nodes[:2]))
         await pilot.pause()
-        assert lines(stage.console, "standing") == ["node 3 is no longer in the configuration"]
+        assert [one.text for one in stage.console.screen.query_one("#answers").notes] == [
+            "node 3 is no longer in the configuration"
+        ]
 
 
 async def test_the_machines_of_all_nodes(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:

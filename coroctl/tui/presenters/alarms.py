@@ -19,7 +19,7 @@ def numbered(alarms: Iterable[Alarm]) -> tuple[Numbered, ...]:
         Numbered(
             number,
             (Span(f"{_word(one)}  ", _tone(one)), Span(one.text), Span(f" [{one.code}]", Tone.DIM)),
-            (Note(f"next: {one.todo}", Tone.DIM),),
+            (Note(f"next: {_todo(one)}", Tone.DIM),),
         )
         for number, one in enumerate(alarms, 1)
     )
@@ -28,8 +28,12 @@ def numbered(alarms: Iterable[Alarm]) -> tuple[Numbered, ...]:
 def whole(alarms: Iterable[Alarm]) -> tuple[Note, ...]:
     """Return the alarms in full, each with what to do."""
     return tuple(
-        note for one in alarms for note in (Note(one.text, _tone(one), _word(one)), Note(one.todo, label="next"))
+        note for one in alarms for note in (Note(one.text, _tone(one), _word(one)), Note(_todo(one), label="next"))
     )
+
+
+def _todo(alarm: Alarm) -> str:
+    return "wait: this usually ends within seconds" if alarm.is_early else alarm.todo
 
 
 def _word(alarm: Alarm) -> str:

@@ -19,7 +19,7 @@ from coroctl.words import date, elapsed, listed, plural
 from coroctl_widgets import Note, Tone
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
     from coroctl.analysis.alarms import Alarm
     from coroctl.analysis.vms import VmList
@@ -67,11 +67,27 @@ def of_node(view: View, node: Node, answers: Answers, vms: VmList | None = None)
     ]
     if runs := _runs(snapshot, node, vms):
         found.append(Note(runs, label="Runs"))
-    return tuple(found)
+    return (*found, *_headed(resources.last_change(snapshot, view.now)))
 
 
-def of_resource(view: View, name: str) -> tuple[Note, ...]:
-    return resources.below_table(view.snapshot, name)
+def in_brief(notes: Sequence[Note]) -> list[Note]:
+    """Return the lines for a small terminal. That nothing is wrong gives way to a cluster manager's last change."""
+    has_change = any(one.label == "Last change" for one in notes)
+    kept = (one for one in notes if one.label not in ("If it fails", "Runs"))
+    return [one for one in kept if not (has_change and one.label == "Problem" and one.tone is Tone.DIM)]
+
+
+def _headed(notes: Sequence[Note]) -> list[Note]:
+    return [one._replace(label=one.label[:1].upper() + one.label[1:]) for one in notes]
+
+
+def of_resource(view: View, one: workloads.Workload) -> list[Note]:
+    resource, snapshot = one.resource, view.snapshot
+    where = listed((f"{name}{' (promoted)' * (name in resource.promoted)}" for name in resource.nodes), 6)
+    tone = Tone.BAD if one.urgency is workloads.Urgency.BROKEN else Tone.NORMAL
+    state = Note(workloads.state_of(one) + (where and f" on {where}"), tone, "state")
+    about = resources.about_resource(snapshot, resource.name, view.history.moves)
+    return _headed((state, *about, *resources.last_change(snapshot, view.now)))
 
 
 def _forecast(view: View, name: str, word: Cell, why: Cell) -> Note:
@@ -97,7 +113,10 @@ def role(view: View, node: Node) -> Note:
     if node.role is None:
         votes = "a corosync member" + ("" if node.votes is None else f" with {plural(node.votes, 'vote')}")
         if snapshot.manager and (cell := overview.node_role(snapshot, node)).text != "-":
-            return Note(f"{cell.text} in {snapshot.manager.name}: {votes}", cell.tone)
+            facts = resources.about_node(snapshot, node)
+            why = "; ".join(f"{one.label} " * (one.label != "attributes") + one.text for one in facts)
+            why = why.removeprefix(f"{cell.text}: ")
+            return Note(f"{cell.text} in {snapshot.manager.name}: {why or votes}", cell.tone)
         return Note(f"unknown: corolistener does not report it; {votes}" if snapshot.is_for_corolistener else votes)
     master = snapshot.node(snapshot.master)
     if master is None or not node.eligible:

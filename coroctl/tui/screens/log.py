@@ -51,16 +51,16 @@ class LogScreen(Page):
         now: float,
         moment: Moment | None = None,
         *,
-        like: Log | None = None,
         only_problems: bool = False,
     ) -> None:
-        """`now`: in seconds since 1970. Without a `moment`, follow the log that is `like` this one, or the first."""
+        """`now`: in seconds since 1970. Without a `moment`, follow the first log, or the problems of all nodes."""
         super().__init__(view)
         self._brief = Brief(now)
         self._logs = {(one.name, one.whose): one for one in cluster.logs(view.snapshot if view else None)}
         self._moment = moment
         self._only_problems = only_problems
-        usual = (like and self._logs.get((like.name, like.whose))) or next(iter(self._logs.values()))
+        widest = (("journal", "all nodes"), ("journal", "this node")) if only_problems else ()
+        usual = next(self._logs[key] for key in (*widest, *self._logs) if key in self._logs)
         self._chosen = first = usual if moment is None else self._log_of(moment)
         self._origins = list(dict.fromkeys(whose for _, whose in self._logs))
         self._log = LogView(

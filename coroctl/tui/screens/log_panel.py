@@ -57,7 +57,7 @@ class LogPanel(LineWidget):
         silent = listed((one for one in tail.silent if not own or one == self.node), 2)
         title = ("Problems in the log" if self.only_problems else "Log") + (whose and f" of {whose}")
         warning = crop(f"cannot read {silent}", width // 2 - 3) + "   " if silent else ""
-        words = {"problems": "All lines" if self.only_problems else "Problems", "log": "Open"}
+        words = {"problems": "All lines", "log": "Open"} if self.only_problems else {"problems": "Only problems"}
         keys = hints(self.screen, words, width - cells(title + warning))
         right = (Piece(warning, (Tone.WARN.value,)), *(Piece(one.text, (one.tone.value,)) for one in keys))
         lines = [rule(title, right, width)]

@@ -224,9 +224,11 @@ class Overview(NodeActing):
             keys |= {**action_words(self.offers()), "what-if": "What if", "open": "Details"}
             keys |= {"ssh": "Log in"} if snapshot.views or node.nodeid != snapshot.local else {}
             notes = answers.of_node(view, node, known, self.vm_list)
-            self._answers.show(label(node), notes, keys, self.forecaster.age(own))
+            self._answers.show(
+                label(node), answers.in_brief(notes) if is_brief else notes, keys, self.forecaster.age(own)
+            )
         elif on_resource and (one := workloads.find(snapshot.manager, self._resources.table.cursor_key)):
-            self._answers.show(one.label, answers.of_resource(view, one.resource.name), {**keys, "open": "Details"})
+            self._answers.show(one.label, answers.of_resource(view, one), {**keys, "open": "Details"})
         else:
             self._answers.show("", (), {})
 

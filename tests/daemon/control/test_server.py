@@ -723,6 +723,16 @@ async def test_a_log_ends_with_its_reader(tmp_path: Path) -> None:
         await nothing_is_left(daemon)
 
 
+async def test_followed_logs_do_not_lock_their_user_out(tmp_path: Path) -> None:
+    async with serving(tmp_path, limits=Limits(connections_a_user=1)) as daemon, connected(daemon) as follower:
+        daemon.node_info.goes_on.clear()
+        await follower.ask(verb="log", name="corosync.log", follow=True)
+        async with connected(daemon) as second:
+            assert "result" in await second.ask(verb="snapshot")
+            async with connected(daemon) as third:
+                assert (await third.hear())["error"]["code"] == "busy"
+
+
 async def test_one_log_a_connection(tmp_path: Path) -> None:
     async with serving(tmp_path) as daemon, connected(daemon) as peer:
         daemon.node_info.goes_on.clear()
