@@ -11,6 +11,7 @@ DOCUMENT = Path(__file__).parents[1] / "docs/reference/keys.md"
 BEGIN, END = "<!-- keys: python -m tests.keys -->\n", "<!-- end of keys -->\n"
 WHERE = {
     "TerminalApp": "Everywhere",
+    "CopyingScreen": "Everywhere",
     "ModalPage": "Everywhere",
     "Page": "Every screen",
     "NodeActing": "A selected node",
@@ -76,7 +77,8 @@ DOES = {
     "first": "Go to the first line.",
     "last": "Go to the last line.",
     "open": "Open the selected item.",
-    "copy": "Copy the name or line to your terminal's clipboard, also through SSH, tmux or screen.",
+    "copy": "[Copy what is shown](../guide/console.md#copying).",
+    "copy-typing": "The same, also in a dialog in which you type.",
     "filter": "Show only the rows that match.",
     "LogView.filter": "Show only the lines that match a text or regular expression.",
     "sort": "Sort by the next column.",
@@ -89,7 +91,6 @@ DOES = {
     "tick": "Let the node or link fail in the forecast, or undo that.",
     "reconnect": "Over ssh: log in again to the hosts that cannot be read.",
     "copy-command": "Copy the selected command of Pacemaker or Proxmox VE.",
-    "copy-forecast": "Copy the forecast, as `coroctl what-if` prints it.",
     "earlier-step": "Go to the previous step, also of another incident.",
     "later-step": "Go to the next step.",
     "previous-incident": "Go to the previous incident.",
@@ -130,7 +131,7 @@ DOES = {
 def table() -> str:
     """A table for each part of the console: the keys, what they do, and their names."""
     parts: dict[str, dict[str, None]] = {heading: {} for heading in WHERE.values()}
-    for key in (one for one in catalogue() if one.keys):
+    for key in (one for one in catalogue() if one.keys and (one.name != "copy" or one.owner == "CopyingScreen")):
         keys = " ".join(f"`{shown(one)}`" for one in key.keys)
         does = DOES.get(f"{key.owner}.{key.name}") or DOES[key.name]
         parts[WHERE[key.owner]][f"| {keys} | {does} | {key.name} |\n"] = None

@@ -20,9 +20,11 @@ from textual.message import Message
 
 from coroctl.tui import screenshot
 from coroctl.tui.profile import Profile, look
+from coroctl.tui.screens.page import key_of
 from coroctl.tui.terminal import clipboard, query, tty, unfinished
 from coroctl.tui.terminal.driver import BackpressureDriver
-from coroctl_widgets import Ground, Note, Tone
+from coroctl.words import plural
+from coroctl_widgets import Ground, Note, Notes, Tone
 from coroctl_widgets.text import neutral
 
 if TYPE_CHECKING:
@@ -40,6 +42,8 @@ _PAPERS: Final = {
 """The colours of a saved picture where the look leaves them to the terminal, whose own are not known."""
 SSH_FAILED: Final = 255
 """ssh's exit code if there was no connection; else it returns that of the shell."""
+LONGEST_SHOWN: Final = 120
+"""A note repeats a copied line if it is shorter than this."""
 _NAMES: Final = {"escape": "Esc", "enter": "Enter", "space": "Space", "tab": "Tab"}
 
 
@@ -68,6 +72,7 @@ class TerminalApp(App[None]):
         self.user_keys = self._normalize_keymap(profile.keys)
         """The profile's keys in Textual's spelling, for `UserKeysScreen`."""
         self._held: list[events.Key] | None = None
+        self._over_dialog: Notes | None = None
         self._before = tty.settings()
         self.animation_level = "none"
         self.theme = "ansi-dark"  # Textual itself paints nothing here; its other themes fill the ground
@@ -84,6 +89,9 @@ class TerminalApp(App[None]):
         elif self._held is not None:
             self._held.append(event)
         else:
+            if self._over_dialog is not None:
+                self._over_dialog.remove()
+                self._over_dialog = None
             await super().on_event(event)
             if event.key in self.user_keys.get("palette", "colon,ctrl+p").split(","):
                 self._held = []
@@ -162,24 +170,31 @@ class TerminalApp(App[None]):
             self.show_note(Note(f"saved as {svg} and .txt"))
 
     def copy_to_clipboard(self, text: str) -> None:
-        """Copy a text to the clipboard of the user's terminal, also over SSH, in tmux and in GNU screen."""
-        self._clipboard = text
-        if "TMUX" in os.environ:
-            self.run_worker(self._copy_by_tmux(text))
+        """Send a text to the clipboard of the user's terminal, and say what to do if it does not arrive."""
+        self._clipboard = sent = clipboard.fitting(text)
+        lines, whole = sent.strip().splitlines(), len(text.strip().splitlines())
+        what = lines[0] if len(lines) == 1 and len(sent) < LONGEST_SHOWN else plural(len(lines), "line")
+        self.run_worker(self._copy(sent, what if len(sent) == len(text) else f"only the start ({what} of {whole})"))
+
+    async def _copy(self, text: str, what: str) -> None:
+        if "TMUX" in os.environ and await asyncio.to_thread(clipboard.by_tmux, text):
+            await self._tell(Note(f"copied to tmux's buffer (prefix ] pastes it): {what}"))
             return
         if self._driver is not None:
             self._driver.write(clipboard.sequence(text, os.environ))
-        self.show_note(Note(f"copied (if your terminal allows it): {_in_brief(text)}"))
+        key = key_of(self.screen, "save")
+        otherwise = f"{key} saves the screen" if key else "select with Shift+mouse"
+        if clipboard.may_be_tmux(os.environ):
+            self.action_redraw()  # if it is GNU screen after all, that has printed the end of a long sequence
+            otherwise += ", or run: tmux set -s set-clipboard on"
+        await self._tell(Note(f"sent to the terminal: {what}; if it was not copied, {otherwise}"))
 
-    async def _copy_by_tmux(self, text: str) -> None:
-        wrong = await asyncio.to_thread(clipboard.by_tmux, text)
-        if wrong:
-            self.show_note(Note(f"not copied: tmux: {wrong}", Tone.BAD))
-        else:
-            self.show_note(Note(f"copied by tmux: {_in_brief(text)}"))
-
-
-def _in_brief(text: str) -> str:
-    """Return a text of one line as it is, and otherwise the number of its lines."""
-    lines = text.strip().splitlines()
-    return f"{len(lines)} lines" if len(lines) > 1 else text.strip()
+    async def _tell(self, note: Note) -> None:
+        """Show a note. A dialog may cover the usual line, so it gets one of its own until the next key."""
+        if not self.screen.is_modal:
+            self.show_note(note)
+        elif self._over_dialog is None:
+            self._over_dialog = Notes(id="ended")
+            self._over_dialog.set_reactive(Notes.value, (note._replace(text=f"▸ {note.text}"),))
+            self._over_dialog.set_styles("dock: bottom; layer: note;")
+            await self.screen.mount(self._over_dialog)

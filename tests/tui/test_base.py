@@ -87,12 +87,12 @@ def test_the_clipboard_is_reached_by_an_escape_sequence_that_ssh_carries() -> No
     assert clipboard.sequence("x", {"STY": "1.pts"}) == f"\x1bP{clipboard.sequence('x', {})}\x1b\\"
 
 
-async def test_a_row_is_copied(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_the_screen_is_copied(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("TMUX", raising=False)
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, WELL, "j", "y")
-        assert "n2" in await told_of(pilot, "copied")
-        assert pilot.app.clipboard == "n2"
+        assert "if it was not copied, S saves the screen" in await told_of(pilot, "sent to the terminal")
+        assert all(words in pilot.app.clipboard for words in ("3 of 3 votes", "\n  n1", "\n  n2", "\n  n3"))
 
 
 async def test_tmux_is_asked_where_there_is_one(stage: Stage, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -103,11 +103,11 @@ async def test_tmux_is_asked_where_there_is_one(stage: Stage, tmp_path: Path, mo
     monkeypatch.setenv("TMUX", "/tmp/tmux-0/default,1,0")
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, WELL, "y")
-        await told_of(pilot, "copied by tmux")
-        assert (tmp_path / "asked").read_text() == "load-buffer -w -\nn1"
+        await told_of(pilot, "copied to tmux's buffer")
+        assert (tmp_path / "asked").read_text() == f"load-buffer -w -\n{pilot.app.clipboard}"
         (tmp_path / "sulks").touch()
         await pilot.press("y")
-        await told_of(pilot, "not copied")
+        await told_of(pilot, "sent to the terminal")
 
 
 @pytest.mark.parametrize("size", [(40, 10), (20, 5)])

@@ -84,6 +84,11 @@ class AnnotatedText(RowList):
         number: int
 
     @property
+    def lines(self) -> tuple[Numbered, ...]:
+        """All lines, visible or not."""
+        return self._lines
+
+    @property
     def number(self) -> int | None:
         """The number of the line under the cursor."""
         return self._lines[self._rows[self._cursor].place].number if self._rows else None

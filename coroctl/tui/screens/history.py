@@ -46,7 +46,7 @@ class HistoryScreen(Page):
     PLACE = "History"
     IS_PAST = True
     FOOTER = (
-        *("earlier-step", "previous-incident", "log-at-moment", "all-events", "export", "time", "further-back"),
+        *("earlier-step", "previous-incident", "log-at-moment", "copy", "all-events", "export", "time", "further-back"),
         *("back", "help"),
     )
 
@@ -211,7 +211,7 @@ class HistoryScreen(Page):
     def action_details(self) -> None:
         assert self._view is not None
         notes = incident.details(self._incident, self._short, self._view.now)
-        self.app.push_screen(Details(self._view, "History  ›  Incident", notes))
+        self.app.push_screen(Details(self._view, "History  ›  Incident", notes, self._markdown()))
 
     def action_log(self) -> None:
         """Open the log that has the step's line; at another moment, the logs of all nodes."""
@@ -227,15 +227,19 @@ class HistoryScreen(Page):
                 moment = Moment(logged, "corolistener" if clue.recorded else "journal", node)
         self.app.push_screen(LogScreen(view, self._cluster, view.now, moment))
 
-    async def action_export(self) -> None:
-        """Write the incident as Markdown, to a new file."""
+    def _markdown(self) -> str:
         assert self._view is not None
         assert self._view.history.story is not None
-        shown, missing = self._incident, self._view.history.story.missing
-        name = time.strftime("incident-%Y%m%d-%H%M%S", time.localtime(shown.begin))
-        text = markdown(shown, self._view.snapshot.cluster_name, missing)
+        return markdown(self._incident, self._view.snapshot.cluster_name, self._view.history.story.missing)
+
+    def shown_text(self) -> str:
+        return super().shown_text() if self._place.incident is None else self._markdown()
+
+    async def action_export(self) -> None:
+        """Write the incident as Markdown, to a new file."""
+        name = time.strftime("incident-%Y%m%d-%H%M%S", time.localtime(self._incident.begin))
         try:
-            (path,) = await asyncio.to_thread(screenshot.save, name, {"md": text})
+            (path,) = await asyncio.to_thread(screenshot.save, name, {"md": self._markdown()})
         except OSError as error:
             self.show_end(Note(f"not saved: {error}", Tone.BAD))
         else:

@@ -12,10 +12,10 @@ from textual.containers import Vertical, VerticalScroll
 from coroctl.changes import IN_CONSOLE, ChangeKind
 from coroctl.errors import CoroctlError
 from coroctl.model import label
-from coroctl.tui.keymap import UserKeysScreen
 from coroctl.tui.messages import CommandsWanted, ShellWanted, Wanted
 from coroctl.tui.offers import offers
 from coroctl.tui.presenters.band import headline
+from coroctl.tui.screens.copying import CopyingScreen
 from coroctl_widgets import Band, Keys, Note, Notes, Tone
 from coroctl_widgets.band import Form
 
@@ -58,7 +58,7 @@ def hints(screen: Screen[Any], words: Mapping[str, str], width: int) -> tuple[No
     return tuple(found)
 
 
-class Page(UserKeysScreen[None]):
+class Page(CopyingScreen[None]):
     """A screen that follows the cluster. `view` is None until the first snapshot has arrived."""
 
     PLACE: ClassVar[str] = ""
@@ -229,15 +229,19 @@ class Details(Page):
     #page { height: 1fr; margin-top: 1; scrollbar-size: 0 0; }
     """
 
-    def __init__(self, view: View | None, place: str, notes: tuple[Note, ...]) -> None:
+    def __init__(self, view: View | None, place: str, notes: tuple[Note, ...], text: str = "") -> None:
+        """`text` is copied instead of the notes."""
         super().__init__(view)
-        self._place = place
+        self._place, self._text = place, text
         self._notes = Notes(id="details")
         self._notes.set_reactive(Notes.value, notes)
 
     @property
     def place(self) -> str:
         return self._place
+
+    def shown_text(self) -> str:
+        return self._text or super().shown_text()
 
     def parts(self) -> ComposeResult:
         with VerticalScroll(id="page"):

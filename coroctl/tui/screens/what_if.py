@@ -18,7 +18,7 @@ from coroctl.tui.screens.page import NodeActing, key_of
 from coroctl_widgets import Heading, LiveTable, Note, Notes, Tone
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping
 
     from textual.app import ComposeResult
     from textual.binding import BindingType
@@ -36,7 +36,6 @@ class Failures(LiveTable):
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("space,enter", "select", "Tick", key_display="Space", id="tick"),
-        Binding("y", "screen.copy", "Copy as text", id="copy-forecast"),
     ]
 
 
@@ -44,7 +43,8 @@ class WhatIfScreen(NodeActing):
     """Shows the forecast for what is ticked. Actions apply to the node under the cursor."""
 
     PLACE = "What if"
-    FOOTER = ("tick", "more", "copy-forecast", "maintenance", "actions", "back", "palette", "help")
+    FOOTER = ("tick", "more", "copy", "maintenance", "actions", "back", "help")
+    FORMER_KEYS: ClassVar[Mapping[str, str]] = {"copy-forecast": "copy"}
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("d", "more", "More", id="more")]
 

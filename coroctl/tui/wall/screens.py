@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar, Final
 from textual import on
 from textual.binding import Binding
 
-from coroctl.tui.keymap import UserKeysScreen
+from coroctl.tui.screens.copying import CopyingScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import key_of
 from coroctl.tui.wall import cards
@@ -43,7 +43,7 @@ LEGEND: Final = (
 )
 
 
-class WallPage(UserKeysScreen[None]):
+class WallPage(CopyingScreen[None]):
     """A screen below the line that counts the clusters."""
 
     BINDINGS: ClassVar[list[BindingType]] = [

@@ -133,6 +133,15 @@ class LiveTable(RowList):
         shown = {place.column for place in self._places()}
         return tuple(column.key for i, column in enumerate(self._columns) if i not in shown)
 
+    def texts_in_sight(self) -> list[list[str]]:
+        """Return the header and the visible rows with whole cells, and the last line if it says what is hidden."""
+        shown = [i for i, column in enumerate(self._telling) if column.width]
+        return [
+            *[[self._columns[i].label for i in shown]] * self._head,
+            *([row.cells[i].text for i in shown] for row in self._rows[self._top : self._top + self._body]),
+            *[["".join(piece.text for piece in self._footer()).strip()]] * self._has_remark,
+        ]
+
     def set_rows(self, rows: Iterable[Row]) -> None:
         """Replace the rows. Raises ValueError if keys are not unique, or if a row has not one cell per column."""
         self._given = tuple(rows)
@@ -140,10 +149,13 @@ class LiveTable(RowList):
         self._telling = telling(self._columns, self._given)
         self._arrange()
 
+    def _matching(self) -> Sequence[Row]:
+        return (best_first if self._finder else chosen)(self._given, self._filter)
+
     def _arrange(self) -> None:
         """Filter and sort the rows. The cursor stays on its row or, if that is gone, at its place."""
         before, seen = self.cursor_key, self._cursor_is_seen()
-        self._rows = ordered((best_first if self._finder else chosen)(self._given, self._filter), self._order)
+        self._rows = ordered(self._matching(), self._order)
         found = next((i for i, row in enumerate(self._rows) if row.key == before), None)
         last = max(0, len(self._rows) - 1)
         self._cursor = last if self._newest_last else min(self._cursor, last) if found is None else found
@@ -285,6 +297,9 @@ class LiveTable(RowList):
         if (self._editor is None and not self._begins_filter(event.key)) or (
             self._finder and event.key in ("enter", "escape", "pageup", "pagedown", "ctrl+c", "ctrl+l")
         ):
+            return
+        bound = None if event.is_printable else self.screen.active_bindings.get(event.key)
+        if bound is not None and bound.binding.action == "copy":
             return
         event.stop()
         event.prevent_default()
