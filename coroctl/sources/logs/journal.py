@@ -45,8 +45,8 @@ class Journal(MemoryFile):
         text, found, cursor = said.rpartition(b"-- cursor: ")
         self._after = [f"--after-cursor={cursor.decode().strip()}"] if found else []
         if found and _boot_id() not in cursor:
-            # --follow shows only this boot, and in a container a sandboxed service sees the boot ID of the host.
-            self._after.append("--boot=all")
+            # Otherwise --follow shows only this boot, and in a container a sandboxed service sees the host's boot ID.
+            self._after.append("--merge")
         self._follower: subprocess.Popen[bytes] | None = None
         super().__init__(text if found else said)
 

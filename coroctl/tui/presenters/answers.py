@@ -155,7 +155,7 @@ def _precedence(snapshot: Snapshot, master: Node) -> str:
     others = [one for one in snapshot.nodes if one.nodeid != master.nodeid and not one.witness]
     best = max(others, key=_rank, default=master)
     if (best.prio or 0) <= (master.prio or 0):
-        return "it holds the lease, and no node has a higher priority now"
+        return "elected by a majority; no node has a higher priority"
     state = standing(snapshot, best)
     but = _ABSENT.get(state) or ("it has not taken over" if best.eligible else "it cannot take over")
     return f"{label(best)} has a higher priority, but {but}"
@@ -165,11 +165,13 @@ def concerning(view: View, node: Node) -> list[Alarm]:
     """Return the alarms about this node, alone or with others. What a failure would do is not a problem of now."""
 
     def about(alarm: Alarm) -> tuple[object, ...]:
-        fields = alarm.finding.fields
-        return alarm.node, fields.get("other"), fields.get("here"), *(fields.get("nodes") or ())
+        cause = alarm.finding.fields.get("because")
+        if cause is None and alarm.kind is Kind.MARGIN and standing(view.snapshot, node) is Standing.ONLINE:
+            return ()
+        own, fields = (cause.node, cause.fields) if cause else (alarm.node, alarm.finding.fields)
+        return own, fields.get("other"), fields.get("here"), *(fields.get("nodes") or ())
 
-    found = (one for one in view.alarms if node.nodeid in about(one))
-    return [one for one in found if one.kind is not Kind.MARGIN or standing(view.snapshot, node) is not Standing.ONLINE]
+    return [one for one in view.alarms if node.nodeid in about(one)]
 
 
 def _problem(view: View, node: Node) -> Note:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.history.lines.readable import readable, severity
@@ -25,6 +26,8 @@ REWORDED: Final = (
 """Finds corolistener's own lines, whose sentences have words that the file lacks, and their times and counters."""
 AHEAD_S: Final = 5.0
 MOST_TEXT: Final = 1000
+_MARK: Final = re.compile(r"(?:\S+ +\| )?-- .* --")
+"""A remark of journalctl."""
 _WEIGHTS: Final = {Severity.CRITICAL: Weight.BAD, Severity.WARNING: Weight.WARN}
 
 
@@ -52,7 +55,7 @@ def weight(line: str, names: Mapping[NodeId, str], now: float) -> Weight:
 def logged(lines: Iterable[str], names: Mapping[NodeId, str], now: float) -> Iterator[Logged]:
     """Yield lines that have just arrived. One without a time stays behind the line before it."""
     place = now
-    for line in (one[:MOST_TEXT] for one in lines):
+    for line in (one[:MOST_TEXT] for one in lines if not _MARK.fullmatch(one)):
         parts = readable(line, names, now)
         place = place if parts.at is None else min(parts.at, now + AHEAD_S)
         text = parts.text if parts.at else parts.text.removeprefix(f"--- {parts.who} ").removesuffix(" ---")

@@ -13,6 +13,7 @@ from coroctl.analysis.history.lines.programs import ERRORS, WARNINGS, level_and_
 from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
 from coroctl.model import NodeId
+from coroctl.words import listed
 
 _SUBSYSTEM: Final = re.compile(r"^\[\w+ *\] ")
 _SEVERITIES: Final = {**dict.fromkeys(ERRORS, Severity.CRITICAL), **dict.fromkeys(WARNINGS, Severity.WARNING)}
@@ -33,11 +34,16 @@ def severity(line: str, names: Mapping[NodeId, str], newest: float) -> Severity 
     entry = EntryParser(newest).parse(bare(line))
     if entry and (event := event_of(entry)):
         name, details = event
-        lacks_members = name == "members" and len(str(details.get("nodes", "")).split()) < len(names)
-        return Severity.WARNING if lacks_members else events.row_of(name, details, entry.level).severity
+        return Severity.WARNING if _absent(name, details, names) else events.row_of(name, details, entry.level).severity
     known = explain(line)
     level = known.severity if known else entry and (entry.level or level_and_text(entry.message)[0])
     return _SEVERITIES.get(level, Severity.INFO) if level else None
+
+
+def _absent(event: str, details: Mapping[str, object], names: Mapping[NodeId, str]) -> str:
+    """Return the nodes that a new membership lacks. A standby's own log may say no more of a failure."""
+    members = str(details.get("nodes", "")).split()
+    return listed((name for node, name in names.items() if str(node) not in members), 4) if event == "members" else ""
 
 
 def readable(line: str, names: Mapping[NodeId, str], newest: float) -> Readable:
@@ -50,9 +56,9 @@ def readable(line: str, names: Mapping[NodeId, str], newest: float) -> Readable:
         return Readable(None, merged[1], line[merged.end() :]) if merged else Readable(None, "", line)
     if event := event_of(entry):
         name, details = event
-        return Readable(
-            entry.at, entry.host, events.sentence(events.row_of(name, details, entry.level), details, names)
-        )
+        said = events.sentence(events.row_of(name, details, entry.level), details, names)
+        absent = _absent(name, details, names)
+        return Readable(entry.at, entry.host, said + (absent and f"; without {absent}"))
     if entry.program:
         message = _SUBSYSTEM.sub("", entry.message)
         is_own_file = entry.program == "corosync" and not entry.is_system
