@@ -121,7 +121,9 @@ class Daemon:
             file.settings_of,
             self.peer_network.pull,
             lambda text: note("configuration-file", text=text),
-            lambda identity, author: self.change_requests.changed(identity, author),
+            lambda identity, author: self.change_requests.changed(
+                identity, author, self.node_info.claims.slot.drill(clock.now_us() / 1e6)
+            ),
         )
 
         # What a master does
@@ -139,7 +141,7 @@ class Daemon:
         self._disk: state_file.StateWriter | None = None
 
         # Operators
-        self.node_info = NodeInfo(
+        self.node_info: NodeInfo = NodeInfo(
             node,
             paths.log,
             lambda: file.now,

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import json
+import time
 from collections import defaultdict
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.history.values import Record
 from coroctl.catalogue import events
+from coroctl.changes import ChangeKind
 from coroctl.control.maintenance.claim import Slot
 from coroctl.daemon.peers.change_author import ChangeAuthor
 from coroctl.daemon.status.event_details import describe
@@ -149,6 +151,10 @@ class RecordingCluster(Cluster):
         if (edit := self._edits.get(identity)) is not None:
             details: Details = {"configuration": str(identity), "verb": edit.verb.value, "node": edit.node}
             actor = OPERATOR if edit.request in self._requests else f"node {edit.node} itself"
+            if actor == OPERATOR and (drill := self.slot.drill(time.monotonic())):
+                details["drill"] = drill
+            if edit.verb is ChangeKind.MARK:
+                details["stage"] = edit.text.partition(" ")[0]
             self.write(sim_node.node, "changed", details | {"value": edit.value}, actor)
 
 

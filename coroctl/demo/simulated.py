@@ -164,7 +164,7 @@ class Simulated:
                 self._latest = update = next(updates)
                 self._vms = _known(_observer(self._cluster))
             self._begun.set()
-            if not shown or update.notes or update.at - shown.at >= QUIET_S or changes(shown.snapshot, update.snapshot):
+            if shown is None or _is_news(shown, update):
                 shown = update
                 self._publish(update)
             # Keep to real time, because events are shown with the time of day; but do not catch up after a long pause.
@@ -172,6 +172,13 @@ class Simulated:
             due = max(due + STEP_S, now - LATE_S)
             if self._stopping.wait(max(0.0, due - now)):
                 return
+
+
+def _is_news(shown: Update, update: Update) -> bool:
+    old, new = (one.snapshot.mastership or MASTERSHIP for one in (shown, update))
+    if update.notes or update.at - shown.at >= QUIET_S or (old.master, old.work) != (new.master, new.work):
+        return True
+    return bool(changes(shown.snapshot, update.snapshot))
 
 
 class _Daemon:

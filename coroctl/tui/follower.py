@@ -7,7 +7,7 @@ import time
 from collections import deque
 from typing import TYPE_CHECKING
 
-from coroctl.analysis.history.takeovers import FAILOVER
+from coroctl.analysis.history.takeovers import FAILOVER, is_drilling
 from coroctl.errors import CoroctlError
 from coroctl.tui.presenters.history import DAY_S
 from coroctl.tui.view import Bell
@@ -119,6 +119,9 @@ class Follower:
         if view.history is not seen or (before is not None and _downtime(before) != _downtime(view)):
             self._changed.set()
             self._hurry(view)
+        if before is not None and is_drilling(before.snapshot) and not is_drilling(view.snapshot):
+            self._changed.set()
+            self._wanted.set()
         if self._bell.due(view.alarms, time.monotonic()) and self._app.profile.bell:
             self._app.bell()
         if show and self._show is not None:

@@ -43,7 +43,7 @@ def table(rounds: int = 3) -> list[tuple[str, ...]]:
         lab = Lab(up(Wanted(name=name, listener=True), owner=this_process()))
         for folder, archive in ARCHIVES.items():
             _unpack(lab, folder, archive)
-        lab.until(lambda: "master" in map(str.lower, lab.roles(NODE).values()) or None, 60, "a master")
+        lab.until(lambda: "M" in lab.roles(NODE).values() or None, 60, "a master")
         for turn, (_, size) in enumerate(product(range(rounds), SIZES), 1):
             for folder in sorted(ARCHIVES, reverse=bool(turn // 2 % 2)):
                 told = lab.run(NODE, sys.executable, str(CONSOLE_PROBE), "tree", folder, size, timeout_s=180)

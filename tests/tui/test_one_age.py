@@ -8,7 +8,7 @@ import pytest
 
 from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import History, Period, PeriodState, Record, Story
-from coroctl.model import Downtime, NodeStatus, Role
+from coroctl.model import Downtime, Maintenance, NodeStatus, Role, Stage, Work
 from coroctl.sources.feed import Update
 from coroctl.tui.follower import HURRY_S, Follower
 from coroctl.tui.presenters import history, time_lines
@@ -125,3 +125,38 @@ def test_a_switchover_has_the_downtime_that_clients_feel_or_none():
     events = switchover(500, 1, 2, 720)
     assert recorded(*events) == ["n2 was promoted; switchover, 0.72 s of downtime"]
     assert recorded(*events[:-1]) == ["n2 was promoted; switchover"]
+
+
+def of_drill(name, *events):
+    return [(*one[:3], one[3] | {"drill": name}, one[4]) if one[2] == "changed" else one for one in events]
+
+
+def test_each_drill_is_one_line_and_hides_no_other_change():
+    def drill(at):
+        events = (*switchover(at, 1, 2, 720), *switchover(at + 4, 2, 1, 650), change(at + 8, "priority of node 2 to 9"))
+        return of_drill(str(at), *events)
+
+    assert recorded(*drill(500), *drill(520), *switchover(535, 1, 3, 900)) == [
+        *["drill by root: 2 switchovers, downtime up to 0.72 s"] * 2,
+        "n3 was promoted; switchover, 0.9 s of downtime",
+    ]
+    assert recorded(*(one for one in drill(500) if one[1] != 2))[-1] == "drill by root", "n2's events are missing"
+
+
+def test_a_maintenance_is_told_at_its_begin_and_its_end():
+    stages = ("queued", "off", "queued", "out since=7.4", "command", "out", "returning", "off")
+    found = recorded(*(change(500 + at, f"mark 2 ({stage})") for at, stage in enumerate(stages)))
+    assert found == ["maintenance of n2 was started by root", "maintenance of n2 has ended"]
+    view = Watched().see(
+        WELL, changed(TWO, WELL, maintenance=Maintenance(Stage.OUT), role=Role.SUSPENDED, suspended=True), WELL
+    )
+    assert told(view)[1:] == ["maintenance of n2 was started", "maintenance of n2 has ended"]
+
+
+def test_a_drill_is_named_while_it_runs_and_read_when_it_ends():
+    after, watched = served_by(TWO, changed(ONE, WELL, role=Role.SLAVE), 720), Watched()
+    during = after._replace(mastership=after.mastership._replace(work=(Work("drill"), Work("switchover", TWO))))
+    assert told(watched.see(WELL, during))[-1] == "drill: switchover to n2, 0.72 s of downtime"
+    assert not watched.follower._wanted.is_set()
+    watched.see(after)
+    assert watched.follower._wanted.is_set()

@@ -30,6 +30,9 @@ class Recorded:
         self._by_code: dict[str, list[Clue]] = {}
         for one in self.all:
             self._by_code.setdefault(one.code, []).append(one)
+        first = {str(one.fields.get("configuration")): one for one in reversed(self.of("changed"))}
+        self.changes = sorted(first.values(), key=attrgetter("at"))
+        """Each change of the configuration once, although every node records it."""
 
     def of(self, code: str) -> list[Clue]:
         return self._by_code.get(code, [])
@@ -49,13 +52,9 @@ def is_single(clue: Clue) -> bool:
 
 def single_events(recorded: Recorded, analysis: Analysis) -> Iterator[tuple[Clue, ...]]:
     """Yield the events of each sentence."""
-    changes: set[str] = set()
+    changes = set(map(id, recorded.changes))
     for one in filter(is_single, recorded.all):
-        if one.code == "changed":  # each node records it
-            if (configuration := str(one.fields.get("configuration"))) in changes:
-                continue
-            changes.add(configuration)
-        if not _is_expected(one, recorded, analysis):
+        if (one.code != "changed" or id(one) in changes) and not _is_expected(one, recorded, analysis):
             yield (one,)
     yield from _granted(recorded)
 

@@ -8,7 +8,20 @@ from typing import NamedTuple
 from coroctl.catalogue import events
 from coroctl.catalogue.alarms import reported, reported_row
 from coroctl.catalogue.row import Severity, fill
-from coroctl.model import Availability, Configuration, Node, NodeId, NodeStatus, Snapshot, Source, Trouble, View, label
+from coroctl.model import (
+    Availability,
+    Configuration,
+    Node,
+    NodeId,
+    NodeStatus,
+    Role,
+    Snapshot,
+    Source,
+    Stage,
+    Trouble,
+    View,
+    label,
+)
 
 GAPS = frozenset({"roles", "corolistener"})
 """What is missing in a snapshot if corolistener does not answer."""
@@ -153,7 +166,11 @@ def _node(old: Node, new: Node, *, roles_known: bool) -> Found:
     if len(statuses) > 1 and NodeStatus.JOINED in statuses and NodeStatus.UNKNOWN not in statuses:
         yield "online" if new.status is NodeStatus.JOINED else "offline", {"nodes": [node]}
     if old.role is not new.role and new.role is not None and roles_known:
-        yield f"role/{new.role.value}", {"node": node}
+        is_planned = new.maintenance is not None and new.suspended and new.role is Role.SUSPENDED
+        yield "role/in-maintenance" if is_planned else f"role/{new.role.value}", {"node": node}
+    was_out, is_out = (one.maintenance is not None and one.maintenance.stage is not Stage.QUEUED for one in (old, new))
+    if was_out != is_out and old.role and new.role:
+        yield "maintenance" if is_out else "maintenance/ended", {"node": node}
     if old.prio != new.prio:
         before, priority = ("none" if one.prio is None else one.prio for one in (old, new))
         yield "priority", {"node": node, "before": before, "priority": priority}

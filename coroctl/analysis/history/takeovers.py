@@ -37,10 +37,7 @@ class Takeovers:
         before, self._master, self._is_vacant = self._master, master, False
         ms = mastership.downtime.ms if mastership.downtime and mastership.downtime.node == master else None
         if is_new:
-            self._former, former = before, snapshot.node(before)
-            code = "took-over/failover" if former and standing(snapshot, former) in _GONE else "took-over"
-            if before in (None, master):  # Perhaps only this node was cut off, and the downtime is an earlier one.
-                code = "took-over/found"
+            self._former, code = before, _code(snapshot, before)
         elif self._unmeasured is not None and ms is not None:
             code, seen = self._unmeasured.code, tuple(one for one in seen if one is not self._unmeasured)
         else:
@@ -50,3 +47,21 @@ class Takeovers:
         line = Happening(now, row.severity, fill(row.sentence, fields, names), recorded=True, code=code)
         self._unmeasured = line if ms is None else None
         return (*seen, line)
+
+
+def is_drilling(snapshot: Snapshot) -> bool:
+    return snapshot.mastership is not None and any(one.kind == "drill" for one in snapshot.mastership.work)
+
+
+def _code(snapshot: Snapshot, before: NodeId | None) -> str:
+    """Call it a failover or a switchover only with evidence."""
+    former, work = snapshot.node(before), snapshot.mastership.work if snapshot.mastership else ()
+    if before in (None, snapshot.master):  # Perhaps only this node was cut off, and the downtime is an earlier one.
+        code = "took-over/found"
+    elif former and standing(snapshot, former) in _GONE:
+        code = "took-over/failover"
+    elif any(one.kind == "switchover" and one.node == snapshot.master for one in work):
+        code = "took-over/drill" if is_drilling(snapshot) else "took-over/switchover"
+    else:
+        code = "took-over"
+    return code

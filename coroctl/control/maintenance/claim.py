@@ -62,6 +62,10 @@ class Slot:
             self._bid, self._until = bid, now if bid.release else now + CLAIM_S
         return None
 
+    def drill(self, now: float) -> str:
+        """Return an ID for the drill that has the slot, or nothing. It is too short to bid with."""
+        return self._bid.run.removeprefix(DRILL)[:8] if self.work(now) else ""
+
     def work(self, now: float) -> tuple[Work, ...]:
         """Return the drill that has the slot, if one has."""
         return (Work("drill", by=self._bid.who),) if now < self._until and self._bid.run.startswith(DRILL) else ()

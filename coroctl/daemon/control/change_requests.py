@@ -111,10 +111,13 @@ class ChangeRequests:
             self._denied[actor.uid] = now
             self._note("denied", self._author(actor), verb=verb)
 
-    def changed(self, identity: Identity, author: ChangeAuthor) -> None:
+    def changed(self, identity: Identity, author: ChangeAuthor, drill: str) -> None:
+        """Record a change of the configuration. `drill`: the ID of the drill that is running, if any."""
         details: dict[str, Value] = {"what": author.what, "configuration": str(identity), **change_of(author.what)}
         if author.request:
             details["request"] = author.request
+            if drill and details.get("verb") in (ChangeKind.PROMOTE.value, ChangeKind.PRIORITY.value):
+                details["drill"] = drill
         self._note("changed", author, **details)
 
     # Internals

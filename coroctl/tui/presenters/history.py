@@ -16,7 +16,7 @@ from coroctl.words import brief, time_of_day
 from coroctl_widgets import Cell, Column, Note, Row, Tone
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
     from coroctl.analysis.history.incidents.values import Clue, Incident
     from coroctl.analysis.history.values import Happening, History
@@ -64,6 +64,12 @@ def _is_symptom(one: Happening) -> bool:
     return not SYMPTOMS.isdisjoint((one.code, one.code.partition("/")[0], *variants))
 
 
+def _is_of_drill(clues: Iterable[Clue]) -> bool:
+    """Whether there are operators' changes among the clues, and the line of a drill stands for all of them."""
+    changes = [one.fields for one in clues if one.code == "changed" and one.fields.get("cause") != "automatic"]
+    return bool(changes) and all("drill" in one for one in changes)
+
+
 def _updated(incident: Incident, present: Snapshot | None, short: Shorten) -> Incident:
     """Return the incident without what has ended since the logs were read: an absence, or a time without a master."""
     if present is None:
@@ -84,6 +90,8 @@ def entries(history: History, since: float = 0.0, present: Snapshot | None = Non
     steps = sorted(step.at for one in incidents for step in one.steps)
 
     def is_told(one: Happening) -> bool:
+        if one.code != "drill" and _is_of_drill(one.clues):
+            return True
         place = bisect_left(steps, one.at - NEAR_S)
         is_near = place < len(steps) and steps[place] <= one.at + NEAR_S
         return is_near and _is_symptom(one) and story is not None and (bool(one.clues) or one.at <= story.past.until)
@@ -93,7 +101,11 @@ def entries(history: History, since: float = 0.0, present: Snapshot | None = Non
         for one in history.happenings
         if one.at >= since and one.code != OF_INCIDENT and one.code not in BOOKKEEPING and not is_told(one)
     )
-    lines = (entry(_updated(one, present, short), short) for one in incidents)
+    lines = (
+        entry(_updated(one, present, short), short)
+        for one in incidents
+        if one.severity is not Severity.INFO or not _is_of_drill(clue for step in one.steps for clue in step.clues)
+    )
     found = [*lines, *(Entry(one.at, one.severity, one.text, one.code == FAILOVER) for one in rest)]
     return sorted(found, key=lambda one: one.at)
 
