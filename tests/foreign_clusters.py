@@ -1,4 +1,4 @@
-"""Clusters without corolistener, as other people have them, each with some trouble: `tests.screenshots` shows them."""
+"""Clusters without corolistener, as other people have them, healthy or in trouble: `tests.screenshots` shows them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from coroctl.lab.host import network
 from coroctl.lab.host.processes import this_process
 from coroctl.lab.lifecycle import Wanted, up
 from tests.lab.lab import Lab
@@ -26,13 +25,12 @@ serve(sample)
 
 
 def proxmox(name: str) -> Lab:
-    """Return a cluster with Proxmox VE's corosync.conf and a sample of /etc/pve. One of its two links is cut."""
+    """Return a healthy cluster with Proxmox VE's corosync.conf and a sample of /etc/pve."""
     lab = _lab(Wanted(name, networks=2, conf=FOLDER / "proxmox.conf"))
     for one in lab.names:
         lab.run(one, "systemd-run", f"--setenv=PYTHONPATH={Path(__file__).parent}", sys.executable, "-c", GUESTS)
     _await(lab, "pve2", "vm:109", "coroctl", "status")
-    network.unplug(lab.plan, lab.plan.ports(lab.plan.node("pve3"))[1:])
-    _await(lab, "pve2", " DOWN ", "coroctl", "links")
+    _await(lab, "pve2", "QUORATE", "coroctl", "status")
     return lab
 
 
@@ -82,7 +80,7 @@ def _await(lab: Lab, where: str, text: str, *command: str) -> None:
 
 
 CLUSTERS: dict[str, tuple[Callable[[str], Lab], str, str]] = {
-    "proxmox": (proxmox, "pve2", "AT RISK"),
+    "proxmox": (proxmox, "pve2", "QUORATE"),
     "pacemaker": (pacemaker, "node2", "AT RISK"),
     "quorum-device": (quorum_device, "node1", "AT RISK"),
 }

@@ -69,6 +69,9 @@ class Sample:
         """Likewise, keys of ha/manager_status."""
         self.jobs = {}
         """The state of the replication jobs, by guest and target."""
+        self.used = {(node, name): 40 for node in nodes for name in ("local", "local-lvm", "tank", "nas")}
+        """The percentage in use of each active storage, if `reports_storages`."""
+        self.reports_storages = False
         self.ceph = None
         """What usr/bin/ceph prints, such as ``{"status": "HEALTH_OK", "checks": {}}``."""
 
@@ -115,6 +118,8 @@ class Sample:
                 rrd.append(f"pve-vm-9.0/{n}:{uptime}:{g.title}:{status}:{now}:2:0.01:{g.memory}:{memory}:8:0:1:2:3:4\n")
                 used += 0 if is_off else g.memory
             rrd.append(f"pve-node-9.0/{name}:9000::{now}:0.5:16:0.1:0:{self.memory}:{used}:0:0:9:1:5:6\n")
+        for (name, storage), percent in self.used.items() if self.reports_storages else ():
+            rrd.append(f"pve-storage-9.0/{name}/{storage}:{now}:{100 * GIB}:{percent * GIB}\n")
         return {
             ".members": json.dumps({"nodename": node, "version": 3, "nodelist": members}),
             ".vmlist": json.dumps({"version": 1, "ids": ids}),

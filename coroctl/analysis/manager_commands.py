@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.analysis.workloads import ban_text
+from coroctl.analysis.workloads import ban_text, labels
 from coroctl.shell_commands import word
 
 if TYPE_CHECKING:
@@ -117,4 +117,6 @@ def _clear(manager: Manager, bans: Iterable[Ban]) -> list[Command]:
 
 def _command(manager: Manager, verb: _Verb, name: str) -> Command:
     in_shell = verb.pcs if "pcs" in manager.shells else verb.crm if "crm" in manager.shells else ""
-    return Command(verb.label, verb.effect.format(name), (in_shell or verb.plain).format(word(name)))
+    return Command(
+        verb.label, verb.effect.format(*labels(manager, [name])), (in_shell or verb.plain).format(word(name))
+    )

@@ -227,7 +227,7 @@ def _of_manager(snapshot: Snapshot, manager: Manager) -> Iterator[tuple[NodeId, 
         if loss.node in ids:
             is_known = loss.cause in SENTENCES  # The node's coroctl may be of a later release.
             why = sentence(Note(loss.cause, {"detail": loss.detail}), {}) if is_known else loss.cause
-            yield ids[loss.node], Note("stay-down", {"names": loss.resources, "why": why})
+            yield ids[loss.node], Note("stay-down", {"names": loss.resources, "why": why, "cause": loss.cause})
 
 
 def _of_lease(serving: Serving) -> Iterator[tuple[NodeId, Note]]:

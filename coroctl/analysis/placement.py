@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.words import listed
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
     from coroctl.model import Factor, ManagedResource, Manager
 
@@ -63,11 +63,11 @@ def explained(resource: ManagedResource) -> dict[str, str]:
     return {"placed": "; ".join(filter(None, reasons)), "kept off": in_words(obstacles(resource))}
 
 
-def with_partners(manager: Manager, names: Iterable[str]) -> list[ManagedResource]:
+def with_partners(resources: Sequence[ManagedResource], names: Iterable[str]) -> list[ManagedResource]:
     """Return these resources, the rest of their groups, and those that they are colocated with."""
     wanted = {*names}
     while True:
-        found = [one for one in manager.resources if one.name in wanted or one.parent in wanted]
+        found = [one for one in resources if one.name in wanted or one.parent in wanted]
         more = {each.detail for one in found for each in one.factors if each.cause == "colocation"}
         more |= {one.parent for one in found if one.parent}
         if more <= wanted:
@@ -82,7 +82,7 @@ def why_moved(manager: Manager, name: str, former: str, node: str) -> str:
         return f"{former} is in {state}"
     if state != "online":
         return ""
-    factors = [each for one in with_partners(manager, [name]) for each in one.factors]
+    factors = [each for one in with_partners(manager.resources, [name]) for each in one.factors]
     if _total(factors, former) >= _total(factors, node):
         return ""
     left, gained = ([one for one in factors if one.node == where] for where in (former, node))

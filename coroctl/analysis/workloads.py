@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from enum import IntEnum
 from functools import lru_cache
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.analysis.placement import score_text
 from coroctl.catalogue.alarms.managers import why
@@ -14,7 +14,7 @@ from coroctl.model import ManagedResource
 from coroctl.words import guest_label, to_the_second
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Mapping
 
     from coroctl.model import Ban, Fitness, Guest, Manager, Node, NodeId, StorageFault
 
@@ -158,6 +158,11 @@ def name_of(manager: Manager, node: Node) -> str:
     return next((one.name for one in manager.nodes if one.node == node.nodeid), node.name)
 
 
+def with_labels(manager: Manager | None, fields: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the fields of a forecast's note as people read them."""
+    return {key: labels(manager, value) if key == "names" else value for key, value in fields.items()}
+
+
 def node_facts(manager: Manager, name: str) -> dict[str, str]:
     """Return by label what bears on the resources of a node, beside its state."""
     own = manager.fitness_of(name)
@@ -165,18 +170,17 @@ def node_facts(manager: Manager, name: str) -> dict[str, str]:
     scores = ((one.name, score) for one in manager.resources for node, score in one.scores if node == name)
     attributes += (f"promotion score {score_text(score)} for {resource}" for resource, score in scores)
     facts = {
-        "health": ": ".join(filter(None, (own.rating or own.health, health_attributes(own)))),
+        "health": ": ".join(filter(None, (own.rating or own.health, ", ".join(health_attributes(own).values())))),
         "storage": ", ".join(storage_text(one) for one in manager.storage_faults if name in one.nodes),
         "attributes": ", ".join(attributes),
     }
     return {label: text for label, text in facts.items() if text}
 
 
-def health_attributes(node: Fitness) -> str:
-    """Return those that are not green."""
-    return ", ".join(
-        f"{key} is {value}" for key, value in node.attributes if key.startswith("#health") and value != "green"
-    )
+def health_attributes(node: Fitness) -> dict[str, str]:
+    """Return a clause for each that is not green, by its name."""
+    own = ((key, value) for key, value in node.attributes if key.startswith("#health"))
+    return {key: f"{key} is {value}" for key, value in own if value != "green"}
 
 
 def last_change(manager: Manager | None, now: float) -> str:

@@ -109,6 +109,8 @@ class ManagedResource(NamedTuple):
     since: float | None = None
     """When it was last started or promoted where it runs, in seconds since 1970."""
     factors: tuple[Factor, ...] = ()
+    attributes: tuple[str, ...] = ()
+    """The node attributes that its placement depends on; ``#health`` stands for all of that kind."""
 
     @property
     def is_down(self) -> bool:

@@ -145,8 +145,8 @@ def test_downtime_is_told_apart_from_a_live_migration(tmp_path, policy, containe
     snapshot = read(sample(policy=policy).write(tmp_path))
     answer = ok_to_stop.answer(snapshot, forecast(tmp_path, snapshot, STOP))
     assert [ok_to_stop.text(one, snapshot) for one in answer.interruptions[:2]] == [
-        f"ct:103 {container}",
-        f"vm:100 {vm}",
+        f"dns (ct:103) {container}",
+        f"mail (vm:100) {vm}",
     ]
     assert {one["code"] for one in _as_json(answer, [], snapshot)["interruptions"][:2]} == {"taken-over"}
 

@@ -71,7 +71,7 @@ def test_a_new_ha_guest_waits_for_its_configuration(tmp_path):
     assert joined(main, joined(old, None)).losses is None
 
 
-FROZEN = "vm:101 is not running: it is frozen on n2, and HA will not start it elsewhere"
+FROZEN = "shop (vm:101) is not running: it is frozen on n2, and HA will not start it elsewhere"
 
 
 @pytest.mark.parametrize(
@@ -79,8 +79,8 @@ FROZEN = "vm:101 is not running: it is frozen on n2, and HA will not start it el
     [
         ("freeze", "running", "offline", FROZEN),
         ("freeze", "stopped", "restart", FROZEN),
-        ("started", "stopped", "shutdown", "vm:101 is unavailable: n2 is shutting down"),
-        ("started", "io-error", "active", "vm:101 is not running: QEMU has halted it (io-error)"),
+        ("started", "stopped", "shutdown", "shop (vm:101) is unavailable: n2 is shutting down"),
+        ("started", "io-error", "active", "shop (vm:101) is not running: QEMU has halted it (io-error)"),
     ],
 )
 def test_an_ha_guest_that_is_down_is_critical(tmp_path, ha, status, mode, expected):
@@ -94,9 +94,9 @@ def test_an_ha_guest_that_is_down_is_critical(tmp_path, ha, status, mode, expect
 @pytest.mark.parametrize(
     ("ha", "node", "command", "exit_code", "expected"),
     [
-        ("started", "n2", "started", 1, ["vm:101 is not running: it has failed to start on n2"]),
-        ("migrate", "n2", "migrate", 3, ["HA has given up on vm:101: it is in the error state"]),
-        ("request_stop", "n2", "request_stop", 1, ["HA has given up on vm:101: it is in the error state"]),
+        ("started", "n2", "started", 1, ["shop (vm:101) is not running: it has failed to start on n2"]),
+        ("migrate", "n2", "migrate", 3, ["HA has given up on shop (vm:101): it is in the error state"]),
+        ("request_stop", "n2", "request_stop", 1, ["HA has given up on shop (vm:101): it is in the error state"]),
         ("started", "n2", "started", 0, []),
         ("started", "n3", "started", 1, []),
         ("started", "n2", "migrate", 1, []),
@@ -114,7 +114,7 @@ def test_a_failure_counts_before_the_ha_master_has_recorded_it(tmp_path, ha, nod
 def test_a_halted_guest_without_ha_is_a_warning(tmp_path):
     pve = sample()
     pve.guests[101].ha, pve.guests[101].status = "", "io-error"
-    expected = "QEMU has halted vm:101 after an error, and HA does not manage it"
+    expected = "QEMU has halted shop (vm:101) after an error, and HA does not manage it"
     assert checked(read(pve.write(tmp_path))) == (check.WARNING, [expected])
 
 
@@ -184,7 +184,7 @@ def test_a_guest_that_fails_to_start_is_down_before_ha_gives_up(tmp_path):
     pve.status["service_status"] = {"vm:100": {"node": "n1", "state": "started", "failed_nodes": ["n2"]}}
     assert checked(read(pve.write(tmp_path))) == (
         check.CRITICAL,
-        ["vm:100 is not running: it has failed to start on n2"],
+        ["mail (vm:100) is not running: it has failed to start on n2"],
     )
 
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms.advice import is_proxmox
 from coroctl.analysis.alarms.alarm import Finding, found
+from coroctl.analysis.alarms.managers import loss
 from coroctl.analysis.margin import Margin, copies, is_stopping, is_unexamined, serving_now
 from coroctl.analysis.margin import margin as margin_of
 from coroctl.catalogue.alarms import ROWS
@@ -96,7 +97,7 @@ def margin(snapshot: Snapshot, others: Sequence[Finding]) -> Iterator[Finding]:
         for row in rows
     )
     left = margin_of(snapshot)
-    yield from _not_recovered(snapshot, left)
+    yield from _not_recovered(snapshot, left, others)
     if _is_split(snapshot) or not (left.costs_quorum or (left.fatal and not is_said)):
         return
     gone = [node.nodeid for node in missing(snapshot)]
@@ -115,13 +116,15 @@ def margin(snapshot: Snapshot, others: Sequence[Finding]) -> Iterator[Finding]:
         yield found("margin/too-few-voters" if snapshot.is_for_corolistener else "margin/too-few")
 
 
-def _not_recovered(snapshot: Snapshot, left: Margin) -> Iterator[Finding]:
+def _not_recovered(snapshot: Snapshot, left: Margin, others: Sequence[Finding]) -> Iterator[Finding]:
     """Yield what Pacemaker or Proxmox VE would leave down after the next failure, or that this is not known."""
-    if snapshot.quorate and snapshot.manager is not None and is_unexamined(snapshot.manager):
-        manager, case = snapshot.manager, "" if snapshot.manager.unexamined else "/release"
+    if (manager := snapshot.manager) is None:
+        return
+    if snapshot.quorate and is_unexamined(manager):
+        case = "" if manager.unexamined else "/release"
         yield found(f"margin.unexamined{case}", name=manager.name, reason=manager.unexamined)
     for node, reasons in left.fatal.items():
-        yield from (found("margin.resources", node, **why.fields) for why in reasons if why.code == "stay-down")
+        yield from (loss(manager, node, why.fields, others) for why in reasons if why.code == "stay-down")
 
 
 def _waits_for_operator(snapshot: Snapshot, left: Margin) -> Iterator[Finding]:

@@ -2,22 +2,28 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
 
 from coroctl.analysis.alarms.alarm import Finding, found
+from coroctl.analysis.placement import in_words, obstacles, with_partners
+from coroctl.analysis.workloads import health_attributes, labels
 from coroctl.catalogue.alarms import ROWS
 from coroctl.catalogue.alarms.managers import why
 from coroctl.catalogue.alarms.pacemaker import UNFENCEABLE
 from coroctl.model import NodeStatus
+from coroctl.words import guest_label
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping, Sequence
 
-    from coroctl.model import ManagedResource, Manager, Snapshot
+    from coroctl.model import ManagedResource, Manager, NodeId, Snapshot
 
 _KINDS: Final = {"Pacemaker": "pacemaker", "Proxmox VE": "proxmox"}
 _CONSEQUENCES: Final = {
     "dependency": "/dependent",
+    "attribute": "/attribute",
+    "health": "/health",
     "capacity": "/capacity",
     "quorum": "/quorum",
     "ticket": "/ticket",
@@ -46,12 +52,81 @@ def manager(snapshot: Snapshot) -> Iterator[Finding]:
         if f"{kind}.{other.state}" in ROWS:
             yield found(f"{kind}.{other.state}", name=other.name)
     yield from _problems(kind, reported, snapshot)
-    for resource in reported.resources:
-        if resource.is_down and resource.cause not in ("error", "no-master"):  # Those two are among the problems.
-            yield _resource(kind, resource)
+    # Those two causes are among the problems.
+    down = [one for one in reported.resources if one.is_down and one.cause not in ("error", "no-master")]
+    for resource, guest in zip(down, labels(reported, (one.name for one in down)), strict=True):
+        yield _resource(kind, resource, guest)
     if kind == "pacemaker":
         yield from _hazards(reported)
         yield from _leftovers(reported)
+        yield from _unfit(reported)
+        yield from _unmanaged(reported)
+    else:
+        yield from _storages(reported)
+        yield from _unnoticed(reported)
+
+
+def loss(reported: Manager, node: NodeId, fields: Mapping[str, Any], others: Sequence[Finding]) -> Finding:
+    """Return the alarm that resources would stay down. It begins with what an operator has done to bring that about."""
+    rows, names = with_partners(reported.resources, fields["names"]), labels(reported, fields["names"])
+    barring = [each for one in rows for each in obstacles(one)]
+    lacks_node = fields["cause"] in ("not-placed", "not-promoted")
+    causes = {("pacemaker.maintenance", one.name) for one in reported.nodes if one.node == node}
+    if lacks_node:
+        usable = {one.name for one in reported.nodes if one.node != node} - {one.node for one in barring}
+        causes |= {(code, name) for code in ("pacemaker.standby", "pacemaker.maintenance") for name in usable}
+        causes |= {("pacemaker.leftover-ban", ban.resource) for one in rows for ban in one.bans}
+    if because := next((one for one in others if (ROWS[one.key].code, one.fields.get("name")) in causes), None):
+        return found("margin.resources/caused", node, names=names, why=fields["why"], because=because)
+    reason = f" ({in_words(barring)})" if lacks_node and barring else ""
+    return found("margin.resources", node, names=names, why=fields["why"] + reason)
+
+
+def _unfit(reported: Manager) -> Iterator[Finding]:
+    ids = {one.name: one.node for one in reported.nodes}
+    for one in reported.fitness:
+        about = partial(found, node=ids.get(one.name), name=one.name)
+        if one.rating:
+            key = "pacemaker.unhealthy" if one.score < 0 else "pacemaker.unhealthy/tolerated"
+            bad = health_attributes(one)
+            yield about(key, health=one.rating, attributes=", ".join(bad.values()), attribute=next(iter(bad), ""))
+        for name, value in one.attributes:
+            if name in one.failed_pings:
+                yield about("pacemaker.connectivity", attribute=name, value=value)
+
+
+def _unmanaged(reported: Manager) -> Iterator[Finding]:
+    """Yield the resources that would not be recovered because of a setting of their own."""
+    lost = {name for one in reported.losses or () for name in one.resources}
+    for cause, key in (("", "pacemaker.unmanaged"), ("maintenance", "pacemaker.unmanaged/maintenance")):
+        if rows := [
+            one for one in reported.resources if one.name in lost and (one.state, one.cause) == ("unmanaged", cause)
+        ]:
+            yield found(key, names=[one.name for one in rows], name=rows[0].detail or rows[0].name)
+
+
+def _storages(reported: Manager) -> Iterator[Finding]:
+    halted = {one.name for one in reported.resources if one.cause == "halted"}
+    for one in reported.storage_faults:
+        if one.state == "full":
+            key = "proxmox.storage-full/halted" if halted & {*one.guests} else "proxmox.storage-full"
+        else:
+            key = "proxmox.storage-inactive" if one.guests else "proxmox.storage-inactive/unused"
+        unrelated = {each.node for each in reported.losses or () if not {*each.resources} <= {*one.guests}}
+        explained = [each.node for each in reported.nodes if each.name not in unrelated]
+        fields = {"guests": labels(reported, one.guests), "where": one.nodes, "first": next(iter(one.nodes), None)}
+        yield found(key, None, name=one.name, percent=one.percent, nodes=explained, **fields)
+
+
+def _unnoticed(reported: Manager) -> Iterator[Finding]:
+    """Yield the nodes whose pvestatd is silent, and the stale locks."""
+    if silent := [about for which, about in reported.problems if which == "pvestatd"]:
+        yield found("proxmox.pvestatd", where=silent, first=silent[0])
+    for one in reported.guests:
+        if one.lock and ("stale-lock", one.name) in reported.problems:
+            kind, _, number = one.name.partition(":")
+            guest, tool = guest_label(one.name, one.title), "qm" if kind == "vm" else "pct"
+            yield found("proxmox.stale-lock", guest=guest, lock=one.lock, first=one.node, tool=tool, number=number)
 
 
 def _hazards(reported: Manager) -> Iterator[Finding]:
@@ -85,8 +160,8 @@ def _leftovers(reported: Manager) -> Iterator[Finding]:
 
 def _problems(kind: str, reported: Manager, snapshot: Snapshot) -> Iterator[Finding]:
     for which, about in reported.problems:
-        if which in (*UNFENCEABLE, "few-instances"):
-            continue  # See _hazards.
+        if which in (*UNFENCEABLE, "few-instances", "pvestatd", "stale-lock"):
+            continue  # See _hazards and _unnoticed.
         key = f"{kind}.{which}"
         if key == "pacemaker.stopped" and snapshot.is_for_corolistener:
             key += "/replaced"
@@ -102,11 +177,19 @@ def _problems(kind: str, reported: Manager, snapshot: Snapshot) -> Iterator[Find
             yield found("blind.manager", reason=f"Pacemaker is not running, and {about} is not readable")
         # Without quorum /etc/pve must be read-only.
         if key in ROWS and not (which == "read-only" and snapshot.quorate is False):
-            yield found(key, name=about)
+            yield _problem(key, about, reported)
 
 
-def _resource(kind: str, resource: ManagedResource) -> Finding:
-    fields: dict[str, object] = {"name": resource.name, "why": why(resource.cause, resource.detail)}
+def _problem(key: str, about: str, reported: Manager) -> Finding:
+    if key in ("proxmox.service-error", "proxmox.halted"):
+        return found(key, name=about, guest=labels(reported, [about])[0])
+    if key == "pacemaker.maintenance-mode":  # It explains the losses of all nodes.
+        return found(key, nodes=[one.node for one in reported.nodes])
+    return found(key, name=about)
+
+
+def _resource(kind: str, resource: ManagedResource, guest: str) -> Finding:
+    fields: dict[str, object] = {"name": resource.name, "guest": guest, "why": why(resource.cause, resource.detail)}
     key = f"{kind}.resource-stopped{_CONSEQUENCES.get(resource.cause, '')}"
     if key == "pacemaker.resource-stopped":
         if resource.cause == "failure":

@@ -192,7 +192,8 @@ def next_step(alarm: Alarm) -> NextStep:
     opens = alarm.action or _SCREENS.get(alarm.kind) or ("node" if alarm.node is not None else "")
     if alarm.kind is Kind.MARGIN and (alarm.which or alarm.node):  # The links have nothing to do with it.
         opens = "node" if alarm.node is not None else ""
-    if "why" in alarm.finding.fields and alarm.kind in (Kind.PACEMAKER, Kind.PROXMOX, Kind.MARGIN):
+    is_managers = alarm.kind in (Kind.PACEMAKER, Kind.PROXMOX)
+    if (is_managers and not opens) or ("why" in alarm.finding.fields and (is_managers or alarm.kind is Kind.MARGIN)):
         opens = "resources"
     return NextStep(alarm.todo, opens, alarm.node)
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from coroctl.analysis.forecast.values import Outcome, Question
 from coroctl.analysis.forecast.votes import count, no_quorum, votes_after
 from coroctl.analysis.margin import copies_for_commits
+from coroctl.analysis.workloads import with_labels
 from coroctl.catalogue.forecast import Note, sentence
 from coroctl.catalogue.hosts import NO_CONTACT
 from coroctl.catalogue.ok_to_stop import ADVICE
@@ -106,7 +107,7 @@ def text(note: Note, snapshot: Snapshot) -> str:
     """Return the sentence of a note of an `Answer`."""
     names = {node.nodeid: label(node) for node in snapshot.nodes}
     fields = {key: text(value, snapshot) if isinstance(value, Note) else value for key, value in note.fields.items()}
-    return sentence(Note(note.code, fields), names)
+    return sentence(Note(note.code, with_labels(snapshot.manager, fields)), names)
 
 
 def summary(found: Answer, snapshot: Snapshot) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.forecast.values import Outcome
+from coroctl.analysis.workloads import labels, with_labels
 from coroctl.catalogue import forecast as catalogue
 from coroctl.model import label, named
 from coroctl.words import agreeing, listed, plural, roughly, size
@@ -20,6 +21,7 @@ MOST_NAMES = 6
 
 
 def sentence(note: Note, snapshot: Snapshot) -> str:
+    note = note._replace(fields=with_labels(snapshot.manager, note.fields))
     return catalogue.sentence(note, {node.nodeid: label(node) for node in snapshot.nodes})
 
 
@@ -122,12 +124,12 @@ def _moves(moves: Sequence[Move], snapshot: Snapshot) -> Iterator[str]:
     for why, group in stuck.items():
         is_open = group[0].why is not None and group[0].why.code == "placement-unknown"
         fate = f"{agreeing(len(group), 'stops', 'stop')}; what follows is unknown" if is_open else None
-        yield f"{_names(group)} {fate or agreeing(len(group), 'stays down', 'stay down')}{why}"
+        yield f"{_names(group, snapshot)} {fate or agreeing(len(group), 'stays down', 'stay down')}{why}"
     for target, is_live in sorted({(move.target, move.live) for move in moves if move.target is not None}):
         group = [move for move in moves if (move.target, move.live) == (target, is_live)]
         last_s = max((move.after_s for move in group if move.after_s is not None), default=None)
         verbs = ("migrates live to", "migrate live to") if is_live else ("restarts on", "restart on")
-        yield f"{_names(group)} {agreeing(len(group), *verbs)} {named(snapshot, target)}{_after(last_s)}"
+        yield f"{_names(group, snapshot)} {agreeing(len(group), *verbs)} {named(snapshot, target)}{_after(last_s)}"
 
 
 def _memory(found: Forecast, snapshot: Snapshot) -> Iterator[str]:
@@ -165,8 +167,8 @@ def _nodes(nodes: Iterable[NodeId], snapshot: Snapshot) -> str:
     return listed(named(snapshot, node) for node in nodes)
 
 
-def _names(moves: Sequence[Move]) -> str:
-    return listed((move.name for move in moves), MOST_NAMES)
+def _names(moves: Sequence[Move], snapshot: Snapshot) -> str:
+    return listed(labels(snapshot.manager, (move.name for move in moves)), MOST_NAMES)
 
 
 def _counted(moves: Sequence[Move]) -> str:

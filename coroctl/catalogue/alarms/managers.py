@@ -11,6 +11,8 @@ ROWS = (
     *proxmox.ROWS,
     Row("margin.resources", LAST_SPARE, "if {node:node} fails, {names:names 4} would stay down: {why}",
         "make it possible to run that on another node; see coroctl what-if --lose {node:node word}"),
+    Row("margin.resources/caused", LAST_SPARE, "{cause}; if {node:node} fails, {names:names 4} would stay down",
+        "{advice}"),
     Row("margin.unexamined", DEGRADED, "it is not known what {name} would recover after a failure: {reason}",
         "check the rights and the load; then ask again, if need be with a longer --timeout", on=ANY_NODE),
     Row("margin.unexamined/release", DEGRADED, "coroctl on {viewer} does not report what {name} would recover",

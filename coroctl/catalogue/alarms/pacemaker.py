@@ -10,6 +10,8 @@ _CLEAN_UP = "check journalctl -u pacemaker on that node; when it is fixed: crm_r
 _INSTANCES = "check the nodes, fail counts and bans in crm_mon -1rfL"
 _CLEAR = "if that is no longer wanted: crm_resource --clear --resource {name}"
 _ADD_DEVICE = "add a fence device (pcs stonith create, or crm configure primitive), or set up SBD"
+_UNHEALTHY = "the health of {name} is {health}[ ({attributes})]"
+_HEAL = "on {name}: repair what the attribute reports[; to reset it, run attrd_updater -N {name} -D -n {attribute:text word}]"
 _DEPENDENT = "pacemaker.resource-stopped/dependent"
 UNFENCEABLE = ("fence-disabled", "fence-banned", "fence-missing", "watchdog-unused")
 """The problems that name a node which cannot be fenced."""
@@ -68,6 +70,11 @@ ROWS = (
     Row("pacemaker.resource-stopped/banned", CRITICAL, _STOPPED,
         "if the ban is no longer wanted: crm_resource --clear --resource {name}[, or the same for {parent}]",
         _DEPENDENT, on=ANY_NODE),
+    Row("pacemaker.resource-stopped/attribute", CRITICAL, _STOPPED,
+        "repair what the attribute measures; for pingd, the way to the gateway; see crm_mon -1AL",
+        _DEPENDENT, on=ANY_NODE),
+    Row("pacemaker.resource-stopped/health", CRITICAL, _STOPPED,
+        "repair what the #health attributes report; coroctl status lists them", _DEPENDENT, on=ANY_NODE),
     Row("pacemaker.resource-stopped/probe", CRITICAL, _STOPPED,
         "install what is missing, or correct its agent or parameters; then crm_resource --refresh --resource {name}",
         _DEPENDENT, on=ANY_NODE),
@@ -85,6 +92,10 @@ ROWS = (
     Row("pacemaker.stop-all", IMPAIRED, "Pacemaker runs no resources: stop-all-resources is set",
         "to start them: pcs property set stop-all-resources=false, or the same with crm configure property",
         on=ANY_NODE),
+    Row("pacemaker.maintenance-mode", LAST_SPARE,
+        "Pacemaker is in maintenance mode: it does not start, stop or monitor resources",
+        "pcs property set maintenance-mode=false ends it; so does crm maintenance off",
+        "margin.resources", on=ANY_NODE),
     Row("pacemaker.no-fence-device/idle", LAST_SPARE,
         "Pacemaker cannot fence: fencing is enabled, but no fence device is configured", _ADD_DEVICE, on=ANY_NODE),
     Row("pacemaker.fence-disabled", LAST_SPARE, "Pacemaker cannot fence {name}: the fence device is disabled",
@@ -98,6 +109,15 @@ ROWS = (
         "Pacemaker cannot fence {name}: there is no fence device, and stonith-watchdog-timeout is not set",
         "set stonith-watchdog-timeout to twice SBD_WATCHDOG_TIMEOUT, or add a fence device", on=ANY_NODE),
     Row("pacemaker.no-standby", LAST_SPARE, "{name} has no standby: only its promoted instance is running", _INSTANCES,
+        on=ANY_NODE),
+    Row("pacemaker.unhealthy", DEGRADED, f"{_UNHEALTHY}: resources avoid it", _HEAL),
+    Row("pacemaker.unhealthy/tolerated", MINOR, _UNHEALTHY, _HEAL),
+    Row("pacemaker.connectivity", DEGRADED, "{attribute} is {value} on {name}: a ping target does not answer",
+        "on {name}: check the network to the gateway; see host_list of the ping resource"),
+    Row("pacemaker.unmanaged", DEGRADED, "Pacemaker does not manage {names:names 4}",
+        "pcs resource manage {name} ends that; so does crm resource manage {name}", on=ANY_NODE),
+    Row("pacemaker.unmanaged/maintenance", DEGRADED, "{names:names 4} {names:verb is/are} in maintenance",
+        "pcs resource meta {name} maintenance=false ends it; so does crm resource maintenance {name} off",
         on=ANY_NODE),
     Row("pacemaker.few-instances", DEGRADED, "{name} runs only {active} of {wanted} instances", _INSTANCES,
         on=ANY_NODE),
@@ -120,9 +140,6 @@ ROWS = (
         "on {name}: check systemctl status pacemaker; then pcs cluster start {name}, or crm cluster start {name}"),
     Row("pacemaker.failed-action", DEGRADED, "a resource action failed: {name}",
         "check journalctl -u pacemaker on that node; when it is fixed: pcs resource cleanup, or crm resource cleanup"),
-    Row("pacemaker.maintenance-mode", DEGRADED,
-        "Pacemaker is in maintenance mode: it does not start, stop or monitor resources",
-        "when the maintenance is over: pcs property set maintenance-mode=false, or crm maintenance off", on=ANY_NODE),
     Row("pacemaker.stopped/replaced", MINOR, "Pacemaker is stopped in this cluster of corolistener, but it {name}",
         "if it is no longer used: systemctl disable pacemaker, and move the files out of /var/lib/pacemaker/cib",
         on=HOST),

@@ -4,7 +4,12 @@ from coroctl.catalogue.alarms.row import ANY_NODE, CRITICAL, DEGRADED, HOST, MIN
 from coroctl.catalogue.alarms.row import AlarmRow as Row
 
 _PVE_CLUSTER = "check journalctl -u pve-cluster, then systemctl restart pve-cluster"
-_STOPPED = "{name} is not running: {why}"
+_STOPPED = "{guest} is not running: {why}"
+_INACTIVE = "the storage {name} is inactive on {where:names 4}"
+_FULL = "the storage {name} is {percent:int}% full on {where:names 4}"
+_USERS = "[: {guests:names 3} {guests:verb has/have} disks on it]"
+_REVIVE = "on {first}: check pvesm status, then the storage's server or disks, and the network to it"
+_MAKE_ROOM = "on {first}: free space or enlarge it; see pvesm list {name:text word}"
 CAUSES = {
     "error": "HA has given up on it",
     "recovery": "no node can take it over from {}",
@@ -35,12 +40,14 @@ ROWS = (
         "check that it reaches the other nodes, and journalctl -u pve-ha-lrm -u pve-cluster on it"),
     Row("proxmox.silent", CRITICAL, "the HA agent (LRM) of {name} does not respond, although the node is online",
         "on {name}: check systemctl status pve-ha-lrm, and the clock (chronyc tracking)"),
-    Row("proxmox.service-error", CRITICAL, "HA has given up on {name}: it is in the error state",
+    Row("proxmox.storage-inactive", CRITICAL, _INACTIVE + _USERS, _REVIVE, "margin.resources"),
+    Row("proxmox.storage-full/halted", CRITICAL, _FULL + _USERS, _MAKE_ROOM),
+    Row("proxmox.service-error", CRITICAL, "HA has given up on {guest}: it is in the error state",
         "fix the cause, then ha-manager set {name} --state disabled, and ha-manager set {name} --state started",
         on=ANY_NODE),
     Row("proxmox.resource-stopped", CRITICAL, _STOPPED,
         "start a node that its HA group or rules allow, or relax them; check journalctl -u pve-ha-crm on the master"),
-    Row("proxmox.resource-stopped/fencing", CRITICAL, "{name} is unavailable: {why}",
+    Row("proxmox.resource-stopped/fencing", CRITICAL, "{guest} is unavailable: {why}",
         "HA recovers it about two minutes after its node has failed; check ha-manager status", on=ANY_NODE),
     Row("proxmox.resource-stopped/frozen", CRITICAL, _STOPPED,
         "start its node; if the guest stays frozen, check ha-manager status and journalctl -u pve-ha-lrm on it"),
@@ -49,10 +56,17 @@ ROWS = (
     Row("proxmox.resource-stopped/start", CRITICAL, _STOPPED,
         "HA tries other nodes; read the log of the failed start task, and journalctl -u pve-ha-lrm on that node"),
     Row("proxmox.ceph-critical", CRITICAL, "Ceph reports an error: {name}", "check ceph health detail", on=ANY_NODE),
+    Row("proxmox.storage-inactive/unused", DEGRADED, _INACTIVE, _REVIVE),
+    Row("proxmox.storage-full", DEGRADED, _FULL + _USERS, _MAKE_ROOM),
+    Row("proxmox.pvestatd", DEGRADED,
+        "pvestatd is silent on {where:names 4}: the state of guests and storages is unknown",
+        "on {first}: check pvesm status for a storage that hangs; then systemctl restart pvestatd"),
+    Row("proxmox.stale-lock", DEGRADED, "{guest} has a stale lock ({lock}): no task on {first} holds it",
+        "on {first}: read the log of its last task; then {tool} unlock {number:text word}"),
     Row("proxmox.ceph-warning", DEGRADED, "Ceph reports a warning: {name}", "check ceph health detail", on=ANY_NODE),
     Row("proxmox.ceph-unknown", DEGRADED, "Ceph's health is not known: {name}",
         "check ceph status, and that most of its monitors run", on=ANY_NODE),
-    Row("proxmox.halted", DEGRADED, "QEMU has halted {name} after an error, and HA does not manage it",
+    Row("proxmox.halted", DEGRADED, "QEMU has halted {guest} after an error, and HA does not manage it",
         "on the guest's node: check that its storage is online and has space, then resume or restart it"),
     Row("proxmox.replication", DEGRADED, "replication on {viewer}: {name}",
         "check pvesr status, and systemctl status pvescheduler", on=HOST),

@@ -14,7 +14,7 @@ from coroctl.analysis.alarms.verdict import spare_nodes
 from coroctl.analysis.alarms.verdict import to_json as verdict_to_json
 from coroctl.analysis.margin import some_can_fail
 from coroctl.analysis.standing import last_served, shown_role, shown_state
-from coroctl.analysis.workloads import Workload, state_of, tally, workloads
+from coroctl.analysis.workloads import Workload, last_change, node_facts, state_of, tally, workloads
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
 from coroctl.cli import snapshot_output
@@ -85,6 +85,7 @@ def lines(snapshot: Snapshot) -> list[str]:
         ("config", _configuration(snapshot)),
         ("key", _key(snapshot)),
         ("cluster", plain(snapshot.manager.summary) if snapshot.manager else ""),
+        ("changed", plain(last_change(snapshot.manager, time.time()))),
         ("resources", plain(", ".join(text for text, _ in tally(workloads(snapshot.manager))))),
         *(("storage", plain(f"{one.name} {one.health}: {one.summary}")) for one in subsystems),
         *_mastership(snapshot),
@@ -96,6 +97,7 @@ def lines(snapshot: Snapshot) -> list[str]:
         *(f"  {name:<10}{text}" for name, text in facts if text),
         "",
         *_nodes(snapshot),
+        *_attributes(snapshot),
         *_hosts(snapshot),
         *_resources(snapshot),
         *(
@@ -163,13 +165,22 @@ def _nodes(snapshot: Snapshot) -> list[str]:
             _config(node),
             *((lag(node.replica) if node.replica else "-",) if lags else ()),
             *((last_served(node),) if served else ()),
-            *((plain(manager.state_of(node.nodeid)) or "-",) if manager else ()),
+            *((plain(manager.condition_of(node.nodeid)) or "-",) if manager else ()),
             *((plain(why_not_master(snapshot, node)) or "-",) if why else ()),
         )
         for node in snapshot.nodes
     ]
     heading = (*header, *((manager.name.upper(),) if manager else ()), *(("WHY NOT MASTER",) if why else ()))
     return table(heading, rows, right=(0, 5, 6, 7, 8) if ours else (0, 4, 5, 6)) if rows else ["no nodes"]
+
+
+def _attributes(snapshot: Snapshot) -> list[str]:
+    """Return the table of the health and the attributes of Pacemaker's nodes, after an empty line."""
+    if (manager := snapshot.manager) is None or not manager.fitness:
+        return []
+    facts = ({"node": one.name, **node_facts(manager, one.name)} for one in manager.fitness)
+    header = ("NODE", "HEALTH", "ATTRIBUTES")
+    return ["", *table(header, [[plain(one.get(key.lower(), "-")) for key in header] for one in facts])]
 
 
 def _hosts(snapshot: Snapshot) -> list[str]:

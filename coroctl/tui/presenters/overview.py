@@ -73,7 +73,7 @@ def columns(snapshot: Snapshot | None) -> tuple[Column, ...]:
     role = max([8, *roles]) if snapshot is None or snapshot.is_for_corolistener else 0
     return (
         Column("name", "Name", min(names, 24), Align.NAME, grow=1, most=names),
-        Column("role", manager.name, 11) if manager else Column("role", "Role", role),
+        Column("role", manager.name, 13) if manager else Column("role", "Role", role),
         Column("status", "State", max([11, *(len(node_state(snapshot, node).text) for node in nodes if snapshot)])),
         Column("lag", "Lag", 8 if any(node.replica for node in nodes) else 0, Align.RIGHT, drop=1),
         Column("vms", runs, max(len(runs), 4), Align.RIGHT, drop=1 if manager else 5),
@@ -105,7 +105,7 @@ def rows(view: View, vms: Mapping[NodeId, int] = _NO_VMS) -> list[Row]:
 
 def _urgency(snapshot: Snapshot, node: Node) -> tuple[int, bool]:
     manager = _manager(snapshot)
-    is_ordinary = manager.state_of(node.nodeid) in _WORKS if manager else node.role is not Role.MASTER
+    is_ordinary = manager.condition_of(node.nodeid) in _WORKS if manager else node.role is not Role.MASTER
     return list(Standing).index(standing(snapshot, node)), is_ordinary
 
 
@@ -143,7 +143,7 @@ def node_state(snapshot: Snapshot, node: Node) -> Cell:
 
 def node_role(snapshot: Snapshot, node: Node) -> Cell:
     manager = _manager(snapshot)
-    state = manager.state_of(node.nodeid) if manager else ""
+    state = manager.condition_of(node.nodeid) if manager else ""
     return Cell(state, Tone.NORMAL if state in _WORKS else Tone.WARN) if state else _role(snapshot, node)
 
 

@@ -21,8 +21,7 @@ if TYPE_CHECKING:
     from coroctl.model import Manager, Node, Snapshot
     from coroctl.tui.view import View
 
-ALARMS = 2
-"""The number of alarms above the table, the worst ones."""
+_RELATED: Final = ("blind.manager", "margin.resources")
 SUBSYSTEMS: Final = (Column("name", "", 11), Column("health", "", 10), Column("summary", "", 20, grow=1))
 _SIGNS: Final = {"running": "●", "unmanaged": "‖", "paused": "‖", "unknown": "?", "stopped": "○"}
 _HEALTH: Final = {"ok": Cell("● ok"), "warning": Cell("! warning", Tone.WARN), "critical": Cell("! critical", Tone.BAD)}
@@ -159,6 +158,15 @@ def about_node(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:
     return tuple(Note(text, label=label) for label, text in node_facts(manager, name_of(manager, node)).items())
 
 
+def about_nodes(manager: Manager) -> tuple[Note, ...]:
+    """Return a line for each node: its state, and what bears on placement there."""
+    states = {one.name: one.state for one in manager.nodes} | dict(manager.other_nodes)
+    return tuple(
+        Note("; ".join((state, *map(": ".join, node_facts(manager, name).items()))), label=name)
+        for name, state in states.items()
+    )
+
+
 def last_change(snapshot: Snapshot, now: float) -> tuple[Note, ...]:
     return (Note(text, Tone.DIM, "last change"),) if (text := change_text(snapshot.manager, now)) else ()
 
@@ -171,11 +179,13 @@ def count(manager: Manager | None, width: int) -> tuple[Note, ...]:
     return tuple(one for part in parts for one in (Note(", ", Tone.DIM), part))[1:]
 
 
-def notes(view: View) -> tuple[Note, ...]:
-    """Return what the cluster manager reports about itself, and its worst alarms."""
-    wrong = [one for one in view.alarms if one.kind in (Kind.PACEMAKER, Kind.PROXMOX) or one.code == "blind.manager"]
-    summary = (Note(view.snapshot.manager.summary, Tone.DIM),) if view.snapshot.manager else ()
-    return (*summary, *alarms.whole(wrong[:ALARMS]))
+def notes(view: View, most: int) -> tuple[Note, ...]:
+    """Return the `most` worst alarms of the cluster manager, and what it reports about itself."""
+    wrong = [one for one in view.alarms if one.kind in (Kind.PACEMAKER, Kind.PROXMOX) or one.code in _RELATED]
+    manager = view.snapshot.manager
+    changed = change_text(manager, view.now)
+    summary = (Note(manager.summary + (changed and f"; last change {changed}"), Tone.DIM),) if manager else ()
+    return (*alarms.whole(wrong[:most]), *summary)
 
 
 def nothing(snapshot: Snapshot) -> str:

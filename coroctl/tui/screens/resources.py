@@ -11,12 +11,15 @@ from coroctl.tui.messages import CommandsWanted
 from coroctl.tui.presenters import resources
 from coroctl.tui.screens.page import Details, Page
 from coroctl.tui.screens.resource_panel import ResourcePanel
-from coroctl_widgets import LiveTable, Notes
+from coroctl_widgets import Heading, LiveTable, Notes
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
 
     from coroctl.tui.view import View
+
+ROOMY = 28
+"""With this many lines beside its lists, the screen also shows the nodes, and all about the selected resource."""
 
 
 class ResourcesScreen(Page):
@@ -27,8 +30,9 @@ class ResourcesScreen(Page):
     HAS_COMMANDS = True
 
     CSS = """
-    #reported { max-height: 30%; margin-top: 1; }
-    #selected { min-height: 2; max-height: 25%; margin-top: 1; }
+    #reported { max-height: 35%; margin-top: 1; }
+    ResourcesScreen #resource-panel { height: 4fr; }
+    #selected { min-height: 3; height: 1fr; }
     """
 
     def __init__(self, view: View | None) -> None:
@@ -36,22 +40,34 @@ class ResourcesScreen(Page):
         self._notes = Notes(id="reported")
         self._panel = ResourcePanel(in_full=True)
         self._selected = Notes(id="selected")
+        self._title, self._nodes_title, self._node_lines = Heading(""), Heading("Nodes"), Notes(id="node-facts")
+        self._has_room = False
 
     def parts(self) -> ComposeResult:
-        yield self._notes
-        yield self._panel
-        yield self._selected
+        yield from (self._notes, self._panel, self._title, self._selected, self._nodes_title, self._node_lines)
 
     def show(self, view: View) -> None:
         super().show(view)
-        self._notes.show_lines(resources.notes(view))
-        self._panel.show(view, self.app.size.width)
+        width, height = self.app.size
+        manager = view.snapshot.manager
+        self._notes.show_lines(resources.notes(view, max(height // 14, 1)))
+        self._panel.show(view, width)
+        self._panel.styles.max_height = max(self._panel.needed, 4)
+        nodes = resources.about_nodes(manager) if manager else ()
+        self._has_room = height - self._panel.needed - len(nodes) >= ROOMY
+        self._nodes_title.display = self._node_lines.display = self._has_room and bool(nodes)
+        self._node_lines.value = nodes
         self._show_selected()
 
     @on(LiveTable.RowHighlighted)
     def _show_selected(self) -> None:
-        if self._view is not None:
-            self._selected.value = resources.about_resource(self._view.snapshot, self._panel.table.cursor_key or "")
+        if (view := self._view) is None:
+            return
+        one = find(view.snapshot.manager, self._panel.table.cursor_key)
+        about = resources.details if self._has_room else resources.about_resource
+        self._title.display = one is not None
+        self._title.show(one.label if one else "")
+        self._selected.value = about(view.snapshot, one.resource.name, view.history.moves) if one else ()
 
     def commands_wanted(self) -> CommandsWanted | None:
         return self._panel.commands_wanted()

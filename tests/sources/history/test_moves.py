@@ -197,7 +197,7 @@ def test_a_recovery_is_a_move_when_the_guest_starts():
 def test_guests_without_ha():
     lines = (task(1, "vzmigrate:7"), task(3, "vzstart:7", "OK"), task(1, "vzmigrate:7", "WARNINGS: 1"))
     present = cluster(guests=(Guest("ct:7", "dns", "node3", "running"),))
-    assert told(logged(*lines), present) == ["ct:7 (dns) moved from node1 to node3"]
+    assert told(logged(*lines), present) == ["dns (ct:7) moved from node1 to node3"]
     assert told(logged(*lines[::2])) == ["ct:7 moved from node1"]
     assert told(logged(*lines[:2])) == []
 
@@ -254,7 +254,7 @@ def test_another_node_may_have_an_older_report():
 
 def test_a_guest_moves_but_a_reused_id_does_not():
     here, there = (cluster(guests=(Guest("vm:1", "mail", node, "running"),)) for node in ("node1", "node2"))
-    assert seen(here, there) == ["vm:1 (mail) moved from node1 to node2"]
+    assert seen(here, there) == ["mail (vm:1) moved from node1 to node2"]
     assert seen(here, cluster(), there) == []
 
 
@@ -279,3 +279,18 @@ def test_a_repeated_move_is_not_taken_for_the_logged_one():
     live = tuple(Move(Kind.MOVED, "web", *one, T + n * 20, T + n * 20) for n, one in enumerate(ends))
     past = History(story(logged(PLAN, result(2, "start"))), seen_moves=live)
     assert tuple((one.former, one.node) for one in past.moves) == ends
+
+
+@pytest.mark.parametrize(
+    ("used", "change", "why"),
+    [
+        (("pingd",), "pingd[node1]: 1000 -> 0", ": pingd is 0 on node1"),
+        (("#health",), "#health-disk[node1]: green -> red", ": #health-disk is red on node1"),
+        (("pingd",), "pingd[node3]: 1000 -> 0", ""),
+        (("#health",), "pingd[node1]: 1000 -> 0", ""),
+    ],
+)
+def test_a_logged_attribute_explains_only_the_moves_that_depend_on_it(used, change, why):
+    logs = logged(f"1 pacemaker-attrd[8]:  notice: Setting {change}", result(1, "stop"), result(2, "start"))
+    present = cluster(ManagedResource("web", "primitive", "running", ("node2",), attributes=used))
+    assert told(logs, present) == [f"web moved from node1 to node2{why}"]

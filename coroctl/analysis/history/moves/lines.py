@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.history.values import Happening
 from coroctl.catalogue import events
 from coroctl.catalogue.row import fill
-from coroctl.words import listed, plain
+from coroctl.words import guest_label, listed, plain
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable, Sequence
@@ -28,7 +28,7 @@ def lines_of(moves: Iterable[Move]) -> list[Happening]:
     """Return the lines by time. Each has the time of its last move."""
     groups = []
     for series in _series(sorted(moves, key=attrgetter("at")), attrgetter("kind", "former"), SERIES_S):
-        groups += [series] if len(series) > MANY else _series(series, attrgetter("node"), TOGETHER_S)
+        groups += [series] if len(series) > MANY else _series(series, attrgetter("node", "why"), TOGETHER_S)
     return sorted(map(line_of, groups), key=attrgetter("at"))
 
 
@@ -49,7 +49,7 @@ def line_of(moves: Sequence[Move]) -> Happening:
     """Return one line for moves of the same kind from the same node."""
     last = moves[-1]
     row = events.ROWS[last.kind.value]
-    names = [f"{one.name} ({one.title})" if one.title and len(moves) == 1 else one.name for one in moves]
+    names = [guest_label(one.name, one.title) for one in moves]
     targets = sorted({one.node for one in moves} - {""})
     if targets and not all(one.node for one in moves):
         targets.append("unknown nodes")
@@ -60,7 +60,8 @@ def line_of(moves: Sequence[Move]) -> Happening:
         "to": listed(targets, 4),
     }
     clues = tuple(clue for one in moves[:MANY] for clue in one.clues)
-    text = plain(fill(row.sentence, fields, {}))
+    why = f": {last.why}" if last.why and all(one.why == last.why for one in moves) else ""
+    text = plain(fill(row.sentence, fields, {}) + why)
     return Happening(last.at, row.severity, text, clues, code=row.code, moves=tuple(moves))
 
 

@@ -6,6 +6,7 @@ from itertools import chain, repeat
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.history.moves.move import Kind, Move, is_single
+from coroctl.analysis.placement import why_moved
 
 if TYPE_CHECKING:
     from coroctl.model import Manager, NodeId, Snapshot
@@ -55,7 +56,8 @@ class Places:
             elif set(place.nodes) < set(old.nodes):
                 place = place._replace(vacated=tuple(node for node in old.nodes if node not in place.nodes))
             else:
-                moves += _moves(name, report, old, now)
+                found = _moves(name, report, old, now)
+                moves += (one._replace(why=why_moved(manager, name, one.former, one.node)) for one in found)
             self._places[name, report.kind] = place
         return moves
 

@@ -44,6 +44,7 @@ class Move(NamedTuple):
     clues: tuple[Clue, ...] = ()
     title: str = ""
     """The name that the operator has given a guest."""
+    why: str = ""
 
     def renamed(self, short: Callable[[str], str]) -> Move:
         return self._replace(former=short(self.former), node=short(self.node))
@@ -77,7 +78,7 @@ def merged(first: Iterable[Move], second: Iterable[Move]) -> list[Move]:
         if distances := [(abs(each.at - one.at), n) for n, each in enumerate(unmatched[one.name]) if _fits(one, each)]:
             same = unmatched[one.name].pop(min(distances)[1])
             fuller = same if same.former and same.node else one
-            one = fuller._replace(at=same.at, clues=(*same.clues, *one.clues))
+            one = fuller._replace(at=same.at, clues=(*same.clues, *one.clues), why=same.why or one.why)
         found.append(one)
     return sorted([*found, *(one for rest in unmatched.values() for one in rest)], key=attrgetter("at", "name"))
 

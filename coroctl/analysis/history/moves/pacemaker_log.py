@@ -8,6 +8,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.history.moves.move import Kind, Move, is_single
+from coroctl.analysis.placement import with_partners
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Sequence
@@ -20,6 +21,8 @@ RECENT_S: Final = 600.0
 """If a node's log is missing, a resource may have been there in a longer pause than this."""
 SKEW_S: Final = 2.0
 """Clocks that differ by less are not corrected, so a stop may seem to follow the start on the next node."""
+REACTS_S: Final = 60.0
+"""How long after the change of an attribute a resource may have stopped because of it."""
 _ARRIVES: Final = ("start", "migrate_from", "promote")
 _LEAVES: Final = ("stop", "migrate_to", "demote")
 _FAILURES: Final = ("pcmk-action-failed", "pcmk-action-unexpected")
@@ -52,9 +55,21 @@ def pacemaker_moves(facts: Facts, resources: Sequence[ManagedResource]) -> Itera
     for sign in _on_hosts(signs, bundles):
         if sign.is_role or single.get(sign.name) or _CONTAINER.fullmatch(sign.name):
             tracks[sign.name, sign.is_role].append(sign._replace(node=facts.host(sign.node)))
+    changes = [one for one in clues if one.code == "pcmk-attribute"]
     for (name, _), track in tracks.items():
         shown = found[1] if (found := _CONTAINER.fullmatch(name)) else name
-        yield from _moves(shown, track, has_gaps=bool(facts.evidence.missing))
+        used = {each for one in with_partners(resources, [shown]) for each in one.attributes} if changes else set()
+        for move in _moves(shown, track, has_gaps=bool(facts.evidence.missing)):
+            yield move._replace(why=_why(move, used, changes, facts))
+
+
+def _why(move: Move, used: set[str], changes: Sequence[Clue], facts: Facts) -> str:
+    """Return the loss of connectivity or health that came just before the resource left its node, if it is `used`."""
+    recent = (one.fields for one in changes if -SKEW_S <= move.earliest - one.at <= REACTS_S)
+    values = {one["attribute"]: one["value"] for one in recent if facts.host(one["node"]) == move.former}
+    bad = {name: ("#health", "red") if name.startswith("#") else (name, "0") for name in values}
+    lost = (name for name, (kind, value) in bad.items() if kind in used and values[name] == value)
+    return "; ".join(f"{name} is {values[name]} on {move.former}" for name in lost)
 
 
 def _sign(what: str, clue: Clue) -> _Sign:

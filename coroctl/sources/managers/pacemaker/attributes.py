@@ -5,7 +5,7 @@ from __future__ import annotations
 import operator
 from typing import TYPE_CHECKING, Final
 
-from coroctl.model import Factor, Fitness
+from coroctl.model import Factor, Fitness, ManagedResource
 from coroctl.sources.managers.pacemaker.elements import INFINITY, PROMOTED, has_flag, has_role, option, score
 
 if TYPE_CHECKING:
@@ -21,7 +21,7 @@ _COMPARE: Final = {
 
 def fitness(told: Element, configuration: Element, hidden: Element) -> Iterator[Fitness]:
     """Yield the nodes that have such attributes. `hidden`: the CIB's, since crm_mon omits those that begin with #."""
-    used = {one.get(key) for one in configuration.iter() for key in ("attribute", "score-attribute", "node-attribute")}
+    used = _used_in(configuration)
     base, colours = _health_scores(configuration)
     listed = {node.get("name"): [*node] for node in told.iterfind("node_attributes/node")}
     for node in told.iterfind("nodes/node[@online='true']"):
@@ -44,6 +44,11 @@ def fitness(told: Element, configuration: Element, hidden: Element) -> Iterator[
         )
         if found != Fitness(name):
             yield found
+
+
+def _used_in(element: Element) -> set[str]:
+    keys = ("attribute", "score-attribute", "node-attribute")
+    return {one.get(key, "") for one in element.iter() for key in keys} - {"", *_BUILT_IN}
 
 
 def _health_scores(configuration: Element) -> tuple[int, dict[str, int]]:
@@ -71,21 +76,32 @@ class Factors:
         known = {one.name: dict(one.attributes) for one in nodes}
         online = (node.get("name", "") for node in told.iterfind("nodes/node[@online='true']"))
         self._values = {name: {**known.get(name, {}), "#uname": name} for name in online}
+        self._has_strategy = bool(_health_scores(configuration)[1])
+        self._used: dict[str, set[str]] = {}
+        for one in configuration.iterfind("constraints/rsc_location"):
+            self._used.setdefault(one.get("rsc", ""), set()).update(*(_used_in(self._resolved(rule)) for rule in one))
         self._found: dict[str, list[Factor]] = {}
         for name, factor in (*self._bans(told), *self._preferences()):
             self._found.setdefault(name, []).append(factor)
 
-    def of(self, names: Sequence[str]) -> tuple[Factor, ...]:
-        """`names`: a primitive, and then what contains it."""
+    def added_to(self, row: ManagedResource, names: Sequence[str]) -> ManagedResource:
+        """`names`: the primitive, and then what contains it."""
         found = [factor for name in names for factor in self._found.get(name, ())]
-        if self._unhealthy and not self.is_set("allow-unhealthy-nodes", names):
+        used = {each for name in names for each in self._used.get(name, ())}
+        if self._has_strategy and not self.enabler("allow-unhealthy-nodes", names):
             found += (Factor(one.name, "health", one.rating, one.score) for one in self._unhealthy)
-        return tuple(dict.fromkeys(found))
+            used.add(HEALTH)
+        return row._replace(factors=tuple(dict.fromkeys(found)), attributes=tuple(sorted(used)))
 
-    def is_set(self, meta_attribute: str, names: Sequence[str]) -> bool:
-        owners = (*map(self._elements.get, names), self._configuration.find("rsc_defaults"))
-        sets = (each for one in owners if one is not None for each in one.iterfind("meta_attributes"))
-        return option(self._configuration, sets, meta_attribute).lower() in ("true", "yes", "y", "on", "1")
+    def enabler(self, meta_attribute: str, names: Sequence[str]) -> str:
+        """Return which of `names` turns an option on, the outermost for a default; empty if it is off."""
+        owners = [(name, self._elements.get(name)) for name in names]
+        for name, one in (*owners, (names[-1], self._configuration.find("rsc_defaults"))):
+            if one is not None and (
+                value := option(self._configuration, one.iterfind("meta_attributes"), meta_attribute)
+            ):
+                return name if value.lower() in ("true", "yes", "y", "on", "1") else ""
+        return ""
 
     def _bans(self, told: Element) -> Iterator[tuple[str, Factor]]:
         for ban in told.iterfind("bans/ban"):

@@ -43,9 +43,9 @@ def resources(
     for one in found:
         row = instances.detailed(_explained(_row(one, nodes), one, told, nodes, obstacle), one, told, bans)
         names = [one.name, *map(id_of, reversed(one.around))]
-        row = row._replace(factors=factors.of(names))
+        row = factors.added_to(row, names)
         if row.state == "unmanaged":
-            row = _unmanaged(row, told, nodes, in_maintenance=factors.is_set("maintenance", names))
+            row = _unmanaged(row, told, nodes, factors.enabler("maintenance", names))
         elif row.cause == "no-node" or (row.cause == "unknown" and not is_busy):
             row = _kept_off(row, one, told, nodes)
         row = rows[one.name] = _counted(row, one, told, configuration, nodes)
@@ -73,10 +73,12 @@ def shortfalls(
     """Yield the problems of clones and bundles that run, but with too few instances."""
     if is_in_transition(told):
         return
-    online = {name: state for name, state in nodes.items() if state == "online"}  # The others have their own alarms.
     for row, one in zip(rows, find(told), strict=True):
         if row.state != "running" or not one.is_replicated:
             continue
+        # The other nodes have their own alarms.
+        unhealthy = {each.node for each in row.factors if each.cause == "health"} - {*row.nodes}
+        online = {name: state for name, state in nodes.items() if state == "online" and name not in unhealthy}
         if row.promoted and len(row.nodes) == 1 < len(nodes):
             yield "no-standby", row.name
         elif len(row.nodes) < instances.wanted(row, one, told, configuration, online):
@@ -193,14 +195,12 @@ def _explained(
     return row._replace(cause="unknown")
 
 
-def _unmanaged(
-    row: ManagedResource, told: Element, nodes: Mapping[str, str], *, in_maintenance: bool
-) -> ManagedResource:
+def _unmanaged(row: ManagedResource, told: Element, nodes: Mapping[str, str], in_maintenance: str) -> ManagedResource:
     if told.find("summary/cluster_options[@maintenance-mode='true']") is not None:
         return row._replace(cause="maintenance-mode")
     if resting := [name for name in row.nodes if nodes.get(name) == "maintenance"]:
         return row._replace(cause="node-maintenance", detail=", ".join(resting))
-    return row._replace(cause="maintenance") if in_maintenance else row
+    return row._replace(cause="maintenance", detail=in_maintenance) if in_maintenance else row
 
 
 def _kept_off(row: ManagedResource, one: Found, told: Element, nodes: Mapping[str, str]) -> ManagedResource:

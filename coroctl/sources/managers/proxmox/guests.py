@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.forecast.proxmox_files import is_true, number_of, settings, usage
 from coroctl.analysis.forecast.proxmox_ha import Ha, gathered
 from coroctl.analysis.forecast.proxmox_needs import DOUBTS
+from coroctl.analysis.workloads import with_labels
 from coroctl.catalogue.forecast import sentence
 from coroctl.model import Guest, Loss
 
@@ -77,5 +78,5 @@ def with_losses(manager: Manager, texts: Texts, online: set[str]) -> Manager:
         if fate.why and ha.guests[fate.name].state != "stopping":
             lost.setdefault((fate.source, fate.why.code, fate.why.fields.get("detail", "")), []).append(fate.name)
     if not lost and (doubts := gathered(fates, DOUBTS)):
-        raise ValueError(sentence(doubts[0], {}))
+        raise ValueError(sentence(doubts[0]._replace(fields=with_labels(manager, doubts[0].fields)), {}))
     return manager._replace(losses=tuple(Loss(node, tuple(names), *why) for (node, *why), names in lost.items()))
