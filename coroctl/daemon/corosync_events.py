@@ -11,6 +11,7 @@ import select
 import threading
 import time
 from contextlib import ExitStack
+from itertools import product
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.worker_thread import unexpected
@@ -34,13 +35,18 @@ BUSY_S = 0.2
 _ANY_CHANGE = TrackType.ADD | TrackType.DELETE | TrackType.MODIFY | TrackType.PREFIX
 READ_AGAIN_S = 2.0
 """Seconds within which corosync also reads a file that arrives just after a reload was requested."""
+CONNECTED_S = 2.0
+"""Seconds between two looks at whether the links are up, which corosync does not announce."""
 LINKS_S = 30.0
-"""Seconds between two looks at the links, whose changes corosync does not report."""
+"""Seconds between two looks at their latencies, for the records."""
 _LINKS = 8
 """knet has at most so many links to a node."""
 _RELOADING = "config.reload_in_progress"
 _TIMEOUTS = ("runtime.config.totem.token", "runtime.config.totem.consensus")
 _VERSION = "totem.config_version"
+
+Wire = tuple[NodeId, int]
+"""A link: the other node, and its number."""
 
 
 class View(NamedTuple):
@@ -73,11 +79,17 @@ class Gone(NamedTuple):
 class Links(NamedTuple):
     """The state of the links to the members; empty if this corosync or its transport does not report it."""
 
-    latencies: Mapping[tuple[NodeId, int], int | None]
+    latencies: Mapping[Wire, int | None]
     """For each node and number of a link: knet's running average in microseconds; None while the link is down."""
 
 
-CorosyncEvent = View | Reloaded | Gone | Links
+class Connected(NamedTuple):
+    """Whether each link to a member is up."""
+
+    links: Mapping[Wire, bool]
+
+
+CorosyncEvent = View | Reloaded | Gone | Links | Connected
 
 
 class Corosync:
@@ -121,7 +133,7 @@ class Corosync:
             fds = [*session.fds(), self._wake_read]
             self._report(session)
             while not self._stopping.is_set():
-                select.select(fds, [], [], BUSY_S if session.unread else LINKS_S)
+                select.select(fds, [], [], BUSY_S if session.unread else CONNECTED_S)
                 self._report(session)
         return True
 
@@ -156,6 +168,8 @@ class _Session:
         self._last: View | None = None
         """The last membership, without votes: a reload changes them, too."""
         self._links_at = 0.0
+        self._wires: tuple[Wire, ...] | None = None
+        """The links that exist; None after a change of the members or the configuration."""
 
     def fds(self) -> tuple[int, int]:
         return self._quorum.fd_get(), self._cmap.fd_get()
@@ -166,14 +180,26 @@ class _Session:
         yield from views
         self._last = views[-1] if views else self._last
         self.unread = reloaded = self._configured()
+        self._wires = None if views or reloaded else self._wires
         if reloaded:
             yield self._reloaded()
             self.unread = False
         if self._last is not None and (views or reloaded):
             yield self._with_votes(self._last)
-        if self._last is not None and time.monotonic() >= self._links_at:
-            self._links_at = time.monotonic() + LINKS_S / 2
-            yield Links(dict(_links(self._stats, self._last.members)) if self._stats is not None else {})
+        if self._last is not None:
+            yield from self._look_at_links(self._last.members)
+
+    def _look_at_links(self, members: frozenset[NodeId]) -> Iterator[CorosyncEvent]:
+        """Each link costs a call, so most looks ask only for those that the last one has found."""
+        is_due = time.monotonic() >= self._links_at
+        wanted = product(members, range(_LINKS)) if is_due or self._wires is None else self._wires
+        connected = dict(_counters(self._stats, wanted, "connected")) if self._stats is not None else {}
+        self._wires = tuple(connected)
+        yield Connected({wire: bool(up) for wire, up in connected.items()})
+        if is_due:
+            self._links_at = time.monotonic() + LINKS_S
+            latencies = _counters(self._stats, connected, "latency_ave") if self._stats is not None else ()
+            yield Links({wire: us if connected[wire] else None for wire, us in latencies})
 
     def _configured(self) -> bool:
         """Return True if a reload has ended, or if an announced configuration is still unread."""
@@ -208,18 +234,15 @@ class _Session:
         return view._replace(present=info.total_votes, needed=info.quorum, expected=info.node_expected_votes)
 
 
-def _links(stats: Cmap, members: Iterable[NodeId]) -> Iterator[tuple[tuple[NodeId, int], int | None]]:
-    """Yield each link to a member with its latency. No error but the loss of corosync may end the session."""
-    for node in members:
-        for link in range(_LINKS):
-            key = f"stats.knet.node{node}.link{link}"
-            try:
-                connected, latency = stats.get(f"{key}.connected"), stats.get(f"{key}.latency_ave")
-            except (CorosyncLost, CorosyncBusy):
-                raise
-            except CorosyncError:  # mostly: there is no such link
-                continue
-            yield (node, link), int(latency) if connected else None
+def _counters(stats: Cmap, links: Iterable[Wire], name: str) -> Iterator[tuple[Wire, int]]:
+    """Yield those of the links that exist, with a counter. No error but the loss of corosync may end the session."""
+    for node, number in links:
+        try:
+            yield (node, number), int(stats.get(f"stats.knet.node{node}.link{number}.{name}"))
+        except (CorosyncLost, CorosyncBusy):
+            raise
+        except CorosyncError:  # mostly: there is no such link
+            continue
 
 
 def _statistics(stack: ExitStack) -> Cmap | None:

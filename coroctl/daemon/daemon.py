@@ -21,7 +21,7 @@ from coroctl.daemon.control.change_requests import ChangeRequests, DaemonParts
 from coroctl.daemon.control.forecaster import Forecaster
 from coroctl.daemon.control.server import Sockets
 from coroctl.daemon.core_loop import Adapters, CoreLoop
-from coroctl.daemon.corosync_events import Corosync, CorosyncEvent, Gone, Links, Reloaded, View
+from coroctl.daemon.corosync_events import Connected, Corosync, CorosyncEvent, Gone, Links, Reloaded, View
 from coroctl.daemon.downtime_meter import DowntimeMeter
 from coroctl.daemon.event_log.cluster_events import ClusterEvents
 from coroctl.daemon.facts import facts_of, report_of
@@ -300,13 +300,17 @@ class Daemon:
             case Gone(why):
                 if self.view is not None:
                     self.reporter.note("corosync-lost", why=why)
-                self.view = None
+                self.view, self.links = None, OwnLinks()
                 self.core_loop.post_event(events.CorosyncGone())
             case Reloaded():
                 self._tasks.begin(self.file.reread(event))
-            case Links(latencies):
-                self.links = OwnLinks(latencies, clock.now_us())
-                self._share_soon()
+            case Connected(look):
+                before, membership_ms = self.links, self.view.membership_ms if self.view else 0
+                self.links = before.after(look, clock.now_us(), membership_ms * 1000)
+                if self.links.states != before.states:
+                    self._share_soon()
+            case Links():
+                pass
 
     def _configured(self, settings: Settings) -> None:
         """Switch the other parts to the file that the core has adopted."""

@@ -33,7 +33,7 @@ from coroctl.decision.vms.facts import facts_of
 from coroctl.demo.records import SAMPLE_S, RecordingCluster
 from coroctl.demo.story import ENCORE_S, NIGHT, PRIOS, STORY, Act, populated
 from coroctl.errors import CoroctlError
-from coroctl.model import Link, Mastership, Node, NodeId, NodeStatus, Snapshot, Source
+from coroctl.model import Link, LinkPeers, Mastership, Node, NodeId, NodeStatus, Snapshot, Source
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.cluster import Cluster, edited
 from coroctl.sources.corolistener.client import Outcome
@@ -308,7 +308,9 @@ def snapshot(cluster: Cluster, histories: Mapping[NodeId, RecentHistory] | None 
         work = (*cluster.work[observer.node].own, *cluster.slot.work(time.monotonic()))
         facts = facts._replace(mastership=facts.mastership._replace(work=work), reports=cluster.reports())
     told = snapshot_of(status(observer.state, _clock(observer), facts))
-    nodes = tuple(one._replace(links=_links(observer, one.nodeid)) for one in told.nodes)
+    nodes = tuple(
+        one._replace(links=_links(observer, one.nodeid), own_links=_reported(cluster, one)) for one in told.nodes
+    )
     return told._replace(source=Source.SIMULATION, nodes=nodes, gaps=())
 
 
@@ -319,6 +321,15 @@ def _links(observer: SimNode, node: NodeId) -> tuple[Link, ...]:
     is_up = cluster.sim_nodes[node].powered and cluster.network.hears(observer.node, node)
     latency_us = cluster.network.fastest + cluster.network.spread // 2
     return (Link(0, f"10.0.0.{observer.node}", f"10.0.0.{node}", True, is_up, None, latency_us, None, None),)
+
+
+def _reported(cluster: Cluster, node: Node) -> tuple[LinkPeers, ...] | None:
+    """Return the links in a node's heartbeats. A last link that is down costs the membership before it is reported."""
+    own = cluster.sim_nodes[node.nodeid]
+    if own.state is None or node.hears is None:
+        return None
+    members = sorted(own.state.environment.members)
+    return (LinkPeers(0, tuple(other for other in members for link in _links(own, other) if link.connected)),)
 
 
 def _status(node: SimNode) -> Json:

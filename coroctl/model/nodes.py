@@ -62,6 +62,8 @@ class LinkPeers(NamedTuple):
     number: int
     connected: tuple[NodeId, ...] = ()
     down: tuple[NodeId, ...] = ()
+    flaps: tuple[tuple[NodeId, int], ...] = ()
+    """The members to which it has failed and come back more than once in the last 10 minutes, and how often."""
 
 
 class Reachability(NamedTuple):

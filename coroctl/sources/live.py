@@ -197,7 +197,11 @@ def _keep_links(snapshot: Snapshot, known: Snapshot | None) -> Snapshot:
     """Copy links, token and pauses from the last snapshot, until they are read again."""
     if known is None:
         return snapshot
-    links = {node.nodeid: node.links for node in known.nodes}
+    joined = {node.nodeid for node in snapshot.nodes if node.status is NodeStatus.JOINED}
+    # The links of a node that has just joined were down, but no longer are.
+    links = {
+        one.nodeid: one.links for one in known.nodes if one.status is NodeStatus.JOINED or one.nodeid not in joined
+    }
     nodes = tuple(node._replace(links=links.get(node.nodeid, ())) for node in snapshot.nodes)
     return snapshot._replace(nodes=nodes, token=known.token, pauses=known.pauses)
 

@@ -10,6 +10,7 @@ from coroctl.model import (
     Configuration,
     Lease,
     Link,
+    LinkPeers,
     Mastership,
     Node,
     NodeId,
@@ -85,6 +86,25 @@ def with_reachability(rows: Mapping[NodeId, tuple[NodeId, ...] | None], snapshot
         received = None if heard is None else tuple(Reachability(other, 90) for other in heard)
         snapshot = changed(nodeid, snapshot, hears=received)
     return snapshot
+
+
+def reporting(
+    *down: tuple[int, int, int], local: NodeId = ONE, silent: tuple[int, ...] = (), size: int = 3
+) -> Snapshot:
+    """The cluster as `local` sees it. All but the `silent` report their links. `down`: two nodes, a link."""
+    every = [NodeId(one) for one in range(1, size + 1)]
+
+    def one(own: NodeId) -> Node:
+        others = [other for other in every if other != own]
+        lost = [tuple(to for to in others if (*sorted((own, to)), number) in down) for number in (0, 1)]
+        told = tuple(LinkPeers(n, tuple(to for to in others if to not in lost[n]), lost[n]) for n in (0, 1))
+        links = tuple(link(n, own)._replace(local=f"10.{n}.0.{local}", connected=local not in lost[n]) for n in (0, 1))
+        hears = tuple(Reachability(other, 90) for other in others)
+        return node(own)._replace(
+            links=() if own == local else links, own_links=None if own in silent else told, hears=hears
+        )
+
+    return WELL._replace(local=local, nodes=tuple(map(one, every)))
 
 
 def found(snapshot: Snapshot, kind: Kind) -> list[Alarm]:

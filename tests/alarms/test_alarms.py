@@ -146,7 +146,7 @@ def test_a_starved_corosync_is_told_for_ten_minutes() -> None:
 def test_a_link_that_is_down() -> None:
     one_left = changed(TWO, links=(link(0, TWO), link(1, TWO)._replace(connected=False)))
     alarm = only(one_left, Kind.LINK)
-    assert (alarm.severity, alarm.text) == (Severity.WARNING, "link 1 to n2 is down; 1 other link still up")
+    assert (alarm.severity, alarm.text) == (Severity.WARNING, "link 1 between n1 and n2 is down")
     assert "10.1.0.1 to 10.1.0.2" in alarm.todo
     none_left = changed(TWO, links=(link(0, TWO)._replace(connected=False),))
     assert only(none_left, Kind.LINK).severity is Severity.CRITICAL

@@ -78,7 +78,7 @@ WAITS = WELL._replace(vm_summary=VmSummary(3, (Wait(TWO, "confirm-dead: no fenci
         pytest.param(
             changed(TWO, links=(link(0, TWO), link(1, TWO)._replace(connected=False))),
             State.AT_RISK,
-            "n1 serves 10.0.0.100, but link 1 to n2 is down; 1 other link still up",
+            "n1 serves 10.0.0.100, but link 1 between n1 and n2 is down",
             id="a warning",
         ),
         pytest.param(

@@ -106,7 +106,7 @@ def test_how_the_token_does() -> None:
 def test_nodes_in_columns() -> None:
     header, one, two = (text.split() for text in status.lines(WELL)[-3:])
     assert header == ["ID", "NAME", "ADDRESS", "STATE", "ROLE", "PRIO", "VOTES", "LINKS", "CONFIG"]
-    assert one == ["1", "n1", "10.0.0.1", "online", "-", "100", "1", "-", "7"]
+    assert one == ["1", "n1", "10.0.0.1", "online", "-", "100", "1", "1/2", "7"]
     assert two == ["2", "n2", "10.0.0.1", "online", "-", "100", "1", "1/2", "7"]
 
 

@@ -417,7 +417,7 @@ def test_what_a_peer_reports_reaches_the_model_while_it_is_heard() -> None:
 
 
 def test_own_links_are_known_only_to_members_and_from_a_recent_look() -> None:
-    links = OwnLinks({(TWO, 0): 0, (TWO, 1): None, (THREE, 0): 80}, SECOND)
+    links = OwnLinks({(TWO, 0): True, (TWO, 1): False, (THREE, 0): True}, at=SECOND)
     assert links.to(frozenset({TWO}), SECOND) == (LinkPeers(0, (TWO,)), LinkPeers(1, (), (TWO,)))
     assert links.to(ALL, 2 * SECOND + VALID_US) is None
     assert OwnLinks().to(ALL, 0) is None

@@ -21,7 +21,9 @@ def on_link_0(*hosts):
 @pytest.fixture(scope="module")
 def snapshot():
     addresses = [(f"10.0.0.{node}", f"10.0.1.{node}") for node in (1, 2, 3)]
-    return with_nodes(report(running())[0], addresses=addresses, links=[()] * 3, attachments=on_link_0(1, 2, 3))
+    return with_nodes(
+        report(running())[0], addresses=addresses, links=[()] * 3, own_links=[None] * 3, attachments=on_link_0(1, 2, 3)
+    )
 
 
 def test_the_master_hands_over_and_the_downtime_begins_with_the_failure(snapshot):

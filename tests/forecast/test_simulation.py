@@ -171,7 +171,7 @@ def test_a_node_that_loses_its_only_link_is_fenced(state):
 
 
 def test_a_second_link_hides_the_loss_of_the_first(state):
-    snapshot = with_nodes(state[0], addresses=[("a", "b")] * 3, links=[()] * 3)
+    snapshot = with_nodes(state[0], addresses=[("a", "b")] * 3, links=[()] * 3, own_links=[None] * 3)
     assert codes(forecast(snapshot, state[1], Question(link=0)).unknowns) == ["link-unknown"]
     snapshot = with_nodes(snapshot, attachments=[(Attachment("10.0.0.100"),)] * 3)
     assert forecast(snapshot, state[1], Question(link=0)).outcome is Outcome.UNAFFECTED

@@ -28,7 +28,7 @@ LINK = Link(0, "a", "b", True, True, 1446, 100, 1, 0)
 ONE = Node(NodeId(1), "n1", "10.0.0.1", NodeStatus.JOINED, Role.MASTER, 100, config_version=7)
 TWO = Node(NodeId(2), "n2", "10.0.0.2", NodeStatus.JOINED, Role.SLAVE, 40, config_version=7, links=(LINK,))
 QUORUM = Quorum(2, 2, 2, 2, ("Quorate",), "1.a")
-WELL = Snapshot(Source.COROSYNC, Availability.ANSWERED, "c", (ONE, TWO), True, quorum=QUORUM)
+WELL = Snapshot(Source.COROSYNC, Availability.ANSWERED, "c", (ONE, TWO), True, local=ONE.nodeid, quorum=QUORUM)
 
 
 def events_between(before: Snapshot | None, after: Snapshot) -> list[tuple[Severity, str]]:
@@ -67,8 +67,8 @@ def test_quorum_is_lost_and_back() -> None:
 
 def test_a_link_of_a_living_node() -> None:
     cut = with_two(links=(LINK._replace(connected=False),))
-    assert events_between(WELL, cut) == [(Severity.WARNING, "link 0 to n2 is down")]
-    assert events_between(cut, WELL) == [(Severity.OK, "link 0 to n2 is up")]
+    assert events_between(WELL, cut) == [(Severity.WARNING, "link 0 between n1 and n2 is down")]
+    assert events_between(cut, WELL) == [(Severity.OK, "link 0 between n1 and n2 is up")]
 
 
 def test_roles_priorities_and_configuration() -> None:

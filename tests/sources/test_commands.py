@@ -117,7 +117,7 @@ def test_a_faulty_ring_of_corosync_2_is_a_broken_link(monkeypatch: pytest.Monkey
     [later] = [text for words, text, _ in adapters.said if words == "corosync-cmapctl runtime.totem.pg.mrp.rrp"]
     assert "rrp.1.faulty (u8) = 1" in later
     adapters.said = [(words, text + later, code) for words, text, code in adapters.said]
-    assert [alarm.text for alarm in found(tools.ask(5), Kind.LINK)] == ["link 1 to n2 is down; 1 other link still up"]
+    assert [alarm.text for alarm in found(tools.ask(5), Kind.LINK)] == ["link 1 between n1 and n2 is down"]
 
 
 def test_corosync_2_uses_udp_if_nothing_else_is_configured(monkeypatch: pytest.MonkeyPatch) -> None:

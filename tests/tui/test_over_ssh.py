@@ -4,18 +4,18 @@ from coroctl.analysis.alarms.samples import LinkSamples
 from coroctl.model import Cause, Configuration, ManagedNode, ManagedResource, Manager
 from coroctl.sources.remote.answer import Answer
 from coroctl.sources.remote.views import combined
-from coroctl.tui.presenters import both_ends, config_file, node
+from coroctl.tui.presenters import config_file, links, node
 from tests.alarms.outside import CONF, answer, everybody
 
 REFUSED = Answer("n3", 3, problem=Cause("login-refused"))
 
 
-def test_a_node_shows_its_own_links_if_it_answers():
+def test_a_node_shows_its_links_from_either_end():
     snapshot = combined([*everybody(down=[(2, 3, 1)])[:2], REFUSED])
-    rows, count = both_ends.of_node(snapshot, 2, LinkSamples())
-    assert [row.cells[0].text for row in rows] == ["n1", "n1", "n3", "n3"]
-    assert count[0].text == "1 of 4 down"
-    assert both_ends.of_node(snapshot, 3, LinkSamples()) is None
+    _, rows, count = links.table(snapshot, LinkSamples(), 2)
+    assert [row.cells[1].text for row in rows] == ["n3", "n1", "n1", "n3"]
+    assert count[0].text == "1 down, 3 up"
+    assert links.table(snapshot, LinkSamples(), 3).summary == count, "the other ends report them"
 
 
 def test_a_node_shows_its_resources():

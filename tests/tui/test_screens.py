@@ -16,7 +16,7 @@ from coroctl.tui.screens.links import LinksScreen
 from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl_widgets import Band, LiveTable, Notes
-from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed, link, with_reachability
+from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed, link, reporting, with_reachability
 from tests.tui.feeds import ByHand, console_of
 
 if TYPE_CHECKING:
@@ -141,7 +141,10 @@ async def test_open_screens_follow_the_cluster(stage: Stage) -> None:
         stage.feed.say(BROKEN)
         await pilot.pause()
         assert lines(stage.console, "findings") == [
-            "one-way network fault: n2 receives no heartbeats from n3, the reverse works"
+            "link 1 between n1 and n3 is down",
+            "one-way network fault: n2 receives no heartbeats from n3, the reverse works",
+            "link 0 to n3 has a latency of 40.0 ms; the median of all links is 0.3 ms",
+            "no report from n2 and n3",
         ]
 
 
@@ -165,7 +168,7 @@ async def test_a_screen_may_be_opened_before_there_are_data(stage: Stage) -> Non
         for key in ("l", "a"):
             await pilot.press(key, "escape")
         await stage.show(pilot, WELL, "l")
-        assert stage.console.screen.query_one("#links", LiveTable).cursor_key == f"{TWO}.0"
+        assert stage.console.screen.query_one("#links", LiveTable).cursor_key == f"{TWO}.0.1"
 
 
 async def test_the_matrix_leads_to_its_nodes(stage: Stage) -> None:
@@ -256,8 +259,20 @@ async def test_without_corolistener_the_matrix_says_what_it_lacks(stage: Stage) 
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, BARE, "l")
         told = lines(stage.console, "findings")
-        assert told[0] == "links: transport udpu does not tell"
-        assert told[1].startswith("only this node's links are known")
+        assert told == ["links: transport udpu does not tell"]
+        await stage.show(pilot, with_reachability({ONE: None, TWO: None, THREE: None}))
+        assert lines(stage.console, "findings")[0].startswith("only this node's links are known")
+
+
+async def test_a_bad_link_is_in_sight_with_its_addresses_and_on_a_large_terminal_with_its_event(stage: Stage) -> None:
+    async with stage.console.run_test(size=(80, 24)) as pilot:
+        await stage.show(pilot, reporting(size=20), "l")
+        await stage.show(pilot, reporting((17, 19, 1), size=20))
+        assert "DOWN  10.1.0.17 > 10.1.0.19" in text(stage.console)
+        assert "Events" not in text(stage.console)
+        await pilot.resize_terminal(140, 45)
+        await pilot.pause()
+        assert "link 1 between n17 and n19 is down" in text(stage.console).partition("Events of links")[2]
 
 
 async def test_without_corolistener_no_action_is_offered(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -7,10 +7,12 @@ import pytest
 from coroctl.analysis.alarms.samples import LinkSamples
 from coroctl.model import Configuration, NodeId, NodeStatus, Qdevice, Reachability, Snapshot, Token
 from coroctl.tui.presenters import node
-from coroctl.tui.presenters.links import findings, heat, matrix, milliseconds, rows
+from coroctl.tui.presenters.connectivity import findings, heat, matrix
+from coroctl.tui.presenters.links import milliseconds, node_cells, problems, table
 from coroctl_widgets import Tone
-from tests.alarms.build import ONE, THREE, TWO, WELL, changed, link, with_reachability
+from tests.alarms.build import ONE, THREE, TWO, changed, link, reporting, with_reachability
 
+WELL = reporting()
 DOWN = link(0, TWO)._replace(connected=False)
 
 
@@ -24,11 +26,14 @@ def test_one_row_has_numbers_the_others_words() -> None:
 
 
 def test_a_one_way_cut_is_marked_at_both_ends() -> None:
-    assert cells(with_reachability({TWO: (ONE,)}))[1:] == [["ok", "-", "no"], ["ok", "ok!", "-"]]
+    assert cells(with_reachability({TWO: (ONE,)}, WELL))[1:] == [["ok", "-", "no"], ["ok", "ok!", "-"]]
 
 
 def test_a_cut_of_two_that_a_third_hears() -> None:
-    assert cells(with_reachability({TWO: (ONE,), THREE: (ONE,)}))[1:] == [["ok", "-", "SPLIT"], ["ok", "SPLIT", "-"]]
+    assert cells(with_reachability({TWO: (ONE,), THREE: (ONE,)}, WELL))[1:] == [
+        ["ok", "-", "SPLIT"],
+        ["ok", "SPLIT", "-"],
+    ]
 
 
 def test_heartbeats_count_for_more_than_links() -> None:
@@ -38,7 +43,7 @@ def test_heartbeats_count_for_more_than_links() -> None:
 def test_of_many_nodes_the_sick_ones_come_first() -> None:
     numbers = [NodeId(number) for number in range(1, 41)]
     hears = tuple(Reachability(other, 90) for other in numbers)
-    nodes = [WELL.nodes[number > 1]._replace(nodeid=number, name=f"n{number}", hears=hears) for number in numbers]
+    nodes = list(reporting(size=40).nodes)
     nodes[29] = nodes[29]._replace(status=NodeStatus.LEFT, links=(), hears=None)
     nodes[19] = nodes[19]._replace(hears=None)
     # These two do not hear each other, and all others hear both.
@@ -65,11 +70,11 @@ def test_of_many_nodes_the_sick_ones_come_first() -> None:
 @pytest.mark.parametrize(
     ("links", "status", "text", "tone"),
     [
-        ((DOWN, link(1, TWO)), NodeStatus.JOINED, "0.30!", Tone.WARN),
+        ((DOWN, link(1, TWO)), NodeStatus.JOINED, "0:down", Tone.WARN),
         ((DOWN,), NodeStatus.JOINED, "DOWN", Tone.BAD),
         ((DOWN,), NodeStatus.LEFT, "DOWN", Tone.DIM),
-        ((link(0, TWO)._replace(latency_us=None),), NodeStatus.JOINED, "up", Tone.NORMAL),
-        ((), NodeStatus.JOINED, "ok", Tone.GOOD),
+        ((link(0, TWO)._replace(latency_us=None),), NodeStatus.JOINED, "ok", Tone.NORMAL),
+        ((), NodeStatus.JOINED, "heard", Tone.DIM),
     ],
 )
 def test_links_of_this_node(links: tuple[object, ...], status: NodeStatus, text: str, tone: Tone) -> None:
@@ -78,9 +83,12 @@ def test_links_of_this_node(links: tuple[object, ...], status: NodeStatus, text:
 
 
 def test_what_is_not_told_is_a_question_and_says_so() -> None:
-    silent = with_reachability({TWO: None})
-    assert cells(silent)[1] == ["?", "-", "?"]
-    assert [note.text for note in findings(silent, ())] == ["no report from n2"]
+    silent = with_reachability({TWO: None}, reporting(silent=(2, 3)))
+    assert cells(silent)[1:] == [["ok", "-", "?"], ["ok", "heard", "-"]]
+    assert [note.text for note in findings(silent, ())] == ["no report from n2 and n3"]
+    assert table(silent, LinkSamples()).summary[0].text == "4 up, 2 not seen from here"
+    assert node_cells(silent)[TWO][:2] == ("2/2?", Tone.DIM)
+    assert [note.text for note in problems(silent, TWO)] == ["its links to n3 are not seen from here"]
     assert findings(WELL, ()) == ()
 
 
@@ -93,9 +101,17 @@ def test_numbers() -> None:
 def test_the_table_has_a_row_a_link() -> None:
     memory = LinkSamples()
     memory.take(WELL, 1.0)
-    assert [row.key for row in rows(WELL.nodes, memory)] == ["2.0", "2.1", "3.0", "3.1"]
-    [row] = rows((WELL.nodes[1]._replace(links=(DOWN,)),), memory)
-    assert [cell.text for cell in row.cells][1:4] == ["0", "○ DOWN", "-"]
+    assert [row.key for row in table(WELL, memory).rows] == ["2.0.1", "2.1.1", "3.0.1", "3.1.1", "3.0.2", "3.1.2"]
+    row = table(reporting((1, 2, 0)), memory).rows[0]
+    assert [cell.text for cell in row.cells][2:6] == ["0", "○ DOWN", "10.0.0.1 > 10.0.0.2", "-"]
+
+
+def test_a_link_between_two_other_nodes_comes_first_with_both_addresses() -> None:
+    snapshot = reporting((2, 3, 1))
+    row = table(snapshot, LinkSamples()).rows[0]
+    assert [cell.text for cell in row.cells][:5] == ["n2", "n3", "1", "○ DOWN", "10.1.0.2 > 10.1.0.3"]
+    assert cells(snapshot)[1] == ["ok", "-", "1:down"]
+    assert [note.text for note in problems(snapshot, THREE)] == ["link 1 to n2 is down (10.1.0.3 to 10.1.0.2)"]
 
 
 def test_the_configuration_of_this_node_and_its_file() -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.alarms import cluster, corolistener, links, managers, vms, work
+from coroctl.analysis.alarms import cluster, corolistener, links, managers, pairs, vms, work
 from coroctl.analysis.alarms.alarm import Alarm, Kind, worded
 from coroctl.analysis.alarms.verdict import ClusterVerdict, NextStep, State, judge, next_step
 from coroctl.catalogue.alarms import ROWS
@@ -83,6 +83,7 @@ def _everything(snapshot: Snapshot, now: float) -> list[Alarm]:
         found += cluster.nodes(snapshot)
         found += cluster.configuration(snapshot)
         found += cluster.starved(snapshot, now)
+        found += pairs.broken(snapshot)
         found += links.links(snapshot)
         found += links.token(snapshot)
         found += links.partitions(snapshot)

@@ -40,6 +40,9 @@ class PairLink(NamedTuple):
     def is_fault(self) -> bool:
         return self.expected and self.up is False
 
+    def other_than(self, end: NodeId) -> NodeId:
+        return self.pair[self.pair[0] == end]
+
     def arriving_at(self, receiver: NodeId) -> str:
         """Return the word for one direction in a matrix."""
         if self.deaf is not None:
@@ -53,6 +56,7 @@ class Tally(NamedTuple):
     up: int = 0
     total: int = 0
     is_partial: bool = False
+    has_fault: bool = False
 
     def __str__(self) -> str:
         return f"{self.up}/{self.total}{'?' * self.is_partial}" if self.total else "?" if self.is_partial else "-"
@@ -70,11 +74,6 @@ class LinkStates(NamedTuple):
     def between(self, one: NodeId, other: NodeId) -> tuple[PairLink, ...]:
         return self.pairs.get(_pair(one, other), ())
 
-    @property
-    def summary(self) -> str:
-        """The number of links in each state, such as ``1 down, 3 up, 2 not seen from here``."""
-        return counted(self.links)
-
 
 def link_states(snapshot: Snapshot) -> LinkStates:
     ends = measured(snapshot)
@@ -91,13 +90,16 @@ def link_states(snapshot: Snapshot) -> LinkStates:
 
 def measured(snapshot: Snapshot) -> dict[End, Link]:
     """Return the links that were read from a corosync: those of this node or, over ssh, of all that answer."""
-    seen = {snapshot.local: snapshot.nodes, **{own: view.nodes for own, view in current(snapshot).items()}}
+    if snapshot.local is None:
+        return {}
+    views = current(snapshot)  # If the main view is outdated, the others belong to another membership.
+    seen = [(own, view.nodes) for own, view in views.items() if snapshot.local in views]
     return {
         (own, node.nodeid, link.number): link
-        for own, nodes in seen.items()
+        for own, nodes in seen or [(snapshot.local, snapshot.nodes)]
         for node in nodes
         for link in node.links
-        if link.enabled and own is not None and own != node.nodeid
+        if link.enabled and own != node.nodeid
     }
 
 
@@ -115,6 +117,7 @@ def addresses(snapshot: Snapshot) -> dict[tuple[NodeId, int], str]:
 
 
 def counted(links: Sequence[PairLink]) -> str:
+    """Return the number of links in each state, such as ``1 down, 3 up, 2 not seen from here``."""
     states = Counter(link.up if link.expected else "offline" for link in links)
     words = ((False, "down"), (True, "up"), (None, "not seen from here"), ("offline", "to offline nodes"))
     text = ", ".join(f"{states[state]} {word}" for state, word in words if states[state])
@@ -209,4 +212,5 @@ def _tallies(nodes: Iterable[NodeId], links: Sequence[PairLink], present: Collec
 def _tally(links: Sequence[set[bool | None]]) -> Tally:
     working = [states for states in links if False not in states]
     total = len(links) if any(states != {None} for states in links) else 0
-    return Tally(sum(True in states for states in working), total, any(None in states for states in working))
+    is_partial = any(None in states for states in working)
+    return Tally(sum(True in states for states in working), total, is_partial, len(working) < len(links))

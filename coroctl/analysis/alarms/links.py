@@ -1,4 +1,4 @@
-"""Find alarms about the network: links that are down, slow or flapping, partial partitions, and the token. Pure."""
+"""Find alarms about the network: links that are narrow, slow or flapping, partial partitions, and the token. Pure."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.analysis.alarms.cluster import FLAPS
+from coroctl.analysis.alarms.pairs import reported_flaps
 from coroctl.model import Link, Node, NodeId, NodeStatus, Snapshot
 
 if TYPE_CHECKING:
@@ -35,13 +36,14 @@ MANY_RETRANSMITS: Final = 60
 
 
 def links(snapshot: Snapshot) -> Iterator[Finding]:
-    """Yield alarms about the links to members. Links to nodes that have left are down with their nodes."""
+    """Yield alarms about the quality of this node's links to members. `pairs` has those that are down."""
     members = _members(snapshot)
     latencies = [link.latency_us for node in members for link in node.links if link.connected and link.latency_us]
     usual = median(latencies) if len(latencies) >= COMPARABLE else None
+    told = {(node, end[2]) for end in reported_flaps(snapshot) if snapshot.local in end[:2] for node in end[:2]}
     for node in members:
         for link in node.links:
-            yield from _link(node, link, usual)
+            yield from _link(node, link, usual, is_told=(node.nodeid, link.number) in told)
     for node, link, mtu, most in _narrow(members):
         if mtu < NARROW * most:
             yield found("link.mtu", node.nodeid, link=link.number, mtu=mtu, most=most)
@@ -58,12 +60,11 @@ def _narrow(members: list[Node]) -> Iterator[tuple[Node, Link, int, int]]:
     return ((node, link, mtu, most[link.number]) for node, link, mtu in known if mtu < most[link.number])
 
 
-def _link(node: Node, link: Link, usual: float | None) -> Iterator[Finding]:
+def _link(node: Node, link: Link, usual: float | None, *, is_told: bool) -> Iterator[Finding]:
     ends = {"link": link.number, "local": link.local, "remote": link.remote}
-    if link.enabled and not link.connected:
-        others = sum(other.connected for other in node.links)
-        yield found("link" if others else "link/last", node.nodeid, others=others, **ends)
-    if link.recent_failures - node.recent_departures >= FLAPS:  # A node that leaves takes its links down.
+    if (
+        link.recent_failures - node.recent_departures >= FLAPS and not is_told
+    ):  # A node that leaves takes its links down.
         yield found("flapping", node.nodeid, count=link.recent_failures, **ends)
     # knet reports a long-term average, which the late replies around a failure inflate for minutes.
     latency = link.latency_us if link.connected and not link.recent_failures else None

@@ -1,159 +1,111 @@
-"""Judge each link from both of its ends, as hosts report them over ssh. Pure.
-
-knet calls a link connected while its pings are answered, so if packets are lost in one direction, both ends report it
-as down. Only the pings that still arrive at one end (`View.pinged`) show the direction.
-"""
+"""Make one alarm of the links that are down or flapping for one cause, in the same words on every node. Pure."""
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
-from enum import Enum
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections import Counter
+from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms.alarm import Finding, found
-from coroctl.analysis.alarms.sides import current, sides
+from coroctl.analysis.alarms.cluster import FLAPS
+from coroctl.analysis.alarms.link_states import addresses, hubs, link_states
+from coroctl.analysis.alarms.sides import sides
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator, Mapping
+    from collections.abc import Iterator, Mapping, Sequence
 
-    from coroctl.model import Link, NodeId, Snapshot
+    from coroctl.analysis.alarms.link_states import End, LinkStates, PairLink
+    from coroctl.model import NodeId, Snapshot
 
-    Pair = tuple[NodeId, NodeId]
-    """Two nodes, that with the lower ID first."""
+    Addresses = Mapping[tuple[NodeId, int], str]
 
 MANY_PAIRS: Final = 3
 """If a link is down between more pairs than this, they have a common cause, such as a switch."""
 
 
-class Reception(Enum):
-    """The state of a link in one direction. The values are the cells of the matrix."""
-
-    UP = "ok"
-    DOWN = "down"
-    """The link is down, in both directions or in one that is not known."""
-    NOTHING = "no"
-    """Packets are lost in this direction only."""
-    ONE_WAY = "ok!"
-    """Packets are lost in the other direction only."""
-
-
-class End(NamedTuple):
-    """A link as the node at one of its ends reports it."""
-
-    link: Link
-    pinged: int
-    """In how many readings more pings had arrived although the link was down."""
-
-
-def ends(snapshot: Snapshot) -> dict[Pair, dict[int, End]]:
-    """Map a reporting node and the node at the other end to their links, by number."""
-    known = {}
-    for own, view in current(snapshot).items():
-        pinged = {(node, number): rises for node, number, rises, _ in view.pinged}
-        for node in view.nodes:
-            enabled = (link for link in node.links if link.enabled)
-            if links := {link.number: End(link, pinged.get((node.nodeid, link.number), 0)) for link in enabled}:
-                known[own, node.nodeid] = links
-    return known
-
-
-def receives_nothing(known: Mapping[Pair, Mapping[int, End]], node: NodeId, other: NodeId, number: int) -> bool:
-    """Whether the link is known to work only from `node` to `other`.
-
-    One rise proves nothing: the first count may be from before the fault, and a repair reaches one end first.
-    """
-    near, far = known.get((node, other), {}).get(number), known.get((other, node), {}).get(number)
-    return bool(near and far and near.link.pings is not None and near.pinged <= 1 < far.pinged - near.pinged)
-
-
-def reception(known: Mapping[Pair, Mapping[int, End]], receiver: NodeId, sender: NodeId) -> dict[int, Reception]:
-    """Return what arrives at `receiver` on each of its links to `sender`; empty if neither of them reports links."""
-    near, far = known.get((receiver, sender), {}), known.get((sender, receiver), {})
-
-    def on(number: int) -> Reception:
-        if all(links[number].link.connected for links in (near, far) if number in links):
-            return Reception.UP
-        if receives_nothing(known, receiver, sender, number):
-            return Reception.NOTHING
-        return Reception.ONE_WAY if receives_nothing(known, sender, receiver, number) else Reception.DOWN
-
-    return {number: on(number) for number in sorted({*near, *far})}
-
-
 def broken(snapshot: Snapshot) -> Iterator[Finding]:
     """Yield one alarm for each fault: of a whole network, of one node's connection to it, or between two nodes."""
-    known = ends(snapshot)
-    if all(end.link.connected for links in known.values() for end in links.values()):
-        return
-    links = _expected(snapshot, known)
-    dead = {pair for pair, up in links.items() if not any(up.values())}
-    gone = _hubs(dead, links)
-    yield from (found("link/last", node) for node in gone)
+    states = link_states(snapshot)
+    for one in (*(_faults(snapshot, states) if states.faults else ()), *_flapping(snapshot, states)):
+        is_own = one.node == snapshot.local and "other" in one.fields and not snapshot.views
+        yield one._replace(node=one.fields["other"]) if is_own else one  # For programs, `node` is the far end.
+
+
+def reported_flaps(snapshot: Snapshot) -> dict[End, int]:
+    """Return the links that heartbeats report as flapping, the lower node first, with the higher count of both ends."""
+    counts = (
+        ((min(node.nodeid, other), max(node.nodeid, other), link.number), count)
+        for node in snapshot.nodes
+        for link in node.own_links or ()
+        for other, count in link.flaps
+        if count >= FLAPS
+    )
+    return dict(sorted(counts))
+
+
+def _flapping(snapshot: Snapshot, states: LinkStates) -> Iterator[Finding]:
+    """Of the flapping links that share an end, yield only the first."""
+    flaps = reported_flaps(snapshot)
+    often = Counter((node, number) for *pair, number in flaps for node in pair)
+    firsts: dict[tuple[NodeId, int], End] = {}
+    for a, b, number in flaps:
+        if any(link.expected for link in states.between(a, b)):
+            firsts.setdefault(max((a, number), (b, number), key=often.__getitem__), (a, b, number))
+    known = addresses(snapshot) if firsts else {}
+    for (node, _), (a, b, number) in firsts.items():
+        other = b if node == a else a
+        yield found("flapping/pair", node, other=other, count=flaps[a, b, number], **_ends(known, node, other, number))
+
+
+def _faults(snapshot: Snapshot, states: LinkStates) -> Iterator[Finding]:
+    known = addresses(snapshot)
+    dead = {link.pair for link in states.faults if all(one.is_fault for one in states.pairs[link.pair])}
+    for link in states.faults:
+        for node in states.silent.intersection(link.pair):
+            if (near := link.other_than(node)) == snapshot.local:
+                yield found("link/last", node, **_ends(known, near, node, link.number))
+    gone = states.silent or hubs(dead, {link.pair for link in states.links if link.expected and link.up is not None})
+    yield from (found("link/last", node) for node in gone if node not in states.silent)
     cut_off = [node for side in sides(snapshot) if not side.quorate for node in side.nodes]
-    for a, b in sorted(pair for pair in dead if not {*pair} & {*gone}):
-        yield found("link/pair-last", a, other=b, nodes=cut_off, **_direction(known, a, b))
-    for number in sorted({number for up in links.values() for number in up}):
-        having = [pair for pair, up in links.items() if number in up and pair not in dead]
-        yield from _network(number, {pair for pair in having if not links[pair][number]}, having, known)
+    for a, b in sorted(pair for pair in dead if {*pair}.isdisjoint(gone)):
+        yield found("link/pair-last", a, other=b, here=a, nodes=cut_off, **_direction(states.pairs[a, b]))
+    rest = [link for link in states.links if link.expected and link.pair not in dead and {*link.pair}.isdisjoint(gone)]
+    for number in sorted({link.number for link in rest if link.is_fault}):
+        yield from _network(number, [link for link in rest if link.number == number], known)
 
 
-def _direction(known: Mapping[Pair, Mapping[int, End]], a: NodeId, b: NodeId) -> dict[str, NodeId]:
+def _direction(links: Sequence[PairLink]) -> dict[str, NodeId]:
     """Return the fields for two nodes without a working link, if packets still pass in just one direction."""
-    lost = [pair for pair in ((a, b), (b, a)) if Reception.NOTHING in reception(known, *pair).values()]
-    return {"receiver": lost[0][0], "sender": lost[0][1]} if len(lost) == 1 else {}
+    deaf = sorted({link.deaf for link in links if link.deaf is not None})
+    return {"receiver": deaf[0], "sender": links[0].other_than(deaf[0])} if len(deaf) == 1 else {}
 
 
-def _expected(snapshot: Snapshot, known: Mapping[Pair, Mapping[int, End]]) -> dict[Pair, dict[int, bool]]:
-    """Return whether each link is up at both ends, for the pairs whose fault no other alarm reports.
-
-    Those are the pairs within a membership, and those between two memberships that some link still connects.
-    """
-    side_of = {node: place for place, side in enumerate(sides(snapshot)) for node in side.nodes}
-    links: dict[Pair, dict[int, bool]] = defaultdict(dict)
-    for (own, other), reported in known.items():
-        if own in side_of and other in side_of:
-            up = links[min(own, other), max(own, other)]
-            up |= {number: end.link.connected and up.get(number, True) for number, end in reported.items()}
-    touching = {frozenset((side_of[a], side_of[b])) for (a, b), up in links.items() if any(up.values())}
-    return {
-        (a, b): up
-        for (a, b), up in links.items()
-        if side_of[a] == side_of[b] or frozenset((side_of[a], side_of[b])) in touching
-    }
-
-
-def _hubs(down: Collection[Pair], having: Collection[Pair]) -> list[NodeId]:
-    """Return the nodes all of whose pairs are down, if they have several."""
-    broken, every = (Counter(node for pair in pairs for node in pair) for pairs in (down, having))
-    return sorted(node for node, count in broken.items() if 1 < count == every[node])
-
-
-def _network(
-    number: int, down: set[Pair], having: list[Pair], known: Mapping[Pair, Mapping[int, End]]
-) -> Iterator[Finding]:
-    if 1 < len(down) == len(having):
-        yield found("link/network", link=number, nodes=sorted({node for pair in down for node in pair}))
+def _network(number: int, links: Sequence[PairLink], known: Addresses) -> Iterator[Finding]:
+    down = [link for link in links if link.is_fault]
+    if 1 < len(down) == len(links):
+        yield found("link/network", link=number, nodes=_nodes(down))
         return
-    hubs = _hubs(down, having)
-    for hub in hubs:
-        others = sorted(a if b == hub else b for a, b in down if hub in (a, b))
-        deaf = all(receives_nothing(known, hub, other, number) for other in others)
-        mute = all(receives_nothing(known, other, hub, number) for other in others)
-        key = "link/node-inbound" if deaf else "link/node-outbound" if mute else "link/node"
-        yield found(key, hub, link=number, nodes=others, sides=[others], local=_address(known, hub, others[0], number))
-    rest = sorted(pair for pair in down if not {*pair} & {*hubs})
+    alone = hubs([link.pair for link in down], [link.pair for link in links if link.up is not None])
+    if len(alone) > 1 and not any(link.up for link in links):
+        alone = []  # It may be the whole network, of which a part is not seen.
+    for hub in alone:
+        own = [link for link in down if hub in link.pair]
+        others, deaf = [link.other_than(hub) for link in own], {link.deaf for link in own}
+        key = "link/node-inbound" if deaf == {hub} else "link/node-outbound" if deaf == {*others} else "link/node"
+        yield found(key, hub, link=number, nodes=others, sides=[others], local=known.get((hub, number), ""))
+    rest = [link for link in down if {*link.pair}.isdisjoint(alone)]
     if len(rest) > MANY_PAIRS:
-        nodes = sorted({node for pair in rest for node in pair})
-        yield found("link/many", rest[0][0], other=rest[0][1], link=number, count=len(rest), nodes=nodes)
+        a, b = rest[0].pair
+        yield found("link/many", a, other=b, link=number, count=len(rest), nodes=_nodes(rest))
         return
-    for pair in rest:
-        one_way = [(a, b) for a, b in (pair, pair[::-1]) if receives_nothing(known, a, b, number)]
-        a, b = one_way[0] if one_way else pair
-        addresses = {"local": _address(known, a, b, number), "remote": _address(known, b, a, number)}
-        yield found("link/one-way" if one_way else "link/pair", a, other=b, link=number, **addresses)
+    for link in rest:
+        a = link.deaf or link.pair[0]
+        b = link.other_than(a)
+        yield found("link/one-way" if link.deaf else "link/pair", a, other=b, **_ends(known, a, b, number))
 
 
-def _address(known: Mapping[Pair, Mapping[int, End]], node: NodeId, other: NodeId, number: int) -> str:
-    """Return the address of `node` on its link to `other`, from whichever end reports it."""
-    near, far = known.get((node, other), {}).get(number), known.get((other, node), {}).get(number)
-    return (near.link.local if near else "") or (far.link.remote if far else "")
+def _nodes(links: Sequence[PairLink]) -> list[NodeId]:
+    return sorted({node for link in links for node in link.pair})
+
+
+def _ends(known: Addresses, near: NodeId, far: NodeId, number: int) -> dict[str, object]:
+    return {"link": number, "local": known.get((near, number), ""), "remote": known.get((far, number), "")}

@@ -11,11 +11,15 @@ from typing import Final, NamedTuple
 
 from coroctl.analysis.alarms.alarm import Alarm, Kind
 from coroctl.analysis.alarms.cluster import missing
+from coroctl.analysis.alarms.link_states import link_states
 from coroctl.model import Link, NodeId, Snapshot, named
 
 _SEVERAL: Final = (Kind.VMS.value, Kind.PACEMAKER.value, Kind.PROXMOX.value, f"{Kind.LISTENER.value}.network")
 """A node may have several alarms with one code that begins like this. Their texts do not change, unlike other ones."""
 _ONE_WAY: Final = ("link/one-way", "link/node-inbound", "link/node-outbound")
+_WIDE: Final = ("link/node", "link/network")
+REPAIR_S: Final = 5.0
+"""The reports of one repair arrive from all nodes within this time."""
 _PARTS: Final = ("quorum", "quorate", "mastership", "vm_summary", "manager")
 
 Key = tuple[object, ...]
@@ -76,16 +80,19 @@ class StandingAlarms:
     def __init__(self) -> None:
         self.now: Mapping[Key, Standing] = {}
         self._last: frozenset[Key] = frozenset()
+        self._wide: dict[tuple[int | None, NodeId | None], float] = {}
+        """When a link was last down for a whole node, or for all nodes."""
 
     def take(
         self, snapshot: Snapshot, alarms: Iterable[Alarm], now: float
     ) -> tuple[tuple[Standing, ...], tuple[Standing, ...]]:
         """Return the alarms that have begun, and those that are over. `now`: seconds since 1970."""
         found = {_key(snapshot, alarm): alarm for alarm in alarms}
+        self._wide |= {(one.link, one.node): now for one in found.values() if one.finding.key.startswith(_WIDE)}
         begun = {
             key: Standing(alarm, now, named(snapshot, alarm.node) if alarm.node else "", _known(snapshot, alarm.node))
             for key, alarm in found.items()
-            if key in self._last and key not in self.now
+            if key in self._last and key not in self.now and not self._is_remainder(alarm, now)
         }
         begun |= {
             key: one._replace(alarm=found[key])
@@ -96,10 +103,32 @@ class StandingAlarms:
             key: one
             for key, one in self.now.items()
             if key not in self._last and key not in found and one.known <= _known(snapshot, one.alarm.node)
+            if not _is_out_of_sight(snapshot, one.alarm)
         }
         self._last = frozenset(found)
         self.now = {key: one for key, one in self.now.items() if key not in over} | begun
         return tuple(begun.values()), tuple(over.values())
+
+    def _is_remainder(self, alarm: Alarm, now: float) -> bool:
+        """Whether the alarm is about a part of a wider fault that has only just ended."""
+        if alarm.code != Kind.LINK.value or alarm.node is None:
+            return False
+        fields = alarm.finding.fields
+        wider = (None, fields["node"], fields["other"]) if "other" in fields else (None,)
+        return any(0 <= now - self._wide.get((alarm.link, node), -REPAIR_S) < REPAIR_S for node in wider)
+
+
+def _is_out_of_sight(snapshot: Snapshot, alarm: Alarm) -> bool:
+    """Whether the alarm is about a link that is not known to be repaired: no end reports it, or one is offline."""
+    if alarm.code != Kind.LINK.value:
+        return False
+    fields = alarm.finding.fields
+    nodes = {fields["node"], fields.get("other"), *fields.get("nodes", ())}
+    return any(
+        alarm.link in (None, link.number) and alarm.node in (None, *link.pair) and nodes.issuperset(link.pair)
+        for link in link_states(snapshot).links
+        if link.up is None or not link.expected
+    )
 
 
 def _has_direction(alarm: Alarm) -> bool:
@@ -110,7 +139,11 @@ def _key(snapshot: Snapshot, alarm: Alarm) -> Key:
     """Return what stays the same while an alarm lasts. Its text may change, for example its numbers."""
     is_local = alarm.node == snapshot.local and not snapshot.views  # which node is this one may be known only later
     nodes, fields = {None if is_local else alarm.node}, alarm.finding.fields
-    if snapshot.views:
+    if alarm.link is not None and "other" in fields:
+        nodes = {fields["node"], fields["other"]}
+    elif alarm.kind is Kind.FLAPPING and not snapshot.views:
+        nodes.add(snapshot.local)  # The same alarm names both ends once heartbeats report it.
+    elif snapshot.views or alarm.kind is Kind.LINK:
         nodes |= {fields.get("other"), fields.get("host"), fields.get("file")}
     return alarm.code, frozenset(nodes), alarm.link, alarm.text if alarm.code.startswith(_SEVERAL) else ""
 

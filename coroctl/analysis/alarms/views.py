@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from typing import TYPE_CHECKING
 
-from coroctl.analysis.alarms import cluster, corolistener, links, managers, pairs, sides
+from coroctl.analysis.alarms import cluster, corolistener, links, managers, sides
 from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.catalogue import hosts
 from coroctl.catalogue.alarms import ROWS
@@ -23,8 +23,6 @@ def from_outside(snapshot: Snapshot, main: Sequence[Finding], now: float) -> lis
         return [*_no_host(snapshot)]
     partition, clocks = [*sides.partition(snapshot)], [*_clocks(snapshot)]
     replaced = {"clock"} if clocks else set()
-    if snapshot.local in sides.current(snapshot):
-        replaced.add("link")
     kept = [_seen_by(snapshot.local, one) for one in main if ROWS[one.key].code not in replaced]
     reported = {(one.key, one.node) for one in kept if one.fields.get("reported")}
     others = [
@@ -34,7 +32,7 @@ def from_outside(snapshot: Snapshot, main: Sequence[Finding], now: float) -> lis
         for one in _own(snapshot, view, now)
         if (one.key, one.node) not in reported
     ]
-    compared = [*partition, *sides.masters(snapshot), *pairs.broken(snapshot), *_files(snapshot), *_hosts(snapshot)]
+    compared = [*partition, *sides.masters(snapshot), *_files(snapshot), *_hosts(snapshot)]
     # The margin names the first cause that it finds, and a node knows best what is wrong with it.
     every = _once([*others, *kept, *clocks, *(_seen_by(snapshot.local, one) for one in compared)])
     every = cluster.allowing_for_maintenance(snapshot, every)

@@ -10,6 +10,7 @@ from collections import Counter
 from itertools import combinations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from coroctl.analysis.alarms.link_states import link_states
 from coroctl.analysis.forecast.values import Votes
 from coroctl.catalogue.forecast import Note
 from coroctl.model import Availability, NodeStatus
@@ -113,14 +114,9 @@ def _views(snapshot: Snapshot) -> list[View]:
 
 def _links(snapshot: Snapshot) -> dict[Pair, dict[int, bool]]:
     """Return whether each link works, for the pairs of which at least one end reports it."""
-    known: dict[Pair, dict[int, bool]] = {}
-    for own, nodes in ((snapshot.local, snapshot.nodes), *((view.node, view.nodes) for view in _views(snapshot))):
-        for node in nodes:
-            for link in node.links:
-                if own is not None and own != node.nodeid and link.enabled:
-                    pair = known.setdefault((min(own, node.nodeid), max(own, node.nodeid)), {})
-                    pair[link.number] = link.connected and pair.get(link.number, True)
-    return known
+    pairs = link_states(snapshot).pairs.items()
+    seen = ((pair, links) for pair, links in pairs if any(link.up is not None for link in links))
+    return {pair: {link.number: bool(link.up) for link in links} for pair, links in seen}
 
 
 def _is_connected(

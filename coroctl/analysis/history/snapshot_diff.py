@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
+from coroctl.analysis.alarms.link_states import link_states
 from coroctl.catalogue import events
 from coroctl.catalogue.alarms import reported, reported_row
 from coroctl.catalogue.row import Severity, fill
@@ -82,8 +83,7 @@ def _between(before: Snapshot, after: Snapshot) -> Found:
     if Availability.ANSWERED in (before.availability, after.availability):
         for code, fields in (*_quorum(before, after), *_nodes(before, after)):
             yield code, {**fields, "recorded": True}
-        for node in after.nodes:
-            yield from _links(before.node(node.nodeid), node)
+        yield from _links(before, after)
         yield from _file(before.configuration, after.configuration)
     yield from _vms(before, after)
 
@@ -93,7 +93,6 @@ def _over_ssh(before: Snapshot | None, after: Snapshot) -> Found:
     from coroctl.analysis.alarms.views import unread
 
     earlier = {view.host: view for view in before.views} if before else {}
-    links: dict[object, tuple[str, Mapping[str, object]]] = {}
     for new in after.views:
         old = earlier.get(new.host, View(new.host, new.node))
         if new.availability is not Availability.ANSWERED:
@@ -101,10 +100,9 @@ def _over_ssh(before: Snapshot | None, after: Snapshot) -> Found:
                 yield "source-lost/host", {"host": new.host, "why": unread(new)}
         elif old.availability is Availability.ANSWERED:
             yield from _file(old.configuration, new.configuration, new.node)
-            links |= _links_of(old, new, earlier.values())
         elif old.availability or old.problem:
             yield "source-back/host", {"host": new.host}
-    yield from links.values()
+    yield from _links(before, after) if before else ()
     if after.availability is not Availability.ANSWERED:
         return
     if before is None or before.availability is not Availability.ANSWERED:
@@ -114,20 +112,6 @@ def _over_ssh(before: Snapshot | None, after: Snapshot) -> Found:
         yield from ((code, {**fields, "recorded": True}) for code, fields in _quorum(before, after))
         yield from ((code, {**fields, "recorded": True}) for code, fields in _nodes(before, after))
         yield from _vms(before, after)
-
-
-def _links_of(old: View, new: View, earlier: Iterable[View]) -> dict[object, tuple[str, Mapping[str, object]]]:
-    """Return the changes of a host's links, by link and pair of nodes, unless the other end has reported them first."""
-    known, found = {node.nodeid: node for node in old.nodes}, {}
-    for code, fields in (one for node in new.nodes for one in _links(known.get(node.nodeid), node)):
-        far = (
-            node for view in earlier if view.node == fields["node"] for node in view.nodes if node.nodeid == new.node
-        )
-        states = (link.connected for node in far for link in node.links if link.number == fields["link"])
-        if next(states, None) is not (code == "link/up"):
-            pair = sorted({new.node, fields["node"]}, key=str)
-            found[fields["link"], *pair] = code, {"link": fields["link"], "nodes": pair}
-    return dict(found.items())
 
 
 def _file(old: Configuration | None, new: Configuration | None, node: NodeId | None = None) -> Found:
@@ -178,14 +162,13 @@ def _node(old: Node, new: Node, *, roles_known: bool) -> Found:
         yield "loaded", {"node": node, "version": new.config_version}
 
 
-def _links(old: Node | None, new: Node) -> Found:
-    """Yield link changes of a node that stayed online: the links of a node that goes offline say nothing new."""
-    if old is None or not old.status is new.status is NodeStatus.JOINED:
-        return
-    before = {link.number: link.connected for link in old.links}
-    for link in new.links:
-        if before.get(link.number, link.connected) != link.connected:
-            yield "link/up" if link.connected else "link/down", {"link": link.number, "node": new.nodeid}
+def _links(before: Snapshot, after: Snapshot) -> Found:
+    """Yield changes of links between nodes that stayed online: those of a node that goes offline say nothing new."""
+    old, new = link_states(before), link_states(after)
+    for code, down, other in (("link/down", new, old), ("link/up", old, new)):
+        for link in down.faults:
+            if any(one.number == link.number and one.up and one.expected for one in other.between(*link.pair)):
+                yield code, {"link": link.number, "nodes": link.pair}
 
 
 def _mastership(before: Snapshot, after: Snapshot) -> Found:

@@ -29,6 +29,7 @@ _PARTITION = "check for a firewall, a filter or a faulty switch between the two 
 _LOST = f"{_APART} daemon/unreachable daemon/maintenance token.lost cut cut/one-way cut/both"
 _SIDES = "the network is partitioned: quorum on {quorate:sides}, but not on {sides:sides , nor on }"
 _REJOIN = "check the switches and firewalls between the sides"
+_FLAPS = "flapping flapping/pair"
 _PAIR = "link {link:int} between {node:node} and {other:node}"
 _OWN_PORT = "on {node:node}: check the interface[ of {local}] (ip -s link), its cable and switch port, and the firewall"
 _SAME_FILE = "find out which file is right, and copy it to the other nodes before corosync restarts or reloads"
@@ -172,33 +173,34 @@ ROWS = (
 
     Row("link/last", CRITICAL, "{node:node} is unreachable: all links to it are down",
         f"check that {{node:node}} is running, then cable and switch ports{_ENDS}",
-        explains="flapping daemon/unreachable margin/service lease token.lost host/member"),
-    Row("link", DEGRADED, f"{_LINK} is down; {{others:count other link}} still up",
-        f"check cable and switch ports{_ENDS}; ip -s link shows errors", explains="flapping", on=ANY_NODE),
+        explains=f"{_FLAPS} daemon/unreachable margin/service lease token.lost host/member"),
+    Row("link/pair", DEGRADED, f"{_PAIR} is down",
+        f"check cables, switch ports and firewalls{_ENDS}, and ip -s link on both nodes", explains=_FLAPS),
     Row("link/pair-last", CRITICAL,
         "all links between {node:node} and {other:node} are down"
         "[: {receiver:node} receives nothing from {sender:node}, the reverse works][; no quorum on {nodes:nodes}]",
         _PARTITION,
-        explains=f"flapping cut.partition cut.partition/last node.flapping {_LOST}"),
+        explains=f"{_FLAPS} cut.partition cut.partition/last node.flapping {_LOST}"),
     Row("link/network", DEGRADED, "link {link:int} is down between all nodes", "check the switch of that network",
-        explains="flapping"),
+        explains=_FLAPS),
     Row("link/many", DEGRADED,
         "link {link:int} is down between {count:int} pairs of nodes, such as {node:node} and {other:node}",
-        "check the switches of that network and their uplinks; the matrix of links shows all pairs", "flapping"),
-    Row("link/node", DEGRADED, "link {link:int} of {node:node} is down, to {sides:sides}", _OWN_PORT, "flapping"),
+        "check the switches of that network and their uplinks; the matrix of links shows all pairs", _FLAPS),
+    Row("link/node", DEGRADED, "link {link:int} of {node:node} is down, to {sides:sides}", _OWN_PORT, _FLAPS),
     Row("link/node-inbound", DEGRADED,
-        "link {link:int} works one way only: {node:node} receives nothing from {sides:sides}", _OWN_PORT, "flapping"),
+        "link {link:int} works one way only: {node:node} receives nothing from {sides:sides}", _OWN_PORT, _FLAPS),
     Row("link/node-outbound", DEGRADED,
-        "link {link:int} works one way only: nothing from {node:node} reaches {sides:sides}", _OWN_PORT, "flapping"),
-    Row("link/pair", DEGRADED, f"{_PAIR} is down", _PARTITION + _ENDS, explains="flapping"),
+        "link {link:int} works one way only: nothing from {node:node} reaches {sides:sides}", _OWN_PORT, _FLAPS),
     Row("link/one-way", DEGRADED,
         "link {link:int} works one way only: {node:node} receives nothing from {other:node}",
         "check the firewalls of both nodes, and the route from {other:node} to {node:node}[ ({remote} to {local})]",
-        explains="flapping"),
+        explains=_FLAPS),
     Row("link.mtu", DEGRADED, f"{_LINK} carries packets of {{mtu:int}} bytes only, {{most:int}} to other nodes",
         "compare the MTU of both ends and of the switches between them (ip link; ping -M do -s {most:int})", on=LINK),
     Row("flapping", DEGRADED, f"{_LINK} is flapping: it failed {{count:int}} times in 10 minutes",
         f"check cable, switch ports and the network's load{_ENDS}; ip -s link shows errors", on=LINK),
+    Row("flapping/pair", DEGRADED, f"{_PAIR} is flapping: it failed {{count:int}} times in 10 minutes",
+        f"check cable, switch ports and the network's load{_ENDS}, and ip -s link on both nodes"),
     Row("latency", MINOR, f"{_LINK} has a latency of {{ms}} ms; the median of all links is {{median}} ms",
         f"check that network{_ENDS} for congestion or packet loss, and the load of {{node:node}}", on=LINK),
     Row("cut.partition", IMPAIRED, _SIDES, _REJOIN, explains=_LOST),

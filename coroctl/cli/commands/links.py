@@ -1,6 +1,6 @@
-"""``coroctl links``: print every link from this node, one per line, with its latency; then the token's statistics.
+"""``coroctl links``: print this node's links, a matrix of all pairs for each link number, and the token's statistics.
 
-Over ssh it prints the links of all nodes, after a matrix for each link number.
+Over ssh it lists the links of all nodes.
 """
 
 from __future__ import annotations
@@ -8,6 +8,7 @@ from __future__ import annotations
 import argparse
 from collections.abc import Iterator
 
+from coroctl.analysis.alarms.link_states import addresses, counted, link_states
 from coroctl.cli import snapshot_output
 from coroctl.cli.text import latency, optional, table
 from coroctl.model import Availability, Link, Node, Snapshot, label, named
@@ -41,10 +42,11 @@ def lines(snapshot: Snapshot) -> list[str]:
     token = [f"token: {snapshot.token}"] if snapshot.token else []
     rows = [_row(node, link) for node in snapshot.nodes for link in node.links]
     if rows:
-        return [*table(_HEADER, rows, right=(0, 2, 6, 7, 8, 9)), *token]
+        return [*table(_HEADER, rows, right=(0, 2, 6, 7, 8, 9)), *_other_pairs(snapshot), *token]
     reasons = [gap.reason for gap in snapshot.gaps if gap.what == "links"]
     why = reasons[0] if reasons else snapshot.reason or f"{snapshot.viewer} has no peers"
-    return [f"no links: {plain(why)}", *token, *_unreadable(snapshot)]
+    lacking = "latencies" if link_states(snapshot).links else "links"
+    return [f"no {lacking}: {plain(why)}", *_other_pairs(snapshot), *token, *_unreadable(snapshot)]
 
 
 def _of_all_nodes(snapshot: Snapshot) -> list[str]:
@@ -53,32 +55,40 @@ def _of_all_nodes(snapshot: Snapshot) -> list[str]:
     rows = [(names[view.host], *_row(node, link)) for view in views for node in view.nodes for link in node.links]
     return [
         *_matrices(snapshot),
+        "",
         *table(("NODE", *_HEADER), rows, right=(1, 3, 7, 8, 9, 10)),
         *(f"token on {names[view.host]}: {view.token}" for view in views if view.token),
         *_unreadable(snapshot),
     ]
 
 
-def _matrices(snapshot: Snapshot) -> Iterator[str]:
-    """Yield a table for each link number, in which rows receive from columns."""
-    from coroctl.analysis.alarms.pairs import ends, reception
+def _other_pairs(snapshot: Snapshot) -> list[str]:
+    """Return the matrices, unless this node's own links are all that there are."""
+    has_more = len(link_states(snapshot).links) > sum(len(node.links) for node in snapshot.nodes)
+    return ["", *_matrices(snapshot)] if has_more else []
 
-    known, names = ends(snapshot), {node.nodeid: plain(label(node)) for node in snapshot.nodes}
-    cells = {(one, other): reception(known, one, other) for one in names for other in names}
+
+def _matrices(snapshot: Snapshot) -> Iterator[str]:
+    """Yield a table for each link number, in which rows receive from columns; then the links that are down."""
+    states, names = link_states(snapshot), {node.nodeid: plain(label(node)) for node in snapshot.nodes}
+    cells = {
+        (one, link.other_than(one), link.number): link.arriving_at(one) for link in states.links for one in link.pair
+    }
     heads = list(names.values()) if len(names) <= _NAMED_COLUMNS else [str(node) for node in names]
-    for number in sorted({number for links in known.values() for number in links}):
+    for number in sorted({link.number for link in states.links}):
         rows = [
             (
                 name if len(names) <= _NAMED_COLUMNS else f"{name} ({one})",
-                *(
-                    "-" if one == other else state.value if (state := cells[one, other].get(number)) else "?"
-                    for other in names
-                ),
+                *("-" if one == other else cells.get((one, other, number), "?") for other in names),
             )
             for one, name in names.items()
         ]
         yield from (*table((f"LINK {number}", *heads), rows), "")
-    yield from ("rows receive from columns", "")
+    yield f"rows receive from columns; links: {counted(states.links)}"
+    known = addresses(snapshot)
+    for link in states.faults:
+        a, b = (f"{named(snapshot, node)} ({known.get((node, link.number), '?')})" for node in link.pair)
+        yield plain(f"link {link.number} between {a} and {b} is down")
 
 
 def _unreadable(snapshot: Snapshot) -> Iterator[str]:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from coroctl.analysis.alarms import alarms, all_alarms, folded, judge, under_way
 from coroctl.analysis.alarms import to_json as alarms_to_json
 from coroctl.analysis.alarms.cluster import described
+from coroctl.analysis.alarms.link_states import link_states
 from coroctl.analysis.alarms.verdict import spare_nodes
 from coroctl.analysis.alarms.verdict import to_json as verdict_to_json
 from coroctl.analysis.margin import some_can_fail
@@ -149,6 +150,7 @@ def _key(snapshot: Snapshot) -> str:
 def _nodes(snapshot: Snapshot) -> list[str]:
     ours, why, manager = snapshot.is_for_corolistener, snapshot.mastership is not None, snapshot.manager
     header = ("ID", "NAME", "ADDRESS", "STATE", *(("ROLE", "PRIO") if ours else ()), "VOTES", "LINKS", "CONFIG")
+    tallies = link_states(snapshot).tallies
     lags = any(node.replica for node in snapshot.nodes)
     header += ("LAG",) if lags else ()
     served = any(node.has_served is not None for node in snapshot.nodes)
@@ -161,7 +163,7 @@ def _nodes(snapshot: Snapshot) -> list[str]:
             shown_state(snapshot, node).value,
             *((_role(snapshot, node), optional(node.prio)) if ours else ()),
             optional(node.votes),
-            links_up(node),
+            str(tallies[node.nodeid]),
             _config(node),
             *((lag(node.replica) if node.replica else "-",) if lags else ()),
             *((last_served(node),) if served else ()),
@@ -244,11 +246,6 @@ def _role(snapshot: Snapshot, node: Node) -> str:
 def _config(node: Node) -> str:
     """Return the configuration's version, marked with ``!`` if the node has not loaded the cluster's file."""
     return f"{optional(node.config_version)} !" if node.current is False else optional(node.config_version)
-
-
-def links_up(node: Node) -> str:
-    """Return connected links and all links, such as ``2/2``; ``-`` for the local node, or if links are unknown."""
-    return f"{sum(link.connected for link in node.links)}/{len(node.links)}" if node.links else "-"
 
 
 def _mastership(snapshot: Snapshot) -> list[tuple[str, str]]:

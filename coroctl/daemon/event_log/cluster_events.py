@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING
 
-from coroctl.daemon.corosync_events import CorosyncEvent, Gone, Links, Reloaded, View
+from coroctl.daemon.corosync_events import Connected, CorosyncEvent, Gone, Links, Reloaded, View
 from coroctl.daemon.event_log.entries import SAMPLE
 
 if TYPE_CHECKING:
@@ -52,7 +52,7 @@ class ClusterEvents:
                 self._take_links({link: us for link, us in latencies.items() if link[0] != self._node})
             case Gone():
                 self._view = None
-            case Reloaded():
+            case Reloaded() | Connected():
                 pass
 
     def _take_links(self, latencies: Mapping[tuple[NodeId, int], int | None]) -> None:

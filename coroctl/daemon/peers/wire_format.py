@@ -317,11 +317,12 @@ WORK = Record(
     allowed_s=COUNT,
     done=FLAG,
 )
+FLAPS: Several[tuple[NodeId, int]] = Several(Numbers(tuple, node=NODE, times=BYTE), NODES_MAX)
 NODE_REPORT = Record(
     NodeReport,
     alarms=Several(SHARED_ALARM, ALARMS_MAX),
     fenced=Several(Numbers(tuple, node=NODE, wall_s=VALUE), NODES_MAX),
-    links=optional(Several(Record(LinkPeers, number=BYTE, connected=NODES, down=NODES), LISTS_MAX)),
+    links=optional(Several(Record(LinkPeers, number=BYTE, connected=NODES, down=NODES, flaps=FLAPS), LISTS_MAX)),
     work=Several(WORK, LISTS_MAX),
     forecast_ms=COUNT,
 )

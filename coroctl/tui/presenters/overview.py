@@ -100,7 +100,8 @@ def rows(view: View, vms: Mapping[NodeId, int] = _NO_VMS) -> list[Row]:
     nodes = snapshot.nodes
     if len(nodes) > (FEW if _manager(snapshot) else MANY):
         nodes = tuple(sorted(nodes, key=lambda node: _urgency(snapshot, node)))
-    return [Row(str(node.nodeid), _cells(node, view, current, vms)) for node in nodes]
+    linked = links.node_cells(snapshot)
+    return [Row(str(node.nodeid), _cells(node, view, current, vms, linked[node.nodeid])) for node in nodes]
 
 
 def _urgency(snapshot: Snapshot, node: Node) -> tuple[int, bool]:
@@ -113,7 +114,7 @@ def _is_notable(snapshot: Snapshot, node: Node) -> bool:
     return standing(snapshot, node) is not Standing.ONLINE or node.role is Role.MASTER
 
 
-def _cells(node: Node, view: View, current: int | None, vms: Mapping[NodeId, int]) -> tuple[Cell, ...]:
+def _cells(node: Node, view: View, current: int | None, vms: Mapping[NodeId, int], linked: Cell) -> tuple[Cell, ...]:
     snapshot = view.snapshot
     return (
         Cell(label(node), Tone.STRONG if node.role is Role.MASTER else Tone.NORMAL),
@@ -122,7 +123,7 @@ def _cells(node: Node, view: View, current: int | None, vms: Mapping[NodeId, int
         replica_lag(node),
         Cell(str(vms.get(node.nodeid, 0)) if vms and node.status is NodeStatus.JOINED else "-"),
         Cell("-", Tone.DIM) if node.prio is None else Cell(str(node.prio)),
-        _links(node),
+        linked,
         *(
             (_ORIGIN if snapshot.views else _HERE, Cell(""))
             if node.nodeid == snapshot.local
@@ -161,13 +162,6 @@ def replica_lag(node: Node) -> Cell:
     if replica.state is ReplicaHealth.PRIMARY or replica.lag_bytes is None:
         return Cell(lag(replica), Tone.DIM, rank=-1)
     return Cell(lag(replica), Tone.WARN if replica.lag_bytes else Tone.NORMAL, rank=replica.lag_bytes)
-
-
-def _links(node: Node) -> Cell:
-    if not node.links:
-        return Cell("-", Tone.DIM)
-    up, total = sum(link.connected for link in node.links), len(node.links)
-    return Cell(f"{up}/{total}", Tone.NORMAL if up == total else Tone.WARN if up else Tone.BAD)
 
 
 def _latency(node: Node, samples: LinkSamples) -> tuple[Cell, Cell]:

@@ -6,6 +6,7 @@ from itertools import groupby, pairwise
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.alarms import State
+from coroctl.analysis.alarms.link_states import Tally, link_states
 from coroctl.analysis.history.values import PeriodState
 from coroctl.analysis.standing import Standing, standing
 from coroctl.model import label
@@ -69,7 +70,8 @@ class Present(NamedTuple):
 
 def moment_of(view: View) -> Moment:
     snapshot = view.snapshot
-    nodes = {node.nodeid: _node_mark(snapshot, node) for node in snapshot.nodes}
+    links = link_states(snapshot).tallies
+    nodes = {node.nodeid: _node_mark(snapshot, node, links[node.nodeid]) for node in snapshot.nodes}
     return Moment(view.now, _service_mark(view), snapshot.master, nodes)
 
 
@@ -90,9 +92,9 @@ def _service_mark(view: View) -> Mark | None:
     return Mark.WELL if view.snapshot.master is None else Mark.HELD
 
 
-def _node_mark(snapshot: Snapshot, node: Node) -> Mark | None:
+def _node_mark(snapshot: Snapshot, node: Node, links: Tally) -> Mark | None:
     mark = _PRESENT.get(standing(snapshot, node))
-    return Mark.TROUBLE if mark is Mark.WELL and not all(link.connected for link in node.links) else mark
+    return Mark.TROUBLE if mark is Mark.WELL and links.has_fault else mark
 
 
 def earliest(story: Story) -> float:

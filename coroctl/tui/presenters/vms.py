@@ -15,6 +15,7 @@ from coroctl_widgets import Align, Cell, Column, Note, Row, Tone
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from coroctl.analysis.history.values import Happening, History
     from coroctl.analysis.vms import VmList, VmView
     from coroctl.model import NodeId, Snapshot
     from coroctl.tui.view import View
@@ -64,6 +65,27 @@ def _cells(one: VmView, snapshot: Snapshot) -> tuple[Cell, ...]:
         Cell(one.memory, rank=one.memory_mib),
         _move(one, snapshot),
     )
+
+
+def details(one: VmView, snapshot: Snapshot) -> tuple[Note, ...]:
+    """Return the lines below the table, which have room for what its cells cut off."""
+    _, where, state, _, _, move = _cells(one, snapshot)
+    said = f"{one.name}: {one.state}{f' on {where.text}' * bool(one.node)}, {one.memory}"
+    if one.state != one.wanted:
+        said += f"; it should be {one.wanted}"
+    if one.returns_to is not None:
+        said += f"; it returns to {named(snapshot, one.returns_to)} after the maintenance"
+    return Note(said, state.tone, "selected"), Note("none" if move.is_unknown else move.text, move.tone, "last move")
+
+
+def events(past: History, name: str) -> tuple[str, list[Happening]]:
+    """Return a title and the events of one VM; if it has none, those of the others."""
+    about = [
+        (one, {*(move.name for move in one.moves), *(clue.fields.get("machine") for clue in one.clues)} - {None})
+        for one in past.happenings
+    ]
+    own = [one for one, names in about if name in names]
+    return (f"Events of {name}", own) if own else ("Events of other VMs", [one for one, names in about if names])
 
 
 def _state(one: VmView) -> Cell:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Final, TypeAlias
 
+from coroctl.analysis.alarms.link_states import link_states
 from coroctl.analysis.alarms.verdict import spare_nodes
 from coroctl.analysis.forecast import ok_to_stop, text
 from coroctl.analysis.forecast.values import Forecast, Outcome, Question
@@ -154,11 +155,12 @@ def _after(snapshot: Snapshot, node: Node, forecast: Forecast | None) -> Cell:
 
 
 def _link(snapshot: Snapshot, number: int) -> Cell:
-    known = [link for node in online(snapshot) for link in node.links if link.number == number]
-    if not known:
+    states = [link.up for link in link_states(snapshot).links if link.number == number and link.expected]
+    if False in states:
+        return Cell(f"○ {plural(states.count(False), 'pair')} down", Tone.WARN)
+    if not any(states):
         return Cell("? unknown", Tone.DIM)
-    down = sum(not link.connected for link in known)
-    return Cell(f"○ down to {plural(down, 'node')}", Tone.WARN) if down else Cell("● up")
+    return Cell("● up") if all(states) else Cell("? up from here", Tone.DIM)
 
 
 def totals(view: View, answer: Answer) -> list[Row]:

@@ -31,6 +31,8 @@ LOOK_S = 2.0
 
 A read takes 20 ms, on a thread of this process or on the other node.
 """
+MOST_LINKS = 8
+"""Those that are down come first, and the title counts all."""
 
 
 class NodeScreen(NodeActing):
@@ -63,7 +65,7 @@ class NodeScreen(NodeActing):
         self._facts = Notes(id="facts")
         self._warnings = Notes(id="warnings")
         self._links_title = Heading("Links")
-        self._links = LiveTable(links.COLUMNS, id="links")
+        self._links = LiveTable((), id="links")
         self._host = Heading("Host", id="host")
         self._services = Notes(id="services")
         self._machine = Notes(id="machine")
@@ -128,17 +130,10 @@ class NodeScreen(NodeActing):
         )
 
     def _show_links(self, view: View, node: Node) -> None:
-        """Show all of the node's links if it reports them, else those between the local node and this one."""
-        nodes = view.snapshot.nodes if node.nodeid == view.snapshot.local else (node,)
-        own = None
-        if view.snapshot.views:
-            from coroctl.tui.presenters import both_ends
-
-            own = both_ends.of_node(view.snapshot, node.nodeid, view.samples)
-        rows, self._links_title.value = own or (links.rows(nodes, view.samples), links.count(nodes))
+        columns, rows, self._links_title.value = links.table(view.snapshot, view.samples, node.nodeid)
         self._links.set_empty(links.no_links(view.snapshot))
-        self._links.set_rows(rows)
-        self._links.styles.height = max(len(rows), 1) + 1
+        self._links.set_table(columns, rows)
+        self._links.styles.height = min(max(len(rows), 1), MOST_LINKS) + 1
 
     def _show_services(self, notes: tuple[Note, ...]) -> None:
         self._host.display = True

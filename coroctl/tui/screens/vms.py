@@ -11,6 +11,7 @@ from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
 from coroctl.tui.messages import Opened, Wanted
 from coroctl.tui.presenters import vms
+from coroctl.tui.screens.event_panel import EventPanel
 from coroctl.tui.screens.page import ActingScreen, bindings
 from coroctl_widgets import Heading, LiveTable, Notes
 
@@ -28,6 +29,8 @@ LOOK_S = 2.0
 
 They run on a thread, because the data of thousands of VMs are a few megabytes.
 """
+FRAME = 10
+"""About so many lines go to the band, the title, the selected VM and the keys."""
 
 
 class VmsScreen(ActingScreen):
@@ -39,7 +42,8 @@ class VmsScreen(ActingScreen):
 
     CSS = """
     #told { display: none; max-height: 50%; }
-    #machines { height: 1fr; min-height: 3; }
+    #machines { height: 1fr; min-height: 2; }
+    VmsScreen #selected { display: none; margin-top: 1; }
     """
 
     def __init__(self, view: View | None, cluster: ClusterAccess, *, actions: bool = False) -> None:
@@ -49,11 +53,15 @@ class VmsScreen(ActingScreen):
         self._title = Heading("VMs")
         self._notes = Notes(id="told")
         self._table = LiveTable(vms.COLUMNS, empty=vms.nothing(None, ""), arranged=True, id="machines")
+        self._selected = Notes(id="selected")
+        self._events = EventPanel(self._table)
 
     def parts(self) -> ComposeResult:
         yield self._title
         yield self._notes
         yield self._table
+        yield self._selected
+        yield self._events
 
     def on_mount(self) -> None:
         self._table.focus()
@@ -65,6 +73,14 @@ class VmsScreen(ActingScreen):
         if self.vm_list is not None:
             self._title.value = vms.count(self.vm_list, most=5)
         self._notes.show_lines(vms.notes(view, self.vm_list, self._trouble))
+        self._show_selected()
+
+    @on(LiveTable.RowHighlighted, "#machines")
+    def _show_selected(self) -> None:
+        if (view := self._view) is not None:
+            vm = self._chosen()
+            self._selected.show_lines(vms.details(vm, view.snapshot) if vm else ())
+            self._events.show(view.history, vms.events, vm.name if vm else "", taken=FRAME + len(self._notes.value))
 
     def offers(self) -> tuple[ChangeKind, ...]:
         return ON_VMS if self._chosen() is not None else ()

@@ -45,6 +45,8 @@ def arrived(report, version):
 
 def test_long_lists_arrive_in_full():
     assert arrived(LARGE, 6) == LARGE
+    flapping = NodeReport(links=(LinkPeers(0, NODES, flaps=tuple((node, 3) for node in NODES)),))
+    assert arrived(flapping, 6) == flapping
 
 
 @pytest.mark.parametrize("version", [4, 5])
