@@ -105,6 +105,7 @@ DOES = {
     "incident-details": "Show the incident in full, with its log lines.",
     "now": "Return to the present.",
     "back-again": "Go back.",
+    "change-setting": "Change a setting of corolistener on all nodes, as `coroctl conf set` does.",
     "differences": "Compare the file with the selected node's, or close the comparison.",
     "next-finding": "Go to lint's next finding.",
     "previous-finding": "Go to the previous one.",

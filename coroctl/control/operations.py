@@ -8,13 +8,13 @@ from __future__ import annotations
 import shlex
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.changes import ChangeKind
 from coroctl.errors import CoroctlError
-from coroctl.model import unnamed
+from coroctl.model import NodeId, unnamed
 
 if TYPE_CHECKING:
-    from coroctl.changes import ChangeKind
     from coroctl.control.preflight import PreflightResult
-    from coroctl.model import NodeId, Snapshot
+    from coroctl.model import Snapshot
 
 
 ALL_NODES = "all nodes"
@@ -55,6 +55,17 @@ class OperationRequest(NamedTuple):
 
 class ActionError(CoroctlError):
     """The action makes no sense with these arguments."""
+
+
+def setting_request(key: str, text: str, *, default: bool) -> OperationRequest:
+    """Return the request of ``conf set``. Raises CoroctlError if the key or the value cannot be sent."""
+    from coroctl.conf import settable
+
+    value = text.strip(" ,")
+    setting = " ".join(settable.parse(f"{settable.key_named(key)} {value}")).strip()
+    if bool(value) == default:
+        raise ActionError(f"give either a value for {key}, or --default")
+    return OperationRequest(ChangeKind.SET, NodeId(0), words=(key, value or "--default"), setting=setting)
 
 
 def to_type(operation: OperationRequest, preflight: PreflightResult) -> tuple[str, str]:

@@ -13,7 +13,6 @@ from textual.app import SuspendNotSupported
 from textual.screen import ModalScreen
 
 from coroctl.analysis.history.snapshot_diff import Observation
-from coroctl.analysis.standing import standing
 from coroctl.analysis.workloads import workloads
 from coroctl.catalogue.row import Severity
 from coroctl.changes import IN_CONSOLE, ON_VMS, PROCEDURES, ChangeKind
@@ -21,11 +20,12 @@ from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, NodeStatus, label, named
 from coroctl.tui.follower import Follower
 from coroctl.tui.messages import ActionEnded, CommandsWanted, Opened, ResourceOpened, ShellWanted, Stepped, Wanted
+from coroctl.tui.offers import offers, targets, vm_offers
 from coroctl.tui.presenters import resources
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import Choice, ChoiceScreen
 from coroctl.tui.screens.log_panel import LogPanel
-from coroctl.tui.screens.modal import LiveDialog
+from coroctl.tui.screens.modal import ModalPage
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import ActingScreen, NodeActing, Page, key_of, name_of
 from coroctl.tui.terminal import unfinished
@@ -89,7 +89,7 @@ class ClusterApp(TerminalApp):
         self._overview.show_update(view, covered=self._covered())
         for screen in self._others():
             screen.show(view)
-        for dialog in (one for one in self.screen_stack if isinstance(one, LiveDialog)):
+        for dialog in (one for one in self.screen_stack if isinstance(one, ModalPage)):
             dialog.show(view)
         if self._shown_places != _places(view):
             self._shown_places = _places(view)
@@ -130,6 +130,9 @@ class ClusterApp(TerminalApp):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Disable the key of the screen that is open, and those of screens that this cluster does not have."""
+        if action == "change_setting":
+            is_present = isinstance(self.screen, Page) and not self.screen.IS_PAST
+            return is_present and self._overview.acts and self._current.view is not None
         if action == "reconnect":
             return any(hasattr(one, "retry") for one in self.shown_clusters())
         if action == "open" and self.screen_stack:
@@ -272,32 +275,53 @@ class ClusterApp(TerminalApp):
         if message.action is not None:
             self._act(message, message.action)
         elif isinstance(screen, ActingScreen):
-            offers = screen.offers()
-            choices = [Choice(one.label, one.help, key_of(screen, name_of(one))) for one in offers]
-            self._ask(f"Actions for {message.label}", choices, message, lambda place: self._act(message, offers[place]))
+            keys, kinds = {one: key_of(screen, name_of(one)) for one in ChangeKind}, tuple(ChangeKind)
 
-    def _ask(self, title: str, choices: list[Choice], wanted: Wanted, then: Callable[[int], None]) -> None:
+            def menu(view: View) -> dict[int, Choice]:
+                node = view.snapshot.node(message.node)
+                found = vm_offers(view, message.runs_on) if message.vm else offers(view, node) if node else ()
+                return {kinds.index(one): Choice(one.label, one.help, keys[one]) for one in found}
+
+            self._ask(f"Actions for {message.label}", menu, message, lambda place: self._act(message, kinds[place]))
+
+    def _ask(
+        self, title: str, choices: Callable[[View], dict[int, Choice]], wanted: Wanted, then: Callable[[int], None]
+    ) -> None:
+        assert self._current.view is not None
         cancelled = Note(f"{wanted.label}: nothing was changed")
-        self.push_screen(ChoiceScreen(title, choices), lambda at: self.show_note(cancelled) if at is None else then(at))
+        screen = ChoiceScreen.following(title, self._current.view, choices)
+        self.push_screen(screen, lambda at: self.show_note(cancelled) if at is None else then(at))
+
+    def action_change_setting(self) -> None:
+        from coroctl.tui.screens.setting_dialog import KEYS, SettingScreen, SettingsScreen
+
+        def change(place: int | None) -> None:
+            if place is not None and self._current.view is not None:
+                self.push_screen(SettingScreen(self.cluster, KEYS[place], self._current.view))
+
+        if self._current.view is not None and self.check_action("change_setting", ()):
+            self.push_screen(SettingsScreen(self.cluster, self._current.view), change)
 
     def _act(self, wanted: Wanted, action: ChangeKind) -> None:
         """Open the action's dialog. If a VM is to move, ask for the target node first."""
-        assert self._current.view is not None
-        snapshot, nodes = self._current.view.snapshot, self._current.view.snapshot.nodes
+        view = self._current.view
+        assert view is not None
         if "node" in action.arguments and not wanted.node:
-            targets = [node for node in nodes if node.nodeid != wanted.runs_on]
-            choices = [Choice(label(node), standing(snapshot, node).value) for node in targets]
-            requests = [replace(wanted, node=node.nodeid) for node in targets]
-            self._ask(f"{action.label} {wanted.label} to", choices, wanted, lambda at: self._act(requests[at], action))
+            self._ask(
+                f"{action.label} {wanted.label} to",
+                lambda now: {one.nodeid: Choice(label(one), one.address) for one in targets(now, wanted.runs_on)},
+                wanted,
+                lambda node: self._act(replace(wanted, node=NodeId(node)), action),
+            )
         elif action is ChangeKind.DRILL:
             from coroctl.tui.screens.drill_dialog import DrillScreen
 
-            self.push_screen(DrillScreen(self.cluster, wanted, snapshot))
+            self.push_screen(DrillScreen(self.cluster, wanted, view))
         else:
             from coroctl.control.maintenance.procedure import Procedure
 
             changes = Procedure(self.cluster) if action in PROCEDURES else self.cluster
-            self.push_screen(ActionScreen(changes, wanted, action, {node.nodeid: label(node) for node in nodes}))
+            self.push_screen(ActionScreen(changes, wanted, action, view))
 
     @on(ActionEnded)
     def show_end(self, message: ActionEnded) -> None:

@@ -35,7 +35,7 @@ BATCH: Final = 4
 LIFE_S: Final = 60
 """Seconds for which an answer is shown. It is renewed after a third of that or, during a rest, after two thirds."""
 LONG_LIFE_S: Final = 900
-"""The same for a forecast that follows from what `_facts` compares."""
+"""The same for a forecast that follows from what `facts` compares."""
 clock = time.time
 """Measures ages. The monotonic clock stands still while a laptop sleeps."""
 MEMORY_SHARE, MEMORY_MIB = 0.1, 256
@@ -44,13 +44,13 @@ MEMORY_SHARE, MEMORY_MIB = 0.1, 256
 
 def is_outdated(before: Snapshot, now: Snapshot) -> bool:
     """Return True if the forecasts that were made for one snapshot may not hold for another."""
-    if _facts(before) != _facts(now):
+    if facts(before) != facts(now):
         return True
     free = ((old.free_mib or 0, new.free_mib or 0) for old, new in zip(before.nodes, now.nodes, strict=True))
     return any(abs(old - new) > max(old * MEMORY_SHARE, MEMORY_MIB) for old, new in free)
 
 
-def _facts(snapshot: Snapshot) -> object:
+def facts(snapshot: Snapshot) -> object:
     """Return what forecasts depend on, without the measurements that change all the time."""
     told, device, vms = snapshot.mastership, snapshot.qdevice, snapshot.vm_summary
     unheard_ms = 2 * told.settings.lease_ms if told and told.settings else math.inf

@@ -9,11 +9,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.standing import Standing, shown_role, standing
-from coroctl.changes import IN_CONSOLE, ChangeKind
+from coroctl.changes import IN_CONSOLE, ON_VMS, ChangeKind
 from coroctl.model import NodeStatus, Role
 
 if TYPE_CHECKING:
-    from coroctl.model import Node, Snapshot
+    from coroctl.model import Node, NodeId, Snapshot
     from coroctl.tui.view import View
 
 
@@ -41,6 +41,17 @@ def offers(view: View, node: Node) -> tuple[ChangeKind, ...]:
         ),
     }
     return tuple(one for one in IN_CONSOLE if applies[one])
+
+
+def vm_offers(view: View, runs_on: NodeId | None) -> tuple[ChangeKind, ...]:
+    """Return the actions that apply to a VM on that node."""
+    possible = (one for one in ON_VMS if "node" not in one.arguments or targets(view, runs_on))
+    return () if view.snapshot.quorate is False else tuple(possible)
+
+
+def targets(view: View, runs_on: NodeId | None) -> list[Node]:
+    """Return the nodes to which a VM could move."""
+    return [node for node in view.snapshot.nodes if node.nodeid != runs_on and in_service(view.snapshot, node)]
 
 
 def in_service(snapshot: Snapshot, node: Node) -> bool:

@@ -16,7 +16,7 @@ from coroctl.demo import simulated
 from coroctl.model import NodeStatus
 from coroctl.sim.clock import SECOND
 from coroctl.sources.feed import Update
-from coroctl.tui.forecasts import _facts
+from coroctl.tui.forecasts import facts
 from coroctl.tui.presenters.band import headline
 from coroctl.tui.view import Current
 from tests.alarms.build import NOW
@@ -89,10 +89,10 @@ def forecasts_of_green(scenarios):
     seen, count = set(), 0
     for name in scenarios:
         for snapshot in snapshots(name):
-            facts = repr(_facts(snapshot))
-            if facts in seen or judge(snapshot, alarms(snapshot, NOW)).state is not State.SERVING:
+            state = repr(facts(snapshot))
+            if state in seen or judge(snapshot, alarms(snapshot, NOW)).state is not State.SERVING:
                 continue
-            seen.add(facts)
+            seen.add(state)
             assert margin(snapshot).can_lose, name
             for node in snapshot.nodes:
                 if node.status is NodeStatus.JOINED:

@@ -286,8 +286,9 @@ def test_two_operators_and_a_lost_terminal(console: OperatorConsole) -> None:
         one.see("looks", f"priority of node2: 40 -> {value}")
     console.press(*"node2", "Enter")
     console.see("first", "done after")
+    other.see("second", "The cluster has changed", "priority of node2: 60 -> 70", "Continue")
     other.press(*"node2", "Enter")
-    other.see("second", "FAILED", "changed since you looked")
+    other.see("anew", "priority of node2: 60 -> 70", "nothing has changed yet")
     assert priority(lab, "node2") == 60
     console.close()
 

@@ -145,6 +145,12 @@ class ConfirmDialog(LineWidget, can_focus=True):
         self._top = len(sheet.remarks) * 99 if sheet.at_end else 0
         self._lay_out()
 
+    def amend(self, sheet: ConfirmContent) -> None:
+        """Replace the content with one that asks the same, and leave typing and scrolling undisturbed."""
+        if sheet != self.sheet:
+            self.sheet = sheet
+            self._lay_out()
+
     def _lay_out(self) -> None:
         if not self.size.width:
             return
@@ -242,10 +248,12 @@ class ConfirmDialog(LineWidget, can_focus=True):
         seen, count = self._top + self._body, len(self._lines)
         more = f"   ↑↓ {min(seen, count)} of {count} lines" if count > self._body else ""
         cancel, go_on = self._key_of("cancel"), self._key_of("go-on")
-        left = (Piece(cancel, (Tone.PRESS.value,)), Piece(f" {neutral(sheet.dismiss)}{more}", (Tone.DIM.value,)))
-        if not sheet.accept:
+        left: Line = (Piece(cancel, (Tone.PRESS.value,)), Piece(f" {neutral(sheet.dismiss)}{more}", (Tone.DIM.value,)))
+        does, copy = neutral(sheet.accept), self._key_of("copy-typing")
+        if copy and cells(f"{cancel}{left[1].text}   {copy} Copy  {go_on} {does}") <= self._room:
+            left += (Piece(f"   {copy}", (Tone.PRESS.value,)), Piece(" Copy", (Tone.DIM.value,)))
+        if not does:
             return left
-        does = neutral(sheet.accept)
         gap = self._room - sum(cells(piece.text) for piece in left) - cells(does) - cells(f"{go_on} ")
         return (*left, Piece(" " * max(gap, 2)), Piece(go_on, (Tone.PRESS.value,)), Piece(f" {does}"))
 

@@ -13,10 +13,9 @@ from coroctl import typed_json
 from coroctl.changes import ChangeKind
 from coroctl.cli import change, target
 from coroctl.cli.text import table
-from coroctl.conf import settable
 from coroctl.conf.document import Document
 from coroctl.conf.files import DEFAULT_FILE, load, load_document
-from coroctl.control.operations import OperationRequest
+from coroctl.control.operations import OperationRequest, setting_request
 from coroctl.errors import ConfigError, CoroctlError
 from coroctl.model import NodeId, Snapshot
 from coroctl.words import moment, plain, plural
@@ -189,14 +188,10 @@ def _configure_set(commands: Verbs) -> None:
 
 
 def _set(args: argparse.Namespace) -> int:
-    value = (args.text or "").strip(" ,")
     try:
-        setting = " ".join(settable.parse(f"{settable.key_named(args.key)} {value}")).strip()
-    except settable.SettingError as error:
+        operation = setting_request(args.key, args.text or "", default=args.default)
+    except CoroctlError as error:
         return change.refuse(str(error))
-    if bool(value) == args.default:
-        return change.refuse(f"give either a value for {args.key}, or --default")
-    operation = OperationRequest(ChangeKind.SET, NodeId(0), words=(args.key, value or "--default"), setting=setting)
     return change.perform(args, lambda _snapshot: operation)
 
 

@@ -23,6 +23,8 @@ _RESULTS = {Result.PASSED: Tone.GOOD, Result.FAILED: Tone.BAD, Result.SKIPPED: T
 _NONE: Final = NodeId(0)
 _NOBODY: Final[Mapping[NodeId, str]] = {}
 HOPELESS = "Refused: a safety check failed, and cannot be overridden"
+OUTDATED = "out of date: checking again"
+CHANGED = "The cluster has changed since you opened this. Read it again."
 MOST_NAMES = 6
 """The largest cluster for which the dialog lists the nodes before and after a switchover."""
 
@@ -88,6 +90,17 @@ def preflight_dialog(
     return sheet._replace(entry=entry, accept=heading, dismiss="Cancel")
 
 
+def is_as_read(read: ConfirmContent, now: ConfirmContent) -> bool:
+    """Return True if a repeated preflight has the same effects and question, and no warning that is new."""
+    return (now.rest, now.entry) == (read.rest, read.entry) and set(now.remarks) <= set(read.remarks)
+
+
+def changed_dialog(preview: ConfirmContent) -> ConfirmContent:
+    """Show a preflight that has replaced another one. Its question comes only after Enter."""
+    remarks = (Remark(CHANGED, tone=Tone.WARN, strong=True), *preview.remarks)
+    return preview._replace(remarks=remarks, entry=None, accept=preview.accept and "Continue")
+
+
 def _switchover(
     operation: OperationRequest, preflight: PreflightResult, names: Mapping[NodeId, str], would: str
 ) -> Iterator[Remark]:
@@ -146,7 +159,11 @@ def report_dialog(
     word, _, text = report.parts
     tone = _tone(report)
     end = Remark(text, word, tone, strong=True)
-    remarks = (end, *_trials(report.trials), *_steps(steps), *heading, *rows)
+    remarks = (
+        end,
+        *_trials(report.trials),
+        *(() if report.verdict == "refused" else (*_steps(steps), *heading, *rows)),
+    )
     corner = f"took {report.took_s:.1f} s"
     return ConfirmContent(
         title_of(operation, preflight.name), remarks, corner, dismiss="Close", failed=tone is Tone.BAD

@@ -1,18 +1,23 @@
 """The dialog of one action on one node or VM, from the preflight to the result. Slow work runs on a thread.
 
-The node's ID, or the VM's name, is fixed when the action is chosen, even if the cursor moves afterwards.
+The node's ID, or the VM's name, is fixed when the action is chosen, even if the cursor moves afterwards. Until the
+change is confirmed, the preflight is repeated whenever the cluster changes. Only one runs at a time, and none beside
+the change: a drill and a maintenance carry out what their last preflight has planned.
 """
 
 from __future__ import annotations
 
 import threading
+from enum import Enum, auto
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from textual import on
 
 from coroctl.changes import LARGEST_PRIO
-from coroctl.control.operations import OperationRequest
+from coroctl.control.operations import ActionError, OperationRequest
 from coroctl.errors import CoroctlError
+from coroctl.model import label
+from coroctl.tui.forecasts import facts
 from coroctl.tui.messages import ActionEnded
 from coroctl.tui.presenters import change_dialog
 from coroctl.tui.screens.modal import ModalPage
@@ -29,10 +34,22 @@ if TYPE_CHECKING:
     from coroctl.control.preflight import PreflightResult
     from coroctl.model import NodeId
     from coroctl.tui.messages import Wanted
+    from coroctl.tui.view import View
     from coroctl_widgets import ConfirmContent
 
+REST_S: Final = 0.5
+"""The pause before a preflight is repeated. Each costs the node a process, and a failover brings many changes."""
 
-_NOBODY: Final[Mapping[NodeId, str]] = {}
+
+class Phase(Enum):
+    VALUE = auto()
+    CHECKING = auto()
+    PREVIEW = auto()
+    CHANGED = auto()
+    """The preview has changed under the user's hands. Keys that were on their way must not confirm the new one."""
+    CONFIRMED = auto()
+    """The user has confirmed while the preflight was being repeated. That holds if its result is the same."""
+    SUBMITTED = auto()
 
 
 class ActionScreen(ModalPage[None]):
@@ -40,32 +57,46 @@ class ActionScreen(ModalPage[None]):
 
     FORMER_KEYS: ClassVar[Mapping[str, str]] = {"next": "down", "previous": "up"}
 
-    def __init__(
-        self, cluster: Changes, wanted: Wanted, action: ChangeKind, names: Mapping[NodeId, str] = _NOBODY
-    ) -> None:
-        """`names`: of all nodes, as the console shows them."""
+    def __init__(self, cluster: Changes, wanted: Wanted, action: ChangeKind, view: View) -> None:
         super().__init__()
-        self._names = names
-        self._cluster = cluster
-        self._action = action
-        self._lacks_value = "value" in action.arguments
-        self._of = wanted.label
-        self._prio = wanted.prio
-        words = (wanted.vm, names[wanted.node]) if wanted.vm and wanted.node in names else None
+        self._cluster, self._action, self._of, self._snapshot = cluster, action, wanted.label, view.snapshot
+        words = (wanted.vm, self._names[wanted.node]) if wanted.vm and wanted.node in self._names else None
         self._operation = OperationRequest(action, wanted.node, vm=wanted.vm, words=words)
+        self._phase = Phase.CHECKING if {"value", "setting"}.isdisjoint(action.arguments) else Phase.VALUE
+        self._wrong = ""
+        """The error in the last value."""
         self._preflight: PreflightResult | None = None
+        self._preview = change_dialog.waiting_dialog(action, self._of)
+        self._facts: object = None
+        """The cluster when the last preflight began; None while one is due or running."""
         self._steps: list[Step] = []
         self._note: Note | None = Note(f"{change_dialog.title(action, wanted.label)}: nothing was changed")
         """What the user reads after closing the dialog; None if the result was already shown."""
-        self._dialog = ConfirmDialog(self._first())
+        self._dialog = ConfirmDialog(self._question() if self._phase is Phase.VALUE else self._preview)
+
+    @property
+    def _names(self) -> dict[NodeId, str]:
+        return {node.nodeid: label(node) for node in self._snapshot.nodes}
 
     def compose(self) -> ComposeResult:
         yield self._dialog
 
     def on_mount(self) -> None:
         self._dialog.focus()
-        if not self._lacks_value:
-            self._look(self._operation)
+        if self._phase is Phase.CHECKING:
+            self._look()
+
+    def show(self, view: View) -> None:
+        self._snapshot = view.snapshot
+        self._follow()
+
+    def _follow(self) -> None:
+        if self._phase is Phase.VALUE:
+            self._dialog.amend(self._question())
+        elif self._phase is not Phase.SUBMITTED and self._facts not in (None, facts(self._snapshot)):
+            self._facts, self._preview = None, self._preview._replace(corner=change_dialog.OUTDATED)
+            self._dialog.amend(self._dialog.sheet._replace(corner=change_dialog.OUTDATED))
+            self.set_timer(REST_S, self._look)
 
     @on(ConfirmDialog.Dismissed)
     def leave(self) -> None:
@@ -79,66 +110,104 @@ class ActionScreen(ModalPage[None]):
 
     @on(ConfirmDialog.Accepted)
     def go_on(self, message: ConfirmDialog.Accepted) -> None:
-        if self._preflight is None:
-            self._take(message.typed)
-        elif failing := self._preflight.failing(self._operation.force):
-            self._look(self._operation._replace(force=self._operation.force | {failing[0].name}))
-        else:
-            self._carry_out(self._operation, self._preflight)
+        if message.typed != self._dialog.typed:  # It answers a question that is gone.
+            return
+        if self._phase is Phase.VALUE:
+            try:
+                self._check(self._with_value(message.typed))
+            except CoroctlError as error:
+                self._ask_again(str(error))
+        elif self._phase is Phase.CHANGED:
+            self._enter(Phase.PREVIEW, self._preview)
+        elif self._phase is Phase.PREVIEW and message.typed and self._facts is None:
+            self._enter(Phase.CONFIRMED, change_dialog.waiting_dialog(self._action, self._of))
+        elif self._phase is Phase.PREVIEW and message.typed:
+            self._proceed()
 
-    def _show_outlook(self, operation: OperationRequest, preflight: PreflightResult) -> None:
-        self._operation, self._preflight = operation, preflight
-        self._dialog.show(change_dialog.preflight_dialog(operation, preflight, self._of, self._names))
+    def _enter(self, phase: Phase, content: ConfirmContent) -> None:
+        self._phase = phase
+        self._dialog.show(content)
 
-    def _show_step(self, step: Step) -> None:
-        self._steps.append(step)
-        self._dialog.show(self._progress())
+    # The value
 
-    def _progress(self) -> ConfirmContent:
-        return change_dialog.running_dialog(self._operation, self._of, self._steps)
+    def _question(self) -> ConfirmContent:
+        node = self._snapshot.node(self._operation.node)
+        return change_dialog.value_dialog(self._action, self._of, node.prio if node else None, self._wrong)
 
-    def _show_report(self, report: Report) -> None:
-        assert self._preflight is not None
-        self._dialog.show(change_dialog.report_dialog(self._operation, self._preflight, self._steps, report))
+    def _with_value(self, typed: str) -> OperationRequest:
+        """Raises CoroctlError if the text is no value."""
+        if not (typed.isascii() and typed.isdigit() and float(typed) <= LARGEST_PRIO):
+            raise ActionError(f"{typed!r} is not a priority: enter a whole number from 0 to {LARGEST_PRIO}")
+        return self._operation._replace(value=int(float(typed)))
 
-    def _show_failure(self, why: str) -> None:
-        self._dialog.show(change_dialog.error_dialog(self._action, self._of, why))
+    def _ask_again(self, wrong: str) -> None:
+        self._wrong = wrong
+        self._enter(Phase.VALUE, self._question())
 
-    def _waiting(self) -> ConfirmContent:
-        return change_dialog.waiting_dialog(self._action, self._of)
+    # The preflight
 
-    def _first(self, wrong: str = "") -> ConfirmContent:
-        """Return the first content: a question if the action needs a value, else a message to wait."""
-        if self._lacks_value:
-            return change_dialog.value_dialog(self._action, self._of, self._prio, wrong)
-        return self._waiting()
+    def _check(self, operation: OperationRequest) -> None:
+        self._operation = operation
+        self._enter(Phase.CHECKING, change_dialog.waiting_dialog(self._action, self._of))
+        self._look()
 
-    def _take(self, typed: str) -> None:
-        if typed.isascii() and typed.isdigit() and int(typed) <= LARGEST_PRIO:
-            self._look(self._operation._replace(value=int(typed)))
-        else:
-            wrong = f"{typed!r} is not a priority: enter a whole number from 0 to {LARGEST_PRIO}"
-            self._dialog.show(self._first(wrong))
-
-    def _look(self, operation: OperationRequest) -> None:
-        self._dialog.show(self._waiting())
+    def _look(self) -> None:
+        self._facts, before, operation = None, facts(self._snapshot), self._operation
 
         def work() -> None:
             try:
-                self.call_later(self._show_outlook, operation, self._cluster.preflight(operation))
+                found: PreflightResult | CoroctlError = self._cluster.preflight(operation)
             except CoroctlError as error:
-                self.call_later(self._show_failure, str(error))
+                found = error
+            self.call_later(self._looked, found, before)
 
         _on_thread(work)
 
+    def _looked(self, found: PreflightResult | CoroctlError, before: object) -> None:
+        if self not in self.app.screen_stack:
+            return
+        if isinstance(found, CoroctlError):
+            self._preflight, preview = None, change_dialog.error_dialog(self._action, self._of, str(found))
+        else:
+            self._preflight, preview = (
+                found,
+                change_dialog.preflight_dialog(self._operation, found, self._of, self._names),
+            )
+        is_same = change_dialog.is_as_read(self._preview, preview)
+        self._preview, self._facts = preview, before
+        if self._phase is Phase.CHECKING:
+            self._enter(Phase.PREVIEW, preview)
+        elif not is_same and self._operation.force:  # An override, too, was meant for what the user had read.
+            self._operation = self._operation._replace(force=frozenset())
+            self._enter(Phase.CHANGED, change_dialog.waiting_dialog(self._action, self._of))
+            self._look()
+        elif not is_same:
+            self._enter(Phase.CHANGED, change_dialog.changed_dialog(preview))
+        elif self._phase is Phase.CONFIRMED:
+            self._proceed()
+        else:
+            self._dialog.amend(preview if self._phase is Phase.PREVIEW else change_dialog.changed_dialog(preview))
+        self._follow()
+
+    # The change
+
+    def _proceed(self) -> None:
+        assert self._preflight is not None
+        if failing := self._preflight.failing(self._operation.force):
+            self._check(self._operation._replace(force=self._operation.force | {failing[0].name}))
+        else:
+            self._carry_out(self._operation, self._preflight)
+
     def _carry_out(self, operation: OperationRequest, preflight: PreflightResult) -> None:
-        self._dialog.show(self._progress())
+        self._enter(Phase.SUBMITTED, self._progress())
         self._note = Note(f"{change_dialog.title_of(operation, self._of)}: in progress; the result will appear here")
         app = self.app
 
         def work() -> None:
             report = self._report_of(operation, preflight)
-            self.call_later(self._show_report, report)
+            self.call_later(
+                lambda: self._dialog.show(change_dialog.report_dialog(operation, preflight, self._steps, report))
+            )
             # The application shows the result, since this dialog may be closed by now.
             self._note = None
             app.post_message(ActionEnded(change_dialog.end_note(operation, self._of, report)))
@@ -148,6 +217,13 @@ class ActionScreen(ModalPage[None]):
     def _report_of(self, operation: OperationRequest, preflight: PreflightResult) -> Report:
         """Make the change. Blocks."""
         return self._cluster.carry_out(operation, preflight, lambda step: self.call_later(self._show_step, step))
+
+    def _show_step(self, step: Step) -> None:
+        self._steps.append(step)
+        self._dialog.show(self._progress())
+
+    def _progress(self) -> ConfirmContent:
+        return change_dialog.running_dialog(self._operation, self._of, self._steps)
 
 
 def _on_thread(work: Callable[[], None]) -> None:

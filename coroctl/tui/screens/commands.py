@@ -10,7 +10,7 @@ from textual.containers import Vertical
 
 from coroctl.analysis.forecast import ok_to_stop
 from coroctl.tui.presenters import commands, what_if
-from coroctl.tui.screens.modal import LiveDialog
+from coroctl.tui.screens.modal import ModalPage
 from coroctl_widgets import Heading, Keys, LiveTable, Note, Notes, Tone, neutral
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ class Commands(LiveTable):
         return bool(self.rows) if action == "select" else super().check_action(action, parameters)
 
 
-class CommandsScreen(LiveDialog):
+class CommandsScreen(ModalPage[None]):
     """Shows the commands for a node or a resource, and whether the node may be stopped."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape,q", "dismiss", "Close", id="cancel")]

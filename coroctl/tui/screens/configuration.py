@@ -28,6 +28,7 @@ class ConfigurationScreen(Page):
     """The file has the focus. It is read on a thread, when the screen opens and whenever the file has changed."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("e", "app.change_setting", "Change a setting", id="change-setting"),
         Binding("d", "difference", "Differences", id="differences"),
     ]
 

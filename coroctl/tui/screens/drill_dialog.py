@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from coroctl.changes import ChangeKind
 from coroctl.control.drill.procedure import Drill
 from coroctl.control.operations import ALL_NODES
-from coroctl.model import NodeId, label
+from coroctl.model import NodeId
 from coroctl.tui.messages import Wanted
 from coroctl.tui.presenters import change_dialog
 from coroctl.tui.screens.change_dialog import ActionScreen
@@ -18,18 +18,18 @@ if TYPE_CHECKING:
     from coroctl.control.change import Report
     from coroctl.control.operations import OperationRequest
     from coroctl.control.preflight import PreflightResult
-    from coroctl.model import Snapshot
+    from coroctl.tui.view import View
     from coroctl_widgets import ConfirmContent
 
 
 class DrillScreen(ActionScreen):
     """Drills the chosen standby or, if the master was chosen, all standbys."""
 
-    def __init__(self, cluster: ClusterAccess, wanted: Wanted, snapshot: Snapshot) -> None:
-        if wanted.node == snapshot.master:
+    def __init__(self, cluster: ClusterAccess, wanted: Wanted, view: View) -> None:
+        if wanted.node == view.snapshot.master:
             wanted = Wanted(wanted.action, NodeId(0), ALL_NODES, None)
         self._drill, self._is_drilling = Drill(cluster), False
-        super().__init__(self._drill, wanted, ChangeKind.DRILL, {node.nodeid: label(node) for node in snapshot.nodes})
+        super().__init__(self._drill, wanted, ChangeKind.DRILL, view)
         self._operation = self._operation._replace(words=None if wanted.node else ())
 
     def _close_dialog(self) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from abc import abstractmethod
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from rich.segment import Segment
@@ -10,7 +9,7 @@ from textual.binding import Binding
 from textual.renderables.background_screen import BackgroundScreen
 from textual.screen import ModalScreen
 
-from coroctl.tui.keymap import UserKeysScreen
+from coroctl.tui.screens.copying import CopyingScreen
 from coroctl_widgets import Band
 
 if TYPE_CHECKING:
@@ -23,9 +22,10 @@ if TYPE_CHECKING:
     from coroctl_widgets import Look
 
 T = TypeVar("T")
+LEAST_HEIGHT = 12
 
 
-class ModalPage(ModalScreen[T], UserKeysScreen[T]):
+class ModalPage(ModalScreen[T], CopyingScreen[T]):
     """A dialog hides the application's key bindings, so it needs its own."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -37,28 +37,37 @@ class ModalPage(ModalScreen[T], UserKeysScreen[T]):
     """
 
     def on_mount(self) -> None:
+        self._fit()
+        if (below := self._below) is not None:
+            below.screen_layout_refresh_signal.subscribe(self, lambda _: self._fit())
+
+    def on_resize(self) -> None:
+        self._fit()
+
+    def show(self, view: View) -> None:
+        """Follow the cluster. The app calls this with each new view, also while another screen covers the dialog."""
+
+    def _fit(self) -> None:
         """Stay below the band."""
         for child in self.children:
             child.styles.margin = (self._band, 0, 0, 0)
+            child.styles.max_height = self.app.size.height - self._band
+
+    @property
+    def _below(self) -> Screen[object] | None:
+        return next((one for one in reversed(self.app.screen_stack) if not one.is_modal), None)
 
     @property
     def _band(self) -> int:
-        """The height of the band."""
-        return next((band.size.height for band in self.app.screen_stack[-2].query(Band)), 0)
+        """The height of the band; 0 on a terminal so small that the dialog needs those lines."""
+        height = next((band.outer_size.height for band in self._below.query(Band)), 0) if self._below else 0
+        return height if self.app.size.height - height >= LEAST_HEIGHT else 0
 
     def render(self) -> RenderableType:
         shown, look = super().render(), getattr(self.app, "look", None)
         if isinstance(shown, BackgroundScreen) and look is not None:
             return _Behind(shown.screen, look, self._band)
         return shown
-
-
-class LiveDialog(ModalPage[None]):
-    """A dialog that follows the cluster."""
-
-    @abstractmethod
-    def show(self, view: View) -> None:
-        """Update the dialog. The app calls this with each new view, also while another screen covers the dialog."""
 
 
 class _Behind:
