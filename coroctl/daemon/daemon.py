@@ -342,8 +342,9 @@ class Daemon:
         if (source := (state.files, state.disk.wanted)) != self._contacts_from:
             self._contacts_from = source
             self.peer_network.keep(contacts(state))
-        own = self.peer_network.transport.own_report
-        self.work.stepped(state, clock.now_us(), {**self.peer_network.transport.reports, self.ready.node: own})
+        transport = self.peer_network.transport
+        own = transport.own_report
+        self.work.stepped(state, clock.now_us(), {**transport.reports, self.ready.node: own}, transport.audible())
         if own.work != self.work.shared or self._shared.is_due(clock.now_us(), self.recent_history.alarms):
             self._share_alarms()
         if self._sockets.snapshots.watchers:

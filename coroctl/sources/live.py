@@ -166,8 +166,10 @@ class Watch:
         return from_file(self._conf, *explain(error))
 
     def _emit(self, snapshot: Snapshot) -> None:
-        snapshot = self._recent(self._listening.apply(snapshot), time.time())
-        known = with_configuration(snapshot, self._conf)
+        known = with_configuration(self._recent(self._listening.apply(snapshot), time.time()), self._conf)
+        if self._latest is not None and known.source is Source.COROSYNC and _may_be_work(self._latest.snapshot, known):
+            self._listening.refresh()
+            known = self._listening.apply(known)
         if not (self._has_emitted or known.is_for_corolistener):  # Without its manager, a cluster may look healthy.
             was_asking, self._asking_since = self._asking_since, None
             self._manager.add_to(known, wait=True, timeout_s=FIRST_S)
@@ -191,6 +193,12 @@ class Watch:
             if left <= 0:
                 return
             select.select([self._wake_read, *self._listening.fds()], [], [], min(left, LINKS_S))
+
+
+def _may_be_work(before: Snapshot, after: Snapshot) -> bool:
+    """Whether there is a new file or member, which looks like a fault without the daemon's record of it."""
+    old, new = ({node.nodeid for node in one.nodes if node.status is NodeStatus.JOINED} for one in (before, after))
+    return after.mastership is not None and (bool(new - old) or before.configuration != after.configuration)
 
 
 def _keep_links(snapshot: Snapshot, known: Snapshot | None) -> Snapshot:

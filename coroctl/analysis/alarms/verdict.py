@@ -104,17 +104,17 @@ def judge(snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict:
     work = progress(snapshot, is_green=verdict.state is State.SERVING)
     if work is None or not snapshot.quorate or any(one.impact is Impact.OUTAGE for one in alarms):
         return verdict
-    others = [one for one in alarms if not _is_part_of_work(one)]
+    others = [one for one in alarms if not _is_part_of(work, one)]
     if not work.switches and (verdict.state not in _WORKS or any(one.impact < Impact.MINOR for one in others)):
         return verdict
     if not alarms or alarms[0].text == work.text:
         return verdict._replace(work=work, trouble="", can_wait=True)
     trouble = verdict.trouble.removeprefix(f"{work.text}; ")
-    return verdict._replace(work=work, trouble=trouble, can_wait=_is_part_of_work(alarms[0]))
+    return verdict._replace(work=work, trouble=trouble, can_wait=_is_part_of(work, alarms[0]))
 
 
-def _is_part_of_work(alarm: Alarm) -> bool:
-    return alarm.is_early or alarm.finding.key in ("node.suspended/maintenance", "node.suspended/unfinished")
+def _is_part_of(work: Progress, alarm: Alarm) -> bool:
+    return alarm.is_early or (alarm.code == "node.suspended" and (work.switches or alarm.node == work.node))
 
 
 def _without_work(snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict:

@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 
 _ABSENT: Final = ("node/link-up", "node/host-up", "daemon", "daemon/unreachable", "configuration/corolistener")
 """What a node that starts goes through."""
+_UNHEARD: Final = ("cut", "cut/one-way", "cut/both")
 _VERSIONS: Final = ("configuration", "configuration/corolistener", "configuration/not-loaded")
 _LINKS_LAG_S: Final = 2
 """Links are read once a second, and the membership at once."""
@@ -63,6 +64,8 @@ def _explains(work: Work, finding: Finding, snapshot: Snapshot) -> bool:
         return False
     if work.kind == "join":
         is_about_it = work.node in (finding.node, finding.fields.get("viewer", snapshot.local))
+        if key in _UNHEARD:
+            return work.node in (finding.node, finding.fields["other"]) and not work.done
         if key == "link/last":
             return is_about_it and work.age_s < _LINKS_LAG_S
         is_refused = any(one.cause is not None and one.cause.code == "other-key" for one in snapshot.nodes)
@@ -89,7 +92,7 @@ def _follows_from_switchover(finding: Finding, snapshot: Snapshot, successor: No
 
 
 def overdue(snapshot: Snapshot) -> list[Finding]:
-    late = (one for one in _records(snapshot) if not one.done and not one.is_on_time)
+    late = (one for one in _records(snapshot) if not one.is_on_time and _shows(one, snapshot))
     return [found("master.overdue", one.node, work=str(_worded(one, snapshot)), limit=one.allowed_s) for one in late]
 
 

@@ -145,6 +145,10 @@ class Transport:
         self.reports = {node: report for node, report in self.reports.items() if node in others}
         self.links.configure(own, port, (at for targets in self._targets.values() for at in targets))
 
+    def audible(self) -> tuple[NodeId, ...]:
+        """Return the nodes from which something has come lately, even if they do not hear this one."""
+        return self._reachability.lately(self._clock())
+
     def change_keys(self, keys: Sequence[Key]) -> None:
         """From now on, encrypt with the first key and decrypt with all of them."""
         self._sealer.change_key(keys[0])
@@ -161,7 +165,7 @@ class Transport:
         """
         nodes = [node for node in self._targets if node not in left_out]
         others = [] if whole is None else [node for node in nodes if node not in whole]
-        hears, has_disk = self._reachability.lately(self._clock()), self.shared_disks.get(self._local)
+        hears, has_disk = self.audible(), self.shared_disks.get(self._local)
         attachments = self.attachments.get(self._local, ())
         for_people = ForPeople(
             self.own_report, hears, self.replicas.get(self._local), has_disk, attachments, self.service

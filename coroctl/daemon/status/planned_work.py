@@ -17,7 +17,7 @@ from coroctl.decision.state import StepContext
 from coroctl.model import ON_TIME_S, NodeId, Stage, Work
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
     from coroctl.daemon.status.node_report import NodeReport
     from coroctl.decision.state import State
@@ -56,7 +56,7 @@ class PlannedWork:
     def own(self) -> tuple[Work, ...]:
         return *self.shared, *(one.work for one in self._joins.values())
 
-    def stepped(self, state: State, now: int, reports: Reports) -> None:
+    def stepped(self, state: State, now: int, reports: Reports, audible: Iterable[NodeId] = ()) -> None:
         """Call this after each whole step of the core. `reports` includes this node's own."""
         ctx = StepContext(state, now, 0)
         peers.find_heard(ctx)
@@ -65,7 +65,7 @@ class PlannedWork:
         self._follow_change(ctx)
         self._was_serving = ctx.role_change.serving and not ctx.role_change.demoting
         self._switchover = self._switchover and _followed(ctx, self._switchover, reports)
-        self._follow_joins(ctx)
+        self._follow_joins(ctx, frozenset((*audible, *ctx.heard)))
         timed = [one.work for one in (self._switchover, self._change) if one]
         self.shared = (*timed, *self._maintenance(ctx, [*timed, *(one for of in reports.values() for one in of.work)]))
 
@@ -88,17 +88,18 @@ class PlannedWork:
         work = Work("switchover", to, "failback" if is_failback else asked.work.by if asked else "")
         self._switchover = _Begun(work, ctx.now, asked.origin if asked else NOBODY)
 
-    def _follow_joins(self, ctx: StepContext) -> None:
+    def _follow_joins(self, ctx: StepContext, heard: frozenset[NodeId]) -> None:
         """A node joins when corosync begins to list it, or when its daemon is heard before that."""
-        me, members, heard = ctx.instance.node, ctx.environment.members, frozenset(ctx.heard)
-        new = (members - self._present[0]) | (heard - self._present[1] - members) if self._present else {me}
+        me, members = ctx.instance.node, ctx.environment.members
+        listed, audible = self._present or (members, heard)
+        new = (members - listed) | heard.difference(audible, members, self._joins) if self._present else {me}
         self._present = members, heard
-        joins, self._joins = {node: _Begun(Work("join", node), ctx.now) for node in new} | self._joins, {}
+        joins, self._joins = self._joins | {node: _Begun(Work("join", node), ctx.now) for node in new}, {}
         for node, begun in joins.items():
             told = ctx.heartbeat.advertised if node == me else ctx.heard.get(node)
             is_ready = told is not None and told.identity == ctx.decided.identity and told.reason not in _JOINING
             aged = begun.aged(ctx.now, done=is_ready and node in members)
-            if aged is not None and aged.work.is_on_time and (told is not None or node in members):
+            if aged is not None and aged.work.is_on_time and node in {me, *heard, *members}:
                 self._joins[node] = aged
 
     def _maintenance(self, ctx: StepContext, told: list[Work]) -> list[Work]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from typing import NamedTuple
 
 from coroctl.errors import CoroctlError
@@ -170,7 +171,7 @@ def _change(change: Json | None, nodes: Iterable[Json]) -> str:
 
 
 class Listening:
-    """The daemon's stream of snapshots, for a source with its own loop. No method waits for the daemon."""
+    """The daemon's stream of snapshots, for a source with its own loop. Only `refresh` waits for the daemon."""
 
     def __init__(self, client: Client | None = None) -> None:
         self._client = client or Client()
@@ -194,6 +195,13 @@ class Listening:
         if self._stream is not None:
             self._read(self._stream, now)
         return before != (self._latest, str(self._error))
+
+    def refresh(self) -> None:
+        """Ask a daemon that answers for its present state: the stream is up to a quarter of a second behind."""
+        self.take()
+        if self._latest is not None:
+            with suppress(CoroctlError):
+                self._latest = self._client.snapshot(ANSWER_S)
 
     def apply(self, snapshot: Snapshot) -> Snapshot:
         """Return the snapshot with the daemon's latest data, or with the reason why there is none."""

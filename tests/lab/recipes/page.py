@@ -49,8 +49,9 @@ def wait_check(lab: Lab, name: str, code: int, *words: str) -> None:
     """Wait until `coroctl check` on the node has that exit code and these words.
 
     After a busy host has kept corosync waiting once, the warning `starved` stays for ten minutes. It does not count.
+    A switchover in progress has the code 0, too, and is waited out.
     """
-    said = []
+    said, words = [], words if code else (*words, "SERVING")
 
     def says() -> bool:
         result = lab.ask(name, "coroctl", "check", "-v", "--ignore", "starved")
