@@ -130,7 +130,7 @@ class Simulated:
             looked_up = LookedUp(Draft(settings=after), Fit(""), Lookup())
             if edit.verb in MAY_MOVE_ROLE:
                 change = question(surveyed(node.state, now), plan)
-                looked_up = looked_up._replace(prediction=predict(_status(node), change, self._cluster.records))
+                looked_up = looked_up._replace(prediction=predict(_status(node), change))
             return run_checks(node.state, now, _facts(node), plan, None, looked_up, _known(node))
 
     def carry_out(

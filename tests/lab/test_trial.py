@@ -216,6 +216,21 @@ def test_roles(console: OperatorConsole) -> None:
     )
     assert "To confirm" not in seen
     console.close()
+
+    console.press("c", "e")
+    console.see("settings", "Change a setting", "cloud_ip", "vmmgr.service")
+    console.press(*"restarts", "Enter")
+    console.see("setting", "Set service_restarts", "2 (default)")
+    console.press("x", "Enter")
+    console.see("setting-wrong", "New value", "100")
+    console.press("5", "Enter")
+    console.see("setting-preflight", "service_restarts: the default -> 5")
+    console.press(*"service_restarts", "Enter")
+    console.see("setting-done", "done after")
+    assert "service_restarts: 5" in lab.run("node1", "cat", "/etc/corosync/corosync.conf")
+    console.press("Escape")
+    console.see("setting-noted", "Set service_restarts: done")
+    console.close()
     console.quit()
 
 

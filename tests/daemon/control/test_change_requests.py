@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from coroctl.changes import IN_CONSOLE, PROCEDURES, ChangeKind, Verdict
-from coroctl.control.change import ChangeClient, Step
+from coroctl.cli.change import preflight_lines, report_lines
+from coroctl.control.change import ChangeClient, Step, in_plain_words
 from coroctl.control.operations import ActionError, OperationRequest
 from coroctl.control.role_outcome import PATIENT_S
 from coroctl.daemon.control.unix_sockets import Actor
@@ -597,3 +598,20 @@ async def test_a_move_is_not_waited_for_if_the_master_is_the_best_by_now(tmp_pat
         report = await done(cluster, TWO, operation, preflight)
         assert report.done
         assert report.sentence.endswith("Now node1 serves")
+
+
+async def test_a_late_request_is_told_who_is_master_and_no_steps_of_another_change(tmp_path: Path) -> None:
+    async with simulated(tmp_path) as cluster:
+        late, steps = OperationRequest(ChangeKind.PROMOTE, THREE), []
+        preflight = await looked(cluster, THREE, late)
+        await changed(cluster, THREE, OperationRequest(ChangeKind.PROMOTE, TWO))
+        report = await done(cluster, THREE, late, preflight, steps)
+    assert report.why == "changed since you looked: node2 has become master, and the configuration was changed"
+    assert [one.text for one in steps] == ["requested"]
+    assert report_lines(report) == []
+    assert "happen" not in "".join(preflight_lines(late, preflight._replace(effects=())))
+
+
+@pytest.mark.parametrize("why", ["the term is 5, not 4", "the term has changed", "the configuration is 9:a3, not 8:f1"])
+def test_terms_and_hashes_of_other_daemons_are_not_passed_on(why: str) -> None:
+    assert in_plain_words(f"changed since you looked: {why}").endswith("is no longer the same")

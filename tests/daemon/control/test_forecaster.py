@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import sys
 
 import pytest
@@ -13,6 +14,7 @@ from coroctl.control.operations import OperationRequest
 from coroctl.daemon.control import forecaster
 from coroctl.daemon.control.forecaster import MOST_PROCESSES, Forecaster
 from coroctl.daemon.preflight.inputs import Prediction
+from coroctl.decision.actions import Step
 from coroctl.decision.events import Stop, Uplink
 from coroctl.sim.clock import SECOND
 from coroctl.workers.forecast import predict
@@ -128,3 +130,16 @@ async def test_the_forecast_of_a_state_that_has_changed_is_not_used(tmp_path, fl
         served.forecaster = overtaken
         found = await looked(cluster, ONE, SUSPEND)
         assert (found.gains, failing(found)) == (gains, fails)
+
+
+async def test_the_downtime_includes_the_recorded_stop_and_start(tmp_path):
+    async def steps():
+        event = {"id": 1, "time_us": 1, "event": "step", "level": "info", "actor": None, "origin": None, "line": ""}
+        took = {Step.STOP_SERVICE: 4000, Step.START_SERVICE: 16_000}
+        return [json.dumps({**event, "details": {"step": one.value, "took_ms": ms}}) for one, ms in took.items()]
+
+    async with simulated(tmp_path) as cluster:
+        status = cluster.served[ONE].picture()
+    with VirtualTime().on_the_loop():
+        found = await Forecaster(lambda: status, unheard, steps).predict(CHANGE, "state", 60)
+    assert (found.master, round(found.downtime_s), found.is_timed) == (TWO, 20, True)

@@ -47,3 +47,12 @@ async def test_a_clock_that_was_ahead_once_hides_no_limit(tmp_path: Path) -> Non
     async with event_log_in(tmp_path) as event_log:
         started = event_log.event("started").id
         assert await told(event_log, since=row(10**9).time_us / 1e6) == ([10**9, started], False)
+
+
+async def test_steps_are_found_behind_any_number_of_other_events(tmp_path: Path) -> None:
+    database = EventDatabase(tmp_path / "events.db")
+    database.insert([row(number)._replace(event="sample" if number > 1 else "step") for number in range(1, MANY)])
+    database.close()
+    async with event_log_in(tmp_path) as event_log:
+        step, _ = event_log.event("step"), event_log.event("started")
+        assert [one.id for one in await event_log.newest(0, 2, steps=True)] == [1, step.id]
