@@ -42,7 +42,7 @@ class ChangeKind(Enum):
     """The key in the console; empty if the console does not offer the change, because choosing a row is not enough."""
     risk: Risk
     help: str
-    """One line for ``coroctl --help`` and the console's palette."""
+    """One line for ``coroctl help commands`` and the console's menu."""
 
     # fmt: off
     PRIORITY = ("priority", "priority", "set-priority", {"node", "value"}, "p", Risk.MAY_MOVE,

@@ -8,7 +8,7 @@ from coroctl.analysis.workloads import ban_text, labels
 from coroctl.shell_commands import word
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
 
     from coroctl.model import Ban, ManagedResource, Manager, NodeId, Snapshot
 
@@ -88,12 +88,21 @@ def for_node(manager: Manager, node: NodeId) -> list[Command]:
 def for_resource(manager: Manager, name: str) -> list[Command]:
     """Return the commands for a resource; none for a guest without HA."""
     one = next((one for one in manager.resources if one.name == name), None)
-    if one is None:
-        return []
+    return [] if one is None else _for_resource(manager, one)
+
+
+def every(manager: Manager) -> Iterator[tuple[NodeId | str, Command]]:
+    """Yield each command that applies, with its node or the name of its resource."""
+    for node in (one.node for one in manager.nodes if one.node is not None):
+        yield from ((node, _command(manager, verb, name)) for verb, name in _node_verbs(manager, node))
+    yield from ((one.name, command) for one in manager.resources for command in _for_resource(manager, one))
+
+
+def _for_resource(manager: Manager, one: ManagedResource) -> list[Command]:
     if manager.name == "Pacemaker":
         return [*_clear(manager, one.bans), _cleanup(manager, one)]
     verb = _HA_DISABLE if one.cause == "error" else _HA_START if one.state == "disabled" else None
-    return [_command(manager, verb, name)] if verb else []
+    return [_command(manager, verb, one.name)] if verb else []
 
 
 def _node_verbs(manager: Manager, node: NodeId) -> list[tuple[_Verb, str]]:

@@ -16,7 +16,7 @@ from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
     import argparse
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from coroctl.cli.parser import Parser
 
@@ -40,18 +40,29 @@ GROUPS = {
         "fence": "test the fence agents; no node is powered off",
         "inventory": "show or export the VM inventory and its replicas",
     },
-    "Change the cluster": {
+    "Look ahead": {
         "ok-to-stop": "say whether nodes may be shut down now, and why",
         "what-if": "forecast what the failure of a node or a link would do",
-        "maintenance": "take a node out of service, and move its VMs away",
+    },
+    "Change the cluster": {
+        "promote": "",
+        "maintenance": "empty a node for a reboot, or bring it back (--end)",
+        "suspend": "",
+        "resume": "",
+        "priority": "",
         "drill": "test standbys by switching over to them, and back",
+        "conf": "change a setting (set); check or restore corosync.conf",
         "vm": "adopt, forget or move a VM",
         "node": "add or remove a node",
+    },
+    "In an emergency (these can lose data)": {
+        "confirm-dead": "",
+        "accept-single-copy": "",
+        "accept-data-loss": "",
         "serve-alone": "let this node serve after all others are gone for good",
-        "conf": "check, compare or restore corosync.conf",
     },
     "Set up": {
-        "init": "add a virtual IP and a service to a corosync cluster",
+        "init": "set up a new cluster, or add failover to an existing one",
         "postgresql": "set up, inspect or rebuild a PostgreSQL replica",
         "keygen": "create, show or rotate the cluster key",
         "fetch": "get corosync.conf from other nodes before corosync starts",
@@ -61,17 +72,14 @@ GROUPS = {
         "lab": "run test clusters on this host, and inject faults",
     },
 }
-"""Each command with a module of its own name (_ instead of -) and its text, as ``--help`` groups them."""
-COMMANDS = {name: text for group in GROUPS.values() for name, text in group.items()}
+"""Each command with its text. It has a module of its name (_ instead of -) or, without a text, is a `ChangeKind`."""
+COMMANDS = {name: text for group in GROUPS.values() for name, text in group.items() if text}
+DAILY = ("status", "why", "log", "links", "ok-to-stop", "promote", "maintenance", "drill", "conf", "check")
 EXAMPLES = """\
-examples:
-  $ coroctl demo --simulated         try the console without a cluster
-  $ coroctl -l                       list the nodes and their roles
-  $ coroctl --host root@pve1         open the console for a cluster, over ssh
-  $ coroctl promote node2 --dry-run  preview a switchover to node2
-  $ coroctl maintenance node1        move everything off node1, to reboot it
-  $ coroctl log --all-nodes -f       follow the logs of all nodes
-  $ coroctl help                     read the manual"""
+  $ coroctl                   open the console; in it, ? lists the tasks
+  $ coroctl demo --simulated  try the console without a cluster
+  $ coroctl help commands     list all commands
+  $ coroctl help              read the manual"""
 ALIASES = {"machine": "vm", "machines": "vms"}
 """Former names of commands, which still work."""
 
@@ -102,7 +110,9 @@ def _dispatch(words: list[str]) -> int:
             return _run_command("console", words, where)
         made = parser()
         if not words[0].startswith("-"):
-            made.error(f"unknown command {words[0]!r}{_meant(words[0])}; see coroctl --help")
+            from coroctl.cli.hints import hint
+
+            made.error(f"unknown command {words[0]!r}{hint(words[0], commands())}; see coroctl help commands")
         options = made.parse_args([*words, *where])
         if options.all:
             return _run_command("status", ["--all"], where)
@@ -123,14 +133,14 @@ def _list_over_ssh(options: argparse.Namespace) -> int:
         return print_listing(cluster.snapshot(examines=False))
 
 
-def _meant(word: str) -> str:
-    from difflib import get_close_matches
-
-    return "".join(f" (did you mean {name}?)" for name in get_close_matches(word, commands(), 1, 0.75))
+def listed(names: Iterable[str]) -> str:
+    """Return a line of help for each of these commands."""
+    texts = commands()
+    return "".join(f"  {name:<18}  {texts[name]}\n" for name in names)
 
 
 def commands() -> dict[str, str]:
-    """Return every command with its text in ``--help``: `COMMANDS`, and the changes of one node."""
+    """Return every command with its text: `COMMANDS`, and the changes of one node."""
     from coroctl.changes import ChangeKind
 
     return dict(
@@ -192,18 +202,11 @@ def parser() -> argparse.ArgumentParser:
     from coroctl.cli import target
     from coroctl.cli.parser import Parser
 
-    of_nodes = {name: text for name, text in commands().items() if name not in COMMANDS}
-    groups = {**GROUPS, "Change the cluster": of_nodes | GROUPS["Change the cluster"]}
-    listed = "".join(
-        f"\n{title}:\n" + "".join(f"  {name:<16}  {text}\n" for name, text in group.items())
-        for title, group in groups.items()
-    )
     made = Parser(
         prog="coroctl",
-        description="Monitor and manage a corosync high-availability cluster.\n"
-        "Without a command, open the console or, without a terminal, list the nodes.",
+        description=f"daily commands (see coroctl help COMMAND):\n{listed(DAILY)}\n{EXAMPLES}",
         formatter_class=argparse.RawDescriptionHelpFormatter,
-        epilog=f"commands (see coroctl help COMMAND):\n{listed}\n{EXAMPLES}\n\n{EXIT_CODES}",
+        epilog=EXIT_CODES,
         usage="coroctl [-l] [--all] [--read-only] [--version] | coroctl COMMAND ...",
     )
     made.add_argument("-l", "--list", action="store_true", help="print the node list and exit")

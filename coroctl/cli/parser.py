@@ -13,6 +13,11 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
 
 
+def public_verbs(action: argparse._SubParsersAction[Any]) -> list[str]:
+    """Return the subcommands that the help lists. One that only programs call is added without `help`."""
+    return [one.dest for one in action._choices_actions]
+
+
 class Parser(argparse.ArgumentParser):
     """An argument parser that exits with 1 on invalid arguments, since argparse's own 2 means "not quorate" here."""
 
@@ -34,6 +39,16 @@ class Parser(argparse.ArgumentParser):
     def _get_option_tuples(self, option_string: str) -> list[Any]:
         matches = super()._get_option_tuples(option_string)
         return [one for one in matches if one[1] not in self.later_options] or matches
+
+    def _check_value(self, action: argparse.Action, value: Any) -> None:
+        """Add a hint to a wrong subcommand. Another node's coroctl looks for "invalid choice" in the last line."""
+        if isinstance(action, argparse._SubParsersAction) and value not in action.choices:
+            from coroctl.cli.hints import hint
+
+            verbs, command = public_verbs(action), self.prog.partition(" ")[2]
+            text = f"invalid choice: {value!r}{hint(value, verbs, command)}; choose from {', '.join(verbs)}"
+            raise argparse.ArgumentError(action, text)
+        super()._check_value(action, value)
 
     def _takes(self, option: str) -> bool:
         return option in self._option_string_actions

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from dataclasses import replace
-from functools import partial
 from importlib import import_module
 from typing import TYPE_CHECKING
 
@@ -13,15 +12,13 @@ from textual.app import SuspendNotSupported
 from textual.screen import ModalScreen
 
 from coroctl.analysis.history.snapshot_diff import Observation
-from coroctl.analysis.workloads import workloads
 from coroctl.catalogue.row import Severity
-from coroctl.changes import IN_CONSOLE, ON_VMS, PROCEDURES, ChangeKind
+from coroctl.changes import IN_CONSOLE, PROCEDURES, ChangeKind
 from coroctl.errors import CoroctlError
-from coroctl.model import NodeId, NodeStatus, label, named
+from coroctl.model import NodeId, label
 from coroctl.tui.follower import Follower
 from coroctl.tui.messages import ActionEnded, CommandsWanted, Opened, ResourceOpened, ShellWanted, Stepped, Wanted
 from coroctl.tui.offers import offers, targets, vm_offers
-from coroctl.tui.presenters import resources
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import Choice, ChoiceScreen
 from coroctl.tui.screens.log_panel import LogPanel
@@ -45,16 +42,16 @@ if TYPE_CHECKING:
 TICK_S = 1.0
 """Seconds between updates of the data's age. The same timer notices a source that has stopped answering."""
 PLACES = {
-    "history": ("History", "incidents, their causes, and the cluster as it was"),
-    "links": ("Links", "connectivity between nodes, and this node's links"),
-    "machines": ("VMs", "each VM's node and state, and pending recovery"),
-    "resources": ("Resources", "what Pacemaker or Proxmox VE runs where, and why not"),
-    "what_if": ("What if", "forecast a failure; which node may be switched off"),
-    "log": ("Log", "search and follow the logs"),
-    "alarms": ("Alarms", "active alarms, and what to do"),
-    "configuration": ("Config", "corosync.conf, and the version on each node"),
+    "history": "History",
+    "links": "Links",
+    "machines": "VMs",
+    "resources": "Resources",
+    "what_if": "What if",
+    "log": "Log",
+    "alarms": "Alarms",
+    "configuration": "Config",
 }
-"""The name and description of each screen other than the overview."""
+"""The name of each screen other than the overview."""
 
 
 def _places(view: View | None) -> set[str]:
@@ -82,6 +79,10 @@ class ClusterApp(TerminalApp):
     @property
     def _current(self) -> Current:
         return self.follower.current
+
+    @property
+    def places(self) -> set[str]:
+        return _places(self._current.view)
 
     def show_view(self, view: View) -> None:
         whose = (view.label[0], view.snapshot.cluster_name)
@@ -137,7 +138,7 @@ class ClusterApp(TerminalApp):
             return any(hasattr(one, "retry") for one in self.shown_clusters())
         if action == "open" and self.screen_stack:
             place, view = str(parameters[0]), self._current.view
-            is_open = isinstance(self.screen, Page) and PLACES[place][0] == self.screen.PLACE
+            is_open = isinstance(self.screen, Page) and PLACES[place] == self.screen.PLACE
             return not is_open and place in _places(view)
         return super().check_action(action, parameters)
 
@@ -173,62 +174,13 @@ class ClusterApp(TerminalApp):
 
         self.show_note(reconnect(self, self.shown_clusters()))
 
-    def action_help(self) -> None:
-        """Explain the screen. Its keys come from the bindings, so the list is always correct."""
-        from coroctl.tui.screens.help import HelpScreen
+    async def action_tasks(self) -> None:
+        from coroctl.tui.screens.tasks import TasksScreen
+        from coroctl.tui.tasks import ClusterTasks
 
-        self.push_screen(HelpScreen(self._current.view, self.keys_in_force()))
-
-    def keys_in_force(self) -> list[tuple[str, str]]:
-        """Return each key of the screen with what it does."""
-        named = [one.binding for one in self.screen.active_bindings.values() if one.enabled and one.binding.id]
-        keys: dict[str, str] = {}
-        for one in sorted(named, key=lambda one: not one.show):
-            keys.setdefault(one.description, self.get_key_display(one))
-        return [(key, does) for does, key in keys.items()]
-
-    async def action_go_to(self) -> None:
-        """Open the palette: a search over all actions, screens, nodes, resources and VMs."""
-        offers = tuple(self._offers())
-
-        def go(place: int | None) -> None:
-            if place is not None:
-                offers[place][1]()
-
-        await self.push_screen(ChoiceScreen("Search", [choice for choice, _ in offers], finder=True), go)
-
-    def _offers(self) -> Iterator[tuple[Choice, Callable[[], object]]]:
-        """Yield the palette's entries. Among equally good matches, the earlier one wins."""
-        screen, view = self.screen, self._current.view
-        nodes = view.snapshot.nodes if view else ()
-        lists = (one.vm_list for one in reversed(self.screen_stack) if isinstance(one, ActingScreen))
-        vms = next((one.vms for one in lists if one is not None), ())
-        every = [Wanted(action, node.nodeid, label(node), node.prio) for node in nodes for action in IN_CONSOLE]
-        every += [Wanted(action, NodeId(0), vm.name, None, vm.name, vm.node) for vm in vms for action in ON_VMS]
-        selected = [screen.wanted(one) for one in screen.offers()] if isinstance(screen, ActingScreen) else []
-        yield from self._actions(one for one in every if one in selected)
-        for place, (name, about) in PLACES.items():
-            if self.check_action("open", (place,)):
-                yield Choice(name, about), partial(self.action_open, place)
-        for node in nodes:
-            yield Choice(label(node), f"node {node.nodeid}, {node.address}"), partial(self._open_node, node.nodeid)
-        for vm in vms:
-            if view is not None and vm.node is not None:
-                yield Choice(vm.name, f"VM on {named(view.snapshot, vm.node)}"), partial(self.action_open, "machines")
-        for one in workloads(view.snapshot.manager if view else None):
-            opened = partial(self.open_resource, ResourceOpened(one.resource.name))
-            yield Choice(one.label, resources.in_brief(one)), opened
-        yield Choice("Save the screen", "as SVG and as text"), self.action_save
-        yield Choice("Quit", "exit the console"), self.exit
-        yield from self._actions(one for one in every if one not in selected)
-        for node in (one for one in nodes if one.status is NodeStatus.JOINED):
-            yield Choice(f"What if {label(node)} fails", "a forecast"), partial(self.action_open, "what_if", node)
-
-    def _actions(self, requests: Iterable[Wanted]) -> Iterator[tuple[Choice, Callable[[], object]]]:
-        is_past = isinstance(self.screen, Page) and self.screen.IS_PAST
-        for one in requests if self._overview.acts and not is_past else ():
-            assert one.action is not None
-            yield Choice(f"{one.action.label} {one.label}", one.action.help), partial(self._act, one, one.action)
+        if isinstance(self.screen, Page):
+            tasks = ClusterTasks(self, self.screen, read_only=not self._acts)
+            await self.push_screen(TasksScreen(self._current.view, tasks.items, tasks.why_no_actions))
 
     @on(Opened)
     def open_node(self, message: Opened) -> None:

@@ -25,6 +25,7 @@ from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import Details
 from coroctl.tui.screens.resources import ResourcesScreen
+from coroctl.tui.screens.tasks import TasksScreen
 from coroctl.tui.screens.vms import VmsScreen
 from coroctl.tui.screens.what_if import Failures, WhatIfScreen
 from coroctl.tui.terminal_app import TerminalApp
@@ -54,6 +55,7 @@ PLACES: Mapping[str, tuple[type[DOMNode], ...]] = {
     "difference": (Difference, AnnotatedText),
     "log": (LogScreen, LogView),
     "actions": (ChoiceScreen, LiveTable),
+    "tasks": (TasksScreen, LiveTable),
     "commands": (CommandsScreen, Commands),
     "dialog": (ActionScreen, ConfirmDialog),
     "wall": (WallScreen, LiveTable),

@@ -44,6 +44,7 @@ SSH_FAILED: Final = 255
 """ssh's exit code if there was no connection; else it returns that of the shell."""
 LONGEST_SHOWN: Final = 120
 """A note repeats a copied line if it is shorter than this."""
+_HELP: Final = {"palette": "colon,ctrl+p", "help": "question_mark"}
 _NAMES: Final = {"escape": "Esc", "enter": "Enter", "space": "Space", "tab": "Tab"}
 
 
@@ -83,7 +84,7 @@ class TerminalApp(App[None]):
             tty.end_with_terminal()
 
     async def on_event(self, event: events.Event) -> None:
-        """Hold back the keys that follow the palette's key until it is open. Otherwise the old screen gets them."""
+        """Hold back the keys that follow the key for help until its list is open. Otherwise the old screen gets them."""
         if not isinstance(event, events.Key) or event.is_forwarded:
             await super().on_event(event)
         elif self._held is not None:
@@ -93,7 +94,7 @@ class TerminalApp(App[None]):
                 self._over_dialog.remove()
                 self._over_dialog = None
             await super().on_event(event)
-            if event.key in self.user_keys.get("palette", "colon,ctrl+p").split(","):
+            if any(event.key in self.user_keys.get(name, keys).split(",") for name, keys in _HELP.items()):
                 self._held = []
                 (self.focused or self.screen).post_message(KeyHandled())
                 self.set_timer(1, self.on_key_handled)  # the widget may be on its way out

@@ -50,7 +50,7 @@ def test_a_name_of_both_a_command_and_a_page_shows_both(capsys):
 
 
 def test_the_list_has_pages_and_commands(capsys):
-    assert shown(capsys, "--list").split() == sorted({*pages.topics(), *commands()})
+    assert shown(capsys, "--list").split() == sorted({*pages.topics(), *commands(), "commands"})
 
 
 def test_help_connects_to_no_host(capsys, monkeypatch):
@@ -62,6 +62,7 @@ def test_help_connects_to_no_host(capsys, monkeypatch):
     ("words", "error"),
     [
         (["fencng"], "no help on 'fencng' (did you mean fencing"),
+        (["switchover"], "'coroctl promote NODE'"),
         (["docs/guide/SSH.md"], "(did you mean ssh?)"),
         (["hosts"], "two-hosts"),
         (["../../README"], "no help on '../../README'"),

@@ -9,7 +9,7 @@ import sys
 import pytest
 
 from coroctl.cli.commands import demo
-from coroctl.cli.main import commands, main, parser
+from coroctl.cli.main import DAILY, commands, main, parser
 from tests.completion import whole_parser
 
 
@@ -40,11 +40,39 @@ def test_a_wrong_check_is_unknown_to_a_monitoring_system(words: list[str], capsy
     assert printed.err.startswith("usage: coroctl check")
 
 
+@pytest.mark.parametrize(
+    ("words", "meant"),
+    [
+        ("failover", "'coroctl why' or 'coroctl promote NODE'"),
+        ("switchover node2", "'coroctl promote NODE'"),
+        ("move", "'coroctl promote NODE' or 'coroctl vm move NAME NODE'"),
+        ("standby", "'coroctl maintenance NODE' or 'coroctl suspend NODE'"),
+        ("history", "'coroctl why'"),
+        ("version", "'coroctl --version'"),
+        ("reboot", "'coroctl ok-to-stop NODE'"),
+        ("STATUS", "status?"),
+        ("vm migrate", "'coroctl vm move NAME NODE'"),
+        ("conf edit", "'coroctl conf set KEY VALUE'"),
+        ("node standby", "'coroctl maintenance NODE'"),
+        ("node remvoe", "remove?); choose from add, remove, drilled"),
+    ],
+)
+def test_a_wrong_word_gets_a_hint(words: str, meant: str, capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit, match="1"):
+        main(words.split())
+    assert f"(did you mean {meant}" in capsys.readouterr().err.splitlines()[-1]
+
+
+def test_a_verb_for_programs_is_hidden_but_works(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["help", "node"]) == 0
+    assert "probe" not in capsys.readouterr().out
+    assert whole_parser().parse_args(["node", "probe"]).verb == "probe"
+
+
 def test_help_names_every_command(capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as left:
-        main(["--help"])
-    assert left.value.code == 0
+    assert main(["help", "commands"]) == 0
     printed = capsys.readouterr().out
+    assert max(map(len, printed.splitlines())) <= 80
     assert all(f"\n  {name} " in printed for name in commands())
 
 
@@ -80,7 +108,8 @@ def test_help_is_a_command(words: list[str], capsys: pytest.CaptureFixture[str])
 def test_help_fits_a_terminal_and_its_examples_are_valid() -> None:
     text = parser().format_help()
     assert max(map(len, text.splitlines())) <= 80
-    assert "\nChange the cluster:\n  accept-data-loss " in text
+    assert tuple(line.split()[0] for line in text.splitlines()[3:13]) == DAILY
+    assert len(text.splitlines()) <= 36
     examples = re.findall(r"(?m)^  \$ coroctl (.*?)  ", text)
     assert examples
     for words in examples:

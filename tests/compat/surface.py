@@ -87,7 +87,7 @@ def run(*words):
 
 
 def commands(former):
-    listed = re.findall(r"(?m)^  ([a-z][a-z-]+)  ", run("coroctl", "--help").partition("commands (")[2])
+    listed = re.findall(r"(?m)^  ([a-z][a-z-]+)  ", run("coroctl", "help", "commands"))
     hidden = ["machine", "machines", *re.findall(r"(?m)^command coroctl ([a-z-]+)$", "\n".join(former))]
     for words in (["coroctl"], ["corolistener"], *(["coroctl", name] for name in sorted({*listed, *hidden}))):
         with mock.patch.object(argparse.ArgumentParser, "print_help", autospec=True) as helped:

@@ -28,9 +28,20 @@ class Keys(LineWidget):
     Keys { height: 1; }
     """
 
-    def __init__(self, *, only: Sequence[str] = (), order: Sequence[str] = (), id: str | None = None) -> None:  # noqa: A002 - Textual's name
-        """`only`: the IDs of the bindings to list, instead of those with `show`. `order`: likewise, in this order."""
+    def __init__(
+        self,
+        *,
+        only: Sequence[str] = (),
+        order: Sequence[str] = (),
+        kept: Sequence[Sequence[str]] = (),
+        id: str | None = None,  # noqa: A002 - Textual's name
+    ) -> None:
+        """`only`: the IDs of the bindings to list, instead of those with `show`. `order`: likewise, in this order.
+
+        `kept`: groups of IDs. The line ends with the first of each group that works.
+        """
         super().__init__(id=id)
+        self._kept = kept
         self._only = only or order
         self._order = order
         self._shown: tuple[Binding, ...] = ()
@@ -47,13 +58,18 @@ class Keys(LineWidget):
     def show_keys(self) -> None:
         """Read the bindings again."""
         shown: dict[str, Binding] = {}
-        for one in self.screen.active_bindings.values():
+        active = self.screen.active_bindings.values()
+        for one in active:
             if one.enabled and (one.binding.id in self._only if self._only else one.binding.show):
                 shown.setdefault(one.binding.description, one.binding)
         # The application's keys come last: they are the same on every screen.
         self._shown = tuple(sorted(shown.values(), key=lambda one: one.action.startswith("app.")))
         if self._order:
             self._shown = tuple(sorted(self._shown, key=lambda one: self._order.index(one.id)))
+        named = {one.binding.id: one.binding for one in reversed(active) if one.enabled}
+        for group in self._kept:
+            last = [named[name] for name in group if name in named][:1]
+            self._shown = (*(one for one in self._shown if one.id not in group), *last)
         self.repaint()
 
     def _fitting(self) -> list[tuple[str, Binding]]:

@@ -7,14 +7,16 @@ import shutil
 from difflib import get_close_matches
 
 from coroctl.cli import main
+from coroctl.cli.hints import hint
 from coroctl.cli.manual import pager, pages
+from coroctl.cli.parser import public_verbs
 from coroctl.errors import CoroctlError
 from coroctl.words import quoted
 
 _USAGE = """\
 coroctl help TOPIC     shows a page of this manual
 coroctl help COMMAND   shows the options of a command
-coroctl --help         lists the commands
+coroctl help commands  lists all commands, and coroctl --help the daily ones
 """
 
 
@@ -31,6 +33,8 @@ def run(args: argparse.Namespace) -> int:
         print("\n".join(_names()))
     elif args.topic is None:
         pager.show(f"{_USAGE}\n{_page(pages.CONTENTS)}")
+    elif args.topic == "commands":
+        pager.show("\n".join(f"{title}:\n{main.listed(group)}" for title, group in main.GROUPS.items()))
     else:
         pager.show(_about(args.topic, args.verbs))
     return 0
@@ -51,9 +55,10 @@ def _options(command: str, verbs: list[str]) -> str:
     """Return what ``--help`` prints for a command, or for its subcommand if `verbs` starts with one."""
     parser = main.parser_of(command, with_target=True)
     for action in parser._actions:
-        if verbs and isinstance(action.choices, dict) and not verbs[0].startswith("-"):
+        if verbs and isinstance(action, argparse._SubParsersAction) and not verbs[0].startswith("-"):
             if verbs[0] not in action.choices:
-                raise CoroctlError(f"{command} has no subcommand {quoted(verbs[0])}, only {', '.join(action.choices)}")
+                known = ", ".join(public_verbs(action))
+                raise CoroctlError(f"{command} has no subcommand {quoted(verbs[0])}, only {known}")
             return str(action.choices[verbs[0]].format_help())
     return parser.format_help()
 
@@ -65,10 +70,10 @@ def _page(path: str) -> str:
 
 
 def _names() -> list[str]:
-    return sorted({*pages.topics(), *main.commands()})
+    return sorted({*pages.topics(), *main.commands(), "commands"})
 
 
 def _meant(topic: str) -> str:
     word, names = topic.lower().rpartition("/")[2].removesuffix(".md"), _names()
     near = get_close_matches(word, names, cutoff=0.7) + [name for name in names if len(word) > 2 and word in name]
-    return f" (did you mean {' or '.join(list(dict.fromkeys(near))[:3])}?)" if near else ""
+    return f" (did you mean {' or '.join(list(dict.fromkeys(near))[:3])}?)" if near else hint(topic, ())

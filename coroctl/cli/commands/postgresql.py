@@ -25,6 +25,8 @@ _ACTIONS = {
     "rebuild": "replace this standby's database by a new copy of the master's; the former data is kept",
     "adopt": "on a standby: recover a restored backup, and make it the database of all nodes",
     "confirm-archive": "on the master: end the alarm about a gap in the WAL archive, after a new base backup",
+}
+_INTERNAL = {
     "position": "for corolistener: stop receiving from terms below TERM for good, and print the position",
     "check": "for corolistener: succeed if the server and its disks respond",
     "primary": "for coroctl-postgresql.service: promote the database, and run it",
@@ -36,6 +38,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--settings", type=Path, default=SETTINGS, metavar="FILE", help="default: %(default)s")
     actions = parser.add_subparsers(dest="action", required=True, metavar="ACTION")
     of = {name: actions.add_parser(name, help=text, description=text) for name, text in _ACTIONS.items()}
+    of |= {name: actions.add_parser(name, description=text) for name, text in _INTERNAL.items()}
     of["setup"].add_argument("--first", action="store_true", help="this node's database becomes the cluster's")
     of["setup"].add_argument("--cluster", metavar="VERSION/NAME", help="as in pg_lsclusters; default: the only one")
     text = "do not ask before the unlogged tables of the first node lose their rows"

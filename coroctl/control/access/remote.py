@@ -16,7 +16,7 @@ from coroctl.errors import CoroctlError
 from coroctl.model import Cause, label
 from coroctl.sources.config.values import LoadedFile, Reading
 from coroctl.sources.remote.feed import RemoteFeed
-from coroctl.sources.remote.transport.route import ssh_command
+from coroctl.sources.remote.transport.route import THIS_HOST, ssh_command
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -46,6 +46,8 @@ class RemoteCluster(RemoteFeed):
     def __init__(self, destinations: Sequence[str], *, figures_s: int = 1, timeout_s: float | None = None) -> None:
         """Start nothing yet. Raises CoroctlError for an invalid destination."""
         super().__init__(destinations, ssh=ssh_command(), figures_s=figures_s, timeout_s=timeout_s)
+        self.options = [word for one in destinations for word in (("--ssh",) if one == THIS_HOST else ("--host", one))]
+        """The options with which a command reaches this cluster."""
 
     def has_first_host(self) -> bool:
         """Whether `first_host` would not have to wait."""

@@ -35,6 +35,8 @@ WIDE, HIGH = 100, 32
 """The smallest terminal with large letters."""
 LEAST_WIDTH, LEAST_HEIGHT = 60, 18
 """On a smaller terminal there is only the band."""
+ALWAYS = (("cancel-search", "back", "quit"), ("help", "palette"))
+"""The keys to leave and to get help, with which the last line ends."""
 
 
 def key_of(screen: Screen[Any], name: str) -> str:
@@ -66,7 +68,7 @@ class Page(CopyingScreen[None]):
     FOOTER: ClassVar[tuple[str, ...]] = ()
     """The IDs of the keys in the last line, if these are not the usual ones."""
     IS_PAST: ClassVar[bool] = False
-    """Whether the screen shows the cluster as it was, so that the palette must offer no actions."""
+    """Whether the screen shows the cluster as it was, so that the list of tasks must offer no actions."""
     HAS_COMMANDS: ClassVar[bool] = False
     """Whether the screen implements `commands_wanted`."""
 
@@ -84,9 +86,9 @@ class Page(CopyingScreen[None]):
         Binding("exclamation_mark", "problems", "Problems", show=False, key_display="!", id="problems"),
         Binding("x", "app.next_step", "Next step", show=False, id="next-step"),
         Binding("tab", "app.focus_next", "Next panel", show=False, id="next-part"),
-        Binding("colon,ctrl+p", "app.go_to", "Search", id="palette"),
+        Binding("colon,ctrl+p", "app.tasks", "Help", show=False, id="palette"),
         Binding("ctrl+r", "app.reconnect", "Reconnect ssh", show=False, id="reconnect"),
-        Binding("question_mark", "app.help", "Help", key_display="?", id="help"),
+        Binding("question_mark", "app.tasks", "Help", key_display="?", id="help"),
     ]
 
     DEFAULT_CSS = """
@@ -111,7 +113,7 @@ class Page(CopyingScreen[None]):
         with Vertical(id="body"):
             yield from self.parts()
             yield self.ended
-            yield Keys(order=self.FOOTER, id="keys")
+            yield Keys(order=self.FOOTER, kept=ALWAYS, id="keys")
 
     @abstractmethod
     def parts(self) -> ComposeResult:

@@ -5,19 +5,22 @@ from __future__ import annotations
 import threading
 import time
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from textual import on
 
 from coroctl.analysis.alarms import Severity
+from coroctl.catalogue.tasks import Task
 from coroctl.errors import CoroctlError
+from coroctl.shell_commands import word
 from coroctl.tui.app import ClusterApp
 from coroctl.tui.follower import Follower
 from coroctl.tui.terminal import unfinished
 from coroctl.tui.terminal_app import PLAIN
 from coroctl.tui.view import Current
 from coroctl.tui.wall import cards
-from coroctl.tui.wall.screens import AllEvents, ClusterOverview, WallHelp, WallPage, WallScreen
+from coroctl.tui.wall.screens import LEGEND, AllEvents, ClusterOverview, WallPage, WallScreen
 from coroctl.tui.wall.watched import MINUTE_S, Watched
 from coroctl_widgets import LiveTable, Note, Tone
 
@@ -87,12 +90,12 @@ class WallApp(ClusterApp):
         self._read_next_history()
         if self._open is not None:
             self.show_age()
-        elif self.screen_stack and isinstance(self.screen, WallPage):
+        elif pages := [one for one in self.screen_stack if isinstance(one, WallPage)]:
             shown = cards.worst_first(one.card for one in self._clusters.values())
             ill = sum(not one.section for one in shown)
             self.name_window(f"{shown[0].word}: {ill} of {len(shown)} clusters" if ill else f"{len(shown)} clusters")
-            self.screen.show(shown, now)
-            self._list_events(self.screen, now)
+            pages[-1].show(shown, now)
+            self._list_events(pages[-1], now)
 
     def _list_events(self, screen: WallPage, now: float) -> None:
         sources = (screen, now // MINUTE_S, [(one.history, one.changes) for one in self._clusters.values()])
@@ -121,7 +124,9 @@ class WallApp(ClusterApp):
 
     @on(LiveTable.RowSelected, "#wall")
     async def open_cluster(self, message: LiveTable.RowSelected) -> None:
-        watched = self._clusters[message.key]
+        await self._enter(self._clusters[message.key])
+
+    async def _enter(self, watched: Watched) -> None:
         entry, follower = watched.entry, watched.follower
         if self.screen is not self._wall:  # Enter was typed twice
             return
@@ -156,12 +161,19 @@ class WallApp(ClusterApp):
             self.screen.note.value = (note._replace(text=f"▸ {note.text}"),)
 
     async def action_all_events(self) -> None:
-        await self._cover(AllEvents(self._columns))
-
-    async def action_wall_help(self) -> None:
-        await self._cover(WallHelp(self.keys_in_force()))
-
-    async def _cover(self, screen: WallPage) -> None:
         if self.screen is self._wall:
-            await self.push_screen(screen, self._return)
+            await self.push_screen(AllEvents(self._columns), self._return)
             self.look_at_all()
+
+    async def action_tasks(self) -> None:
+        from coroctl.tui.screens.tasks import Item, ScreenKeys, TasksScreen, legend
+
+        if not isinstance(self.screen, WallPage):
+            await super().action_tasks()
+            return
+        own, common = ScreenKeys(self.screen).items()
+        for name, one in self._clusters.items() if self.screen is self._wall else ():
+            command = f"coroctl --cluster {word(name)}"
+            own.append(Item(Task("Open {}"), name, "", command, command, partial(self._enter, one)))
+        items = [*own, *common, *legend(LEGEND)]
+        await self.push_screen(TasksScreen(None, lambda _: items, lambda _: "open a cluster for its tasks"))

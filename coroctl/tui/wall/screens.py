@@ -1,4 +1,4 @@
-"""The screens that are about all clusters: the wall, the events of all, and the help."""
+"""The screens that are about all clusters: the wall, and the events of all."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from textual.binding import Binding
 
 from coroctl.tui.screens.copying import CopyingScreen
 from coroctl.tui.screens.overview import Overview
-from coroctl.tui.screens.page import key_of
+from coroctl.tui.screens.page import ALWAYS, key_of
 from coroctl.tui.wall import cards
 from coroctl.tui.wall.watched import DAY_S, minute_after
 from coroctl.words import clock
-from coroctl_widgets import Heading, Keys, KeyTable, LiveTable, Note, Notes, Tone
+from coroctl_widgets import Heading, Keys, LiveTable, Note, Notes, Tone
 from coroctl_widgets.wall import Tally, Wall
 
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ HIGH: Final = 30
 """The lowest terminal on which the wall lists the newest events."""
 FIXED, LEAST_EVENTS = 7, 2
 """Lines that are neither clusters nor events, and those that events keep however many clusters there are."""
-SHOWN: Final = ("open", "next-problem", "filter", "history", "back", "help", "quit")
+SHOWN: Final = ("open", "next-problem", "filter", "history", "copy")
 """The keys in the last line."""
 LEGEND: Final = (
     "DOWN       no node serves, or no resource runs",
@@ -48,13 +48,14 @@ class WallPage(CopyingScreen[None]):
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,backspace,q", "leave", "Back", id="back"),
+        Binding("colon,ctrl+p", "app.tasks", "Help", id="palette"),
+        Binding("question_mark", "app.tasks", "Help", key_display="?", id="help"),
     ]
 
     DEFAULT_CSS = """
     WallPage { layout: vertical; }
     WallPage Heading, WallPage Keys, WallPage #happenings { margin-left: 2; margin-right: 2; }
     WallPage Heading { margin: 1 2 0 2; }
-    WallPage #page { height: 1fr; scrollbar-size: 0 0; }
     """
 
     def __init__(self) -> None:
@@ -66,7 +67,7 @@ class WallPage(CopyingScreen[None]):
         yield self._tally
         yield from self.parts()
         yield self.note
-        yield Keys(only=SHOWN, id="keys")
+        yield Keys(order=SHOWN, kept=ALWAYS, id="keys")
 
     @abstractmethod
     def parts(self) -> ComposeResult:
@@ -93,7 +94,6 @@ class WallScreen(WallPage):
         Binding("exclamation_mark", "next_problem", "Next problem", key_display="!", id="next-problem"),
         Binding("h", "app.all_events", "History of all", id="history"),
         Binding("ctrl+r", "app.reconnect", "Reconnect ssh", show=False, id="reconnect"),
-        Binding("question_mark", "app.wall_help", "Help", key_display="?", id="help"),
     ]
 
     CSS = """
@@ -191,19 +191,3 @@ class AllEvents(WallPage):
         """Show the event's text unshortened."""
         rows = (one.cells for one in self._table.rows if one.key == message.key)
         self.note.value = tuple(Note(f"▸ {name.text}: {what.text}") for *_, name, what in rows)
-
-
-class WallHelp(WallPage):
-    def __init__(self, keys: Sequence[tuple[str, str]]) -> None:
-        """`keys`: each key with what it does."""
-        super().__init__()
-        self._keys = KeyTable(keys)
-        self._legend = Notes()
-
-    def parts(self) -> ComposeResult:
-        from coroctl.tui.screens.help import help_page
-
-        yield help_page(self._legend, self._keys)
-
-    def on_mount(self) -> None:
-        self._legend.show_lines(tuple(map(Note, LEGEND)))

@@ -1,0 +1,88 @@
+"""What an operator may want to do, in the operator's words. The console lists it, and the command line hints at it."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from coroctl.changes import ChangeKind
+
+
+class Task(NamedTuple):
+    """``{}`` in the title and the command is the node or the VM."""
+
+    title: str
+    command: str = ""
+    """Without ``coroctl``. Words in capitals are for the user to replace."""
+    binding: str = ""
+    """The name of its key in the console; empty if there is only the command."""
+    words: str = ""
+    """Words that mean this task and, after a semicolon, words that are only related to it."""
+    change: ChangeKind | None = None
+
+
+# fmt: off
+TASKS: Final = (
+    Task("What is wrong, and what to do?", "status", "alarms",
+         "alarm alert problem health state status info show; broken fix red risk warning down offline dead storage"),
+    Task("Why the last failover? History", "why", "history",
+         "why failover history incident outage downtime takeover happened cause; night yesterday fail switch"),
+    Task("May I stop or reboot {}?", "ok-to-stop {}", "what-if",
+         "reboot restart shutdown shut poweroff stop halt safe; power switch turn off down"),
+    Task("Maintenance: empty {}", "maintenance {}", "maintenance",
+         "maintenance drain evacuate empty standby; reboot restart shutdown patch upgrade update kernel take out",
+         ChangeKind.MAINTENANCE),
+    Task("End the maintenance of {}", "maintenance --end {}", "maintenance-end",
+         "end finish unstandby undrain uncordon; resume bring put back return online", ChangeKind.MAINTENANCE_END),
+    Task("Promote {}: move the service", "promote {}", "promote",
+         "promote switchover switch move handover failback relocate; failover fail takeover migrate demote make "
+         "change master primary leader virtual ip vip database manual", ChangeKind.PROMOTE),
+    Task("What if {} fails?", "what-if --lose {}", "what-if", "forecast simulate if; die lose crash survive"),
+    Task("Find errors in all logs", "log --all-nodes", "problems", "error warning; problem critical search grep"),
+    Task("Which link is bad?", "links", "links", "link network latency ring knet packet; loss cable ping slow down"),
+    Task("Change a setting", "conf set KEY VALUE", "change-setting",
+         "setting set change edit configure option; config parameter timeout lease failback address ip",
+         ChangeKind.SET),
+    Task("Copy what is shown", "", "copy", "copy clipboard yank paste ticket; incident diagnosis screen share"),
+    Task("Quit", "", "quit", "quit exit leave close"),
+    Task("Who is master, and why?", "status", "master", "who master primary leader role; active where service vip"),
+    Task("Quorum: which nodes may fail?", "status", "what-if", "quorum quorate vote majority; split brain qdevice"),
+    Task("Why did {} fail or reboot?", "why {}", "history", "crash fenced rebooted; down offline restart left"),
+    Task("Suspend {}", "suspend {}", "suspend", "suspend standby pause cordon disable; take out service",
+         ChangeKind.SUSPEND),
+    Task("Resume {}", "resume {}", "resume", "resume unsuspend unstandby uncordon enable; bring put back return online",
+         ChangeKind.RESUME),
+    Task("Drill: test a switchover ({})", "drill {}", "drill", "drill test rehearse practice; failover standby",
+         ChangeKind.DRILL),
+    Task("Priority of {}", "priority {} N", "priority", "priority prefer weight; set change", ChangeKind.PRIORITY),
+    Task("Follow or search the log", "log -f", "log", "log journal syslog tail grep message"),
+    Task("Who changed what? Events", "events", "history", "event audit changed; history timeline"),
+    Task("Where do the VMs run?", "vms", "machines", "vm vms guest machine"),
+    Task("Where do the resources run?", "status", "resources", "resource guest; vm vms container service master who"),
+    Task("Move the VM {}", "vm move {} NODE", "machine-move", "move migrate; guest", ChangeKind.VM_MOVE),
+    Task("Forget the VM {}", "vm forget {}", "machine-forget", "forget unmanage", ChangeKind.VM_FORGET),
+    Task("Show and check corosync.conf", "conf lint", "configuration",
+         "config configuration conf lint validate; setting diff compare token"),
+    Task("Log in to {} with ssh", "", "ssh", "ssh shell login terminal"),
+    Task("How to upgrade coroctl", "help install", "", "upgrade update install"),
+    Task("Patch and reboot every node", "maintenance --all --run CMD", "", "rolling patch; upgrade update all",
+         ChangeKind.MAINTENANCE),
+    Task("Undo a change of the settings", "conf restore VERSION", "", "undo rollback revert restore; config",
+         ChangeKind.RESTORE),
+    Task("Add a node", "node add NAME ADDRESS", "", "add join; new", ChangeKind.NODE_ADD),
+    Task("Remove a node", "node remove NODE", "", "remove delete decommission", ChangeKind.NODE_REMOVE),
+    Task("Test the fence agents", "fence test", "", "fence fencing stonith ipmi"),
+    Task("List the nodes", "-l", "", "list ls node member"),
+    Task("Collect files for a bug report", "report", "", "report support sosreport bundle"),
+    Task("Show the version", "--version", "", "version"),
+    Task("Read the manual", "help", "", "manual man doc documentation help"),
+    Task("Confirm that {} is dead", "confirm-dead {}", "confirm-dead", "confirm; recover", ChangeKind.CONFIRM_DEAD),
+    Task("Accept data loss of {}", "accept-data-loss {}", "accept-data-loss", "accept", ChangeKind.ACCEPT_DATA_LOSS),
+    Task("Accept a single copy on {}", "accept-single-copy {}", "accept-single-copy", "accept", ChangeKind.SINGLE_COPY),
+)
+"""The daily ones first. Of two equally good matches, the earlier one wins."""
+ON_COMMAND_LINE: Final = (
+    Task("Open the console", "console", words="top monitor mon ui tui dashboard"),
+    Task("Set up a cluster", "init", words="setup create bootstrap"),
+    Task("List the commands", "help commands", words="command usage"),
+)
+# fmt: on

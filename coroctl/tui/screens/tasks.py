@@ -1,0 +1,170 @@
+"""The console's help: one list of tasks, keys and signs, which the user searches by typing."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
+
+from textual import on
+from textual.binding import Binding
+from textual.containers import Vertical
+
+from coroctl.analysis.task_search import search
+from coroctl.catalogue.tasks import Task
+from coroctl.tui.screens.choice import Choices
+from coroctl.tui.screens.modal import ModalPage
+from coroctl_widgets import Cell, Column, Keys, LiveTable, Note, Notes, Row, Tone
+from coroctl_widgets.line_widget import CURSOR
+from coroctl_widgets.look import inked
+from coroctl_widgets.row_list import RowList
+from coroctl_widgets.text import fit
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterable, Sequence
+
+    from textual.app import ComposeResult
+    from textual.binding import BindingType
+    from textual.screen import Screen
+
+    from coroctl.tui.view import View
+    from coroctl_widgets.line_widget import Line
+
+COLUMNS: Final = (Column("task", "", 33, grow=1), Column("key", "", 5), Column("command", "", 31, grow=1, drop=1))
+_COMMON: Final = {
+    *(one.id for one in RowList.BINDINGS if isinstance(one, Binding)),
+    *("left", "right", "next-step", "next-part", "reconnect", "redraw", "save"),
+}
+"""The keys that say nothing about one screen."""
+
+
+class Item(NamedTuple):
+    """A line of the list. Without `does`, Enter copies the command; with neither, the line only explains."""
+
+    task: Task
+    subject: str = ""
+    key: str = ""
+    text: str = ""
+    """The command in brief, or a description."""
+    command: str = ""
+    does: Callable[[], object] | None = None
+    remark: str = ""
+    is_listed: bool = True
+    """False if only a search shows it."""
+
+    @property
+    def title(self) -> str:
+        return self.task.title.replace("{}", self.subject)
+
+
+def legend(lines: Iterable[str]) -> list[Item]:
+    return [Item(Task(line, words="legend sign symbol mean meaning colour")) for line in ("Legend", *lines)]
+
+
+class ScreenKeys:
+    """The keys that work on a screen at this moment, as the user has bound them."""
+
+    def __init__(self, screen: Screen[Any]) -> None:
+        self._items: dict[str, Item] = {}
+        for node, binding, enabled, _ in sorted(screen.active_bindings.values(), key=lambda one: not one.binding.show):
+            if enabled and binding.id not in (None, "help", "palette", "copy-typing", "back-again"):
+                task = Task(binding.description, binding=binding.id or "", words="key shortcut")
+                does = partial(screen.app.run_action, binding.action, node)
+                self._items.setdefault(task.binding, Item(task, key=screen.app.get_key_display(binding), does=does))
+
+    def key(self, name: str) -> str:
+        return self._items[name].key if name in self._items else "^c" * (name == "quit")
+
+    def items(self, but: Collection[str] = ()) -> tuple[list[Item], list[Item]]:
+        """Return the screen's own keys, and those that most screens have."""
+        found = [(name in _COMMON, one) for name, one in self._items.items() if name not in but]
+        return [one for is_common, one in found if not is_common], [one for is_common, one in found if is_common]
+
+
+class TaskTable(Choices):
+    def __init__(self) -> None:
+        self.items: dict[str, Item] = {}
+        super().__init__(COLUMNS, finder=True, id="tasks")
+
+    @property
+    def position(self) -> str:
+        return f"{self._cursor + 1} of {len(self.rows)}" if self.rows else ""
+
+    def offer(self, items: Iterable[Item]) -> None:
+        self.items = {f"{one.task.binding} {one.title}": one for one in items}
+        self._arrange()
+
+    def found(self) -> Sequence[Row]:
+        every = list(self.items.items())
+        if self._filter:
+            found = [every[index] for index in search(self._filter, [(one.task, one.subject) for _, one in every])]
+        else:
+            found = [
+                (key, one) for key, one in every if one.is_listed or (key == self.cursor_key and not self._searched)
+            ]
+        return [Row(key, (Cell(one.title), Cell(one.key, Tone.PRESS), Cell(one.text, Tone.DIM))) for key, one in found]
+
+    def _row(self, index: int) -> Line:
+        """Give a line of the legend the whole width."""
+        line, (title, key, text) = super()._row(index), self.rows[index].cells
+        marks = (CURSOR,) * (index == self._cursor)
+        return line if key.text or text.text else (line[0], *inked(fit(title.text, self.size.width - 2), *marks))
+
+
+class TasksScreen(ModalPage[None]):
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("escape,q", "dismiss", "Cancel", id="cancel")]
+
+    CSS = """
+    #frame { width: 100%; max-width: 110; height: 1fr; border: round $foreground; padding: 0 1; }
+    #about { min-height: 2; max-height: 2; }
+    """
+
+    def __init__(
+        self,
+        view: View | None,
+        items: Callable[[View | None], Iterable[Item]],
+        why_no_actions: Callable[[View | None], str] = lambda _: "",
+    ) -> None:
+        super().__init__()
+        self._items, self._why_no_actions = items, why_no_actions
+        self._table, self._about = TaskTable(), Notes(id="about")
+        self._frame = Vertical(self._table, self._about, Keys(order=("open", "copy-typing", "cancel")), id="frame")
+        self._view = view
+
+    def compose(self) -> ComposeResult:
+        yield self._frame
+
+    def on_mount(self) -> None:
+        self._frame.border_title = "What do you want to do?"
+        self._frame.styles.border = ("round", self._table.look.frame)
+        self.set_focus(self._table)
+        self.show(self._view)
+
+    def show(self, view: View | None) -> None:
+        self._view = view
+        self._table.set_empty("; ".join(filter(None, ("no match that applies now", self._why_no_actions(view)))))
+        self._table.offer(self._items(view))
+        self._describe()
+
+    @property
+    def _item(self) -> Item:
+        return self._table.items.get(self._table.cursor_key or "", Item(Task("")))
+
+    @on(LiveTable.RowHighlighted)
+    @on(LiveTable.Filtered)
+    def _describe(self) -> None:
+        """Show the place in the list, and the whole command."""
+        item, position = self._item, self._table.position
+        if self._frame.border_subtitle != position:
+            self._frame.border_subtitle = position
+        remarks = (item.remark, "Enter copies the command" if item.command and not item.does else "")
+        self._about.value = (Note(item.command, Tone.STRONG), Note("; ".join(filter(None, remarks)), Tone.DIM))
+
+    def shown_text(self) -> str:
+        return self._item.command or super().shown_text()
+
+    @on(LiveTable.RowSelected)
+    def choose(self, message: LiveTable.RowSelected) -> None:
+        item = self._table.items.get(message.key)
+        if item is not None and (item.does or item.command):
+            self.dismiss()
+            self.app.call_next(item.does or partial(self.app.copy_to_clipboard, item.command))

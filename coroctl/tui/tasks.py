@@ -1,0 +1,177 @@
+"""List the tasks that apply to the cluster and to the screen now, each with what Enter does."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from coroctl.analysis import manager_commands
+from coroctl.analysis.workloads import workloads
+from coroctl.catalogue.tasks import TASKS, Task
+from coroctl.changes import ON_VMS, ChangeKind
+from coroctl.model import NodeId, NodeStatus, Role, label, named
+from coroctl.shell_commands import word
+from coroctl.tui.messages import Opened, ResourceOpened, ShellWanted, Wanted
+from coroctl.tui.offers import offers, vm_offers
+from coroctl.tui.presenters import resources
+from coroctl.tui.screens.page import ActingScreen
+from coroctl.tui.screens.tasks import Item, ScreenKeys, legend
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
+    from textual.message import Message
+
+    from coroctl.analysis.vms import VmView
+    from coroctl.model import Node
+    from coroctl.tui.app import ClusterApp
+    from coroctl.tui.screens.page import Page
+    from coroctl.tui.view import View
+
+LEGEND: Final = (
+    "SERVING   the service is up, and one node can fail safely",
+    "QUORATE   the cluster has quorum (shown where corolistener does not run)",
+    "AT RISK   something is broken, or the next failure causes downtime",
+    "DOWN      no node serves the virtual IP",
+    "NO QUORUM no reachable node is part of a majority",
+    "UNKNOWN   the state of the cluster cannot be determined",
+    "SWITCHING, CHANGING, DRILL, MAINTENANCE, JOINING   work in progress",
+    "{next:9} the first thing to do; the key opens the action or screen",
+    "━━━━━━ ━━━━━━┃╌╌╌╌╌╌   votes: two present, one missing; ┃ marks quorum",
+    "★ MASTER  runs the service    slave  a standby",
+    "● online   ○ offline   ‖ suspended or paused   ▸ starting   · waiting",
+    "× no sample   * the local node   ━━╌╌ load per CPU",
+    "time lines: ○╌ offline   ‖╌ suspended   ╳ downtime   ! warning",
+    "PAST      the cluster as it was; actions are off",
+    "[x]       fails in the forecast; a forecast changes nothing",
+    "2/2       links up, of all    v7>8  version 7 is loaded, the file has 8",
+)
+_OPEN: Final = Task("{}", words="; open details")
+_OF_MANAGERS: Final = {
+    "empty": "standby drain evacuate empty; reboot move migrate service resource switchover failover suspend upgrade",
+    "End": "unstandby resume; bring back online",
+    "Clean": "cleanup failcount; failed retry",
+    "Clear": "unban ban constraint",
+}
+"""Words for a cluster manager's command that empties a node, and for others by the first word of their label."""
+
+
+class ClusterTasks:
+    """Create it while the screen is on top: its keys and its selection are read only then."""
+
+    def __init__(self, app: ClusterApp, screen: Page, *, read_only: bool) -> None:
+        self._app, self._screen, self._keys, self._read_only = app, screen, ScreenKeys(screen), read_only
+        wanted = screen.wanted(None) if isinstance(screen, ActingScreen) else None
+        self._selected = wanted.label if wanted else ""
+        self._target = "".join(f" {word(one)}" for one in getattr(app.cluster, "options", ()))
+
+    def why_no_actions(self, view: View | None) -> str:
+        """Return why no change is offered; empty if some may be."""
+        reasons = {
+            "this console is read-only": self._read_only,
+            "coroctl only reads this cluster": view is not None and not view.snapshot.is_for_corolistener,
+            "leave History to change something": self._screen.IS_PAST,
+            "nothing can be changed without quorum": view is None or view.snapshot.quorate is False,
+        }
+        return next((reason for reason, holds in reasons.items() if holds), "")
+
+    def items(self, view: View | None) -> list[Item]:
+        """Return all lines. A task is listed for one subject, if possible the selected one; a search finds the rest."""
+        listed: list[Item] = []
+        others: list[Item] = []
+        for task in TASKS:
+            found = sorted(self._items(task, view), key=lambda one: one.subject != self._selected)
+            listed += found[:1]
+            others += found[1:]
+            if view is not None and task.binding == "maintenance":
+                for one in self._of_manager(view):
+                    (listed if one.subject == self._selected else others).append(one)
+        own, common = self._keys.items(but={task.binding for task in TASKS})
+        step = f"{self._keys.key('next-step')} next".strip()
+        return [
+            *((*own, *listed) if self._screen.place else (*listed, *own)),
+            *common,
+            *legend(line.format(next=step) for line in LEGEND),
+            *(one._replace(is_listed=False) for one in (*others, *(self._subjects(view) if view else ()))),
+        ]
+
+    def _items(self, task: Task, view: View | None) -> Iterator[Item]:
+        app, place = self._app, task.binding.replace("-", "_")
+        if task.change is not None and self.why_no_actions(view):
+            return
+        if "{}" in task.title:
+            if view is not None:
+                yield from self._of_vms(task, view) if task.change in ON_VMS else self._of_nodes(task, view)
+        elif place in app.places:
+            yield self._item(task, partial(app.run_action, f"open({place!r})"))
+        elif task.binding == "master":
+            masters = (one for one in (view.snapshot.nodes if view else ()) if one.role is Role.MASTER)
+            yield from (self._item(task, self._posting(Opened, one.nodeid)) for one in masters)
+        elif task.binding == "copy":
+            yield self._item(task, self._screen.action_copy)
+        elif task.binding in ("quit", "problems") or task.change is ChangeKind.SET:
+            yield self._item(task, partial(app.run_action, place))
+        elif not task.binding and (task.command != "fence test" or "machines" in app.places):
+            yield self._item(task, None)
+
+    def _of_nodes(self, task: Task, view: View) -> Iterator[Item]:
+        for node in view.snapshot.nodes:
+            if (does := self._on_node(task, view, node)) is not None:
+                yield self._item(task, does, label(node))
+
+    def _on_node(self, task: Task, view: View, node: Node) -> Callable[[], object] | None:
+        if task.change is not None:
+            applies = task.change in offers(view, node)
+            return self._posting(Wanted, task.change, node.nodeid, label(node), node.prio) if applies else None
+        if task.binding == "ssh":
+            return None if self._read_only else self._posting(ShellWanted, node)
+        applies = task.binding == "history" or node.status is NodeStatus.JOINED
+        return partial(self._app.action_open, task.binding.replace("-", "_"), node) if applies else None
+
+    @property
+    def _vms(self) -> Sequence[VmView]:
+        lists = (one.vm_list for one in reversed(self._app.screen_stack) if isinstance(one, ActingScreen))
+        return next((one.vms for one in lists if one is not None), ())
+
+    def _of_vms(self, task: Task, view: View) -> Iterator[Item]:
+        nodes = {node for node in {vm.node for vm in self._vms} if task.change in vm_offers(view, node)}
+        for vm in (vm for vm in self._vms if vm.node in nodes):
+            does = self._posting(Wanted, task.change, NodeId(0), vm.name, None, vm.name, vm.node)
+            yield self._item(task, does, vm.name)
+
+    def _of_manager(self, view: View) -> Iterator[Item]:
+        """Yield the commands of Pacemaker or Proxmox VE. They are only copied, so also if read-only."""
+        snapshot, manager = view.snapshot, view.snapshot.manager
+        if manager is None or snapshot.is_for_corolistener:
+            return
+        emptying = manager_commands.to_empty(snapshot, (node.nodeid for node in snapshot.nodes))
+        for subject, command in manager_commands.every(manager):
+            name = subject if isinstance(subject, str) else named(snapshot, subject)
+            words = _OF_MANAGERS.get("empty" if command in emptying else command.label.split()[0], "")
+            task = Task(f"{command.label} {{}}", words=words, change=ChangeKind.MAINTENANCE)
+            yield Item(task, name, self._keys.key("actions"), command.line, command.line, remark=command.effect)
+
+    def _subjects(self, view: View) -> Iterator[Item]:
+        for node in view.snapshot.nodes:
+            about = f"node {node.nodeid}, {node.address}"
+            yield Item(_OPEN, label(node), text=about, does=self._posting(Opened, node.nodeid))
+        for vm in self._vms:
+            about = "VM" if vm.node is None else f"VM on {named(view.snapshot, vm.node)}"
+            does = partial(self._app.action_open, "machines")
+            yield Item(_OPEN._replace(binding="machines"), vm.name, text=about, does=does)
+        for one in workloads(view.snapshot.manager):
+            opens = self._posting(ResourceOpened, one.resource.name)
+            yield Item(_OPEN._replace(binding="resources"), one.label, text=resources.in_brief(one), does=opens)
+
+    def _item(self, task: Task, does: Callable[[], object] | None, subject: str = "") -> Item:
+        words, key = task.command.format(word(subject)), self._keys.key(task.binding)
+        target = "" if words.startswith(("help", "--version")) else self._target
+        words += " --set-up" * bool(target and task.change is ChangeKind.NODE_ADD)
+        is_other = key and subject not in ("", self._selected) and task.binding != "history"
+        remark = f"for the key {key}, select {subject} first" if is_other else ""
+        return Item(
+            task, subject, key, words and f"coroctl {words}", words and f"coroctl{target} {words}", does, remark
+        )
+
+    def _posting(self, kind: Callable[..., Message], *arguments: object) -> Callable[[], object]:
+        return lambda: self._app.post_message(kind(*arguments))
