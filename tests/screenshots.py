@@ -50,7 +50,7 @@ SCREENS = {
     "node": "escape g j enter",
     "actions": "escape m",
     "preflight": "escape P",
-    "palette": "escape colon",
+    "palette": "escape colon r e b o o t",
     "keys": "escape question_mark",
 }
 """Keys that lead from one to the next, beginning at the overview."""

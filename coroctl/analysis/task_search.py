@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from difflib import get_close_matches
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
-from coroctl.changes import Risk
+from coroctl.catalogue.tasks import TASKS
+from coroctl.changes import ON_VMS, Risk
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -25,42 +27,56 @@ _MEANT, _RELATED, _BEGUN, _GUESSED = 8, 5, 3, 1
 
 
 def search(text: str, tasks: Sequence[tuple[Task, str]]) -> list[int]:
-    """Return the indexes of the tasks that match most words, the best first. Each comes with the name of its subject.
+    """Return the indexes of the tasks that match the text, the best first. Each comes with the name of its subject.
 
-    A name in the text excludes the tasks about others. A task that can lose data is first only if its verb was typed.
+    A name in the text excludes the tasks about others. A task that can lose data is first only if its verb was typed,
+    and no change takes the place of a better match that is not on offer.
     """
-    kinds = {task for task, _ in tasks}
+    kinds = {*TASKS, *(task for task, _ in tasks)}
     words, named = _read(text, kinds, {name for _, name in tasks if name})
-    is_question = not _QUESTIONS.isdisjoint(text.casefold().split()[:1])
-    scores: dict[Task, list[int]] = {task: [] for task in kinds}
+    is_question = not words or text.casefold().split()[0] in _QUESTIONS
+    scores = _scores(words, kinds)
+
+    def rank(index: int) -> tuple[bool, bool, int]:
+        task, name = tasks[index]
+        for_name = (name in named) * (_MEANT - _RELATED + 1 + (task.title == "{}") + (task.change in ON_VMS))
+        return _is_unasked(task, words), is_question and task.change is not None, -scores[task] - for_name
+
+    fitting = (index for index, (_, name) in enumerate(tasks) if name in named or (words and not (name and named)))
+    found = sorted((index for index in fitting if scores[tasks[index][0]] or not words), key=rank)
+    if found and (first := tasks[found[0]][0]).change and first in TASKS:
+        missing = set(TASKS).difference(tasks[index][0] for index in found)
+        if _is_unasked(first, words) or any(scores[one] > scores[first] for one in missing):
+            return [index for index in found if tasks[index][0].change is None]
+    return found
+
+
+def _is_unasked(task: Task, words: Sequence[str]) -> bool:
+    return task.change is not None and task.change.risk in _DANGEROUS and _words(task.change.verb)[0] not in words
+
+
+def _scores(words: Sequence[str], tasks: set[Task]) -> Counter[Task]:
+    """Add up the scores of the words. A word is taken for a typo only if no task has it."""
+    scores: Counter[Task] = Counter()
     for word in words:
-        of_word = {task: _score(word, task) for task in kinds}
-        least = _BEGUN if max(of_word.values(), default=0) > _GUESSED else _GUESSED
-        for task in (task for task in kinds if of_word[task] >= least):
-            scores[task].append(of_word[task])
-    found = []
-    for index, (task, name) in enumerate(tasks):
-        if (scores[task] if words else name in named) and (name in named or not (name and named)):
-            is_unasked = bool(
-                task.change and task.change.risk in _DANGEROUS and task.change.verb.split("-")[0] not in words
-            )
-            is_change = bool(task.change) and (is_question or not words)
-            score = sum(scores[task]) + (name in named) * (1 + (task.title == "{}"))
-            found.append((is_unasked, is_change, -len(scores[task]), -score, index))
-    found.sort()
-    return [one[-1] for one in found] if found and not found[0][0] else []
+        of_word = {task: _score(word, task) for task in tasks}
+        least = _BEGUN if max(of_word.values()) > _GUESSED else _GUESSED
+        scores.update({task: score for task, score in of_word.items() if score >= least})
+    return scores
 
 
 def _read(text: str, tasks: set[Task], names: set[str]) -> tuple[list[str], set[str]]:
     """Return the telling words of a text, and the names in it. A name may be abbreviated if it is no task's word."""
     words: list[str] = []
     named: set[str] = set()
-    for typed in (one.strip("?!.,:\"'") or one for one in text.casefold().split()):
+    for typed in (one.strip("?!.,:\"'") or one for one in re.sub(r"\bnode (?=\d)", "node", text.casefold()).split()):
         found = {name for name in names if typed in name.casefold().split()}
         is_word = _FILLER.fullmatch(typed) or any(_score(typed, task) > _GUESSED for task in tasks)
         if not found and not is_word:
             found = {name for name in names if typed in name.casefold()}
             found = found or {name for name in names if not typed.isalpha() and _abbreviates(typed, name.casefold())}
+        if not found and not is_word and re.fullmatch(r"[a-z-]+\d+", typed):
+            found = {typed}  # a name that this cluster does not have
         named |= found
         words += [] if found else _words(typed)
     return [one for one in words if not _FILLER.fullmatch(one)] or ([] if named else words), named

@@ -6,20 +6,27 @@ from difflib import get_close_matches
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.task_search import search
-from coroctl.catalogue.tasks import ON_COMMAND_LINE, TASKS
+from coroctl.catalogue.tasks import ON_COMMAND_LINE, TASKS, Task
 from coroctl.changes import ON_VMS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
 
+def _words_of(task: Task) -> list[str]:
+    return task.words.replace(";", "").split()
+
+
+_TASKS = [task for task in (*TASKS, *ON_COMMAND_LINE) if task.command]
+_WORDS = sorted({word for task in _TASKS for word in _words_of(task)})
+
+
 def hint(word: str, choices: Iterable[str], within: str = "") -> str:
     """Return `` (did you mean ...?)``, or nothing. `within`: the command after which the word was typed."""
-    tasks = [task for task in (*TASKS, *ON_COMMAND_LINE) if task.command]
-    is_known = any(word.lower() in task.words.replace(";", "").split() for task in tasks)
-    near = get_close_matches(word.lower(), list(choices), 1, 0.9 if is_known else 0.75)
-    if not near and within not in ("lab", "postgresql"):  # their verbs are not about the cluster's nodes
-        found = [tasks[index] for index in search(word, [(task, "") for task in tasks])]
-        found = [task for task in found if within and task.command.startswith(f"{within} ")] or found
+    word = word.lower()
+    near = get_close_matches(word, list(choices), 1, 0.9 if word in _WORDS else 0.75)
+    if not near and within in ("", "conf", "node", "vm") and (known := get_close_matches(word, _WORDS, 1, 0.85)):
+        tasks = [(task, "") for task in _TASKS if known[0] in _words_of(task)]
+        found = [tasks[index][0] for index in search(f"{within} {known[0]}", tasks)]
         near = [f"'coroctl {one.command.format('NAME' if one.change in ON_VMS else 'NODE')}'" for one in found[:2]]
     return f" (did you mean {' or '.join(dict.fromkeys(near))}?)" if near else ""

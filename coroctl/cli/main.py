@@ -143,9 +143,8 @@ def commands() -> dict[str, str]:
     """Return every command with its text: `COMMANDS`, and the changes of one node."""
     from coroctl.changes import ChangeKind
 
-    return dict(
-        sorted({**COMMANDS, **{kind.command: kind.help for kind in ChangeKind if " " not in kind.command}}.items())
-    )
+    of_nodes = {kind.command: kind.help for kind in ChangeKind if " " not in kind.command}
+    return dict(sorted((of_nodes | COMMANDS).items()))
 
 
 def module_of(name: str) -> Any:

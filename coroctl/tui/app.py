@@ -175,12 +175,10 @@ class ClusterApp(TerminalApp):
         self.show_note(reconnect(self, self.shown_clusters()))
 
     async def action_tasks(self) -> None:
-        from coroctl.tui.screens.tasks import TasksScreen
         from coroctl.tui.tasks import ClusterTasks
 
         if isinstance(self.screen, Page):
-            tasks = ClusterTasks(self, self.screen, read_only=not self._acts)
-            await self.push_screen(TasksScreen(self._current.view, tasks.items, tasks.why_no_actions))
+            await ClusterTasks(self, self.screen, read_only=not self._acts).open(self._current.view)
 
     @on(Opened)
     def open_node(self, message: Opened) -> None:

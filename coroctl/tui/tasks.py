@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -9,20 +11,20 @@ from coroctl.analysis import manager_commands
 from coroctl.analysis.workloads import workloads
 from coroctl.catalogue.tasks import TASKS, Task
 from coroctl.changes import ON_VMS, ChangeKind
+from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, NodeStatus, Role, label, named
 from coroctl.shell_commands import word
 from coroctl.tui.messages import Opened, ResourceOpened, ShellWanted, Wanted
 from coroctl.tui.offers import offers, vm_offers
 from coroctl.tui.presenters import resources
 from coroctl.tui.screens.page import ActingScreen
-from coroctl.tui.screens.tasks import Item, ScreenKeys, legend
+from coroctl.tui.screens.tasks import Item, ScreenKeys, TasksScreen, legend
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Iterator
 
     from textual.message import Message
 
-    from coroctl.analysis.vms import VmView
     from coroctl.model import Node
     from coroctl.tui.app import ClusterApp
     from coroctl.tui.screens.page import Page
@@ -64,6 +66,19 @@ class ClusterTasks:
         wanted = screen.wanted(None) if isinstance(screen, ActingScreen) else None
         self._selected = wanted.label if wanted else ""
         self._target = "".join(f" {word(one)}" for one in getattr(app.cluster, "options", ()))
+        lists = (one.vm_list for one in reversed(app.screen_stack) if isinstance(one, ActingScreen))
+        self._vms = next((one.vms for one in lists if one is not None), ())
+
+    async def open(self, view: View | None) -> None:
+        dialog = TasksScreen(view, self.items, self.why_no_actions)
+        await self._app.push_screen(dialog)
+        if view is not None and view.snapshot.vm_summary and view.snapshot.vm_summary.managed:
+            dialog.run_worker(partial(self._read_vms, dialog))
+
+    async def _read_vms(self, dialog: TasksScreen) -> None:
+        with suppress(CoroctlError):  # the screen of the VMs says why
+            self._vms = (await asyncio.to_thread(self._app.cluster.vm_list)).vms
+            dialog.show(self._app.follower.current.view)
 
     def why_no_actions(self, view: View | None) -> str:
         """Return why no change is offered; empty if some may be."""
@@ -128,11 +143,6 @@ class ClusterTasks:
         applies = task.binding == "history" or node.status is NodeStatus.JOINED
         return partial(self._app.action_open, task.binding.replace("-", "_"), node) if applies else None
 
-    @property
-    def _vms(self) -> Sequence[VmView]:
-        lists = (one.vm_list for one in reversed(self._app.screen_stack) if isinstance(one, ActingScreen))
-        return next((one.vms for one in lists if one is not None), ())
-
     def _of_vms(self, task: Task, view: View) -> Iterator[Item]:
         nodes = {node for node in {vm.node for vm in self._vms} if task.change in vm_offers(view, node)}
         for vm in (vm for vm in self._vms if vm.node in nodes):
@@ -167,8 +177,10 @@ class ClusterTasks:
         words, key = task.command.format(word(subject)), self._keys.key(task.binding)
         target = "" if words.startswith(("help", "--version")) else self._target
         words += " --set-up" * bool(target and task.change is ChangeKind.NODE_ADD)
-        is_other = key and subject not in ("", self._selected) and task.binding != "history"
+        is_other = key and subject not in ("", self._selected)
         remark = f"for the key {key}, select {subject} first" if is_other else ""
+        if task.binding == "history":
+            remark = "History opens at the newest failure of any node"
         return Item(
             task, subject, key, words and f"coroctl {words}", words and f"coroctl{target} {words}", does, remark
         )

@@ -84,7 +84,7 @@ class TerminalApp(App[None]):
             tty.end_with_terminal()
 
     async def on_event(self, event: events.Event) -> None:
-        """Hold back the keys that follow the key for help until its list is open. Otherwise the old screen gets them."""
+        """Hold back the keys that follow the help's key until its list is open. Otherwise the old screen gets them."""
         if not isinstance(event, events.Key) or event.is_forwarded:
             await super().on_event(event)
         elif self._held is not None:

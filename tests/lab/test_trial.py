@@ -203,7 +203,7 @@ def test_roles(console: OperatorConsole) -> None:
 
     console.choose("node2")
     console.press("C-p")
-    console.see("palette", "Priority node2")
+    console.see("palette", "reboot node2")
     console.press(*"susp")
     console.see("palette-searched", "Suspend node2")
     console.press("Enter")
@@ -329,12 +329,15 @@ def test_read_only(console: OperatorConsole) -> None:
     seen = console.see("after-keys", "Links", "Help")
     assert "Cancel" not in seen
     console.press("C-p")
-    seen = console.see("palette", "Links")
+    seen = console.see("palette", "Which link")
     assert not any(f"{word} node" in seen for word in ACTING)
     console.press("Escape", "?")
-    seen = console.see("help", "Legend", "Reverse the sort")
-    console.press("End")
-    seen += console.see("help-end", "Page down")
+    seen = console.see("help", "Which link")
+    for words, found in (("legend", "SERVING   the"), ("sort", "Reverse the sort"), ("page", "Page down")):
+        console.press("C-u", *words)
+        seen += console.see(f"help-{words}", found)
+    console.press("C-u", *"suspend", "Space", *"promote", "Space", *"priority")
+    seen += console.see("help-actions", "promote priority")
     assert not any(word in seen for word in ACTING)
     console.press("Escape")
     console.quit()

@@ -12,10 +12,10 @@ from coroctl.sources.remote.views import combined
 from coroctl.tui.presenters.what_if import COMPUTING
 from coroctl.tui.screens.answers_panel import AnswersPanel
 from coroctl.tui.screens.change_dialog import ActionScreen
-from coroctl.tui.screens.help import HelpScreen
 from coroctl.tui.screens.log import LogScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.resources import ResourcesScreen
+from coroctl.tui.screens.tasks import TasksScreen
 from coroctl_widgets import AnnotatedText, ConfirmDialog, Keys, LiveTable, LogView, Notes
 from tests.alarms.outside import everybody
 from tests.tui import managed
@@ -75,8 +75,8 @@ SCENES = (
     Scene("menu", ("m",), acts=True),
     Scene("preflight", ("P",), _dialog_says("What will happen"), acts=True),
     Scene("priority", ("p",), acts=True),
-    Scene("palette", ("colon",)),
-    Scene("help", ("question_mark",), lambda screen: isinstance(screen, HelpScreen)),
+    Scene("palette", ("colon", *"reboot")),
+    Scene("help", ("question_mark",), lambda screen: isinstance(screen, TasksScreen)),
 )
 OF_OTHER_CLUSTERS = {
     Scene("resources", ("v", "down"), lambda screen: isinstance(screen, ResourcesScreen)): WITH_PACEMAKER,

@@ -23,6 +23,7 @@ from coroctl.tui.screens.links import LinksScreen
 from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import ActingScreen
+from coroctl.tui.screens.tasks import TasksScreen, TaskTable
 from coroctl_widgets import Band, Cell, ConfirmDialog, LiveTable, Note, Row, Tone
 from coroctl_widgets.table.order import best_first
 from tests.alarms.build import NOW, SERVED, THREE, changed
@@ -554,11 +555,10 @@ async def test_read_only_has_no_actions_anywhere(stand: Stand) -> None:
             assert isinstance(pilot.app.screen, NodeScreen)
         assert not bound(pilot) & {"act", "menu"}
         await pilot.press("ctrl+p")
-        await until(pilot, lambda: isinstance(pilot.app.screen, ChoiceScreen))
-        await pilot.pause()
-        drawn = "\n".join(strip.text for strip in pilot.app.screen._compositor.render_strips())
-        assert not any(f"{one.label} node" in drawn for one in IN_CONSOLE)
-        assert "Save the screen" in drawn
+        await until(pilot, lambda: isinstance(pilot.app.screen, TasksScreen))
+        items = pilot.app.screen.query_one(TaskTable).items.values()
+        assert not [one for one in items if one.task.change or one.task.binding == "ssh"]
+        assert "Save the screen" in [one.title for one in items]
 
 
 def bound(pilot: Pilot[None]) -> set[str]:

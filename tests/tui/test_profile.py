@@ -14,8 +14,9 @@ from coroctl.tui.profile import Profile
 from coroctl.tui.screens.history import HistoryScreen
 from coroctl.tui.screens.links import LinksScreen
 from coroctl.tui.screens.overview import Overview
+from coroctl.tui.screens.tasks import TaskTable
 from coroctl.tui.view import REST_S, Bell
-from coroctl_widgets import Band, Keys, KeyTable, LiveTable
+from coroctl_widgets import Band, Keys, LiveTable
 from tests.alarms.build import NOW, THREE, WELL, changed
 from tests.tui.feeds import ByHand, console_of
 from tests.tui.test_screens import Compare, Stage
@@ -110,13 +111,11 @@ async def test_the_users_key_wins_over_a_default_and_help_and_footer_say_so():
         footer = drawn(pilot.app.screen.query_one(Keys))
         assert "j Links" in footer
         assert "h Alarms" in footer
-        assert "^p Search" in footer
+        assert footer.endswith("q Quit ? Help")
         assert "History" not in footer + drawn(pilot.app.screen.query_one("#past-title"))
         await pilot.press("?")
-        listed = drawn(pilot.app.screen.query_one(KeyTable))
-        assert "j Links" in listed
-        assert "↓ Down" in listed
-        assert "History" not in listed
+        listed = {one.task.binding: one.key for one in pilot.app.screen.query_one(TaskTable).items.values()}
+        assert [listed[name] for name in ("links", "down", "history", "copy")] == ["j", "↓", "", ":"]
         await pilot.press("escape", "j")
         assert isinstance(pilot.app.screen, LinksScreen)
 
@@ -199,4 +198,4 @@ async def test_the_help_explains_the_users_key_for_the_next_step() -> None:
     stage = staged(Profile(keys={"next-step": "N"}))
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, changed(THREE, status=NodeStatus.LEFT), "?")
-        assert any(note.text.startswith("N next    the") for note in pilot.app.screen.query_one("#page Notes").value)
+        assert any(row.cells[0].text.startswith("N next    the") for row in pilot.app.screen.query_one(TaskTable).rows)

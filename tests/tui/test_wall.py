@@ -124,7 +124,8 @@ async def test_the_cursor_stays_on_its_cluster_and_keys_find_the_others():
         await stage.pilot.press("h")
         await shows(stage.pilot, "AT RISK: n3 is offline")
         await stage.pilot.press("escape", "?")
-        await shows(stage.pilot, "! Next problem")
+        await shows(stage.pilot, "What do you want to do?")
+        assert "│ Next problem ! │" in " ".join(stage.text.split())
 
 
 async def test_an_untouched_wall_never_scrolls_its_problems_away():
