@@ -92,6 +92,7 @@ class _Request(NamedTuple):
     show: Callable[[], None]
     ages: list[int | None]
     """The age of each answer, as the screen last got it."""
+    is_thrifty: bool
 
 
 class _Known(NamedTuple):
@@ -136,11 +137,18 @@ class Forecaster:
         self._settled_at = self._rested_at = 0.0
 
     def ask(
-        self, screen: Screen[Any], snapshot: Snapshot, questions: Sequence[Question], show: Callable[[], None]
+        self,
+        screen: Screen[Any],
+        snapshot: Snapshot,
+        questions: Sequence[Question],
+        show: Callable[[], None],
+        *,
+        is_thrifty: bool = False,
     ) -> Mapping[Question, Forecast | CoroctlError]:
         """Return the answers that are valid now, and have the missing ones computed, in this order.
 
         `show` is called when an answer arrives, ages or expires. The screen's earlier questions are dropped.
+        `is_thrifty`: renew them as late as during a rest.
         """
         if not _is_visible(screen):
             return {}
@@ -149,7 +157,7 @@ class Forecaster:
                 self._settled_at = max(time.monotonic() + SETTLE_S, self._rested_at - CREDIT_S)
             self._basis, self._known = snapshot, {}
         self._latest, ages = snapshot, self._ages(questions)
-        self._requests[screen] = _Request(questions, show, ages)
+        self._requests[screen] = _Request(questions, show, ages, is_thrifty)
         self._begin()
         return {one: self._known[one].answer for one, age in zip(questions, ages, strict=True) if age}
 
@@ -183,7 +191,8 @@ class Forecaster:
         """Return the questions without an answer, then those whose answer should be renewed, the oldest first."""
         asked = (one for _, request in self._visible() for one in request.questions)
         used = {one: min(self._known[one].used, 1) if one in self._known else 1 for one in asked}
-        limit = 2 / 3 if time.monotonic() < self._rested_at - CREDIT_S else 1 / 3
+        is_thrifty = all(one.is_thrifty for one in self._requests.values())
+        limit = 2 / 3 if is_thrifty or time.monotonic() < self._rested_at - CREDIT_S else 1 / 3
         return sorted((one for one in used if used[one] >= limit), key=lambda one: -used[one])
 
     def _begin(self) -> None:

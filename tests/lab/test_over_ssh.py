@@ -195,3 +195,6 @@ def test_a_log_and_a_failover_over_a_slow_line(line: Line) -> None:
     tell({"PageUp in a log": page, "a failover on the screen": failover}, {})
     assert page.seconds < 2
     assert failover.seconds < 6, "the failover itself takes 2.2 s"
+    terminal.size(*SIZES[1])
+    terminal.press("!")
+    terminal.until("Problems in the log of all nodes", "Members left: 1", f"cannot read {VICTIM}")

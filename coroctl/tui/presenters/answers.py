@@ -11,6 +11,7 @@ from coroctl.analysis import workloads
 from coroctl.analysis.alarms import Kind, Severity
 from coroctl.analysis.forecast import ok_to_stop
 from coroctl.analysis.forecast.values import Question
+from coroctl.analysis.margin import fails_over
 from coroctl.analysis.standing import Standing, shown_role, standing
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.model import NodeStatus, Role, label, rank
@@ -61,7 +62,7 @@ def of_node(view: View, node: Node, answers: Answers, vms: VmList | None = None)
     snapshot, (stop, *failure) = view.snapshot, questions(node)
     found = [
         role(view, node)._replace(label="Role"),
-        _forecast(view, "Reboot", *what_if.stop_in_brief(answers.get(stop), snapshot)),
+        _forecast(view, "Reboot", *what_if.stop_in_brief(answers.get(stop), snapshot, in_full=True)),
         _problem(view, node)._replace(label="Problem"),
         *(_forecast(view, "If it fails", *what_if.in_brief(answers.get(one), snapshot)) for one in failure),
     ]
@@ -104,7 +105,10 @@ def role(view: View, node: Node) -> Note:
     if node.role is Role.MASTER:
         return Note(f"master: {_takeover(view, node) or _precedence(snapshot, node)}", Tone.HOLD)
     if shown_role(snapshot, node) is Role.SUSPENDED:
-        return Note(f"suspended: {overview.details(node, view)}; it cannot become master", Tone.WARN)
+        why = "in maintenance" if node.maintenance and node.maintenance.is_closed else why_not_master(snapshot, node)
+        return Note(
+            f"suspended: {why.removeprefix('suspended ') or 'by an operator'}; it cannot become master", Tone.WARN
+        )
     if state in _ABSENT:
         is_known = state in (Standing.FENCED, Standing.NO_QUORUM) or (state is Standing.OFFLINE and snapshot.quorate)
         return Note(f"{'none' if is_known else 'unknown'}: {_ABSENT[state]}")
@@ -126,7 +130,7 @@ def role(view: View, node: Node) -> Note:
         why = f"{label(master)} still holds the lease"
     else:
         why = f"{label(master)} has {'a lower node ID' if node.prio == master.prio else 'a higher priority'}"
-    return Note(f"slave (standby): {why}; {overview.readiness(node, snapshot)}")
+    return Note(f"slave (standby): {why}; {overview.readiness(node, snapshot, fails_over(snapshot))}")
 
 
 def _rank(node: Node) -> tuple[int, int]:

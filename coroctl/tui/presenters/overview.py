@@ -100,8 +100,11 @@ def rows(view: View, vms: Mapping[NodeId, int] = _NO_VMS) -> list[Row]:
     nodes = snapshot.nodes
     if len(nodes) > (FEW if _manager(snapshot) else MANY):
         nodes = tuple(sorted(nodes, key=lambda node: _urgency(snapshot, node)))
+    can_fail_over = snapshot.master is not None and fails_over(snapshot)
     linked = links.node_cells(snapshot)
-    return [Row(str(node.nodeid), _cells(node, view, current, vms, linked[node.nodeid])) for node in nodes]
+    return [
+        Row(str(node.nodeid), _cells(node, view, can_fail_over, current, vms, linked[node.nodeid])) for node in nodes
+    ]
 
 
 def _urgency(snapshot: Snapshot, node: Node) -> tuple[int, bool]:
@@ -114,7 +117,9 @@ def _is_notable(snapshot: Snapshot, node: Node) -> bool:
     return standing(snapshot, node) is not Standing.ONLINE or node.role is Role.MASTER
 
 
-def _cells(node: Node, view: View, current: int | None, vms: Mapping[NodeId, int], linked: Cell) -> tuple[Cell, ...]:
+def _cells(
+    node: Node, view: View, can_fail_over: bool, current: int | None, vms: Mapping[NodeId, int], linked: Cell
+) -> tuple[Cell, ...]:
     snapshot = view.snapshot
     return (
         Cell(label(node), Tone.STRONG if node.role is Role.MASTER else Tone.NORMAL),
@@ -132,7 +137,7 @@ def _cells(node: Node, view: View, current: int | None, vms: Mapping[NodeId, int
         _load(node),
         Cell(node.address or "-", Tone.DIM),
         _config(node, snapshot, current),
-        Cell(details(node, view), Tone.DIM),
+        Cell(_details(node, view, can_fail_over), Tone.DIM),
     )
 
 
@@ -185,7 +190,7 @@ def _load(node: Node) -> Cell:
     return Cell(text, Tone.WARN if share >= BUSY else Tone.NORMAL, rank=share)
 
 
-def details(node: Node, view: View) -> str:
+def _details(node: Node, view: View, can_fail_over: bool) -> str:
     """Return a few words about the node's state or role."""
     snapshot, state = view.snapshot, standing(view.snapshot, node)
     if node.fenced_at is not None:
@@ -199,7 +204,7 @@ def details(node: Node, view: View) -> str:
     if node.role is Role.MASTER and snapshot.mastership is not None and snapshot.mastership.since is not None:
         return f"since {brief(snapshot.mastership.since, view.now)}"
     if node.eligible and snapshot.master not in (None, node.nodeid):
-        return readiness(node, snapshot)
+        return readiness(node, snapshot, can_fail_over)
     if state is Standing.NO_QUORUM and node.role is Role.SUSPENDED and not shown_role(snapshot, node):
         return "waiting for quorum"
     if node.cause and node.cause.code == "suspended":
@@ -207,14 +212,14 @@ def details(node: Node, view: View) -> str:
     return why_not_master(snapshot, node)
 
 
-def readiness(standby: Node, snapshot: Snapshot) -> str:
+def readiness(standby: Node, snapshot: Snapshot, can_fail_over: bool) -> str:
     if snapshot.mastership is not None and snapshot.mastership.switchover_waits_for == standby.nodeid:
         return "master once caught up"
     if not is_ready(snapshot, standby):
         return "not ready"
     if standby.replica is not None and standby.replica.lag_bytes != 0:
         return "lag unknown" if standby.replica.state is ReplicaHealth.UNKNOWN else "not caught up"
-    return "ready to take over" if fails_over(snapshot) else "can be promoted"
+    return "ready to take over" if can_fail_over else "can be promoted"
 
 
 def over_ssh(own: HostView) -> str:
@@ -281,7 +286,7 @@ def more(view: View, most: int) -> list[Row]:
 
 def answer_lines(snapshot: Snapshot) -> int:
     """Return the height that the answers want, with their title: the same for every row."""
-    return bool(snapshot.nodes) * (8 if snapshot.manager else 6 if snapshot.is_for_corolistener else 5)
+    return bool(snapshot.nodes) * (7 if snapshot.manager else 6 if snapshot.is_for_corolistener else 5)
 
 
 def nothing(snapshot: Snapshot) -> str:

@@ -95,12 +95,14 @@ def in_brief(answer: Answer, snapshot: Snapshot) -> tuple[Cell, Cell]:
     return outcome(answer), Cell(_missing(answer), Tone.DIM)
 
 
-def stop_in_brief(forecast: Answer, snapshot: Snapshot) -> tuple[Cell, Cell]:
-    """Return the answer of ``ok-to-stop``, as a word and a sentence."""
+def stop_in_brief(forecast: Answer, snapshot: Snapshot, *, in_full: bool = False) -> tuple[Cell, Cell]:
+    """Return the answer of ``ok-to-stop``, as a word and a sentence. `in_full`: with all effects or obstacles."""
     if not isinstance(forecast, Forecast):
         return in_brief(forecast, snapshot)
     answer = ok_to_stop.answer(snapshot, forecast)
-    return _VERDICTS[answer.verdict], Cell(ok_to_stop.summary(answer, snapshot))
+    notes = answer.interruptions if answer.verdict is ok_to_stop.Verdict.YES else answer.reasons
+    more = (ok_to_stop.text(one, snapshot) for one in notes if in_full and one.code != "no-reserve")
+    return _VERDICTS[answer.verdict], Cell("; ".join(dict.fromkeys((ok_to_stop.summary(answer, snapshot), *more))))
 
 
 def columns(snapshot: Snapshot, *, labels: bool = True) -> tuple[Column, ...]:

@@ -20,6 +20,7 @@ from coroctl.tui.layout import ALL, BRIEF_ANSWERS, Heights, share
 from coroctl.tui.live_log import LiveLog
 from coroctl.tui.messages import Opened
 from coroctl.tui.presenters import history, overview, time_lines, vms
+from coroctl.tui.presenters.band import FRESH_S
 from coroctl.tui.screens.answers_panel import AnswersPanel, action_words
 from coroctl.tui.screens.log_panel import LogPanel
 from coroctl.tui.screens.page import HIGH, WIDE, NodeActing, hints
@@ -98,9 +99,11 @@ class Overview(NodeActing):
         self._answers = AnswersPanel()
         self._can_answer: bool | None = None
         """Whether the code for the answers is loaded; None until it is needed."""
+        self._shown: View | None = None
         self._aged: View | None = None
-        """The view with its present age."""
+        """That view with its present age."""
         self._heights = Heights()
+        self._hints: dict[str, tuple[Note, ...]] = {}
         for one in (self._also, self._events, self._vms):
             one.can_focus = False
         self._cluster = cluster
@@ -160,6 +163,7 @@ class Overview(NodeActing):
         else:
             self._log.toggle_problems()
             self.make_room()
+            self._answer()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         """Leave `q` to the application: from here it ends the console."""
@@ -184,6 +188,8 @@ class Overview(NodeActing):
             self.show(self._view)
 
     def show(self, view: View) -> None:
+        if self._aged is None or view is not self._shown:  # the same view again, as after a resize, is no younger
+            self._aged = self._shown = view
         self._view, snapshot = view, view.snapshot
         hint = self._leads_to("next-part", "Select") if snapshot.manager and self.app.size.width >= 80 else ()
         self._resources.show(view, self.app.size.width, *(hint and (Note("   "), *hint)))
@@ -193,16 +199,19 @@ class Overview(NodeActing):
         self._guests.display = self._wants_vms() and bool(self.vm_list and self.vm_list.vms)
         self.make_room()
         self._log.show(view)
-        super().show(view)
-
-    def show_age(self, view: View | None) -> None:
-        self._aged = view
         self._load_once()
         self._answer()
+        super().show_age(self._aged)
+
+    def show_age(self, view: View | None) -> None:
+        before, self._aged = self._aged, view
+        if any(one and one.age > FRESH_S for one in (before, view)):
+            self._answer()
         super().show_age(view)
 
     def _answer_again(self) -> None:
-        self.show_age(self._aged)
+        self._answer()
+        super().show_age(self._aged)
 
     @on(LiveTable.RowHighlighted, "#nodes, #resources")
     @on(DescendantFocus)
@@ -217,7 +226,7 @@ class Overview(NodeActing):
         is_brief = self._heights.answers <= BRIEF_ANSWERS
         own = answers.questions(node)[: 1 if is_brief else None]
         asked = own if is_brief else [*own, *answers.failures(snapshot, self._located())]
-        known = self.forecaster.ask(self, snapshot, asked, self._answer_again)
+        known = self.forecaster.ask(self, snapshot, asked, self._answer_again, is_thrifty=is_brief)
         self._at_stake = what_if.is_at_stake([known.get(one) for one in asked if one.lost], before=self._at_stake)
         keys = {"actions": "Commands"} if self.offers_commands else {}
         if node is not None:
@@ -246,6 +255,7 @@ class Overview(NodeActing):
         typed, other = tables if message.table is self._nodes_table else tables[::-1]
         other.filter_like(typed)
         self.make_room()
+        self._answer()
         if other.rows and not typed.rows and not typed.is_typing:
             self.set_focus(other)
 
@@ -271,13 +281,18 @@ class Overview(NodeActing):
             gaps=3 + bool(others),
         )
         room = self.size.height - self.band.needed - FOOT - top
-        given = self._heights = share(room, wanted, log_first=self._log.only_problems)
-        self._place(given, top)
+        given = share(room, wanted, log_first=self._log.only_problems)
+        if (given, top) != (self._heights, self._nodes_title.styles.margin.top):
+            self._heights = given
+            self._place(given, top)
+        self._resources.fit(given.resources)
+        if self.focused is self._resources.table and not self._resources.display:
+            self.set_focus(self._nodes_table)
         self._count(view, others, max(given.alarms - 1, 0))
         self._events.set_rows(self._recent(view, max(given.events - 1, 1)))
 
     def _place(self, given: Heights, top: int) -> None:
-        self._lane.display = given.lanes == 1 and bool(self._lane.value.lanes)
+        self._lane.display = given.lanes == 1
         for part, height in (
             (self._map, given.map - 2),
             (self._nodes_table, max(given.nodes - 1, 1)),
@@ -293,9 +308,6 @@ class Overview(NodeActing):
         gaps = {self._nodes_title: top, self._lines: 1, **{one: place < given.gaps for place, one in enumerate(titled)}}
         for one, gap in gaps.items():
             one.styles.margin = (int(gap), 0, 0, 0)
-        self._resources.fit(given.resources)
-        if self.focused is self._resources.table and not self._resources.display:
-            self.set_focus(self._nodes_table)
 
     def _count(self, view: View, others: int, listed: int) -> None:
         """List the alarms that the band does not show, and count those for which there is no room."""
@@ -316,7 +328,9 @@ class Overview(NodeActing):
 
     def _leads_to(self, name: str, place: str) -> tuple[Note, ...]:
         """Return the hint at the key that opens a screen; nothing if the user has given that key away."""
-        return hints(self, {name: place}, ALL) if self.is_running else ()
+        if self.is_running and not self._hints.get(name):
+            self._hints[name] = hints(self, {name: place}, ALL)
+        return self._hints.get(name, ())
 
     def _wants_vms(self) -> bool:
         """Whether there are some, but not too many, and room for them."""

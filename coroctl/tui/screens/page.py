@@ -148,7 +148,8 @@ class Page(CopyingScreen[None]):
 
     def show_age(self, view: View | None) -> None:
         """Show the verdict and the age of the data, when nothing else has changed."""
-        said = headline(view, self.place, key_of(self, "next-step"), at_stake=self._at_stake)
+        key = key_of(self, "next-step") if view is not None and view.verdict.next else ""
+        said = headline(view, self.place, key, at_stake=self._at_stake)
         has_more = view is not None and view.alarms and not self.has_class("-tiny")
         self.band.value = said._replace(more=key_of(self, "alarms")) if has_more else said
 

@@ -1,0 +1,143 @@
+"""The overview's layout, its answers for the selected row, and its live log."""
+
+from itertools import product
+
+import pytest
+
+from coroctl.analysis.history.values import History
+from coroctl.model import NodeStatus
+from coroctl.tui import live_log
+from coroctl.tui.layout import ALL, Heights, share
+from coroctl.tui.presenters import answers, log
+from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed, link
+from tests.tui import gallery, managed
+from tests.tui.feeds import ByHand, console_of, remembered, shows
+from tests.tui.screens.test_what_if import Engine, console, large, seen
+from tests.tui.test_forecast_age import Scheduler
+from tests.tui.test_presenters import view
+
+NAMES = {ONE: "n1", TWO: "n2", THREE: "n3"}
+AT = "n2 | 2023-11-14T22:12:05.000000+0000"
+LEFT = f"{AT} corosync[35]:   [TOTEM ] A new membership (2.d) was formed. Members left: 1"
+HARMLESS = f"{AT} corosync[35]:   [TOTEM ] Configuring link 0"
+
+
+def test_the_panels_fill_the_room_and_the_log_has_a_line_from_24_lines_on():
+    for room, nodes, resources, alarms in product(range(12, 70), (3, 5, 66), (0, 4, 2000), (0, 9)):
+        wanted = Heights(nodes, 0, resources, 6, alarms, 7, 30, ALL, 4)
+        given = share(room, wanted)
+        assert sum(given) == room
+        assert all(has <= wants for has, wants in zip(given, wanted, strict=True))
+        assert room < 18 or (given.answers >= 4 and given.log >= 2)
+
+
+def test_a_failover_is_the_reason_only_for_the_term_that_it_began():
+    story = remembered()
+    step = [step for one in story.incidents for step in one.steps if step.code == "took-over"][-1]
+    master = WELL.nodes[0]._replace(nodeid=int(step.node[1:]), prio=101)
+
+    def reason(since):
+        snapshot = WELL._replace(mastership=WELL.mastership._replace(since=since))
+        return answers.role(view(snapshot)._replace(history=History(story)), master).text
+
+    assert f"over from {step.fields['former']} at" in reason(step.at)
+    assert "over from" not in reason(step.at + 60)
+
+
+def test_a_master_is_not_said_to_have_a_priority_that_it_lacks():
+    snapshot = changed(TWO, prio=200, status=NodeStatus.LEFT, role=None)
+    assert answers.role(view(snapshot), snapshot.nodes[0]).text == "master: n2 has a higher priority, but it is offline"
+
+
+@pytest.mark.parametrize(
+    ("fault", "words"),
+    [
+        ({"status": NodeStatus.LEFT, "role": None}, "n2 is offline"),
+        ({"links": (link(0, TWO), link(1, TWO)._replace(connected=False))}, "link 1 to n1 is down"),
+    ],
+)
+def test_a_problem_is_shown_for_its_node_and_counted_for_the_others(fault, words):
+    snapshot = changed(TWO, **fault)
+    own, other = (answers.of_node(view(snapshot), snapshot.node(one), {})[2].text for one in (TWO, THREE))
+    assert words in own
+    assert other.startswith("none known on this node; the cluster has")
+
+
+async def test_the_cursor_moves_no_panel_and_a_yes_needs_a_forecast_and_fresh_data():
+    engine = Engine()
+    async with console(engine, size=(80, 24)) as (pilot, feed):
+        await shows(pilot, "yes: n2 becomes master")
+        assert "Promote" not in seen(pilot)
+        region = pilot.app.screen.query_one("#live-log").region
+        engine.gate.clear()
+        await pilot.press("down")
+        await shows(pilot, "P Promote")
+        assert "yes" not in seen(pilot)
+        engine.gate.set()
+        await shows(pilot, "yes: 2 of 3 votes")
+        assert pilot.app.screen.query_one("#live-log").region == region
+        feed.fall_silent(WELL, 30)
+        pilot.app.show_age()
+        await pilot.resize_terminal(90, 24)
+        assert "unknown: the data is 30 s old" in seen(pilot)
+
+
+async def test_the_answers_follow_the_focus_and_hidden_alarms_are_counted():
+    snapshot = managed.proxmox()
+    snapshot = snapshot._replace(nodes=(*snapshot.nodes[:2], snapshot.nodes[2]._replace(status=NodeStatus.LEFT)))
+    async with console(Scheduler(), snapshot, (80, 24)) as (pilot, _):
+        await shows(pilot, f"{len(view(snapshot).alarms) - 1} more alarm")
+        await pilot.press("tab")
+        await shows(pilot, "mail-11 ──")
+
+
+@pytest.mark.parametrize(
+    ("line", "sign"),
+    [
+        (LEFT, "W"),
+        (HARMLESS, " "),
+        (f"{AT} corosync[35]:   [TOTEM ] Failed to receive the leave message. failed: 1", "E"),
+        (f'{AT} corolistener[44]: n2 2 members nodes="2 3" quorate=yes ring=2.d', "W"),
+        (f'{AT} corolistener[44]: n2 2 members nodes="1 2 3" quorate=yes ring=2.d', " "),
+        (f"{AT} pacemaker-controld[9]:  notice: no error so far", " "),
+        (f"{AT} pacemaker-controld[9]:  warning: something new", "W"),
+        ("n1 | --- n1 does not send its log: no route to host ---", "W"),
+    ],
+)
+def test_a_line_is_weighed_by_its_meaning(line, sign):
+    assert log.weight(line, NAMES, NOW).value == sign
+
+
+def test_a_flood_displaces_no_problem():
+    lines = log.logged([LEFT, *(f"{HARMLESS}{number}" for number in range(9))], NAMES, NOW)
+    assert [one.is_problem for one in log.newest(lines, 2)] == [True, False, False]
+
+
+def test_the_master_of_a_large_cluster_is_among_the_followed_nodes():
+    snapshot = large(64)._replace(mastership=WELL.mastership._replace(master=40))
+    assert list(live_log.followed(snapshot)) == [1, 40, 2, 3, 4, 5, 6]
+
+
+async def test_the_log_says_why_it_is_missing_follows_and_shows_only_problems(tmp_path, monkeypatch):
+    monkeypatch.setattr(live_log, "AGAIN_S", 0.01)
+    monkeypatch.chdir(tmp_path)
+    feed = ByHand()
+    async with console_of(feed, "log", forecast=Engine()).run_test(size=(100, 24)) as pilot:
+        while feed.publish is None:
+            await pilot.pause()
+        feed.say(WELL)
+        await shows(pilot, "cannot read log: No such file")
+        with (tmp_path / "log").open("w", buffering=1) as file:
+            for line in (HARMLESS, LEFT):
+                print(line, file=file)
+                await shows(pilot, line[-15:])
+        await pilot.press("!")
+        assert ("Members left" in seen(pilot), "Configuring" in seen(pilot)) == (True, False)
+        await pilot.press("!", "o")
+        await shows(pilot, "following")
+        await pilot.press("!")
+        await shows(pilot, "only problems (1 line")
+        await gallery.whole(pilot)
+        assert ("Members left" in seen(pilot), "Configuring" in seen(pilot)) == (True, False)
+        await pilot.press("!")
+        await shows(pilot, "Configuring")
