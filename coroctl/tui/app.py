@@ -99,7 +99,9 @@ class ClusterApp(TerminalApp):
 
     def show_age(self) -> None:
         if (view := self.follower.aged()) is not None:
-            if not self._covered():
+            if self._covered():
+                self._overview.show_update(view, covered=True)
+            else:
                 self._overview.show_age(view)
             for screen in self._others():
                 screen.show_age(view)
@@ -189,7 +191,7 @@ class ClusterApp(TerminalApp):
         from coroctl.tui.screens.node import NodeScreen
 
         shared = self._overview.forecaster, self._overview.live_log
-        self.push_screen(NodeScreen(node, self._current.view, self.cluster, *shared, actions=self._acts))
+        self.push_screen(NodeScreen(node, self.follower.aged(), self.cluster, *shared, actions=self._acts))
 
     @on(ResourceOpened)
     def open_resource(self, message: ResourceOpened) -> None:

@@ -99,9 +99,8 @@ class Overview(NodeActing):
         self._answers = AnswersPanel()
         self._can_answer: bool | None = None
         """Whether the code for the answers is loaded; None until it is needed."""
-        self._shown: View | None = None
         self._aged: View | None = None
-        """That view with its present age."""
+        """The view with its present age."""
         self._heights = Heights()
         self._hints: dict[str, tuple[Note, ...]] = {}
         for one in (self._also, self._events, self._vms):
@@ -188,8 +187,9 @@ class Overview(NodeActing):
             self.show(self._view)
 
     def show(self, view: View) -> None:
-        if self._aged is None or view is not self._shown:  # the same view again, as after a resize, is no younger
-            self._aged = self._shown = view
+        if self._aged is not None and self._aged.snapshot is view.snapshot:  # a resize makes it no younger
+            view = view._replace(age=max(view.age, self._aged.age))
+        self._aged = view
         self._view, snapshot = view, view.snapshot
         hint = self._leads_to("next-part", "Select") if snapshot.manager and self.app.size.width >= 80 else ()
         self._resources.show(view, self.app.size.width, *(hint and (Note("   "), *hint)))
