@@ -179,6 +179,10 @@ class Forecaster:
         if anew:
             self._known = {}
 
+    def await_cursor(self) -> None:
+        """Answer without a rest, but only once the cursor stands still: computing would slow the next key down."""
+        self._settled_at, self._is_waiting = time.monotonic() + SETTLE_S / 2, False
+
     def _ages(self, questions: Sequence[Question]) -> list[int | None]:
         return [known.age_s if (known := self._known.get(one)) else None for one in questions]
 

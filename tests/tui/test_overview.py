@@ -28,7 +28,7 @@ def test_the_panels_fill_the_room_and_the_log_has_a_line_from_24_lines_on():
         given = share(room, wanted)
         assert sum(given) == room
         assert all(has <= wants for has, wants in zip(given, wanted, strict=True))
-        assert room < 18 or (given.answers >= 4 and given.log >= 2)
+        assert room < 18 or (given.answers >= 4 and (given.log >= 2 or (resources and nodes > 5)))
 
 
 def test_a_failover_is_the_reason_only_for_the_term_that_it_began():

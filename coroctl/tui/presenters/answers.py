@@ -66,6 +66,8 @@ def of_node(view: View, node: Node, answers: Answers, vms: VmList | None = None)
         _problem(view, node)._replace(label="Problem"),
         *(_forecast(view, "If it fails", *what_if.in_brief(answers.get(one), snapshot)) for one in failure),
     ]
+    if not failure:
+        found += [Note(one.todo, label="Next") for one in concerning(view, node)[:1] if not one.is_early]
     if runs := _runs(snapshot, node, vms):
         found.append(Note(runs, label="Runs"))
     return (*found, *_headed(resources.last_change(snapshot, view.now)))
@@ -196,6 +198,8 @@ def _problem(view: View, node: Node) -> Note:
 
 def _runs(snapshot: Snapshot, node: Node, vms: VmList | None) -> str:
     told, manager = snapshot.mastership, snapshot.manager
+    if vms is None and snapshot.vm_summary is not None and snapshot.vm_summary.managed:
+        return ""  # A part of the list would pass for all of it.
     found = []
     if told is not None and node.role is Role.MASTER:
         found += [told.address.partition("/")[0] + told.more_ips, told.service]

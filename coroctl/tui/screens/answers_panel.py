@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from coroctl.changes import ChangeKind
+from coroctl.tui.layout import BRIEF_ANSWERS
 from coroctl.tui.screens.page import hints, name_of
 from coroctl_widgets import Note
 from coroctl_widgets.line_widget import LineWidget, Piece, Tone, rule
@@ -15,6 +16,7 @@ if TYPE_CHECKING:
 
     from coroctl_widgets.line_widget import Line
 
+LABEL: Final = len("If it fails")
 _LAST: Final = (ChangeKind.SUSPEND, ChangeKind.DRILL, ChangeKind.PRIORITY)
 """These nearly always apply, so they give way to the others."""
 
@@ -28,7 +30,7 @@ def action_words(actions: Iterable[ChangeKind]) -> dict[str, str]:
 def fitted(notes: Sequence[Note], width: int, height: int) -> Iterator[Line]:
     """Yield the first notes that fit. They wrap into spare lines. Only the words before a colon have a tone."""
     spare = max(height - len(notes), 0)
-    indent = max((len(one.label) for one in notes[:height]), default=0) + 4
+    indent = max([LABEL * (height >= BRIEF_ANSWERS), *(len(one.label) for one in notes)]) + 4
     room = max(width - indent, 1)
     for text, tone, label in notes[:height]:
         parts = wrap(text, room) or [""]

@@ -123,7 +123,8 @@ class NodeScreen(NodeActing):
         asked = answers.questions(self.chosen())
         if view is not None and (node := self.chosen()) is not None:
             known = self._forecaster.ask(self, view.snapshot, asked, lambda: self.show_age(view))
-            notes = answers.of_node(view, node, known)
+            below = ("Problem", "Next") if answers.concerning(view, node) else ()
+            notes = tuple(one for one in answers.of_node(view, node, known) if one.label not in below)
         self._answers.styles.height = 1 + len([*fitted(notes, self.app.size.width - 4, len(notes) * 3)])
         self._answers.show(
             self.place, notes, {**action_words(self.offers()), "ssh": "Log in"}, self._forecaster.age(asked)

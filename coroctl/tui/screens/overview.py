@@ -53,6 +53,10 @@ MOST_VMS = 200
 """With more VMs, only the VM screen reads their list."""
 
 
+def _vm_position(view: View) -> object:
+    return view.snapshot.vm_summary and view.snapshot.vm_summary.position
+
+
 class Overview(NodeActing):
     """Shows the newest view, and what has happened in the last day."""
 
@@ -173,10 +177,10 @@ class Overview(NodeActing):
 
         Textual repaints the upper screen for every change below it, even if the change cannot be seen.
         """
-        first, self._view = self._view is None, view
+        before, self._view = self._view, view
         if not covered and self.is_running:  # a last update may come while the application ends
             self.show(view)
-        if first and self.is_running:
+        if self.is_running and (before is None or _vm_position(before) != _vm_position(view)):
             self._look_again()
         self._load_once()
         if self._can_answer and self.is_running:
@@ -214,6 +218,10 @@ class Overview(NodeActing):
         super().show_age(self._aged)
 
     @on(LiveTable.RowHighlighted, "#nodes, #resources")
+    def follow_cursor(self) -> None:
+        self.forecaster.await_cursor()
+        self._answer()
+
     @on(DescendantFocus)
     def _answer(self) -> None:
         """Show the answers for the selected row, and ask for the forecasts that are missing."""
