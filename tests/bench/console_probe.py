@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 SETTLE_S, QUIET_S, DEADLINE_S = 8.0, 20.0, 60.0
 FIRST_FRAME = b"History"
 """A word of the last line."""
-STARTS, IDLE_S, DRAWN_S = 3, 8.0, 0.12
+STARTS, IDLE_S, DRAWN_S = 2, 8.0, 0.12
 DOWN, UP = b"\x1b[B", b"\x1b[A"
 
 

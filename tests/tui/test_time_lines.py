@@ -49,7 +49,7 @@ def test_the_last_cell_is_the_present_whatever_the_records_say():
     story = Story(PAST, (), address, (*joined(80_000), Period(NOW - 9, NOW - 5, PeriodState.LOST, TWO)))
     assert [line[-7:] for line in lines(view_of(story))[1:]] == ["╳━ n1 ━", "───────", "○──────", "───────"]
     without_three = changed(THREE, WELL, status=NodeStatus.LEFT, heard_ms=None, role=None)
-    assert lines(view_of(story, without_three))[-1].endswith("○╌╌╌╌╌")
+    assert lines(view_of(story, without_three))[-1][-1] == "○"
 
 
 def test_time_lines_move_once_a_minute_at_most():

@@ -117,6 +117,7 @@ async def test_the_cause_stays_longest_and_then_the_command() -> None:
     assert f"db failed on n1 … VMmanager next {command} a More" in told
     cause = "db " * 30 + "failed"
     assert "failed next … a More" in " ".join(await texts(value._replace(who=cause), 80, 4))
+    assert "the end" in " ".join(await texts(value._replace(who=f"No node serves: {cause} {'x' * 20} the end"), 80, 4))
 
 
 async def test_a_title_has_a_small_gauge() -> None:

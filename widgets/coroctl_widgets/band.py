@@ -192,7 +192,7 @@ class Band(LineWidget):
             now, room = now[:-1], room + _width(now[-1:])
         left = (*before, Piece(crop(place, max(room, 0)), (self._style("ink"),)))
         room -= _width(left[-1:]) + GAP
-        who = crop(" ".join(shortened(said.who, room, 1)), room)
+        who = crop(" ".join(shortened(said.who, room, 1, signs=";")), room)
         reason = (Piece(who, (band,)), self._blank(GAP)) if room >= LEAST else ()
         return self._across(left, (*reason, *now))
 
@@ -252,16 +252,16 @@ class Band(LineWidget):
     def _texts(self, room: int, first: int, most: int) -> tuple[list[Line], bool]:
         """Return at most `most` lines of `room` cells, of which the first has `first`, and whether something is cut.
 
-        The cause, which `who` begins with, gets its lines first; then the first clause of the next step; then the rest.
+        The cause, `who` up to a semicolon, gets its lines first; then the next step's first clause; then the rest.
         """
         said, band, ink = self.value, self._style("band"), self._style("ink")
         head: Line = ()
         if said.next:
             head = (Piece(f"{neutral(said.key)} " * bool(said.key), self._key_styles()), Piece("next  ", (ink,)))
         second, indent = said.next or said.since, _width(head)
-        cause = wrap(re.sub("; .*", f" {ELLIPSIS}", said.who), room, first)
+        cause = shortened(said.who, room, 1, first, ";")
         least = len(shortened(second, room - indent, 1))
-        who = shortened(said.who, room, most - (least if len(cause) + least <= most else bool(second)), first)
+        who = shortened(said.who, room, most - (least if len(cause) + least <= most else bool(second)), first, ";")
         if len(who) > most:
             who = [*who[: most - 1], f"{wrap(who[most - 1], max(room - 2, 1))[0]} {ELLIPSIS}"]
         below = shortened(second, room - indent, most - len(who))
@@ -345,9 +345,9 @@ def large(letter: str) -> tuple[str, ...]:
     return LETTERS.get(letter, LETTERS[" "])
 
 
-def shortened(text: str, width: int, most: int, first: int = 0) -> list[str]:
-    """Return a text in `most` lines, unless its first clause needs more. Clauses are left out whole, from the end."""
-    ends, width = [one.start() for one in _CLAUSE_END.finditer(text) if one[1]], max(width, 1)
+def shortened(text: str, width: int, most: int, first: int = 0, signs: str = ";:,") -> list[str]:
+    """Return a text in `most` lines, unless its first clause needs more. A clause ends at one of `signs`."""
+    ends, width = [one.start() for one in _CLAUSE_END.finditer(text) if one[1] and one[1] in signs], max(width, 1)
     lines = wrap(text, width, first)
     while len(lines) > max(most, 1) and ends:
         lines = wrap(f"{text[: ends.pop()]} {ELLIPSIS}", width, first)

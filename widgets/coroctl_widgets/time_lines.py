@@ -188,7 +188,7 @@ def _new_owner(lane: Lane, scale: Scale) -> str:
     if lane.now is not Mark.HELD or not lane.periods or (last := lane.periods[-1]).mark is not Mark.HELD:
         return ""
     size = cells(neutral(last.name))
-    text = f" {fit(last.name, min(size, MOST_NAME), Align.NAME)} {SIGNS[Mark.HELD][1]}"
+    text = f"{SIGNS[Mark.HELD][1]} {fit(last.name, min(size, MOST_NAME), Align.NAME)} "
     is_named = len(scale.cells(last.begin, last.end)) >= size + len("╳━━  ━")
     return "" if is_named or not size or 2 * cells(text) > scale.width else text
 
@@ -196,8 +196,8 @@ def _new_owner(lane: Lane, scale: Scale) -> str:
 def _present(lane: Lane, owner: str, wider: int) -> Line:
     if lane.now is None:
         return (Piece(" " * (1 + wider)),)
-    first, other = SIGNS[lane.now]
-    return (Piece(first + owner + other * (wider - cells(owner)), (_STYLES[lane.now],)),)
+    sign = SIGNS[lane.now]
+    return (Piece(sign[1] * (wider - cells(owner)) + owner + sign[0], (_STYLES[lane.now],)),)
 
 
 def _with_mark(pieces: Iterable[Piece], column: int) -> Iterator[Piece]:
