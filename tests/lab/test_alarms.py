@@ -139,7 +139,7 @@ def test_the_screens_of_a_real_cluster(lab: Lab) -> None:
             lab,
             "node1",
             ("", "SERVING|node3|serves"),
-            ("l", "› Links|● connected|node3"),
+            ("l", "› Links|all 3 up|node3"),
             ("escape g down enter", "› node node2|memory"),
             ("escape c", "by hand"),
             ("tab g down d", "# by hand"),
@@ -148,7 +148,7 @@ def test_the_screens_of_a_real_cluster(lab: Lab) -> None:
     finally:
         lab.run("node1", "mv", f"{CONF}.kept", CONF)
     assert overview.count("● online") == 3
-    assert links.count("connected") == 2
+    assert links.count("● up") == 3
     assert "active: corosync, corolistener" in other
     assert "same version, other content" in conf
     assert "-# by hand" in difference

@@ -7,7 +7,7 @@ lost in one direction, both ends report it as down. Only the pings that still ar
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, deque
 from functools import lru_cache
 from itertools import combinations
 from typing import TYPE_CHECKING, NamedTuple
@@ -75,9 +75,22 @@ class LinkStates(NamedTuple):
         return self.pairs.get(_pair(one, other), ())
 
 
+_recent: deque[tuple[Snapshot, LinkStates]] = deque(maxlen=2)
+"""Many parts of a screen ask about the same snapshot, and events compare it with the previous one."""
+
+
 def link_states(snapshot: Snapshot) -> LinkStates:
+    states = next((known for one, known in _recent.copy() if one is snapshot), None)
+    if states is None:
+        _recent.append((snapshot, states := _from_evidence(snapshot)))
+    return states
+
+
+def _from_evidence(snapshot: Snapshot) -> LinkStates:
     ends = measured(snapshot)
-    members = tuple(node.nodeid for node in snapshot.nodes if node.status is NodeStatus.JOINED)
+    # An outdated main view still counts nodes that have formed another membership.
+    left = {own for own, view in current(snapshot).items() if snapshot.local not in view.members}
+    members = tuple(one.nodeid for one in snapshot.nodes if one.status is NodeStatus.JOINED and one.nodeid not in left)
     reporting = snapshot.nodes if snapshot.availability is Availability.ANSWERED else ()
     return _states(
         tuple(sorted({node.nodeid for node in snapshot.nodes} | {node for end in ends for node in end[:2]})),
@@ -90,16 +103,13 @@ def link_states(snapshot: Snapshot) -> LinkStates:
 
 def measured(snapshot: Snapshot) -> dict[End, Link]:
     """Return the links that were read from a corosync: those of this node or, over ssh, of all that answer."""
-    if snapshot.local is None:
-        return {}
-    views = current(snapshot)  # If the main view is outdated, the others belong to another membership.
-    seen = [(own, view.nodes) for own, view in views.items() if snapshot.local in views]
+    seen = {snapshot.local: snapshot.nodes, **{own: view.nodes for own, view in current(snapshot).items()}}
     return {
         (own, node.nodeid, link.number): link
-        for own, nodes in seen or [(snapshot.local, snapshot.nodes)]
+        for own, nodes in seen.items()
         for node in nodes
         for link in node.links
-        if link.enabled and own != node.nodeid
+        if link.enabled and own is not None and own != node.nodeid
     }
 
 

@@ -120,7 +120,7 @@ class StandingAlarms:
 
 def _is_out_of_sight(snapshot: Snapshot, alarm: Alarm) -> bool:
     """Whether the alarm is about a link that is not known to be repaired: no end reports it, or one is offline."""
-    if alarm.code != Kind.LINK.value:
+    if alarm.kind not in (Kind.LINK, Kind.FLAPPING):
         return False
     fields = alarm.finding.fields
     nodes = {fields["node"], fields.get("other"), *fields.get("nodes", ())}

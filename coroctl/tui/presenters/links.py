@@ -19,6 +19,8 @@ COURSE = 16
 """Samples of latency in the table, one per second."""
 FLAT_US = 1000
 """Latency of a full bar, unless a sample is larger. So small variations stay at the bottom."""
+LAG_S = 6.0
+"""What the console sees so soon after a line in the logs is the same event."""
 PATH = 4
 """The place of the addresses in a row."""
 MOST_ROWS = 256
@@ -106,12 +108,14 @@ def course(latencies: tuple[int | None, ...], width: int) -> str:
 
 def events(past: History) -> tuple[str, list[Happening]]:
     """Return a title and the events of links, with those of the membership, which explain most of them."""
-    return "Events of links and members", [
-        one
-        for one in past.happenings
-        if one.code.startswith(("link", "online", "offline"))
-        or any("link" in clue.fields or clue.code.startswith("member") for clue in one.clues)
-    ]
+    found, logged_at, read_at = [], 0.0, past.story.past.until if past.story else 0.0
+    for one in past.happenings:
+        if any("link" in clue.fields or clue.code.startswith("member") for clue in one.clues):
+            found.append(one)
+            logged_at = one.at
+        elif one.code.startswith(("link", "online", "offline")) and one.at > min(logged_at + LAG_S, read_at):
+            found.append(one)
+    return "Events of links and members", found
 
 
 def no_links(snapshot: Snapshot) -> str:

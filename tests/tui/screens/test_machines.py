@@ -6,8 +6,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.analysis.alarms import alarms, judge
+from coroctl.analysis.alarms import Severity, alarms, judge
 from coroctl.analysis.alarms.samples import LinkSamples
+from coroctl.analysis.history.incidents.values import Clue
+from coroctl.analysis.history.values import Happening, History
 from coroctl.changes import ChangeKind
 from coroctl.control.operations import OperationRequest
 from coroctl.model import NodeId, VmSummary, Wait
@@ -64,6 +66,28 @@ class Stand:
 @pytest.fixture(autouse=True)
 def _somewhere(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
+
+
+def test_the_events_are_those_of_the_selected_vm_if_it_has_any() -> None:
+    db, mail, other = (
+        Happening(NOW, Severity.INFO, "db", (Clue(NOW, "n1", "machine-granted", fields, ""),))
+        for fields in ({"machine": "db"}, {"machine": "mail"}, {})
+    )
+    past = History(seen=(db, mail, other))
+    assert vms.events(past, "db") == ("Events of db", [db])
+    assert vms.events(past, "old") == ("Events of other VMs", [db, mail])
+
+
+async def test_the_details_follow_the_cursor() -> None:
+    stand = Stand()
+    async with stand.console.run_test(size=(140, 45)) as pilot:
+        table = await stand.open(pilot)
+        await until(pilot, lambda: table.cursor_key == "db")
+        await pilot.press("down")
+        await pilot.pause()
+        said = pilot.app.screen.query_one("#selected", Notes).value[0].text
+        assert said.startswith("mail: paused on ")
+        assert said.endswith("it should be running")
 
 
 def test_what_is_said_of_each() -> None:
