@@ -9,7 +9,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
 from coroctl.catalogue.tasks import TASKS
-from coroctl.changes import ON_VMS, Risk
+from coroctl.changes import ON_VMS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -21,7 +21,6 @@ _FILLER: Final = re.compile(
     "on|or|our|over|please|s|see|should|show|that|the|there|this|to|want|was|we|what|when|which|with"
 )
 _QUESTIONS: Final = frozenset({"why", "who", "what", "when", "which", "where", "is", "was", "did"})
-_DANGEROUS: Final = (Risk.RUNS_TWICE, Risk.LOSES_DATA, Risk.ONE_COPY)
 _MEANT, _RELATED, _BEGUN, _GUESSED = 8, 5, 3, 1
 """The scores of a word."""
 
@@ -44,7 +43,7 @@ def search(text: str, tasks: Sequence[tuple[Task, str]]) -> list[int]:
 
     fitting = (index for index, (_, name) in enumerate(tasks) if name in named or (words and not (name and named)))
     found = sorted((index for index in fitting if scores[tasks[index][0]] or not words), key=rank)
-    if found and (first := tasks[found[0]][0]).change and first in TASKS:
+    if found and (first := tasks[found[0]][0]).change and first.command:
         missing = set(TASKS).difference(tasks[index][0] for index in found)
         if _is_unasked(first, words) or any(scores[one] > scores[first] for one in missing):
             return [index for index in found if tasks[index][0].change is None]
@@ -52,7 +51,7 @@ def search(text: str, tasks: Sequence[tuple[Task, str]]) -> list[int]:
 
 
 def _is_unasked(task: Task, words: Sequence[str]) -> bool:
-    return task.change is not None and task.change.risk in _DANGEROUS and _words(task.change.verb)[0] not in words
+    return task.is_dangerous and _words(task.command)[0] not in words
 
 
 def _scores(words: Sequence[str], tasks: set[Task]) -> Counter[Task]:

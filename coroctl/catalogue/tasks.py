@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from coroctl.changes import ChangeKind
+from coroctl.changes import ChangeKind, Risk
 
 
 class Task(NamedTuple):
@@ -19,11 +19,15 @@ class Task(NamedTuple):
     """Words that mean this task and, after a semicolon, words that are only related to it."""
     change: ChangeKind | None = None
 
+    @property
+    def is_dangerous(self) -> bool:
+        return self.change is not None and self.change.risk in (Risk.RUNS_TWICE, Risk.LOSES_DATA, Risk.ONE_COPY)
+
 
 # fmt: off
 TASKS: Final = (
     Task("What is wrong, and what to do?", "status", "alarms",
-         "alarm alert problem health state status info show; broken fix red risk warning down offline dead storage"),
+         "alarm alert problem health state status info show; ok healthy broken fix risk down offline dead storage"),
     Task("Why the last failover? History", "why", "history",
          "why failover history incident outage downtime takeover happened cause; night yesterday fail switch"),
     Task("May I stop or reboot {}?", "ok-to-stop {}", "what-if",

@@ -5,8 +5,11 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from coroctl_widgets import AnnotatedText, Band, ConfirmDialog, Heading, Keys, LiveTable, LogView, Notes, Tone, neutral
+from coroctl.tui.screens.answers_panel import AnswersPanel
+from coroctl.tui.screens.log_panel import LogPanel
+from coroctl_widgets import AnnotatedText, Band, ConfirmDialog, Heading, Keys, LiveTable, Notes, Tone, neutral
 from coroctl_widgets.line_widget import LineWidget
+from coroctl_widgets.log.painting import LogLines
 from coroctl_widgets.text import cells, fit
 from coroctl_widgets.wall import Wall
 
@@ -15,6 +18,11 @@ if TYPE_CHECKING:
 
     from textual.widget import Widget
 
+    from coroctl_widgets.line_widget import Line
+
+_UNCUT = 10_000
+"""A width at which a panel shortens no line."""
+
 
 def text_of(screen: Widget) -> str:
     """Return texts in full, and of tables and logs the rows that are in sight."""
@@ -22,7 +30,13 @@ def text_of(screen: Widget) -> str:
     return re.sub(r"\n{3,}", "\n\n", text).strip("\n") + "\n"
 
 
-def _lines(widget: Widget) -> Iterator[str]:
+def _lines(parent: Widget) -> Iterator[str]:
+    for one in parent.displayed_children:
+        if not isinstance(one, Keys) and one.id != "ended":
+            yield from _content(one) if isinstance(one, LineWidget) else _lines(one)
+
+
+def _content(widget: LineWidget) -> Iterator[str]:  # noqa: C901 - a case for each kind of widget
     match widget:
         case Band(value=said):
             yield "  ".join(filter(None, (said.label, said.cluster, said.place, said.seen, said.via, said.clock)))
@@ -41,15 +55,22 @@ def _lines(widget: Widget) -> Iterator[str]:
             for line in lines:
                 yield "".join(span.text for span in line.spans)
                 yield from (f"  # {note.text}" for note in line.notes)
-        case LogView(frame=frame) if frame and frame.rows:
-            yield from ("", widget.path, *(row.text for row in frame.rows))
+        case AnswersPanel(title=title, notes=notes):
+            yield from ("", title, *_aligned([[one.label, one.text] for one in notes]))
+        case LogLines(_frame=frame) if frame and frame.rows:
+            yield from ("", _plain(widget.line(0)).partition(" ─")[0])
+            yield from (row.text if widget.raw else widget._brief(row.text) for row in frame.rows)
+        case LogPanel():
+            lines_in_full = widget._composed(_UNCUT, widget.size.height)[1:]
+            yield from ("", *map(_plain, (widget.line(0), *lines_in_full)))
         case LiveTable() if widget.rows and not isinstance(widget, Wall):
             yield from _aligned(widget.texts_in_sight())
-        case LineWidget():
-            yield from ("".join(piece.text for piece in widget.line(y)) for y in range(widget.size.height))
         case _:
-            parts = (one for one in widget.displayed_children if not isinstance(one, Keys) and one.id != "ended")
-            yield from (line for one in parts for line in _lines(one))
+            yield from (_plain(widget.line(y)) for y in range(widget.size.height))
+
+
+def _plain(line: Line) -> str:
+    return "".join(piece.text for piece in line)
 
 
 def _aligned(rows: list[list[str]]) -> Iterator[str]:

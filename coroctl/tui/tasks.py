@@ -7,6 +7,8 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from textual.binding import Binding
+
 from coroctl.analysis import manager_commands
 from coroctl.analysis.workloads import workloads
 from coroctl.catalogue.tasks import TASKS, Task
@@ -17,8 +19,10 @@ from coroctl.shell_commands import word
 from coroctl.tui.messages import Opened, ResourceOpened, ShellWanted, Wanted
 from coroctl.tui.offers import offers, vm_offers
 from coroctl.tui.presenters import resources
+from coroctl.tui.screens.configuration import ConfigurationScreen
 from coroctl.tui.screens.page import ActingScreen
 from coroctl.tui.screens.tasks import Item, ScreenKeys, TasksScreen, legend
+from coroctl.tui.screens.vms import VmsScreen
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -66,8 +70,16 @@ class ClusterTasks:
         wanted = screen.wanted(None) if isinstance(screen, ActingScreen) else None
         self._selected = wanted.label if wanted else ""
         self._target = "".join(f" {word(one)}" for one in getattr(app.cluster, "options", ()))
+        self._elsewhere = dict(self._keys_elsewhere())
         lists = (one.vm_list for one in reversed(app.screen_stack) if isinstance(one, ActingScreen))
         self._vms = next((one.vms for one in lists if one is not None), ())
+
+    def _keys_elsewhere(self) -> Iterator[tuple[str | None, str]]:
+        """Yield the names of other screens' bindings, each with the key to get there and its own."""
+        for place, screen in (("configuration", ConfigurationScreen), ("machines", VmsScreen)):
+            for one in Binding.make_bindings(screen.BINDINGS) if self._keys.key(place) else ():
+                key = self._app.user_keys.get(one.id or "", one.key).partition(",")[0]
+                yield one.id, f"{self._keys.key(place)} {self._app.get_key_display(one.with_key(key))}"
 
     async def open(self, view: View | None) -> None:
         dialog = TasksScreen(view, self.items, self.why_no_actions)
@@ -132,7 +144,9 @@ class ClusterTasks:
     def _of_nodes(self, task: Task, view: View) -> Iterator[Item]:
         for node in view.snapshot.nodes:
             if (does := self._on_node(task, view, node)) is not None:
-                yield self._item(task, does, label(node))
+                is_of_all = task.change is ChangeKind.DRILL and node.role is Role.MASTER
+                shown = task._replace(title="Drill: test all standbys", command="drill") if is_of_all else task
+                yield self._item(shown, does, label(node))
 
     def _on_node(self, task: Task, view: View, node: Node) -> Callable[[], object] | None:
         if task.change is not None:
@@ -181,6 +195,7 @@ class ClusterTasks:
         remark = f"for the key {key}, select {subject} first" if is_other else ""
         if task.binding == "history":
             remark = "History opens at the newest failure of any node"
+        key = key or self._elsewhere.get(task.binding, "")
         return Item(
             task, subject, key, words and f"coroctl {words}", words and f"coroctl{target} {words}", does, remark
         )

@@ -179,7 +179,7 @@ class TerminalApp(App[None]):
 
     async def _copy(self, text: str, what: str) -> None:
         if "TMUX" in os.environ and await asyncio.to_thread(clipboard.by_tmux, text):
-            await self._tell(Note(f"copied to tmux's buffer (prefix ] pastes it): {what}"))
+            await self._tell(Note(f"copied to tmux's buffer (prefix ] pastes) and, if allowed, the clipboard: {what}"))
             return
         if self._driver is not None:
             self._driver.write(clipboard.sequence(text, os.environ))

@@ -120,6 +120,8 @@ async def test_a_task_that_no_longer_applies_stays_under_the_cursor_and_does_not
         screen = pilot.app.screen
         if key == "?":
             await shows(pilot, " 2 of ")
+            assert ask(pilot, "setting")[0][1] == "c e"
+            assert ask(pilot, "T")[0][2] == "coroctl maintenance node2"
             assert ask(pilot, "switchover")[0][1:] == ("P", "coroctl promote node2")
         stand.feed.say(changed(TWO, SERVING, status=NodeStatus.LEFT, role=None))
         await shows(pilot, "no longer applies")
@@ -153,6 +155,14 @@ async def test_a_copied_command_names_the_host_and_users_keys_win():
         assert isinstance(pilot.app.screen, TasksScreen)
         await pilot.press("escape", "y")
         assert (pilot.app.screen.PLACE, pilot.app.clipboard) == ("Links", "coroctl --host root@n1 links")
+
+
+async def test_enter_does_what_the_key_does():
+    async with read_only(pacemaker()) as (pilot, _):
+        await pilot.press("?", "l", "enter")
+        await shows(pilot, "›  Links")
+        await pilot.press("?", "q", "enter")
+        assert pilot.app.return_code == 0
 
 
 async def test_an_incident_is_copied_as_markdown():

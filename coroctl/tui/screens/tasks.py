@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 COLUMNS: Final = (Column("task", "", 33, grow=1), Column("key", "", 5), Column("command", "", 31, grow=1, drop=1))
 _COMMON: Final = {
     *(one.id for one in RowList.BINDINGS if isinstance(one, Binding)),
-    *("left", "right", "next-step", "next-part", "reconnect", "redraw", "save"),
+    *("back", "left", "right", "next-step", "next-part", "reconnect", "redraw", "save"),
 }
 """The keys that say nothing about one screen."""
 
@@ -97,6 +97,9 @@ class TaskTable(Choices):
         every = list(self.items.items())
         if self._filter:
             found = [every[index] for index in search(self._filter, [(one.task, one.subject) for _, one in every])]
+            if len(self._filter) == 1:  # perhaps a key that the user has read in the list
+                pressed = [(key, one) for key, one in every if one.key == self._filter and not one.task.is_dangerous]
+                found = list(dict((*pressed, *found)).items())
         else:
             found = [
                 (key, one) for key, one in every if one.is_listed or (key == self.cursor_key and not self._searched)

@@ -194,7 +194,7 @@ async def test_ticking_copying_and_the_way_to_a_switchover():
         assert engine.asked[-1] == Question(lost=(ONE, TWO), link=1)
         await pilot.press("y")
         assert "1 of 3 votes" in pilot.app.clipboard
-        assert pilot.app.screen.ended.value[0].text.endswith(" lines")
+        assert pilot.app.screen.ended.value[0].text.endswith(" lines; if it was not copied, S saves the screen")
         await pilot.press("home")
         assert pilot.app.screen.wanted(ChangeKind.PROMOTE).node == TWO
         await pilot.press("P")
