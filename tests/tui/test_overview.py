@@ -52,7 +52,7 @@ def test_a_master_is_not_said_to_have_a_priority_that_it_lacks():
 @pytest.mark.parametrize(
     ("fault", "words"),
     [
-        ({"status": NodeStatus.LEFT, "role": None, "links": ()}, "n2 is offline"),
+        ({"status": NodeStatus.LEFT, "role": None, "links": (), "heard_ms": 60_000}, "n2 is offline"),
         ({"links": (link(0, TWO), link(1, TWO)._replace(connected=False))}, "link 1 to n1 is down"),
     ],
 )

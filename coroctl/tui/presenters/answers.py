@@ -73,11 +73,17 @@ def of_node(view: View, node: Node, answers: Answers, vms: VmList | None = None)
     return (*found, *_headed(resources.last_change(snapshot, view.now)))
 
 
-def in_brief(notes: Sequence[Note]) -> list[Note]:
-    """Return the lines for a small terminal. That nothing is wrong gives way to a cluster manager's last change."""
+def in_brief(view: View, notes: Sequence[Note]) -> list[Note]:
+    """Return the lines for a small terminal. A manager's last change replaces a Problem that adds nothing."""
     has_change = any(one.label == "Last change" for one in notes)
-    kept = (one for one in notes if one.label not in ("If it fails", "Runs"))
-    return [one for one in kept if not (has_change and one.label == "Problem" and one.tone is Tone.DIM)]
+    kept = (one for one in notes if one.label not in ("If it fails", "Runs", "Next"))
+    in_band = view.alarms[0].text if view.alarms else None
+    idle = [
+        one
+        for one in notes
+        if one.label == "Problem" and (one.tone is Tone.DIM or one.text.partition(": ")[2] == in_band)
+    ]
+    return [one for one in kept if not (has_change and one in idle)]
 
 
 def _headed(notes: Sequence[Note]) -> list[Note]:

@@ -101,6 +101,7 @@ class Overview(NodeActing):
         self._vms_title = Heading("VMs", id="vms-title")
         self._vms = LiveTable(vms.BRIEF, id="vms")
         self._answers = AnswersPanel()
+        self._nodes_table.moved = self._resources.table.moved = self._follow_cursor
         self._can_answer: bool | None = None
         """Whether the code for the answers is loaded; None until it is needed."""
         self._aged: View | None = None
@@ -217,8 +218,7 @@ class Overview(NodeActing):
         self._answer()
         super().show_age(self._aged)
 
-    @on(LiveTable.RowHighlighted, "#nodes, #resources")
-    def follow_cursor(self) -> None:
+    def _follow_cursor(self) -> None:
         self.forecaster.await_cursor()
         self._answer()
 
@@ -242,7 +242,7 @@ class Overview(NodeActing):
             keys |= {"ssh": "Log in"} if snapshot.views or node.nodeid != snapshot.local else {}
             notes = answers.of_node(view, node, known, self.vm_list)
             self._answers.show(
-                label(node), answers.in_brief(notes) if is_brief else notes, keys, self.forecaster.age(own)
+                label(node), answers.in_brief(view, notes) if is_brief else notes, keys, self.forecaster.age(own)
             )
         elif on_resource and (one := workloads.find(snapshot.manager, self._resources.table.cursor_key)):
             self._answers.show(one.label, answers.of_resource(view, one), {**keys, "open": "Details"})

@@ -21,7 +21,7 @@ from coroctl_widgets.table.order import Order, best_first, chosen, ordered
 from coroctl_widgets.text import cells, fit
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
     from textual import events
     from textual.binding import BindingType
@@ -110,6 +110,8 @@ class LiveTable(RowList):
         self._filter = ""
         self._editor: Editor | None = Editor() if finder else None
         self._empty = empty
+        self.moved: Callable[[], object] = lambda: None
+        """Called when the cursor was moved. Unlike `RowHighlighted`, that is in time for the same frame."""
         self.set_rows(rows)
 
     @property
@@ -166,6 +168,8 @@ class LiveTable(RowList):
     def _move(self, index: int) -> None:
         before = self.cursor_key
         super()._move(index)
+        if self.cursor_key != before:
+            self.moved()
         self._report_cursor(before)
 
     def _report_cursor(self, before: str | None) -> None:
