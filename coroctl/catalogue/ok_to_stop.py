@@ -13,7 +13,7 @@ _VOTES: Final = {
     "no-link": "{nodes:nodes} have no working link between them",
     "cut-off": "{nodes:nodes} would be cut off",
     "all-cut-off": "no node would reach any other",
-    "links-elsewhere": "the links between {nodes:nodes} work; they are not seen from here, but --ssh or --host sees all",
+    "links-elsewhere": "the links between {nodes:nodes} work; they are not seen here, but --ssh or --host sees all",
     "links-unreported": "the links between {nodes:nodes} work; their state is not reported",
     "tie-broken": "auto_tie_breaker gives quorum to the half with {node:node}",
     "tie-lost": "auto_tie_breaker gives quorum only to a half with {node:node}",

@@ -103,7 +103,7 @@ def _from_evidence(snapshot: Snapshot) -> LinkStates:
 
 def measured(snapshot: Snapshot) -> dict[End, Link]:
     """Return the links that were read from a corosync: those of this node or, over ssh, of all that answer."""
-    seen = {snapshot.local: snapshot.nodes, **{own: view.nodes for own, view in current(snapshot).items()}}
+    seen = {snapshot.local: snapshot.nodes} | {own: view.nodes for own, view in current(snapshot).items()}
     return {
         (own, node.nodeid, link.number): link
         for own, nodes in seen.items()

@@ -175,7 +175,7 @@ ROWS = (
         f"check that {{node:node}} is running, then cable and switch ports{_ENDS}",
         explains=f"{_FLAPS} daemon/unreachable margin/service lease token.lost host/member"),
     Row("link/pair", DEGRADED, f"{_PAIR} is down",
-        f"check cables, switch ports and firewalls{_ENDS}, and ip -s link on both nodes", explains=_FLAPS),
+        f"check cables, switch ports and firewalls; ip -s link on both nodes shows errors{_ENDS}", explains=_FLAPS),
     Row("link/pair-last", CRITICAL,
         "all links between {node:node} and {other:node} are down"
         "[: {receiver:node} receives nothing from {sender:node}, the reverse works][; no quorum on {nodes:nodes}]",
@@ -200,7 +200,7 @@ ROWS = (
     Row("flapping", DEGRADED, f"{_LINK} is flapping: it failed {{count:int}} times in 10 minutes",
         f"check cable, switch ports and the network's load{_ENDS}; ip -s link shows errors", on=LINK),
     Row("flapping/pair", DEGRADED, f"{_PAIR} is flapping: it failed {{count:int}} times in 10 minutes",
-        f"check cable, switch ports and the network's load{_ENDS}, and ip -s link on both nodes"),
+        f"check cable, switch ports and the network's load; ip -s link on both nodes shows errors{_ENDS}"),
     Row("latency", MINOR, f"{_LINK} has a latency of {{ms}} ms; the median of all links is {{median}} ms",
         f"check that network{_ENDS} for congestion or packet loss, and the load of {{node:node}}", on=LINK),
     Row("cut.partition", IMPAIRED, _SIDES, _REJOIN, explains=_LOST),
