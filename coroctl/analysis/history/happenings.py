@@ -85,7 +85,7 @@ def _without_moves(steps: Sequence[Step], incident: Incident, moves: Sequence[Mo
         if step.code not in ("vm-restarted", "resource-restarted"):
             yield step
         elif names := [name for name in step.fields["names"] if name not in moved]:
-            yield step._replace(fields={"names": names})
+            yield step._replace(fields={**step.fields, "names": names})
 
 
 def _step(past: Past, step: Step, code: str) -> Happening:

@@ -11,7 +11,7 @@ _INSTANCES = "check the nodes, fail counts and bans in crm_mon -1rfL"
 _CLEAR = "if that is no longer wanted: crm_resource --clear --resource {name}"
 _ADD_DEVICE = "add a fence device (pcs stonith create, or crm configure primitive), or set up SBD"
 _UNHEALTHY = "the health of {name} is {health}[ ({attributes})]"
-_HEAL = "on {name}: repair what the attribute reports[; to reset it, run attrd_updater -N {name} -D -n {attribute:text word}]"
+_HEAL = "on {name}: repair what the attribute reports[; reset: attrd_updater -N {name} -D -n {attribute:text word}]"
 _DEPENDENT = "pacemaker.resource-stopped/dependent"
 UNFENCEABLE = ("fence-disabled", "fence-banned", "fence-missing", "watchdog-unused")
 """The problems that name a node which cannot be fenced."""

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from coroctl.analysis.alarms.cluster import described
 from coroctl.analysis.margin import is_ready
 from coroctl.analysis.standing import last_served, shown_role
+from coroctl.analysis.workloads import labels
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.control.operations import role_name
 from coroctl.model import Availability, ReplicaHealth, Role, label
@@ -83,7 +84,8 @@ def _resources(manager: Manager, node: Node) -> str:
     name = next((one.name for one in manager.nodes if one.node == node.nodeid), node.name)
     here = [one for one in manager.resources if name in one.nodes]
     notes = ("promoted" if name in one.promoted else "" if one.state == "running" else one.state for one in here)
-    return ", ".join(one.name + f" ({note})" * bool(note) for one, note in zip(here, notes, strict=True))
+    names = labels(manager, (one.name for one in here))
+    return ", ".join(one + f" ({note})" * bool(note) for one, note in zip(names, notes, strict=True))
 
 
 def _of_this_corosync(snapshot: Snapshot) -> Iterator[Note]:

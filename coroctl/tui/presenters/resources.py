@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis import placement
 from coroctl.analysis.alarms import Kind
+from coroctl.analysis.history.moves.lines import line_of
 from coroctl.analysis.history.moves.move import Move, former_node
 from coroctl.analysis.workloads import Urgency, find, name_of, node_facts, state_of, tally, workloads
 from coroctl.analysis.workloads import last_change as change_text
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
     from coroctl.model import Manager, Node, Snapshot
     from coroctl.tui.view import View
 
+MOVES: Final = 5
+"""How many of its last moves the details of a resource list."""
 _RELATED: Final = ("blind.manager", "margin.resources")
 SUBSYSTEMS: Final = (Column("name", "", 11), Column("health", "", 10), Column("summary", "", 20, grow=1))
 _SIGNS: Final = {"running": "●", "unmanaged": "‖", "paused": "‖", "unknown": "?", "stopped": "○"}
@@ -107,7 +110,7 @@ def in_brief(one: Workload) -> str:
     return f"{one.resource.name if one.title else one.resource.parent or one.resource.kind}, {state_of(one)}{where}"
 
 
-def details(snapshot: Snapshot, name: str, moves: Iterable[Move] = ()) -> tuple[Note, ...]:
+def details(snapshot: Snapshot, name: str, moves: Sequence[Move] = ()) -> tuple[Note, ...]:
     """Return everything about one resource, with nothing cut off."""
     if (one := find(snapshot.manager, name)) is None:
         return (Note(f"{name} is no longer reported", Tone.WARN),)
@@ -129,7 +132,9 @@ def details(snapshot: Snapshot, name: str, moves: Iterable[Move] = ()) -> tuple[
         **placement.explained(resource),
         "constraints": ", ".join(ban.id for ban in resource.bans),
     }
-    return tuple(Note(text, label=label) for label, text in facts.items() if text)
+    lines = [line_of([move]) for move in moves if move.name == name][: -MOVES - 1 : -1]
+    moved = (Note(f"{moment(line.at)}  {line.text}", Tone.DIM, "move") for line in lines)
+    return (*(Note(text, label=label) for label, text in facts.items() if text), *moved)
 
 
 def about_resource(snapshot: Snapshot, name: str, moves: Iterable[Move] = ()) -> tuple[Note, ...]:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from coroctl.tui.view import View
 
-ROOMY = 28
+ROOMY = 26
 """With this many lines beside its lists, the screen also shows the nodes, and all about the selected resource."""
 
 
@@ -31,8 +31,6 @@ class ResourcesScreen(Page):
 
     CSS = """
     #reported { max-height: 35%; margin-top: 1; }
-    ResourcesScreen #resource-panel { height: 4fr; }
-    #selected { min-height: 3; height: 1fr; }
     """
 
     def __init__(self, view: View | None) -> None:
@@ -44,7 +42,7 @@ class ResourcesScreen(Page):
         self._has_room = False
 
     def parts(self) -> ComposeResult:
-        yield from (self._notes, self._panel, self._title, self._selected, self._nodes_title, self._node_lines)
+        yield from (self._notes, self._panel, self._nodes_title, self._node_lines, self._title, self._selected)
 
     def show(self, view: View) -> None:
         super().show(view)
@@ -52,10 +50,11 @@ class ResourcesScreen(Page):
         manager = view.snapshot.manager
         self._notes.show_lines(resources.notes(view, max(height // 14, 1)))
         self._panel.show(view, width)
-        self._panel.styles.max_height = max(self._panel.needed, 4)
         nodes = resources.about_nodes(manager) if manager else ()
         self._has_room = height - self._panel.needed - len(nodes) >= ROOMY
         self._nodes_title.display = self._node_lines.display = self._has_room and bool(nodes)
+        self._panel.styles.height = max(self._panel.needed, 4) if self._has_room else "1fr"
+        self._selected.styles.height = "1fr" if self._has_room else height // 7
         self._node_lines.value = nodes
         self._show_selected()
 

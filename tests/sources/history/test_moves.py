@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from coroctl.analysis.history.evidence.merge import evidence_of_lines
+from coroctl.analysis.history.incidents.text import sentence
 from coroctl.analysis.history.moves.lines import Digest, lines_of
 from coroctl.analysis.history.moves.live import Places
 from coroctl.analysis.history.moves.move import Kind, Move
@@ -192,6 +193,15 @@ def test_a_recovery_is_a_move_when_the_guest_starts():
     assert told(logged(*begun)) == []
     started = "2 pve-ha-lrm[4]: service status vm:100 started"
     assert told(logged(*begun, started)) == ["vm:100 moved from node1 to node2"]
+
+
+def test_an_incident_calls_a_recovered_guest_by_its_name():
+    logs = logged(
+        "3 corosync[2]:   [TOTEM ] A new membership (2.9) was formed. Members left: 1",
+        "3 pve-ha-crm[4]: recover service 'vm:100' from fenced node 'node1' to node 'node2'",
+    )
+    [incident] = story(logs, cluster(guests=(Guest("vm:100", "mail", "node2", "running"),))).analysis.incidents
+    assert (incident.restarted, sentence(incident.steps[-1])) == (("vm:100",), "restarts mail (vm:100)")
 
 
 def test_guests_without_ha():

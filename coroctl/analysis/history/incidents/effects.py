@@ -17,7 +17,7 @@ from coroctl.analysis.history.incidents.reading.facts import Fact
 from coroctl.analysis.history.incidents.values import KNOWN, LIKELY, UNKNOWN
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Mapping, Sequence
 
     from coroctl.analysis.history.incidents.causes.fenced import Finding
     from coroctl.analysis.history.incidents.episodes import Timeline
@@ -179,8 +179,8 @@ class Effects:
         case.effects.append(effect)
         return case
 
-    def add_restarts(self, moves: Sequence[Move]) -> None:
-        """Add the VMs and resources that were started on another node."""
+    def add_restarts(self, moves: Sequence[Move], titles: Mapping[str, str]) -> None:
+        """Add the VMs and resources that were started on another node. `titles`: the names of guests."""
         formers = {(one.name, one.at): one.former for one in moves if one.former}
         places: dict[str, tuple[str, str]] = {}
         for fact in self._facts.find("vm-started resource-started recovered"):
@@ -193,7 +193,7 @@ class Effects:
             moved = fact.kind == "recovered" or (fact.kind == "resource-started" and former != fact.node)
             if moved and (case := self._moved_by(fact, self._facts.host(fact.fields.get("from", former)))):
                 kind = "vm-restarted" if fact.recorded or name.startswith(("vm:", "ct:")) else "resource-restarted"
-                case.effects.append(fact._replace(kind=kind, fields={"name": name}))
+                case.effects.append(fact._replace(kind=kind, fields={"name": name, "title": titles.get(name, "")}))
                 case.end = max(case.end, fact.at)
 
     def _moved_by(self, fact: Fact, former: str) -> Case | None:

@@ -78,7 +78,7 @@ def analysed(evidence: Evidence, manager: Manager | None = None) -> Analysis:
     effects.add_quorum(states)
     resources, guests = (manager.resources, manager.guests) if manager else ((), ())
     moves = (*pacemaker_moves(facts, resources), *proxmox_moves(facts, guests))
-    effects.add_restarts(moves)
+    effects.add_restarts(moves, {one.name: one.title for one in guests})
     for case in cases:
         _allow_for_maintenance(facts, case)
     cases = Ledger(facts, [*cases, *effects.unexplained]).settle()
@@ -209,7 +209,8 @@ def _step(kind: str, node: str, found: Sequence[Fact]) -> Step:
     fields = {key: value for fact in (*found[MOST_CITED::-1], shown) for key, value in fact.fields.items()}
     fields |= {"observer": shown.observer} | ({"times": times} if times > 1 else {})
     if kind in _RESTARTS:
-        fields = {"names": list(dict.fromkeys(fact.fields["name"] for fact in found))}
+        titles = {fact.fields["name"]: fact.fields.get("title", "") for fact in found}
+        fields = {"names": [*titles], "titles": titles}
     clues = cited(fact.clues for fact in (shown, *found[: MOST_CITED - 2], found[-1]))
     return Step(shown.at, node, kind, fields, clues, kind in SERVES, _each(found) if kind in _CHANGES else ())
 

@@ -14,7 +14,7 @@ from coroctl.catalogue.incidents.steps import STEPS
 from coroctl.catalogue.messages import entries
 from coroctl.catalogue.reasons import worded
 from coroctl.catalogue.row import Severity, fill
-from coroctl.words import lasting, listed, plain
+from coroctl.words import guest_label, lasting, listed, plain
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -265,6 +265,8 @@ def _seconds(milliseconds: object) -> float | None:
 
 
 def filled(template: str, fields: Mapping[str, Any]) -> str:
+    if titles := fields.get("titles"):
+        fields = {**fields, "names": [guest_label(name, titles[name]) for name in fields["names"]]}
     if sides := fields.get("sides"):
         fields = {**fields, "sides": " | ".join(map(listed, sides))}
     return plain(fill(template, fields, {}))
