@@ -14,6 +14,7 @@ import pytest
 from coroctl.interpreter import command
 from coroctl.lab import ssh
 from coroctl.lab.lifecycle import Wanted
+from coroctl.words import lasting
 from tests.lab.corolistener.changes import Asking, Files
 from tests.lab.corolistener.operations.test_upgrade import install, unpack
 from tests.lab.recipes.page import wait_check
@@ -71,6 +72,8 @@ def test_each_standby_serves_in_turn(cluster, failback):
     assert (code, results(rows)) == (0, [("node2", "passed"), ("node3", "passed"), ("node1", "passed")])
     assert all(one["downtime_ms"] > 0 for one in rows.values())
     assert cluster.checker.report().answered == ("node1", "node2", "node3", "node1")
+    told = f"3 switchovers, downtime up to {lasting(max(one['downtime_ms'] for one in rows.values()) / 1000)}"
+    cluster.lab.until(lambda: told in cluster.lab.run("node3", "coroctl", "events"), 30, "the drill among the events")
     configure(cluster, "failback", "")
 
 
