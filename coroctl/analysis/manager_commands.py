@@ -93,7 +93,7 @@ def for_resource(manager: Manager, name: str) -> list[Command]:
 
 def every(manager: Manager) -> Iterator[tuple[NodeId | str, Command]]:
     """Yield each command that applies, with its node or the name of its resource."""
-    for node in (one.node for one in manager.nodes if one.node is not None):
+    for node in (one.node for one in manager.nodes):
         yield from ((node, _command(manager, verb, name)) for verb, name in _node_verbs(manager, node))
     yield from ((one.name, command) for one in manager.resources for command in _for_resource(manager, one))
 

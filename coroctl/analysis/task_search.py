@@ -42,7 +42,9 @@ def search(text: str, tasks: Sequence[tuple[Task, str]]) -> list[int]:
         return _is_unasked(task, words), is_question and task.change is not None, -scores[task] - for_name
 
     fitting = (index for index, (_, name) in enumerate(tasks) if name in named or (words and not (name and named)))
+    opening = {index for index, (task, name) in enumerate(tasks) if task.title == "{}" and name in named}
     found = sorted((index for index in fitting if scores[tasks[index][0]] or not words), key=rank)
+    found += sorted(opening.difference(found)) if len(text.split()) == 1 else ()  # a VM may be called "log"
     if found and (first := tasks[found[0]][0]).change and first.command:
         missing = set(TASKS).difference(tasks[index][0] for index in found)
         if _is_unasked(first, words) or any(scores[one] > scores[first] for one in missing):
@@ -77,7 +79,7 @@ def _read(text: str, tasks: set[Task], names: set[str]) -> tuple[list[str], set[
         if not found and not is_word and re.fullmatch(r"[a-z-]+\d+", typed):
             found = {typed}  # a name that this cluster does not have
         named |= found
-        words += [] if found else _words(typed)
+        words += [] if found and all(_score(typed, task) < _MEANT for task in tasks) else _words(typed)
     return [one for one in words if not _FILLER.fullmatch(one)] or ([] if named else words), named
 
 

@@ -85,7 +85,7 @@ class ClusterTasks:
         dialog = TasksScreen(view, self.items, self.why_no_actions)
         await self._app.push_screen(dialog)
         if view is not None and view.snapshot.vm_summary and view.snapshot.vm_summary.managed:
-            dialog.run_worker(partial(self._read_vms, dialog))
+            dialog.run_worker(partial(self._read_vms, dialog))  # type: ignore[arg-type]
 
     async def _read_vms(self, dialog: TasksScreen) -> None:
         with suppress(CoroctlError):  # the screen of the VMs says why
@@ -172,20 +172,21 @@ class ClusterTasks:
         for subject, command in manager_commands.every(manager):
             name = subject if isinstance(subject, str) else named(snapshot, subject)
             words = _OF_MANAGERS.get("empty" if command in emptying else command.label.split()[0], "")
-            task = Task(f"{command.label} {{}}", words=words, change=ChangeKind.MAINTENANCE)
+            title = f"{command.label}: empty {{}}" if command in emptying else f"{command.label} {{}}"
+            task = Task(title, words=words, change=ChangeKind.MAINTENANCE)
             yield Item(task, name, self._keys.key("actions"), command.line, command.line, remark=command.effect)
 
     def _subjects(self, view: View) -> Iterator[Item]:
         for node in view.snapshot.nodes:
             about = f"node {node.nodeid}, {node.address}"
-            yield Item(_OPEN, label(node), text=about, does=self._posting(Opened, node.nodeid))
+            yield Item(_OPEN, label(node), text=about, does=self._posting(Opened, node.nodeid), alias=node.address)
         for vm in self._vms:
             about = "VM" if vm.node is None else f"VM on {named(view.snapshot, vm.node)}"
             does = partial(self._app.action_open, "machines")
-            yield Item(_OPEN._replace(binding="machines"), vm.name, text=about, does=does)
+            yield Item(_OPEN, vm.name, text=about, does=does)
         for one in workloads(view.snapshot.manager):
             opens = self._posting(ResourceOpened, one.resource.name)
-            yield Item(_OPEN._replace(binding="resources"), one.label, text=resources.in_brief(one), does=opens)
+            yield Item(_OPEN, one.label, text=resources.in_brief(one), does=opens, alias=one.resource.name)
 
     def _item(self, task: Task, does: Callable[[], object] | None, subject: str = "") -> Item:
         words, key = task.command.format(word(subject)), self._keys.key(task.binding)

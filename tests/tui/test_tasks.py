@@ -9,7 +9,7 @@ import shlex
 import pytest
 
 from coroctl.analysis.task_search import search
-from coroctl.catalogue.tasks import ON_COMMAND_LINE, TASKS
+from coroctl.catalogue.tasks import ON_COMMAND_LINE, TASKS, Task
 from coroctl.changes import IN_CONSOLE, ON_VMS
 from coroctl.control.access.remote import RemoteCluster
 from coroctl.model import NodeStatus
@@ -155,6 +155,18 @@ async def test_a_copied_command_names_the_host_and_users_keys_win():
         assert isinstance(pilot.app.screen, TasksScreen)
         await pilot.press("escape", "y")
         assert (pilot.app.screen.PLACE, pilot.app.clipboard) == ("Links", "coroctl --host root@n1 links")
+
+
+async def test_a_guest_is_found_by_its_id():
+    async with read_only(proxmox(3, 100)) as (pilot, _):
+        await pilot.press(":")
+        assert ask(pilot, "142")[0][0] == ask(pilot, "vm:142")[0][0] == ask(pilot, "lab-42")[0][0]
+
+
+def test_a_name_does_not_hide_the_task_of_the_same_word():
+    tasks = [*EVERY, (Task("{}"), "log")]
+    assert first("log", tasks) == "log -f"
+    assert len(EVERY) in search("log", tasks)
 
 
 async def test_enter_does_what_the_key_does():

@@ -50,6 +50,8 @@ class Item(NamedTuple):
     remark: str = ""
     is_listed: bool = True
     """False if only a search shows it."""
+    alias: str = ""
+    """Another name of the subject, such as a guest's ID."""
 
     @property
     def title(self) -> str:
@@ -90,13 +92,14 @@ class TaskTable(Choices):
         return f"{self._cursor + 1} of {len(self.rows)}" if self.rows else ""
 
     def offer(self, items: Iterable[Item]) -> None:
-        self.items = {f"{one.task.binding} {one.title}": one for one in items}
+        self.items = {f"{one.task.binding} {one.title} {one.alias}": one for one in items}
         self._arrange()
 
     def found(self) -> Sequence[Row]:
         every = list(self.items.items())
         if self._filter:
-            found = [every[index] for index in search(self._filter, [(one.task, one.subject) for _, one in every])]
+            tasks = [(one.task, f"{one.subject} {one.alias}".strip()) for _, one in every]
+            found = [every[index] for index in search(self._filter, tasks)]
             if len(self._filter) == 1:  # perhaps a key that the user has read in the list
                 pressed = [(key, one) for key, one in every if one.key == self._filter and not one.task.is_dangerous]
                 found = list(dict((*pressed, *found)).items())
