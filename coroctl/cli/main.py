@@ -25,7 +25,7 @@ GROUPS = {
         "console": "open the live console (the default on a terminal)",
         "status": "show the state of the cluster, its nodes and its alarms",
         "check": "print one line and an exit code for Nagios or Icinga",
-        "links": "list this node's corosync links and their latency",
+        "links": "show which corosync links are up, and their latency",
         "vms": "list the managed VMs with their node and state",
         "watch": "print changes and alarms as they occur, or send them on",
         "metrics": "print, write or serve Prometheus metrics",

@@ -333,7 +333,7 @@ def test_read_only(console: OperatorConsole) -> None:
     assert not any(f"{word} node" in seen for word in ACTING)
     console.press("Escape", "?")
     seen = console.see("help", "Which link")
-    for words, found in (("legend", "SERVING   the"), ("sort", "Reverse the sort"), ("page", "Page down")):
+    for words, found in (("legend", "SERVING the"), ("sort", "Reverse the sort"), ("page", "Page down")):
         console.press("C-u", *words)
         seen += console.see(f"help-{words}", found)
     console.press("C-u", *"suspend", "Space", *"promote", "Space", *"priority")

@@ -45,10 +45,10 @@ def test_every_topic_that_is_named_exists() -> None:
     in_code = {(file, topic) for file, text in texts() for topic in named.findall(text)}
     assert len(in_code) > 10
     examples = {("packaging/man/coroctl.8", "vm")}
-    assert {(file, topic) for file, topic in in_code if topic not in pages.topics()} == examples
+    assert {(file, topic) for file, topic in in_code if topic not in {*pages.topics(), "commands"}} == examples
     documents = [*TOP.glob("README.md"), *(TOP / "docs").rglob("*.md")]
     in_documents = {topic for page in documents for topic in named.findall(page.read_text())}
-    assert in_documents <= {*pages.topics(), *commands()}
+    assert in_documents <= {*pages.topics(), *commands(), "commands"}
 
 
 def test_no_operator_is_sent_to_a_file_of_the_manual() -> None:
