@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from enum import IntEnum
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from coroctl.analysis.placement import score_text
 from coroctl.catalogue.alarms.managers import why
@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from coroctl.model import Ban, Fitness, Guest, Manager, Node, NodeId, StorageFault
+
+_COUNTED: Final = {"no storage": "without storage"}
 
 
 class Urgency(IntEnum):
@@ -130,7 +132,7 @@ def find(manager: Manager | None, name: str | None) -> Workload | None:
 
 def tally(found: Iterable[Workload]) -> list[tuple[str, bool]]:
     """Return the count of each state, such as ``4 running``, and whether that state is a fault."""
-    counts = Counter((state_of(one), one.urgency is Urgency.BROKEN) for one in found)
+    counts = Counter((_COUNTED.get(state := state_of(one), state), one.urgency is Urgency.BROKEN) for one in found)
     return [(f"{count} {state}", is_broken) for (state, is_broken), count in counts.items()]
 
 

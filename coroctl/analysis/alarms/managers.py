@@ -113,7 +113,7 @@ def _storages(reported: Manager) -> Iterator[Finding]:
         else:
             key = "proxmox.storage-inactive" if one.guests else "proxmox.storage-inactive/unused"
         unrelated = {each.node for each in reported.losses or () if not {*each.resources} <= {*one.guests}}
-        explained = [each.node for each in reported.nodes if each.name not in unrelated]
+        explained = [each.node for each in reported.nodes if each.name in one.nodes and each.name not in unrelated]
         fields = {"guests": labels(reported, one.guests), "where": one.nodes, "first": next(iter(one.nodes), None)}
         yield found(key, None, name=one.name, percent=one.percent, nodes=explained, **fields)
 

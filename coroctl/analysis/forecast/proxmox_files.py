@@ -117,7 +117,8 @@ def storages_of(configuration: str) -> set[str]:
 
 def active_storages(texts: Texts) -> dict[str, dict[str, int]]:
     """Return them by node, with the percentage in use. pvestatd omits the others, whose last lines grow old."""
-    lines = re.findall(r"(?m)^pve[\d.]*-storage[\d.-]*/([^/:]+)/([^:]+):(\d+):?(\d*):?(\d*)", texts.get(".rrd", ""))
+    rrd = "\n" + texts.get(".rrd", "")
+    lines = re.findall(r"\npve[\d.]*-storage[\d.-]*/([^/:]+)/([^:]+):(\d+):?(\d*):?(\d*)", rrd)
     newest: dict[str, int] = {}
     active: dict[str, dict[str, int]] = {}
     for node, name, at, total, used in sorted(lines, key=lambda line: -int(line[2])):

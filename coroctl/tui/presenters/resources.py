@@ -150,10 +150,7 @@ def about_resource(snapshot: Snapshot, name: str, moves: Iterable[Move] = ()) ->
         "since": moment(resource.since) + (former and f", previously on {former}") if resource.since else "",
         "HA": "" if one.is_managed else "no: it stays down if its node fails",
     }
-    tone = Tone.BAD if one.urgency is Urgency.BROKEN else Tone.WARN
-    return tuple(
-        Note(text, tone if label == "problem" else Tone.NORMAL, label) for label, text in facts.items() if text
-    )
+    return tuple(Note(text, label=label) for label, text in facts.items() if text)
 
 
 def about_node(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:

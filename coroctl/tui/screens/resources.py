@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from textual import on
+from textual.containers import Vertical
 
 from coroctl.analysis.workloads import find
 from coroctl.tui.messages import CommandsWanted
@@ -39,10 +40,11 @@ class ResourcesScreen(Page):
         self._panel = ResourcePanel(in_full=True)
         self._selected = Notes(id="selected")
         self._title, self._nodes_title, self._node_lines = Heading(""), Heading("Nodes"), Notes(id="node-facts")
+        self._below = Vertical(self._selected)
         self._has_room = False
 
     def parts(self) -> ComposeResult:
-        yield from (self._notes, self._panel, self._nodes_title, self._node_lines, self._title, self._selected)
+        yield from (self._notes, self._panel, self._nodes_title, self._node_lines, self._title, self._below)
 
     def show(self, view: View) -> None:
         super().show(view)
@@ -54,7 +56,7 @@ class ResourcesScreen(Page):
         self._has_room = height - self._panel.needed - len(nodes) >= ROOMY
         self._nodes_title.display = self._node_lines.display = self._has_room and bool(nodes)
         self._panel.styles.height = max(self._panel.needed, 4) if self._has_room else "1fr"
-        self._selected.styles.height = "1fr" if self._has_room else height // 7
+        self._below.styles.height = "1fr" if self._has_room else height // 7
         self._node_lines.value = nodes
         self._show_selected()
 

@@ -36,15 +36,19 @@ _TASK: Final = re.compile(r"(?m)^UPID:(?:[^:]*:){4}([^:]*):([^:]*):[^:]*: \d(?: 
 
 def silent_nodes(texts: Texts, online: set[str], now: float) -> set[str]:
     """Return the nodes whose pvestatd has not finished a round lately. It reports storages last."""
-    rrd, places = texts.get(".rrd", ""), {number_of(name): one.node for name, one in usage(texts).guests.items()}
-    of_guests = re.findall(r"(?m)^pve[\d.]*-vm[\d.-]*/(\d+):(?:[^:\n]*:){4}(\d+)", rrd)
-    of_nodes = re.findall(r"(?m)^pve[\d.]*-node[\d.-]*/([^:]+):(?:[^:\n]*:){2}(\d+)", rrd)
-    of_storages = re.findall(r"(?m)^pve[\d.]*-storage[\d.-]*/([^/:]+)/[^:]+:(\d+)", rrd)
+    if (rrd := texts.get(".rrd")) is None:
+        return set()
+    rrd = f"\n{rrd}"  # A pattern that begins with a literal is found much faster.
+    of_storages = re.findall(r"\npve[\d.]*-storage[\d.-]*/([^/:]+)/[^:]+:(\d+)", rrd)
+    if not (others := re.findall(r"\npve[\d.]*-node[\d.-]*/([^:]+):(?:[^:\n]*:){2}(\d+)", rrd)):
+        places = {number_of(name): one.node for name, one in usage(texts).guests.items()}
+        of_guests = re.findall(r"\npve[\d.]*-vm[\d.-]*/(\d+):(?:[^:\n]*:){4}(\d+)", rrd)
+        others = [(places.get(number, ""), at) for number, at in of_guests]
+        online = online & {*places.values(), *dict(of_storages)}
     last: dict[str, int] = {}
-    for lines in ([(places.get(number, ""), at) for number, at in of_guests], of_nodes, of_storages):
+    for lines in (others, of_storages):
         last |= sorted((node, int(at)) for node, at in lines)
-    expected = online if of_nodes else online & {*last, *places.values()}
-    return {node for node in expected if ".rrd" in texts and now - last.get(node, 0) > STALE_S}
+    return {node for node in online if now - last.get(node, 0) > STALE_S}
 
 
 def storage_faults(texts: Texts, reporting: set[str], guests: Sequence[Guest]) -> Iterator[StorageFault]:
