@@ -44,6 +44,8 @@ def search(text: str, tasks: Sequence[tuple[Task, str]]) -> list[int]:
     fitting = (index for index, (_, name) in enumerate(tasks) if name in named or (words and not (name and named)))
     opening = {index for index, (task, name) in enumerate(tasks) if task.title == "{}" and name in named}
     found = sorted((index for index in fitting if scores[tasks[index][0]] or not words), key=rank)
+    best = {tasks[index][0]: index for index in reversed(found)}
+    found.sort(key=lambda index: not named and best[tasks[index][0]] != index)  # each task once, then its repetitions
     found += sorted(opening.difference(found)) if len(text.split()) == 1 else ()  # a VM may be called "log"
     if found and (first := tasks[found[0]][0]).change and first.command:
         missing = set(TASKS).difference(tasks[index][0] for index in found)

@@ -194,7 +194,7 @@ def test_every_change_with_two_words_is_a_command(action: ChangeKind, capsys: py
         with pytest.raises(SystemExit):
             main.main(words)
     whole, options = " ".join(capsys.readouterr().out.split()).split(f"usage: coroctl {command} {verb}")
-    assert f"{verb} {action.help}" in whole
+    assert action.help in options if action is ChangeKind.MARK else f"{verb} {action.help}" in whole
     assert action.risk.value in options
     assert all(option in options for option in ("--yes", "--force", "--dry-run", "--json"))
 
