@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 SETTLE_S, QUIET_S, DEADLINE_S = 8.0, 20.0, 60.0
 FIRST_FRAME = b"History"
 """A word of the last line."""
-STARTS, IDLE_S, DRAWN_S = 2, 8.0, 0.12
+STARTS, STARTED_S, IDLE_S, DRAWN_S = 3, 12.0, 5.0, 0.12
 DOWN, UP = b"\x1b[B", b"\x1b[A"
 
 
@@ -151,12 +151,13 @@ def tree(folder: str, size: str) -> None:
         found["first verdict, s"].append(console.until(b"MASTER") - console.begin)
         if left:
             console.close()
-    console.drain(SETTLE_S / 2)
+    console.drain(STARTED_S)
     daemon = int(subprocess.check_output(["systemctl", "show", "--value", "-p", "MainPID", "corolistener"]))
-    before = {(who, pid): _cpu_s(pid) for who, pid in (("console", console.process.pid), ("daemon", daemon))}
-    found["idle output, B/s"].append(console.drain(IDLE_S) / IDLE_S)
-    for (who, pid), cpu_s in before.items():
-        found[f"idle CPU of the {who}, %"].append((_cpu_s(pid) - cpu_s) / IDLE_S * 100)
+    for _ in range(2):
+        before = {(who, pid): _cpu_s(pid) for who, pid in (("console", console.process.pid), ("daemon", daemon))}
+        found["idle output, B/s"].append(console.drain(IDLE_S) / IDLE_S)
+        for (who, pid), cpu_s in before.items():
+            found[f"idle CPU of the {who}, %"].append((_cpu_s(pid) - cpu_s) / IDLE_S * 100)
     for key in (DOWN, DOWN, UP, UP) * 3:
         seconds, count = console.press(key)
         found["cursor key, ms"].append(seconds * 1000)

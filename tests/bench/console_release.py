@@ -35,7 +35,7 @@ SIZES = ("80x24", "140x45")
 NODE = "node3"
 
 
-def table(rounds: int = 3) -> list[tuple[str, ...]]:
+def table(rounds: int = 2) -> list[tuple[str, ...]]:
     """Return the medians of both consoles, and their ratio."""
     name = f"bench{os.getpid()}"
     samples: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
