@@ -159,7 +159,7 @@ def test_votes_are_counted() -> None:
     half = snapshot(node(1), node(2))
     assert half.quorum is not None
     tie = half._replace(quorate=True, quorum=half.quorum._replace(present=1, needed=2, expected=2))
-    assert votes(tie, 0) == Votes(1, 1, 2, 0)
+    assert votes(tie, 0) == Votes(1, 1, 2, 0, some=False)
 
 
 @pytest.mark.parametrize(

@@ -87,6 +87,7 @@ async def test_without_room_for_all_whole_parts_are_left_out() -> None:
     ("text", "left"),
     [
         ("check its power, then systemctl status corosync on it", "check its power …"),
+        ("use sudo (not uidgid: it grants more)", "use sudo …"),
         ("coroctl confirm-dead n1, but only if it is off", None),
         ("n1, n2, n3, n4, n5 and n6 are offline", None),
         ("run sh -c 'sync; systemctl reboot' on it", None),

@@ -29,8 +29,9 @@ MOST_NAME: Final = 24
 """Cells of the cluster's name, and of its label."""
 _CLAUSE_END: Final = re.compile(
     r"""\([^()]*\)|"[^"]*"|`[^`]*`|(?<!\w)'[^']*'|(;|:(?! (?:on|off)\b)|,(?= (?:and|or|so|then|which) )) """
+    r"|( )(?=\([^()]*\)(?:;|$))"
 )
-"""Its group is where a long text may end: not in brackets, quotes, a list or a setting, nor before a condition."""
+"""Its groups are where a long text may end: not in brackets, quotes, a list or a setting, nor before a condition."""
 MANY: Final = 10
 """From so many votes on, they are one piece."""
 BARS: Final = (20, 32)
@@ -346,8 +347,11 @@ def large(letter: str) -> tuple[str, ...]:
 
 
 def shortened(text: str, width: int, most: int, first: int = 0, signs: str = ";:,") -> list[str]:
-    """Return a text in `most` lines, unless its first clause needs more. A clause ends at one of `signs`."""
-    ends, width = [one.start() for one in _CLAUSE_END.finditer(text) if one[1] and one[1] in signs], max(width, 1)
+    """Return a text in `most` lines, unless its first clause needs more.
+
+    A clause ends at one of `signs`, or before a closing remark in brackets.
+    """
+    ends, width = [one.start() for one in _CLAUSE_END.finditer(text) if one[2] or one[1] in set(signs)], max(width, 1)
     lines = wrap(text, width, first)
     while len(lines) > max(most, 1) and ends:
         lines = wrap(f"{text[: ends.pop()]} {ELLIPSIS}", width, first)

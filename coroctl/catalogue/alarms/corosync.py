@@ -50,7 +50,7 @@ ROWS = (
     Row("corosync/updated", CRITICAL, "{reason}", f"corosync.conf has been updated since: {_START}", _MANAGER, on=HOST),
     Row("corosync/frozen", CRITICAL, "{reason}",
         "check the host's load and journalctl -u corosync; a restart takes {viewer} out of the cluster", on=HOST),
-    Row("blind", DEGRADED, "{reason}", "run coroctl as root, or as a member of group coroctl where corolistener runs",
+    Row("blind", DEGRADED, "{reason}", "run coroctl as root, or as a member of group coroctl (where corolistener runs)",
         explains="blind.manager", on=HOST),
     Row("blind/unusable", DEGRADED, "{reason}",
         "run coroctl on another node; if a library or tool is missing, install it", on=HOST),
