@@ -15,6 +15,7 @@ from tests.simulator.health import (
     is_calm,
     is_held_up,
     is_up,
+    lacks_its_file,
     master_of,
     may_await_lost_copy,
     needs_one_file,
@@ -80,7 +81,7 @@ def is_stuck(cluster: Cluster) -> Generator[int, None, bool]:
     """Return whether a hand-edited file keeps the cluster from becoming calm, in a way that entries.md concedes."""
     if not strays(cluster) or (yield from until(lambda: is_calm(cluster), SERVES_US)):
         return False
-    return (yield from until(lambda: is_held_up(cluster), SECOND))
+    return (yield from until(lambda: is_held_up(cluster) or lacks_its_file(cluster), SECOND))
 
 
 def lose_master(cluster: Cluster) -> Iterator[int]:

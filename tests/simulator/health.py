@@ -160,6 +160,15 @@ def is_held_up(cluster: Cluster) -> bool:
     return bool(cluster.corosync.down) or is_first or (change is not None and change.unaware is not None)
 
 
+def lacks_its_file(cluster: Cluster) -> bool:
+    """Return whether the holder waits for a copy whose node has a hand-edited file, and an entry from protocol 4."""
+    holder = cluster.holder()
+    if holder is None or holder.state is None or not cluster.checker.ballots.protocol_4:
+        return False
+    awaited = (one.state for one in strays(cluster) if one.node in holder.state.replica.waits_for)
+    return any(state is not None and state.disk.wanted.decided.replication is None for state in awaited)
+
+
 def may_await_lost_copy(cluster: Cluster) -> bool:
     """Return whether a copy is unusable that may have been the only current one, for all that the nodes can know.
 
