@@ -222,7 +222,7 @@ def test_roles(console: OperatorConsole) -> None:
     console.press(*"restarts", "Enter")
     console.see("setting", "Set service_restarts", "2 (default)")
     console.press("x", "Enter")
-    console.see("setting-wrong", "New value", "100")
+    console.see("setting-wrong", "New value", "from 0 to 100")
     console.press("5", "Enter")
     console.see("setting-preflight", "service_restarts: the default -> 5")
     console.press(*"service_restarts", "Enter")

@@ -18,7 +18,7 @@ DEFAULT: Final = "--default"
 MEANINGS: Final = {
     "cloud_ip": "the virtual IPs",
     "cloud_ip_dev": "device of the virtual IPs",
-    "cloud_mask": "their IPv4 prefix length",
+    "cloud_mask": "prefix length of virtual IPs",
     "service": "units that the master runs",
     settable.PORTS: "TCP ports of the service",
     "failback": "return to the preferred node",

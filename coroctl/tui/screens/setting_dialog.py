@@ -57,7 +57,7 @@ class SettingsScreen(ChoiceScreen):
     """Returns the place of a setting in `KEYS`."""
 
     def __init__(self, cluster: ClusterAccess, view: View) -> None:
-        super().__init__("Change a setting", (), finder=True)
+        super().__init__(f"Change a setting: one of {len(KEYS)}", (), finder=True)
         self._values, self._first = _Values(cluster), view
         self._list()
 

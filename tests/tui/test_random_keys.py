@@ -1,0 +1,223 @@
+"""No sequence of keys and sizes breaks the console, on any screen, while the cluster fails over.
+
+``KEY_SEEDS=20`` runs so many seeds. A seed fixes the keys, the sizes and the faults, but not when a thread answers.
+"""
+
+from __future__ import annotations
+
+import os
+import pkgutil
+import random
+import subprocess
+from importlib import import_module
+
+import pytest
+from textual.events import Key, Paste
+from textual.keys import key_to_character
+from textual.screen import Screen
+
+from coroctl import tui
+from coroctl.demo import simulated, story
+from coroctl.demo.cluster import SimulatedCluster
+from coroctl.errors import CoroctlError
+from coroctl.sources.managers import forecast as managers
+from coroctl.tui.app import Console
+from coroctl.tui.wall.app import WallApp
+from coroctl.tui.wall.watched import Entry
+from coroctl_widgets import ConfirmDialog
+from tests.tui import managed
+from tests.tui.walls import without
+
+SEEDS = range(int(os.environ.get("KEY_SEEDS", "1")))
+MOVES = 6
+"""On each screen, after a burst that leaves it."""
+PATIENCE = 3000
+SIZES = ((1, 1), (9, 3), (40, 10), (200, 5), (12, 50), (59, 17), (60, 18), (80, 24), (100, 32), (140, 45))
+ANYWHERE = ("escape", "enter", "enter", "space", "tab", "backspace", "left_square_bracket", "backslash", "é", "漢", "7")
+OF_A_MANAGER = {
+    "Overview": "",
+    "ResourcesScreen": "v",
+    "ResourceScreen": "v enter",
+    "CommandsScreen": "m",
+    "WhatIfScreen": "w",
+}
+ROUTES = {
+    "screens": {
+        "Overview": "",
+        "NodeScreen": "enter",
+        "LinksScreen": "l",
+        "VmsScreen": "v",
+        "WhatIfScreen": "w",
+        "AlarmsScreen": "a",
+        "ConfigurationScreen": "c",
+        "Difference": "c d",
+        "LogScreen": "o",
+        "HistoryScreen": "h",
+        "EventsScreen": "h e",
+        "Details": "h e enter",
+    },
+    "dialogs": {
+        "ActionScreen": "P",
+        "DrillScreen": "R",
+        "ChoiceScreen": "m",
+        "TasksScreen": "question_mark",
+        "TimeDialog": "h t",
+        "SettingsScreen": "c e",
+        "SettingScreen": "c e enter",
+    },
+    "pacemaker": OF_A_MANAGER,
+    "proxmox": {name: OF_A_MANAGER[name] for name in ("Overview", "ResourcesScreen", "CommandsScreen")},
+    "wall": {"WallScreen": "", "AllEvents": "h", "TasksScreen": "question_mark", "ClusterOverview": "enter"},
+}
+"""The keys that lead from the first screen to each other one."""
+
+
+class Stepped(SimulatedCluster):
+    """The demo's cluster, whose time passes with the keys, and whose master fails again and again."""
+
+    def __init__(self, log, seed, manager=None):
+        super().__init__(log)
+        self._updates = simulated.show(self._cluster, lambda: False)
+        self._manager, self._steps, self.masters = manager, -(seed % 5), set()
+
+    def _run(self):
+        """There is no thread."""
+
+    def step(self):
+        with self._lock:
+            self._steps += 1
+            if fault := {2: story.power_off, 14: story.repair}.get(self._steps % 24):
+                fault(self._cluster)
+            update = next(self._updates)
+            self._vms = simulated._known(simulated._observer(self._cluster))
+        self.masters.add(update.snapshot.master)
+        if self._manager:
+            off = (node for node, one in self._cluster.sim_nodes.items() if not one.powered)
+            update = update._replace(snapshot=without(self._manager, *off))
+        self._latest = update
+        self._publish(update)
+
+    def forecast(self, snapshot, questions):
+        def refuse(*_):
+            raise CoroctlError("permission denied")
+
+        return (
+            managers.forecasts(snapshot, questions, refuse) if self._manager else super().forecast(snapshot, questions)
+        )
+
+
+class Monkey:
+    def __init__(self, pilot, cluster):
+        self.pilot, self.app, self.cluster = pilot, pilot.app, cluster
+        self.first = self.app.screen
+
+    @property
+    def text(self):
+        return "\n".join(strip.text for strip in self.app.screen._compositor.render_strips())
+
+    async def press(self, *keys):
+        """All keys are in the queue before the first is handled, as after a stall of ssh."""
+        print(type(self.app.screen).__name__, *keys)
+        for key in keys:
+            self.app.post_message(Key(key, key_to_character(key)))
+        await self.settle()
+
+    async def settle(self):
+        for _ in range(3):
+            await self.pilot.pause(0)
+            assert self.app._exception is None
+            assert self.first in self.app.screen_stack, "the first screen was closed"
+
+    async def until(self, what, condition, attempt=None):
+        for _ in range(PATIENCE // 20 if attempt else PATIENCE):
+            if condition():
+                return
+            await (attempt() if attempt else self.pilot.pause(0.01))
+        pytest.fail(f"not reached: {what}\n{self.app.screen_stack}\n{self.text}")
+
+    async def go_home(self):
+        if self.app.size != (80, 24):
+            await self.pilot.resize_terminal(80, 24)
+        await self.press("escape", "escape")  # It also ends a search.
+        await self.until("the first screen", lambda: self.app.screen is self.first, lambda: self.press("escape"))
+        await self.until("its keys", lambda: self.app.focused is not None and self.text.splitlines()[-1].strip())
+
+    async def go_to(self, name, route):
+        async def attempt():  # A list may still be empty.
+            await self.go_home()
+            for key in route.split():
+                await self.press(key)
+
+        await attempt()
+        await self.until(name, lambda: type(self.app.screen).__name__ == name, attempt)
+
+    async def move(self, dice):
+        self.cluster.step()
+        keys, kind = [*sorted(self.app.screen.active_bindings), *ANYWHERE], dice.random()
+        asks = next((one.sheet for one in self.app.screen.query(ConfirmDialog) if one.sheet.entry), None)
+        if kind < 0.25:
+            print("size", size := dice.choice(SIZES))
+            await self.pilot.resize_terminal(*size)
+        elif kind < 0.5 and asks and not asks.title.startswith(("Drill", "Maintenance")):  # These go by real time.
+            self.app.post_message(Paste(asks.entry.wanted or "7"))
+            await self.press(*["enter"] * dice.randint(1, 3))
+        elif kind < 0.5:
+            await self.press(dice.choice(keys))
+        elif kind < 0.65:
+            await self.press(*[dice.choice(keys)] * dice.randint(2, 5))
+        else:
+            await self.press(*dice.choices(keys, k=dice.randint(2, 8)))
+        await self.until("a screen that is not blank", lambda: self.text.strip() or self.app.size.width < 9)
+
+
+@pytest.fixture
+def started(tmp_path, monkeypatch):
+    """Keep saved screens and exports in tmp_path. Refuse all programs but the log's search, and return them."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    monkeypatch.delenv("TMUX", raising=False)
+    monkeypatch.setattr(simulated, "STEP_S", 0.5)
+    monkeypatch.setattr("coroctl.tui.forecasts.REST", 10)
+    found, start = [], subprocess.Popen.__init__
+
+    def refuse(self, command, *args, **options):
+        if "logfile.search_process" in str(command):
+            return start(self, command, *args, **options)
+        found.append(command)
+        raise PermissionError(command)
+
+    monkeypatch.setattr(subprocess.Popen, "__init__", refuse)
+    return found
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("part", ROUTES)
+@pytest.mark.parametrize("seed", SEEDS)
+async def test_escape_leads_back_after_any_keys_and_sizes(tmp_path, started, part, seed):
+    with (tmp_path / "simulated.log").open("w", buffering=1) as log:
+        cluster = Stepped(log, seed, {"pacemaker": managed.pacemaker(), "proxmox": managed.proxmox()}.get(part))
+        app = WallApp([Entry("shop", cluster)]) if part == "wall" else Console(cluster)
+        app.exit = lambda *_, **__: None  # q
+        async with app.run_test(size=(80, 24)) as pilot:
+            monkey = Monkey(pilot, cluster)
+            await monkey.until("the start", lambda: cluster._thread.ident)
+            cluster.step()
+            for name, route in ROUTES[part].items():
+                dice = random.Random(f"{seed} {part} {name}")  # noqa: S311
+                await monkey.go_to(name, route)
+                await monkey.press(*dice.choices(("escape", "enter", "q"), (4, 1, 1), k=5))
+                await monkey.go_to(name, route)
+                for _ in range(MOVES):
+                    await monkey.move(dice)
+            await monkey.go_to(*list(ROUTES[part].items())[1])
+    assert len(cluster.masters - {None}) > 1
+    assert started == []
+
+
+def test_every_screen_has_a_route():
+    modules = (import_module(one.name) for one in pkgutil.walk_packages(tui.__path__, "coroctl.tui."))
+    classes = {one for module in modules for one in vars(module).values() if isinstance(one, type)}
+    screens = {one for one in classes if issubclass(one, Screen) and one.__module__.startswith("coroctl.")}
+    leaves = {one.__name__ for one in screens if screens.isdisjoint(one.__subclasses__())}
+    assert leaves <= {name for routes in ROUTES.values() for name in routes}
