@@ -48,7 +48,7 @@ def parser() -> argparse.ArgumentParser:
         "--rounds",
         type=_positive,
         metavar="N",
-        help="runs of each row in contenders (5), faults, moving and database (3), console_release (2), and failover (20)",
+        help="runs per row in contenders (5), faults, moving and database (3), console_release (2), and failover (20)",
     )
     made.add_argument(
         "--load",

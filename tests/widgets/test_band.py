@@ -88,6 +88,7 @@ async def test_without_room_for_all_whole_parts_are_left_out() -> None:
     [
         ("check its power, then systemctl status corosync on it", "check its power …"),
         ("use sudo (not uidgid: it grants more)", "use sudo …"),
+        ("on node1: systemctl restart corolistener", None),
         ("coroctl confirm-dead n1, but only if it is off", None),
         ("n1, n2, n3, n4, n5 and n6 are offline", None),
         ("run sh -c 'sync; systemctl reboot' on it", None),
@@ -115,7 +116,7 @@ async def test_the_cause_stays_longest_and_then_the_command() -> None:
     command = "pcs resource cleanup a-resource-with-a-long-name node=a-node-with-a-long-name"
     value = WELL._replace(who=f"db failed on n1; {LONG}", next=command, more="a")
     told = " ".join(await texts(value, 80, 4))
-    assert f"db failed on n1 … VMmanager next {command} a More" in told
+    assert f"db failed on n1; check cable and ports … VMmanager next {command} a More" in told
     cause = "db " * 30 + "failed"
     assert "failed next … a More" in " ".join(await texts(value._replace(who=cause), 80, 4))
     assert "the end" in " ".join(await texts(value._replace(who=f"No node serves: {cause} {'x' * 20} the end"), 80, 4))

@@ -29,9 +29,9 @@ MOST_NAME: Final = 24
 """Cells of the cluster's name, and of its label."""
 _CLAUSE_END: Final = re.compile(
     r"""\([^()]*\)|"[^"]*"|`[^`]*`|(?<!\w)'[^']*'|(;|:(?! (?:on|off)\b)|,(?= (?:and|or|so|then|which) )) """
-    r"|( )(?=\([^()]*\)(?:;|$))"
+    r"|( )(?=\([^()]*\)(?:;|$))|(?:^|(?<=; ))(?:on|if|once|when|after) [^:;]*:"
 )
-"""Its groups are where a long text may end: not in brackets, quotes, a list or a setting, nor before a condition."""
+"""Its groups are where a long text may end: not in brackets, quotes, a list or a setting, nor at a condition."""
 MANY: Final = 10
 """From so many votes on, they are one piece."""
 BARS: Final = (20, 32)
