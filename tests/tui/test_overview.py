@@ -141,3 +141,6 @@ async def test_the_log_says_why_it_is_missing_follows_and_shows_only_problems(tm
         assert ("Members left" in seen(pilot), "Configuring" in seen(pilot)) == (True, False)
         await pilot.press("!")
         await shows(pilot, "Configuring")
+        monkeypatch.setattr("sys.executable", str(tmp_path / "missing"))
+        await pilot.press("!")
+        await shows(pilot, "cannot start the search")

@@ -68,6 +68,7 @@ class Overview(NodeActing):
     CSS = """
     #map, #also, #also-title, #guests, #lines, #lane { display: none; }
     #map { margin: 1 0; }
+    #lines { margin-top: 1; }
     #lane { height: 1; }
     #past-title, #vms-title { margin-top: 0; }
     #nodes { height: 4; }
@@ -313,8 +314,8 @@ class Overview(NodeActing):
             part.display, part.styles.height = height > 0, max(height, 0)
         self._log.display = given.log > 0
         titled = [one for one in (self._answers, self._also_title, self._lower, self._log) if one.display]
-        gaps = {self._nodes_title: top, self._lines: 1, **{one: place < given.gaps for place, one in enumerate(titled)}}
-        for one, gap in gaps.items():
+        gaps = [(one, place < given.gaps) for place, one in enumerate(titled)]
+        for one, gap in ((self._nodes_title, top), *gaps):
             one.styles.margin = (int(gap), 0, 0, 0)
 
     def _count(self, view: View, others: int, listed: int) -> None:

@@ -153,9 +153,13 @@ class Searches:
             self.doing = ""
             return
         take = self._take_found if task is _Task.MATCH else self._take_selected
-        search = self._running[task] = await Search.start(
-            fd, [matcher.pattern for matcher in matchers], take, self._display
-        )
+        try:
+            search = await Search.start(fd, [matcher.pattern for matcher in matchers], take, self._display)
+        except OSError as error:
+            self.doing, self.complaint = "", f"cannot start the search: {error.strerror}"
+            self._view.say()
+            return
+        self._running[task] = search
         search.ask(low, high, most, up)
 
     async def _end(self, *tasks: _Task) -> None:
