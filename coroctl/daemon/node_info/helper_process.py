@@ -6,6 +6,8 @@ Their number is limited, and none outlives its request. Knows nothing of what th
 from __future__ import annotations
 
 import asyncio
+import os
+import signal
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
@@ -71,7 +73,8 @@ async def read_by(module: str, argument: str, silence_s: float) -> AsyncGenerato
 async def end_process(process: asyncio.subprocess.Process) -> None:
     """Kill a process and wait for its end, even if cancelled; but not for long, as it may hang in the kernel."""
     with suppress(ProcessLookupError):
-        process.kill()
+        if process.returncode is None:  # `process.kill` may reap it, about which asyncio then warns in the journal.
+            os.kill(process.pid, signal.SIGKILL)
     ending = asyncio.ensure_future(process.communicate())
     try:
         await asyncio.wait({ending}, timeout=END_S)

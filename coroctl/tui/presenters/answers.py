@@ -191,11 +191,11 @@ def _problem(view: View, node: Node) -> Note:
     down = [one.text for one in of_links if one.tone is Tone.WARN]
     alarms = [one for one in concerning(view, node) if one.code != "link" or not down]
     texts = [*(one.text.removeprefix(f"{label(node)}: ") for one in alarms), *down]
-    if texts := texts or ([_ABSENT[state]] if state in _ABSENT else []):
+    if texts := texts or ([_ABSENT[state]] if state in _ABSENT and state is not Standing.UNKNOWN else []):
         is_critical = any(one.severity is Severity.CRITICAL for one in alarms)
         word = ("CRITICAL" if is_critical else "WARNING") + f" ({len(texts)})" * (len(texts) > 1)
         return Note(f"{word}: {'; '.join(texts)}", Tone.BAD if is_critical else Tone.WARN)
-    if view.age > band.FRESH_S:
+    if view.age > band.FRESH_S or state is Standing.UNKNOWN:
         return Note("unknown", Tone.DIM)
     doubts = [f"the cluster has {plural(len(view.alarms), 'alarm')}"] * bool(view.alarms)
     doubts += [one.text for one in of_links]

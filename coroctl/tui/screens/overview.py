@@ -66,9 +66,9 @@ class Overview(NodeActing):
     FORMER_KEYS: ClassVar[Mapping[str, str]] = {"nodes": "next-part", "events": "history", "whole-log": "log"}
 
     CSS = """
-    #map, #also, #also-title, #guests, #lines, #lane { display: none; }
+    #map, #also, #also-title, #guests, Overview #lines, #lane { display: none; }
     #map { margin: 1 0; }
-    #lines { margin-top: 1; }
+    Overview #lines { margin-top: 1; }
     #lane { height: 1; }
     #past-title, #vms-title { margin-top: 0; }
     #nodes { height: 4; }
