@@ -34,7 +34,7 @@ class UserKeysScreen(Screen[T]):
 
     def dismiss(self, result: T | None = None) -> AwaitComplete:
         """Close this screen if it is on top. Textual would close whichever is, and again with each call."""
-        return super().dismiss(result) if self.is_active else AwaitComplete.nothing()
+        return super().dismiss(result) if self.is_active else AwaitComplete()
 
     async def _on_message(self, message: Message) -> None:
         """Drop a decision if an earlier key has closed or covered the screen: each key of a burst sends its own."""

@@ -50,7 +50,7 @@ class _Values:
 
         if (file := view.snapshot.configuration) not in (None, self._file):
             self._file = file
-            screen.run_worker(read, exclusive=True)
+            screen.run_worker(read(), exclusive=True)
 
 
 class SettingsScreen(ChoiceScreen):
