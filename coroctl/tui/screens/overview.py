@@ -66,9 +66,9 @@ class Overview(NodeActing):
     FORMER_KEYS: ClassVar[Mapping[str, str]] = {"nodes": "next-part", "events": "history", "whole-log": "log"}
 
     CSS = """
-    #map, #also, #also-title, #guests, Overview #lines, #lane { display: none; }
+    #map, #also, #also-title, #guests, #time-lines, #lane { display: none; }
     #map { margin: 1 0; }
-    Overview #lines { margin-top: 1; }
+    #time-lines { margin-top: 1; }
     #lane { height: 1; }
     #past-title, #vms-title { margin-top: 0; }
     #nodes { height: 4; }
@@ -88,7 +88,7 @@ class Overview(NodeActing):
         self._resources.display = False
         self._also_title = Heading("Other alarms", id="also-title")
         self._also = LiveTable(history.BRIEF, id="also")
-        self._lines = TimeLines(id="lines")
+        self._lines = TimeLines(id="time-lines")
         self._lane = TimeLines(id="lane")
         """The master's time line alone, if there is no room for all."""
         self._told: tuple[History, int] | None = None
