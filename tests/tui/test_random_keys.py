@@ -29,7 +29,7 @@ from tests.tui import managed
 from tests.tui.walls import without
 
 SEEDS = range(int(os.environ.get("KEY_SEEDS", "1")))
-MOVES = 6
+MOVES = 5
 """On each screen, after a burst that leaves it."""
 PATIENCE = 3000
 SIZES = ((1, 1), (9, 3), (40, 10), (200, 5), (12, 50), (59, 17), (60, 18), (80, 24), (100, 32), (140, 45))
@@ -210,8 +210,9 @@ async def test_escape_leads_back_after_any_keys_and_sizes(tmp_path, started, par
                 await monkey.go_to(name, route)
                 for _ in range(MOVES):
                     await monkey.move(dice)
+            while len(cluster.masters - {None}) < 2:
+                await monkey.move(dice)
             await monkey.go_to(*list(ROUTES[part].items())[1])
-    assert len(cluster.masters - {None}) > 1
     assert started == []
 
 

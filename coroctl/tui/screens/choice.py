@@ -95,6 +95,11 @@ class ChoiceScreen(ModalPage[int | None]):
         self._table.set_table(columns, rows)
         self._table.styles.height = min(self._table.needed, MOST_ROWS)
 
+    def _fit(self) -> None:
+        """Leave room for the frame and the keys."""
+        super()._fit()
+        self._table.styles.max_height = max(self.app.size.height - self._band - 3, 1)
+
     def shown_text(self) -> str:
         return f"{self._title}\n{super().shown_text()}"
 

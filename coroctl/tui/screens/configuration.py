@@ -33,6 +33,18 @@ class ConfigurationScreen(Page):
     ]
 
     PLACE = "Config"
+    FOOTER = (
+        "change-setting",
+        "differences",
+        "next-finding",
+        "history",
+        "links",
+        "machines",
+        "resources",
+        "log",
+        "alarms",
+        "what-if",
+    )
     AUTO_FOCUS = "#file"
 
     CSS = """
