@@ -134,7 +134,9 @@ def test_a_drill_and_a_maintenance_give_their_word():
 
 
 def test_the_advice_for_an_election_waits_until_it_persists():
-    band = headline(view_of(GAP._replace(mastership=GAP.mastership._replace(since=NOW - 2))))
+    young = GAP._replace(mastership=GAP.mastership._replace(since=NOW - 2))
+    assert headline(view_of(during(young, SWITCHOVER._replace(age_s=10)))).next
+    band = headline(view_of(young))
     assert (band.word, band.next) == ("DOWN", "")
     assert "fix the listed causes" in headline(view_of(GAP)).next
 

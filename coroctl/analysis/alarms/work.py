@@ -54,27 +54,25 @@ def allowing_for_work(snapshot: Snapshot, every: Iterable[Finding]) -> list[Find
 
 
 def _explains(work: Work, finding: Finding, snapshot: Snapshot) -> bool:
-    key, node = finding.key, snapshot.node(work.node)
+    key = finding.key
     if work.kind == "change":
         if key == "node/never-seen":
             return work.command == "node add" and finding.node == work.node
         versions = {finding.fields.get(name, work.version) for name in ("version", "loaded")}
         return key in _VERSIONS and versions <= {work.version, work.version + 1}
-    if node is None:
-        return False
     if work.kind == "join":
         is_about_it = work.node in (finding.node, finding.fields.get("viewer", snapshot.local))
         if key in _UNHEARD:
             return work.node in (finding.node, finding.fields["other"]) and not work.done
         if key == "link/last":
             return is_about_it and work.age_s < _LINKS_LAG_S
-        is_refused = any(one.cause is not None and one.cause.code == "other-key" for one in snapshot.nodes)
-        return is_about_it and key in _ABSENT and not work.done and not is_refused
-    return work.kind == "switchover" and _follows_from_switchover(finding, snapshot, node)
+        other_keys = (one.cause is not None and one.cause.code == "other-key" for one in snapshot.nodes)
+        return is_about_it and key in _ABSENT and not work.done and not any(other_keys)
+    return work.kind == "switchover" and _follows_from_switchover(finding, snapshot, snapshot.node(work.node))
 
 
-def _follows_from_switchover(finding: Finding, snapshot: Snapshot, successor: Node) -> bool:
-    if successor.role is None or successor.status is not NodeStatus.JOINED:
+def _follows_from_switchover(finding: Finding, snapshot: Snapshot, successor: Node | None) -> bool:
+    if successor is None or successor.role is None or successor.status is not NodeStatus.JOINED:
         return False
     match finding.key:
         case "master.none":
@@ -100,6 +98,8 @@ def is_early(finding: Finding, snapshot: Snapshot, now: float) -> bool:
     """Return whether the finding usually ends by itself, and has not yet lasted long enough to need its advice."""
     if finding.key not in ("master.none", "manager"):
         return finding.fields.get("because", finding).key in ("node.joining", "blind.host/connecting")
+    if overdue(snapshot):
+        return False
     since, view = snapshot.mastership.since if snapshot.mastership else None, snapshot.view_of(snapshot.local)
     return since is not None and abs(now + ((view.skew_ms or 0) / 1000 if view else 0) - since) < ON_TIME_S
 
