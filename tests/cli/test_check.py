@@ -171,6 +171,7 @@ def test_status_has_the_same_alarms_as_json() -> None:
         "state": "AT RISK",
         "reason": "n1 serves 10.0.0.100, but n3 is offline; one more failure stops the service",
         "since": NOW - 60,
+        "work": None,
         "next": {
             "text": "check power and network of n3, then systemctl status corosync on it",
             "opens": "links",
