@@ -18,7 +18,6 @@ GUESTS = """
 from proxmox_sample import Sample, serve
 
 sample = Sample(10, ("pve1", "pve2", "pve3"))
-sample.ceph = {"status": "HEALTH_OK", "checks": {}}
 sample.replicate(101, "pve1", "pve3")
 serve(sample)
 """

@@ -121,13 +121,11 @@ async def _demo() -> None:
     """Take three screens of the simulated demo: a lab is too young to have a night behind it."""
     os.environ["COLORTERM"] = "truecolor"
     title, taken = "coroctl demo --simulated", {}
-    with tempfile.NamedTemporaryFile("w") as log:
+    with tempfile.NamedTemporaryFile("w", buffering=1) as log:
         console = app.Console(SimulatedCluster(log), profile=Profile(theme="dark"))
         async with console.run_test(size=(120, 34)) as pilot:
             for words in ("took over", "backup"):
                 await shows(pilot, words)
-            await pilot.pause(3)
-            taken["demo"] = console.export_screenshot(title=title)
             await pilot.press("w")
             await shows(pilot, "Assumptions")
             await pilot.pause(3)
@@ -136,6 +134,12 @@ async def _demo() -> None:
             await pilot.press("h", "right")
             await pilot.pause(0.5)
             taken["demo-history"] = console.export_screenshot(title=title)
+            await pilot.press("escape")
+            await pilot.resize_terminal(120, 42)
+            await shows(pilot, "1 offline")
+            await pilot.press("down")
+            await pilot.pause(11)  # The VMs have restarted, and the failed node is not back yet.
+            taken["demo"] = console.export_screenshot(title=title)
     for name, svg in taken.items():
         save(name, svg)
 

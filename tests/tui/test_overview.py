@@ -63,6 +63,21 @@ def test_a_problem_is_shown_for_its_node_and_counted_for_the_others(fault, words
     assert other.startswith("none known on this node; the cluster has")
 
 
+@pytest.mark.parametrize(
+    ("cluster", "problem"),
+    [
+        (managed.pacemaker, ("failed-action", "web_monitor_2000 on node10: not running")),
+        (managed.pacemaker, ("fencing-failed", "node10")),
+        (managed.proxmox, ("pvestatd", "node10")),
+    ],
+)
+def test_a_cluster_managers_fault_is_a_problem_of_the_node_that_it_names(cluster, problem):
+    snapshot = cluster(10)
+    shown = view(snapshot._replace(manager=snapshot.manager._replace(problems=(problem,))))
+    assert [one.code.partition(".")[2] for one in answers.concerning(shown, snapshot.nodes[9])] == [problem[0]]
+    assert not answers.concerning(shown, snapshot.nodes[0])
+
+
 async def test_the_cursor_moves_no_panel_and_a_yes_needs_a_forecast_and_fresh_data():
     engine = Engine()
     async with console(engine, size=(80, 24)) as (pilot, feed):

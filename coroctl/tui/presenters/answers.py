@@ -5,6 +5,7 @@ The most important lines come first. In each, the words before the first colon a
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis import workloads
@@ -68,9 +69,10 @@ def of_node(view: View, node: Node, answers: Answers, vms: VmList | None = None)
     ]
     if not failure:
         found += [Note(one.todo, label="Next") for one in concerning(view, node)[:1] if not one.is_early]
+    found += _headed(resources.last_change(snapshot, view.now))
     if runs := _runs(snapshot, node, vms):
         found.append(Note(runs, label="Runs"))
-    return (*found, *_headed(resources.last_change(snapshot, view.now)))
+    return tuple(found)
 
 
 def in_brief(view: View, notes: Sequence[Note]) -> list[Note]:
@@ -183,7 +185,17 @@ def concerning(view: View, node: Node) -> list[Alarm]:
         own, fields = (cause.node, cause.fields) if cause else (alarm.node, alarm.finding.fields)
         return own, fields.get("other"), fields.get("here"), *(fields.get("nodes") or ())
 
-    return [one for one in view.alarms if node.nodeid in about(one)]
+    name = view.snapshot.manager and workloads.name_of(view.snapshot.manager, node)
+    return [one for one in view.alarms if node.nodeid in about(one) or name in _named_by_manager(one)]
+
+
+def _named_by_manager(alarm: Alarm) -> list[str]:
+    """Return the names in an alarm of a cluster manager, which reports most faults without a node ID."""
+    if alarm.kind not in (Kind.PACEMAKER, Kind.PROXMOX):
+        return []
+    return re.findall(
+        r"[\w.-]+", " ".join(str(alarm.finding.fields.get(one, "")) for one in ("name", "where", "first"))
+    )
 
 
 def _problem(view: View, node: Node) -> Note:
