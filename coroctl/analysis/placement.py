@@ -29,7 +29,8 @@ def _total(factors: Iterable[Factor], node: str) -> int:
 def obstacles(resource: ManagedResource) -> list[Factor]:
     """Return what keeps it from starting on a node or, if it is active, from being promoted there."""
     factors = [one for one in resource.factors if resource.nodes or not one.promoted_only]
-    return [one for one in factors if one.score < 0 and _total(factors, one.node) < 0]
+    elsewhere = (one for one in factors if one.node not in (resource.promoted if one.promoted_only else resource.nodes))
+    return [one for one in elsewhere if one.score < 0 and _total(factors, one.node) < 0]
 
 
 def in_words(factors: Iterable[Factor]) -> str:

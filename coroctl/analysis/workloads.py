@@ -180,9 +180,9 @@ def node_facts(manager: Manager, name: str) -> dict[str, str]:
 
 
 def health_attributes(node: Fitness) -> dict[str, str]:
-    """Return a clause for each that is not green, by its name."""
+    """Return a clause for each that is yellow, red or negative, by its name."""
     own = ((key, value) for key, value in node.attributes if key.startswith("#health"))
-    return {key: f"{key} is {value}" for key, value in own if value != "green"}
+    return {key: f"{key} is {value}" for key, value in own if value.lower().startswith(("yellow", "red", "-"))}
 
 
 def last_change(manager: Manager | None, now: float) -> str:

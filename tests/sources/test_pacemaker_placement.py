@@ -7,6 +7,7 @@ import pytest
 from coroctl.analysis.alarms import alarms
 from coroctl.analysis.history.moves.lines import lines_of
 from coroctl.analysis.history.moves.live import Places
+from coroctl.analysis.placement import explained
 from coroctl.model import LastChange
 from coroctl.sources.managers.pacemaker.losses import examine
 from coroctl.tui.presenters import resources
@@ -120,3 +121,32 @@ def test_the_last_change_is_in_the_time_zone_of_the_node(tmp_path):
     cib.edit("<cib ", '<cib cib-last-written="Fri Jan  2 09:00:00 1970" update-user="eve" ')
     cib.edit("<cib ", '<cib update-client="cibadmin" update-origin="n2" ')
     assert cib.manager().last_change == LastChange(86400, "eve", "cibadmin", "n2")
+
+
+def test_only_the_outermost_resource_can_allow_unhealthy_nodes(tmp_path):
+    agent = f'<clone id="agents">{primitive("agent", "allow-unhealthy-nodes=true")}</clone>'
+    cib = Cib(tmp_path, agent, options="stonith-enabled=false node-health-strategy=migrate-on-red")
+    give(cib, "#health", n1="red", n2="red", n3="red")
+    assert told(cib)[0] == "agent is not running: health is red on n1, n2 and n3"
+
+
+@pytest.mark.parametrize("good", ["0", "100", "GREEN"])
+def test_a_good_health_attribute_is_not_blamed(tmp_path, good):
+    cib = Cib(tmp_path, WEB, options="stonith-enabled=false node-health-strategy=progressive")
+    give(cib, "#health-cpu", n1=good)
+    give(cib, "#health-disk", n1="red")
+    assert told(cib) == ["the health of n1 is red (#health-disk is red): resources avoid it"]
+
+
+def test_a_resource_is_not_kept_off_the_node_to_which_it_sticks(tmp_path):
+    rule = RULE.format('score="-500"', 'operation="lt" value="1"')
+    cib = Cib(tmp_path, primitive("web", "resource-stickiness=1000"), ON_N1 + rule)
+    [web] = give(cib, "pingd", n1=0, n2=0).manager.resources
+    assert (web.nodes, explained(web)["kept off"]) == (("n1",), "pingd is 0 on n2")
+
+
+@pytest.mark.parametrize("name", ["standby-site", "#rack"])
+def test_an_attribute_that_crm_mon_omits_is_not_called_unset(tmp_path, name):
+    rule = RULE.format('score="-INFINITY"', 'operation="ne" value="a"').replace("pingd", name)
+    [web] = give(Cib(tmp_path, WEB, rule), name, n1="a", n2="a", n3="b").manager.resources
+    assert explained(web)["kept off"] == "constraint r1 avoids n3"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import operator
+import re
 from typing import TYPE_CHECKING, Final
 
 from coroctl.model import Factor, Fitness, ManagedResource
@@ -13,7 +14,8 @@ if TYPE_CHECKING:
     from xml.etree.ElementTree import Element
 
 HEALTH: Final = "#health"
-_BUILT_IN: Final = ("#uname", "#id", "#kind", "#is_dc", "#cluster-name", "#site-name")
+_UNSEEN: Final = re.compile(r"$|#(?!health)|fail-count|last-failure|shutdown|terminate|standby|.*%")
+"""Matches the empty name, the names that crm_mon omits, and those that depend on a resource's ID."""
 _COMPARE: Final = {
     "lt": operator.lt, "lte": operator.le, "eq": operator.eq, "ne": operator.ne, "gte": operator.ge, "gt": operator.gt,
 }  # fmt: skip
@@ -28,7 +30,8 @@ def fitness(told: Element, configuration: Element, hidden: Element) -> Iterator[
         name = node.get("name", "")
         sets = (one for tag in ("node", "transient_attributes") for one in hidden.iter(tag))
         own = (pair for one in sets if one.get("id") == node.get("id") for pair in one.iter("nvpair"))
-        pairs = {pair.get("name", ""): pair for pair in (*own, *listed.get(name, ()))}
+        pairs = {pair.get("name", ""): pair for pair in own if pair.get("name", "").startswith(HEALTH)}
+        pairs |= {pair.get("name", ""): pair for pair in listed.get(name, ())}
         values = {key: pair.get("value", "") for key, pair in sorted(pairs.items())}
         health = {key: value.lower() for key, value in values.items() if colours and key.startswith(HEALTH)}
         scores = [base, *(colours.get(value, score(value)) for value in health.values())]
@@ -48,7 +51,7 @@ def fitness(told: Element, configuration: Element, hidden: Element) -> Iterator[
 
 def _used_in(element: Element) -> set[str]:
     keys = ("attribute", "score-attribute", "node-attribute")
-    return {one.get(key, "") for one in element.iter() for key in keys} - {"", *_BUILT_IN}
+    return {name for one in element.iter() for key in keys if (name := one.get(key)) and not _UNSEEN.match(name)}
 
 
 def _health_scores(configuration: Element) -> tuple[int, dict[str, int]]:
@@ -88,7 +91,7 @@ class Factors:
         """`names`: the primitive, and then what contains it."""
         found = [factor for name in names for factor in self._found.get(name, ())]
         used = {each for name in names for each in self._used.get(name, ())}
-        if self._has_strategy and not self.enabler("allow-unhealthy-nodes", names):
+        if self._has_strategy and not self.enabler("allow-unhealthy-nodes", names[-1:]):  # Inner ones do not count.
             found += (Factor(one.name, "health", one.rating, one.score) for one in self._unhealthy)
             used.add(HEALTH)
         return row._replace(factors=tuple(dict.fromkeys(found)), attributes=tuple(sorted(used)))
@@ -134,7 +137,7 @@ class Factors:
             return "constraint", constraint
         holds = self._holds(rule, values) is not False
         deciding = (one.get("attribute") for one in rule.iter("expression") if _is_true(one, values) in (holds, None))
-        names = dict.fromkeys(one for one in (*deciding, rule.get("score-attribute")) if one and one not in _BUILT_IN)
+        names = dict.fromkeys(one for one in (*deciding, rule.get("score-attribute")) if one and not _UNSEEN.match(one))
         said = " and ".join(f"{name} is {values.get(name, 'not set')}" for name in names)
         return ("attribute", said) if said else ("constraint", constraint)
 
@@ -147,7 +150,7 @@ class Factors:
 def _is_true(expression: Element, values: Mapping[str, str]) -> bool | None:
     """Return None for what only the scheduler can evaluate, such as dates, versions and parameters."""
     name, operation, wanted = (expression.get(key, "") for key in ("attribute", "operation", "value"))
-    if not name or name in _BUILT_IN[1:] or "%" in name or expression.get("value-source", "literal") != "literal":
+    if (name != "#uname" and _UNSEEN.match(name)) or expression.get("value-source", "literal") != "literal":
         return None
     if operation not in _COMPARE:
         return (name in values) == (operation == "defined")
