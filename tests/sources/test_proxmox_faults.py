@@ -10,7 +10,8 @@ from coroctl.analysis.alarms import alarms, judge
 from coroctl.analysis.workloads import find, state_of
 from coroctl.cli.commands.check import CRITICAL, OK, WARNING
 from coroctl.sources.managers.proxmox.subsystems import with_other_views
-from tests.sources.proxmox_reading import read, sample
+from coroctl.sources.remote import proxmox_reports
+from tests.sources.proxmox_reading import read, reports, run_script, sample
 from tests.sources.test_manager_resources import checked
 
 STALE = "wiki (vm:104) has a stale lock ({}): no task on n2 holds it"
@@ -93,6 +94,7 @@ def locked(root, pve, lock, task, ended_s=None):
         ("clone", "qmclone:101", None, False),
         ("suspended", "", None, False),
         ("migrate", "", None, False),
+        ("disk", "", None, False),
     ],
 )
 def test_a_lock_is_stale_only_if_no_task_can_hold_it(tmp_path, pve, lock, task, ended_s, is_stale):
@@ -107,3 +109,34 @@ def test_only_the_view_of_its_own_node_shows_that_a_lock_is_stale(tmp_path, pve)
     assert checked(other) == (OK, [])
     both = other._replace(manager=with_other_views(other.manager, [own.manager]))
     assert checked(both) == (WARNING, [STALE.format("migrate")])
+
+
+@pytest.mark.parametrize(("lock", "is_stale"), [("create", False), ("disk", True)])
+def test_an_old_lock_without_a_task_may_be_that_of_an_import(tmp_path, pve, lock, is_stale):
+    os.utime(locked(tmp_path, pve, lock, "") / "etc/pve/nodes/n2/qemu-server/104.conf", (1, 1))
+    assert checked(read(tmp_path))[1] == [STALE.format(lock)] * is_stale
+
+
+def test_a_long_migration_ends_between_two_reports(tmp_path, pve):
+    pve.guests[104].node = "n1"
+    os.utime(locked(tmp_path, pve, "migrate", "") / "etc/pve/nodes/n1/qemu-server/104.conf", (1, 1))
+    earlier = reports(tmp_path)["configurations"]
+    pve.guests[104].node = "n2"
+    manager = proxmox_reports.joined(reports(pve.write(tmp_path, "n2")) | {"configurations": earlier}, None)
+    assert find(manager, "vm:104").remarks == "locked (migrate)"
+
+
+@pytest.mark.parametrize(("age_s", "is_silent"), [(0, False), (600, True)])
+def test_pmxcfs_starts_without_the_reports_of_pvestatd(tmp_path, pve, age_s, is_silent):
+    pve.files |= {".rrd": "", ".version": f'{{\n"starttime": {int(time.time()) - age_s},\n"clinfo": 5\n}}\n'}
+    snapshot = read(pve.write(tmp_path))
+    assert checked(snapshot)[0] == (WARNING if is_silent else OK)
+    assert state_of(find(snapshot.manager, "vm:104")) == "unknown"
+
+
+def test_secrets_snapshots_and_the_owners_of_tasks_stay_on_the_node(tmp_path, pve):
+    pve.files["storage.cfg"] += "\tpassword hidden\n\toptions pass=hidden\n"
+    pve.guests[101].more = "#hidden\ncipassword: hidden\nargs: -spice password=hidden\n\n[before]\nlock: hidden"
+    locked(tmp_path, pve, "backup\ncipassword: hidden\nscsi1: iscsi://me%hidden@san/1", "vzdump:104")
+    said = run_script(tmp_path, "guests").decode() + repr(read(tmp_path))
+    assert ("104:lock: backup" in said, "hidden" in said, "root@pam" in said) == (True, False, False)

@@ -5,14 +5,7 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.forecast.proxmox_files import (
-    STALE_S,
-    active_storages,
-    number_of,
-    sections,
-    storages_of,
-    usage,
-)
+from coroctl.analysis.forecast.proxmox_files import STALE_S, active_storages, number_of, sections, storages_of, usage
 from coroctl.model import StorageFault
 
 if TYPE_CHECKING:
@@ -25,18 +18,20 @@ FULL_PERCENT: Final = 95
 """ext4 keeps the rest for root."""
 ENDED_S: Final = 90
 """A configuration may have been read this long before its task ended."""
-ARRIVED_S: Final = 600
-"""A migrated guest arrives locked, until the task on its former node has cleaned up."""
+GRACE_S: Final = {"migrate": 600, "disk": ENDED_S}
+"""A migrated guest arrives locked until its former node has cleaned up. A container is locked before its task."""
 _PREALLOCATED: Final = ("lvm", "iscsi", "iscsidirect")
 """The types of storage on which a guest never needs more space than it has."""
-_WITHOUT_TASK: Final = ("", "suspended", "mounted", "fstrim")
+_WITHOUT_TASK: Final = ("", "suspended", "mounted", "fstrim", "create")
+"""``qm importovf`` holds the last of these while it copies the disks."""
 _TASK: Final = re.compile(r"(?m)^UPID:(?:[^:]*:){4}([^:]*):([^:]*):[^:]*: \d(?: ([0-9A-F]+))?")
 """The type of a task, its guest, and the time of its end."""
 
 
 def silent_nodes(texts: Texts, online: set[str], now: float) -> set[str]:
     """Return the nodes whose pvestatd has not finished a round lately. It reports storages last."""
-    if (rrd := texts.get(".rrd")) is None:
+    started = re.search(r'"starttime": (\d+)', texts.get(".version", ""))  # pmxcfs starts with an empty .rrd.
+    if (rrd := texts.get(".rrd")) is None or (started and now - int(started[1]) <= STALE_S):
         return set()
     rrd = f"\n{rrd}"  # A pattern that begins with a literal is found much faster.
     of_storages = re.findall(r"\npve[\d.]*-storage[\d.-]*/([^/:]+)/[^:]+:(\d+)", rrd)
@@ -74,9 +69,9 @@ def stale_locks(texts: Texts, node: str, guests: Sequence[Guest], now: float) ->
         for kind, number, end in _TASK.findall(texts["tasks"])
         if not kind.endswith(("proxy", "shell")) and (not end or now - int(end, 16) < ENDED_S)
     }
-    written = dict(re.findall(r"(\d+)\.conf (\d+)", texts.get("locked", "")))
+    written = dict(re.findall(rf"nodes/{re.escape(node)}/[^/]+/(\d+)\.conf (\d+)", texts.get("locked", "")))
     for one in (one for one in guests if one.node == node and one.lock not in _WITHOUT_TASK):
         number = number_of(one.name)
-        has_just_arrived = one.lock == "migrate" and now - float(written.get(number, now)) < ARRIVED_S
-        if not has_just_arrived and busy.isdisjoint((number, "any")):
+        is_new = one.lock in GRACE_S and now - float(written.get(number, now)) < GRACE_S[one.lock]
+        if not is_new and busy.isdisjoint((number, "any")):
             yield one.name

@@ -23,7 +23,7 @@ SLOW_S: Final = 30.0
 """How long Ceph's health is used, and the guests' configurations while the list of guests does not change."""
 CEPH_S: Final = 30.0
 _SHARED: Final = (
-    *(".vmlist", ".rrd", "datacenter.cfg", "storage.cfg", "replication.cfg", "ceph.conf"),
+    *(".version", ".vmlist", ".rrd", "datacenter.cfg", "storage.cfg", "replication.cfg", "ceph.conf"),
     *("ha/resources.cfg", "ha/groups.cfg", "ha/rules.cfg"),
     *("mapping/pci.cfg", "mapping/usb.cfg", "mapping/directory.cfg"),
 )
@@ -122,7 +122,7 @@ def _configurations(pve: Path, texts: dict[str, str]) -> dict[str, str]:
             with suppress(OSError):
                 found[number] = file.read_bytes().decode(errors="replace")
                 if "lock:" in found[number]:
-                    locked.append(f"{file.name} {file.stat().st_mtime:.0f}")
+                    locked.append(f"{file} {file.stat().st_mtime:.0f}")
     if locked:
         with suppress(OSError):
             tasks = (pve / "../../var/log/pve/tasks/active").read_text(errors="replace")

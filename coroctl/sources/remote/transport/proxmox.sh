@@ -29,6 +29,7 @@ pve_shared() (
         mapping/pci.cfg mapping/usb.cfg mapping/directory.cfg; do
         if [ -f $file ] && [ -r $file ]; then set -- "$@" $file; elif [ -e $file ]; then echo unreadable:$file; fi
     done
+    [ ! -r .version ] || grep -H '"starttime"' .version
     [ ! -r .rrd ] || echo .rrd:
     [ ! -e ceph.conf ] || echo ceph.conf:
     awk -F: -v OFS=: -v wanted="^[ \t]+($keys)([ \t\r]|\$)" '
