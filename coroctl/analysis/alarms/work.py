@@ -86,7 +86,8 @@ def _follows_from_switchover(finding: Finding, snapshot: Snapshot, successor: No
             return any(one.barred in PASSING_REASONS and one.prio and not one.suspended for one in snapshot.nodes)
         case "margin.copies/behind":
             return not snapshot.missing_copies
-    return False
+        case _:
+            return False
 
 
 def overdue(snapshot: Snapshot) -> list[Finding]:
