@@ -63,7 +63,7 @@ class LinkPeers(NamedTuple):
     connected: tuple[NodeId, ...] = ()
     down: tuple[NodeId, ...] = ()
     flaps: tuple[tuple[NodeId, int], ...] = ()
-    """The members to which it has failed and come back more than once in the last 10 minutes, and how often."""
+    """Up to 7 members to which it has failed and come back more than once in the last 10 minutes, and how often."""
 
 
 class Reachability(NamedTuple):

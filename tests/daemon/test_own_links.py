@@ -2,6 +2,8 @@
 
 import pytest
 
+from coroctl.daemon.peers.wire_format import NODE_REPORT
+from coroctl.daemon.status.node_report import NodeReport
 from coroctl.daemon.status.own_links import LATELY_US, OwnLinks
 
 SECOND = 1_000_000
@@ -41,3 +43,12 @@ def test_only_a_fault_of_the_link_is_reported(looks, expected):
 )
 def test_flaps(looks, flaps):
     assert list(reports(looks))[-1][1].flaps == flaps
+
+
+def test_the_report_of_a_large_cluster_stays_small_and_names_the_worst():
+    nodes = frozenset(range(2, 65))
+    wires = [(node, number) for node in nodes for number in range(8)]
+    failures = tuple((wire, 0) for wire in (*wires * 3, (64, 0)))
+    links = OwnLinks(dict.fromkeys(wires, True), failures=failures).to(nodes, 0)
+    assert links[0].flaps[0] == (64, 4)
+    assert len(NODE_REPORT.write(NodeReport(links=links))) < 500

@@ -22,6 +22,8 @@ VALID_US = int(3 * CONNECTED_S * 1_000_000)
 """An older look proves nothing: corosync may be frozen."""
 LATELY_US = 600_000_000
 FLAPS_MAX = 255
+FLAPPING_MAX = 7
+"""How many nodes a link's report names. Heartbeats should not grow into fragments just when the network is bad."""
 
 
 class OwnLinks(NamedTuple):
@@ -57,6 +59,7 @@ class OwnLinks(NamedTuple):
         for number in sorted({number for node, number in self.states if node in members}):
             states = {node: self.states.get((node, number)) for node in sorted(members)}
             up, down = (tuple(node for node in states if states[node] is wanted) for wanted in (True, False))
-            often = tuple((node, min(flaps[node, number], FLAPS_MAX)) for node in states if flaps[node, number] > 1)
+            worst = Counter({node: flaps[node, number] for node in states}).most_common(FLAPPING_MAX)
+            often = tuple((node, min(times, FLAPS_MAX)) for node, times in worst if times > 1)
             links.append(LinkPeers(number, up, down, often))
         return tuple(links)
