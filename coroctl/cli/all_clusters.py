@@ -80,19 +80,20 @@ def read(clusters: Sequence[Cluster], timeout_s: float | None = None) -> list[Fo
 
 def lines(found: Sequence[Found]) -> list[str]:
     """Return a table of the clusters, the worst first."""
-    places = {state.value: place for place, state in enumerate(_STATES)}
-    rows = sorted(map(_row, found), key=lambda row: places.get(row[1], places[State.SERVING.value]))
+    rows = (row for _, row in sorted(map(_row, found), key=lambda one: _STATES.index(one[0])))
     return table(("CLUSTER", "VERDICT", "ONLINE", "REASON"), [[plain(cell) for cell in row] for row in rows])
 
 
-def _row(found: Found) -> tuple[str, ...]:
+def _row(found: Found) -> tuple[State, tuple[str, ...]]:
+    """Return the state by which a cluster is sorted, and its cells."""
     if (snapshot := found.snapshot) is None:
-        return found.name, State.UNKNOWN.value, "-", "; ".join(found.problems)
+        return State.UNKNOWN, (found.name, State.UNKNOWN.value, "-", "; ".join(found.problems))
     verdict = judge(snapshot, alarms(snapshot, time.time()))
     online = sum(node.status is NodeStatus.JOINED for node in snapshot.nodes)
-    step = f". Next: {verdict.next.text}" if verdict.next else ""
+    step = f". Next: {verdict.next.text}" if verdict.next and not verdict.can_wait else ""
     count = f"{online}/{len(snapshot.nodes)}" if online else "-"
-    return found.name, verdict.word, count, f"{verdict.reason or snapshot.reason}{step}"
+    state = State.SERVING if verdict.work and verdict.next is None else verdict.state
+    return state, (found.name, verdict.word, count, f"{verdict.reason or snapshot.reason}{step}")
 
 
 def conclude(found: Sequence[Found], problems: Sequence[str]) -> int:

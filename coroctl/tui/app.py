@@ -86,7 +86,7 @@ class ClusterApp(TerminalApp):
 
     def show_view(self, view: View) -> None:
         whose = (view.label[0], view.snapshot.cluster_name)
-        self.name_window(" ".join(filter(None, (view.verdict.state.value, *whose))))
+        self.name_window(" ".join(filter(None, (view.verdict.word, *whose))))
         self._overview.show_update(view, covered=self._covered())
         for screen in self._others():
             screen.show(view)

@@ -6,14 +6,15 @@ import json
 
 import pytest
 
-from coroctl.cli import user_config
+from coroctl.cli import all_clusters, user_config
 from coroctl.cli.main import main
 from coroctl.cli.user_config import Cluster
-from coroctl.model import Cause
+from coroctl.model import Cause, Trouble, Work
 from coroctl.sources.remote.answer import Answer
 from coroctl.sources.remote.feed import RemoteFeed
 from coroctl.sources.remote.views import combined
-from tests.alarms.build import WELL
+from tests.alarms.build import THREE, TWO, WELL, changed
+from tests.alarms.test_work import GAP, SWITCHOVER, during
 from tests.tui.walls import AT_RISK, DOWN
 
 HOSTS = {
@@ -169,3 +170,13 @@ def test_a_host_that_cannot_be_read_is_named_once_with_its_remedy(write, capsys,
     printed = capsys.readouterr()
     assert printed.err.startswith("coroctl: refuses: ssh cannot log in without a password; load your key")
     assert (printed.out + printed.err).count("refuses:") == 1
+
+
+def test_planned_work_gets_no_advice_and_moves_no_fault_down_the_list():
+    clusters = {
+        "calm": during(GAP, SWITCHOVER),
+        "joining": during(changed(TWO, role=None, can_vote=False, eligible=None), Work("join", TWO)),
+        "faulty": during(changed(THREE, GAP, alarms=(Trouble("", code="STORE"),)), SWITCHOVER),
+    }
+    rows = all_clusters.lines([all_clusters.Found(*one, ()) for one in clusters.items()])[1:]
+    assert [(one.split()[0], "Next:" in one) for one in rows] == [("faulty", True), ("joining", False), ("calm", False)]

@@ -17,6 +17,7 @@ from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl_widgets import Band, LiveTable, Notes
 from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed, link, reporting, with_reachability
+from tests.alarms.test_work import GAP, SWITCHOVER, during
 from tests.tui.feeds import ByHand, console_of
 
 if TYPE_CHECKING:
@@ -286,3 +287,11 @@ async def test_without_corolistener_no_action_is_offered(stage: Stage, monkeypat
         assert "v VMs" not in text(stage.console)
         await stage.show(pilot, WELL)
         assert "v VMs" in text(stage.console)
+
+
+async def test_the_window_is_not_called_down_in_a_switchover(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
+    titles: list[str] = []
+    monkeypatch.setattr(stage.console, "name_window", titles.append)
+    async with stage.console.run_test() as pilot:
+        await stage.show(pilot, during(GAP, SWITCHOVER))
+    assert titles[-1].startswith("SWITCHING ")
