@@ -62,9 +62,8 @@ def _narrow(members: list[Node]) -> Iterator[tuple[Node, Link, int, int]]:
 
 def _link(node: Node, link: Link, usual: float | None, *, is_told: bool) -> Iterator[Finding]:
     ends = {"link": link.number, "local": link.local, "remote": link.remote}
-    if (
-        link.recent_failures - node.recent_departures >= FLAPS and not is_told
-    ):  # A node that leaves takes its links down.
+    # A node that leaves takes its links down.
+    if link.recent_failures - node.recent_departures >= FLAPS and not is_told:
         yield found("flapping", node.nodeid, count=link.recent_failures, **ends)
     # knet reports a long-term average, which the late replies around a failure inflate for minutes.
     latency = link.latency_us if link.connected and not link.recent_failures else None

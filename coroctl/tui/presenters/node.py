@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from coroctl.analysis.alarms.cluster import described
 from coroctl.analysis.margin import is_ready
 from coroctl.analysis.standing import last_served, shown_role
-from coroctl.analysis.workloads import labels
+from coroctl.analysis.workloads import labels, name_of
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.control.operations import role_name
 from coroctl.model import Availability, ReplicaHealth, Role, label
@@ -81,7 +81,7 @@ def facts(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:
 
 def _resources(manager: Manager, node: Node) -> str:
     """Return what is active on the node. The manager may know the node by another name than corosync."""
-    name = next((one.name for one in manager.nodes if one.node == node.nodeid), node.name)
+    name = name_of(manager, node)
     here = [one for one in manager.resources if name in one.nodes]
     notes = ("promoted" if name in one.promoted else "" if one.state == "running" else one.state for one in here)
     names = labels(manager, (one.name for one in here))

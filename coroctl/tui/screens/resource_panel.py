@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from coroctl_widgets import Column, Note
 
 LEAST_ROWS: Final = 5
-"""Rows that come before any other panel. A table that is cut to fewer lines has no headings."""
+"""A table that is cut to fewer lines has no headings."""
 
 
 class ResourcePanel(Vertical):
@@ -70,10 +70,6 @@ class ResourcePanel(Vertical):
         """The height that shows everything; 0 if there is nothing to show."""
         has_content = workloads(self._manager) or self._subsystems.rows
         return self._frame + self.table.needed + (not self._has_headings) if has_content else 0
-
-    @property
-    def least(self) -> int:
-        return min(self.needed, self._frame + LEAST_ROWS + 2)
 
     def fit(self, height: int) -> None:
         """Take this height. Ceph and replication give way to the first row."""
