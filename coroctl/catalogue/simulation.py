@@ -35,7 +35,7 @@ _EFFECTS: Final = {
     "commits-lost": "replication is asynchronous: commits that only the master has are lost",
 }
 _UNKNOWNS: Final = {
-    "minority-view": "the node that was asked does not reach a majority; ask another one",
+    "minority-view": "most nodes are unreachable; ask on one of them",
     "failover-in-progress": "no node is master at the moment; see `coroctl status`, and ask again",
     "selection-unknown": "node_check decides which node becomes master, and has not selected one yet",
     "position-missing": "{nodes:nodes} {nodes:verb has/have} not reported a position of the data",

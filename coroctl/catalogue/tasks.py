@@ -78,6 +78,7 @@ TASKS: Final = (
     Task("List the nodes", "-l", "", "list ls nodes member"),
     Task("Collect files for a bug report", "report", "", "report support sosreport bundle"),
     Task("Show the version", "--version", "", "version"),
+    Task("Runbooks for emergencies", "help runbooks", "", "runbook emergency disaster; gone lost quorum split brain"),
     Task("Read the manual", "help", "", "manual man doc documentation help"),
     Task("Confirm that {} is dead", "confirm-dead {}", "confirm-dead", "confirm; recover", ChangeKind.CONFIRM_DEAD),
     Task("Accept data loss of {}", "accept-data-loss {}", "accept-data-loss", "accept", ChangeKind.ACCEPT_DATA_LOSS),

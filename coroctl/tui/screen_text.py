@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import re
+import time
+from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from coroctl.tui.screens.answers_panel import AnswersPanel
 from coroctl.tui.screens.log_panel import LogPanel
+from coroctl.words import moment
 from coroctl_widgets import AnnotatedText, Band, ConfirmDialog, Heading, Keys, LiveTable, Notes, Tone, neutral
 from coroctl_widgets.line_widget import LineWidget
 from coroctl_widgets.log.painting import LogLines
@@ -27,7 +30,7 @@ _UNCUT = 10_000
 def text_of(screen: Widget) -> str:
     """Return texts in full, and of tables and logs the rows that are in sight."""
     text = "\n".join(neutral(line.expandtabs()).rstrip() for line in _lines(screen))
-    return re.sub(r"\n{3,}", "\n\n", text).strip("\n") + "\n"
+    return re.sub(r"\n{3,}", "\n\n", text).strip("\n") + f"\n\ncopied at {moment(time.time(), zone=True)}\n"
 
 
 def _lines(parent: Widget) -> Iterator[str]:
@@ -43,8 +46,8 @@ def _content(widget: LineWidget) -> Iterator[str]:  # noqa: C901 - a case for ea
             yield f"{said.word}  {said.who}"
             yield from filter(None, (said.since, said.next and f"next: {said.next}", str(said.votes or "")))
         case Heading(title=title, value=right):
-            is_key = any(one.tone is Tone.PRESS for one in right)
-            yield from ("", f"{title}  {'' if is_key else ''.join(one.text for one in right)}")
+            facts = takewhile(lambda one: one.tone is not Tone.PRESS, right)
+            yield from ("", f"{title}  {''.join(one.text for one in facts)}")
         case Notes(value=notes):
             yield from _aligned([[one.label, one.text] if one.label else [one.text] for one in notes])
         case ConfirmDialog(sheet=sheet):
@@ -61,8 +64,9 @@ def _content(widget: LineWidget) -> Iterator[str]:  # noqa: C901 - a case for ea
             yield from ("", _plain(widget.line(0)).partition(" ─")[0])
             yield from (row.text if widget.raw else widget._brief(row.text) for row in frame.rows)
         case LogPanel():
-            lines_in_full = widget._composed(_UNCUT, widget.size.height)[1:]
-            yield from ("", *map(_plain, (widget.line(0), *lines_in_full)))
+            (name, _, *end), *logged = widget._composed(_UNCUT, widget.size.height)
+            head = (name, *takewhile(lambda one: Tone.PRESS.value not in one.styles, end))
+            yield from ("", *map(_plain, (head, *logged)))
         case LiveTable() if widget.rows and not isinstance(widget, Wall):
             yield from _aligned(widget.texts_in_sight())
         case _:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 import time
 from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING
@@ -37,7 +38,7 @@ def merged(
 
 def texts(log: MergedLog) -> list[str]:
     log.look()
-    return [line.text for line in forward(log, 0)]
+    return [re.sub(r"^\d{4}-\S+ (?=---)", "TIME ", line.text) for line in forward(log, 0)]
 
 
 def until(log: MergedLog, last: str) -> list[str]:
@@ -94,18 +95,18 @@ async def test_who_follows_is_told_where_it_broke_off(tmp_path: Path, monkeypatc
     async with telling(tmp_path, received):
         with await asyncio.to_thread(merged, tmp_path, [1], follow=True) as log:
             lines = await asyncio.to_thread(until, log, "back")
-    assert lines == ["a", "b", "b, more", "--- n1 does not send its log: gone ---", "b", "c", "back"]
+    assert lines == ["a", "b", "b, more", "TIME --- n1 did not send its log: gone ---", "b", "c", "back"]
     assert asked == [None, 2.0]
 
 
 async def test_a_daemon_that_ends_and_comes_back(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(merge, "AGAIN_S", 0.05)
     with merged(tmp_path, [1], follow=True) as log:
-        assert texts(log) == ["--- n1 does not send its log: no corolistener runs on this node ---"]
+        assert texts(log) == ["TIME --- n1 did not send its log: no corolistener runs on this node ---"]
         for text in ("one", "two"):
             async with serving(tmp_path) as daemon:
                 daemon.node_info.pieces = [b'{"lines": [[1.5, "%s"]], "cut": false}' % text.encode(), b'{"lines": []}']
                 daemon.node_info.goes_on.clear()
                 await asyncio.to_thread(until, log, text)
-            ended = "--- n1 does not send its log: corolistener closed the connection ---"
+            ended = "TIME --- n1 did not send its log: corolistener closed the connection ---"
             await asyncio.to_thread(until, log, ended)

@@ -9,6 +9,7 @@ from coroctl.model import NodeStatus
 from coroctl.tui import live_log
 from coroctl.tui.layout import ALL, Heights, share
 from coroctl.tui.presenters import answers, log
+from coroctl.tui.screens.log_panel import folded
 from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed, link
 from tests.tui import gallery, managed
 from tests.tui.feeds import ByHand, console_of, remembered, shows
@@ -116,7 +117,7 @@ async def test_the_answers_follow_the_focus_and_hidden_alarms_are_counted():
         (f'{AT} corolistener[44]: n2 2 members nodes="1 2 3" quorate=yes ring=2.d', " "),
         (f"{AT} pacemaker-controld[9]:  notice: no error so far", " "),
         (f"{AT} pacemaker-controld[9]:  warning: something new", "W"),
-        ("n1 | --- n1 does not send its log: no route to host ---", "W"),
+        (f"{AT} --- n2 did not send its log: no route to host ---", "W"),
     ],
 )
 def test_a_line_is_weighed_by_its_meaning(line, sign):
@@ -159,3 +160,16 @@ async def test_the_log_says_why_it_is_missing_follows_and_shows_only_problems(tm
         monkeypatch.setattr("sys.executable", str(tmp_path / "missing"))
         await pilot.press("!")
         await shows(pilot, "cannot start the search")
+
+
+def test_the_log_names_nodes_omits_routine_and_folds_repeats():
+    lost, down = "host: host: 1 has no active links", "link: host: 9 link: 0 is down"
+    lines = [
+        f"{AT} corosync[35]:   [KNET  ] {one}" for one in (lost, down, "pmtud: Global data MTU changed to: 9", lost)
+    ]
+    found = folded([*log.logged([*lines, f"{AT} --- n2 did not send its log: gone ---"], NAMES, NOW)])
+    assert [one.text for one in found if one.at] == [
+        "corosync: link 0 to node 9 is down",
+        "corosync: n1 has no active links (2 times)",
+        "did not send its log: gone",
+    ]

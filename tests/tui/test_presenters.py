@@ -210,7 +210,7 @@ def test_nobody_is_ready_to_take_over_if_the_next_failure_ends_the_majority() ->
         assert cell(shown, 1, "why")[0] == "can be promoted"
         assert "take over" not in role_of(view(shown), shown.nodes[1]).text
     assert cell(WELL, 1, "why")[0] == "ready to take over"
-    assert role_of(view(WELL), WELL.nodes[1]).text == "slave (standby): n1 has a higher priority; ready to take over"
+    assert role_of(view(WELL), WELL.nodes[1]).text == "slave (standby): n1 was elected; ready to take over"
 
 
 def test_the_title_counts_what_needs_attention() -> None:

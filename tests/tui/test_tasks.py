@@ -202,3 +202,17 @@ def test_a_long_text_is_cut_at_a_line_and_sent_through_screen_in_pieces():
     pieces = re.findall(r"\x1bP(.*?)\x1b\\", clipboard.sequence(text, {"TERM": "screen.xterm-256color"}))
     assert max(map(len, pieces)) < 256
     assert base64.b64decode("".join(pieces)[7:-1]).decode() == text
+
+
+def test_the_runbooks_are_found():
+    assert first("runbook") == first("runbooks") == "help runbooks"
+
+
+async def test_a_copy_has_the_date_and_the_zone_and_no_keys():
+    async with read_only(pacemaker()) as (pilot, _):
+        await pilot.press("a")
+        await shows(pilot, "y Copy")
+        await shows(pilot, "! All lines")
+        text = pilot.app.screen.shown_text()
+    assert re.search(r"(?s)Problems in the log.*copied at \d{4}-\d\d-\d\d [\d:]+ [+-]\d{4}$", text)
+    assert "All lines" not in text

@@ -201,7 +201,7 @@ class PullClient:
         except Closed:
             return
         except TimeoutError:
-            raise PullError(f"it has sent nothing for {SILENCE_S:g} s") from None
+            raise PullError(f"no answer for {SILENCE_S:g} s") from None
         except OSError as error:
             raise PullError(_system_says(error)) from error
         finally:

@@ -147,12 +147,13 @@ class MergedLog(MemoryFile):
         if log.node in self.silent:
             return
         self.silent.add(log.node)
-        problem = f"{self._names[log.node]} does not send its log: {why}"
+        name = self._names[log.node]
         if self._complain is not None:
-            self._complain(problem)
+            self._complain(f"{name} does not send its log: {why}")
         else:
             # With the present time, the line stands at the end of the log, where it is seen.
-            self._merger.take([NodeLine(log.node, time.time(), f"--- {problem} ---")], now)
+            text = f"{time.strftime('%Y-%m-%dT%H:%M:%S%z')} --- {name} did not send its log: {why} ---"
+            self._merger.take([NodeLine(log.node, time.time(), text)], now)
 
     def _disconnect(self, log: NodeLog) -> None:
         if log.stream is not None:

@@ -136,10 +136,7 @@ def role(view: View, node: Node) -> Note:
     if master is None or not node.eligible:
         verdict = "cannot take over: " if node.eligible is False else ""
         return Note(f"slave (standby): {verdict}{why_not_master(snapshot, node) or 'no reason is reported'}")
-    if _rank(node) > _rank(master):
-        why = f"{label(master)} still holds the lease"
-    else:
-        why = f"{label(master)} has {'a lower node ID' if node.prio == master.prio else 'a higher priority'}"
+    why = f"{label(master)} was elected"  # Its priority is no reason: it may have raised that since.
     return Note(f"slave (standby): {why}; {overview.readiness(node, snapshot, fails_over(snapshot))}")
 
 
@@ -169,7 +166,7 @@ def _precedence(snapshot: Snapshot, master: Node) -> str:
     others = [one for one in snapshot.nodes if one.nodeid != master.nodeid and not one.witness]
     best = max(others, key=_rank, default=master)
     if (best.prio or 0) <= (master.prio or 0):
-        return "elected by a majority; no node has a higher priority"
+        return "elected by a majority"
     state = standing(snapshot, best)
     but = _ABSENT.get(state) or ("it has not taken over" if best.eligible else "it cannot take over")
     return f"{label(best)} has a higher priority, but {but}"

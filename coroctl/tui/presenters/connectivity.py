@@ -25,8 +25,8 @@ if TYPE_CHECKING:
 
 COOLEST_US, HOTTEST_US = 100, 100_000
 """Latencies at the ends of the heat scale, which is logarithmic: a switch, and a link across half a continent."""
-RAMP = "·░▒▓█"
-"""How slow a connection is: on the scale from the coolest to the hottest."""
+RAMP = ("", *"░▒▓█")
+"""How slow a connection is: on the scale from the coolest to the hottest. A dot would look like a minus."""
 LEAST, MOST_NAME = 6, 20
 """Cells of a column in the matrix, at least, and of the names before its rows, at most."""
 MOST_FINDINGS = 4

@@ -7,14 +7,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.history.lines.readable import readable, severity
 from coroctl.catalogue.row import Severity
+from coroctl.model import NodeId
 from coroctl.words import exact
 from coroctl_widgets.logfile.levels import Weight, weigh
 from coroctl_widgets.text import Align, fit
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping
-
-    from coroctl.model import NodeId
 
 LEAST_NAME, MOST_NAME = 5, 16
 """Cells for the names of nodes."""
@@ -28,6 +27,9 @@ AHEAD_S: Final = 5.0
 MOST_TEXT: Final = 1000
 _MARK: Final = re.compile(r"(?:\S+ +\| )?-- .* --")
 """A remark of journalctl."""
+_ROUTINE: Final = re.compile(r"PMTUD link change for|Global data MTU changed|Resetting MTU for link|\) best link: ")
+"""What knet logs at every change of a link. Only the log screen shows it."""
+_HOST: Final = re.compile(r"\b(?:host|link|rx|heartbeat): host: (\d+)(?: link: (\d+))?(?= is | has )")
 _WEIGHTS: Final = {Severity.CRITICAL: Weight.BAD, Severity.WARNING: Weight.WARN}
 
 
@@ -46,7 +48,7 @@ class Logged(NamedTuple):
 
 def weight(line: str, names: Mapping[NodeId, str], now: float) -> Weight:
     """Return whether a line is a problem. Its words decide only if nothing else is known of it."""
-    if line.endswith(" ---") and " does not send its log: " in line:
+    if line.endswith(" ---") and " did not send its log: " in line:
         return Weight.WARN
     found = severity(line, names, now)
     return weigh(line) if found is None else _WEIGHTS.get(found, Weight.NORMAL)
@@ -55,11 +57,16 @@ def weight(line: str, names: Mapping[NodeId, str], now: float) -> Weight:
 def logged(lines: Iterable[str], names: Mapping[NodeId, str], now: float) -> Iterator[Logged]:
     """Yield lines that have just arrived. One without a time stays behind the line before it."""
     place = now
-    for line in (one[:MOST_TEXT] for one in lines if not _MARK.fullmatch(one)):
+    for line in (one[:MOST_TEXT] for one in lines if not (_MARK.fullmatch(one) or _ROUTINE.search(one))):
         parts = readable(line, names, now)
         place = place if parts.at is None else min(parts.at, now + AHEAD_S)
-        text = parts.text if parts.at else parts.text.removeprefix(f"--- {parts.who} ").removesuffix(" ---")
+        text = parts.text.removeprefix(f"--- {parts.who} ").removesuffix(" ---")
+        text = _HOST.sub(lambda found: _named(found, names), text)
         yield Logged(parts.at, parts.who, text, weight(line, names, now), place)
+
+
+def _named(host: re.Match[str], names: Mapping[NodeId, str]) -> str:
+    return f"link {host[2]} to " * bool(host[2]) + names.get(NodeId(int(host[1])), f"node {host[1]}")
 
 
 def newest(lines: Iterable[Logged], most: int) -> tuple[Logged, ...]:

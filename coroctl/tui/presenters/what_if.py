@@ -101,7 +101,9 @@ def stop_in_brief(forecast: Answer, snapshot: Snapshot, *, in_full: bool = False
         return in_brief(forecast, snapshot)
     answer = ok_to_stop.answer(snapshot, forecast)
     notes = answer.interruptions if answer.verdict is ok_to_stop.Verdict.YES else answer.reasons
-    more = (ok_to_stop.text(one, snapshot) for one in notes if in_full and one.code != "no-reserve")
+    more = (
+        ok_to_stop.text(one, snapshot) for one in notes if in_full and one.code not in ("no-reserve", "minority-view")
+    )
     return _VERDICTS[answer.verdict], Cell("; ".join(dict.fromkeys((ok_to_stop.summary(answer, snapshot), *more))))
 
 

@@ -30,6 +30,7 @@ class AlarmsScreen(Page):
     """Enter opens the action or the screen that helps with the selected alarm."""
 
     PLACE = "Alarms"
+    FOOTER = ("open", "copy", "history", "links", "machines", "resources", "log", "configuration", "what-if")
     AUTO_FOCUS = "#alarms"
 
     def __init__(self, view: View | None, live: LiveLog) -> None:

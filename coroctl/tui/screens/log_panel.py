@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from coroctl.tui.screens.page import hints
@@ -11,12 +12,20 @@ from coroctl_widgets.text import Align, cells, crop, fit
 
 if TYPE_CHECKING:
     from coroctl.tui.live_log import LiveLog
+    from coroctl.tui.presenters.log import Logged
     from coroctl.tui.view import View
     from coroctl_widgets.line_widget import Line
 
 MOST_NAME: Final = 16
 _TONES: Final = {"E": Tone.BAD, "W": Tone.WARN}
 _DIM: Final = (Tone.DIM.value,)
+
+
+def folded(lines: list[Logged]) -> list[Logged]:
+    """Return only the last of a node's equal lines, with their number."""
+    counts = Counter((one.who, one.text) for one in lines)
+    last = [(one, count) for one in reversed(lines) if (count := counts.pop((one.who, one.text), 0))]
+    return [one._replace(text=one.text + f" ({count} times)" * (count > 1)) for one, count in reversed(last)]
 
 
 class LogPanel(LineWidget):
@@ -61,7 +70,8 @@ class LogPanel(LineWidget):
         keys = hints(self.screen, words, width - cells(title + warning))
         right = (Piece(warning, (Tone.WARN.value,)), *(Piece(one.text, (one.tone.value,)) for one in keys))
         lines = [rule(title, right, width)]
-        found = [one for one in own or tail.lines or () if one.is_problem or not self.only_problems][1 - height :]
+        every = own or tail.lines or ()
+        found = (folded([one for one in every if one.is_problem]) if self.only_problems else every)[1 - height :]
         if not found:
             empty = "reading ..." if tail.lines is None else "none among the newest lines" if tail.lines else "no lines"
             lines.append((Piece(crop(f"  {tail.error or empty}", width), (Tone.WARN.value,) if tail.error else _DIM),))

@@ -196,7 +196,7 @@ def test_the_console_shows_files_and_logs_and_names_a_node_that_is_missing(hosts
         with first.open(first.path) as log:
             texts = [line.text for line in Excerpt(log).now()]
     assert [text[:2] + text[-5:] for text in texts[:4]] == ["a1 at 1", "a2 at 2", "a1 at 3", "a2 at 4"]
-    assert any(text.startswith("a3 | --- a3 does not send its log") for text in texts[4:])
+    assert any(text.startswith("a3 | ") and " --- a3 did not send its log" in text for text in texts[4:])
 
 
 def test_a_change_that_the_nodes_release_lacks_asks_for_an_upgrade(node, hosts, capsys):
