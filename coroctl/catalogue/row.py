@@ -80,6 +80,8 @@ def outline(template: str, **given: str) -> str:
         optional, name, kind, argument = found.groups()
         if optional is not None:
             return outline(optional, **given) if all(given.get(field, field) for field in fields_of(optional)) else ""
+        if kind == "verb":
+            return argument.partition("/")[2]
         return {"viewer": THIS_NODE, **given}.get(name, f"N {argument}s" if kind == "count" else name.upper())
 
     return re.sub(_PART, part, template)
