@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.analysis.standing import Standing, shown_role, standing
 from coroctl.changes import IN_CONSOLE, ON_VMS, ChangeKind
-from coroctl.model import NodeStatus, Role
+from coroctl.model import Role
 
 if TYPE_CHECKING:
     from coroctl.model import Node, NodeId, Snapshot
@@ -31,7 +31,7 @@ def offers(view: View, node: Node) -> tuple[ChangeKind, ...]:
         ChangeKind.PROMOTE: in_service(snapshot, node) and not is_master,
         ChangeKind.SUSPEND: not is_suspended,
         ChangeKind.RESUME: (is_suspended and not is_out) or node.storage_fenced,
-        ChangeKind.CONFIRM_DEAD: node.status is not NodeStatus.JOINED and node.role is None and not node.witness,
+        ChangeKind.CONFIRM_DEAD: state in (Standing.OFFLINE, Standing.FENCED) and not node.witness,
         ChangeKind.ACCEPT_DATA_LOSS: node.replica is not None and node.replica.awaited,
         ChangeKind.MAINTENANCE: state in (Standing.ONLINE, Standing.SUSPENDED) and not (is_out and is_suspended),
         ChangeKind.MAINTENANCE_END: node.maintenance is not None,

@@ -139,6 +139,7 @@ def test_a_refused_change_has_no_steps():
         (changed(THREE, WELL, witness=True), "sT"),
         (changed(THREE, WELL, role=None), "ps"),
         (changed(THREE, WELL, status=NodeStatus.LEFT), "ps"),
+        (changed(THREE, AT_RISK, status=NodeStatus.UNKNOWN), "ps"),
         (DOWN, ""),
     ],
 )

@@ -28,10 +28,10 @@ from coroctl_widgets import ConfirmDialog
 from tests.tui import managed
 from tests.tui.walls import without
 
-SEEDS = range(int(os.environ.get("KEY_SEEDS", "1")))
+SEEDS = range(15, 15 + int(os.environ.get("KEY_SEEDS", "1")))
 MOVES = 5
 """On each screen, after a burst that leaves it."""
-PATIENCE = 3000
+PATIENCE = 1500
 SIZES = ((1, 1), (9, 3), (40, 10), (200, 5), (12, 50), (59, 17), (60, 18), (80, 24), (100, 32), (140, 45))
 ANYWHERE = ("escape", "enter", "enter", "space", "tab", "backspace", "left_square_bracket", "backslash", "é", "漢", "7")
 OF_A_MANAGER = {
@@ -129,10 +129,12 @@ class Monkey:
             assert self.first in self.app.screen_stack, "the first screen was closed"
 
     async def until(self, what, condition, attempt=None):
-        for _ in range(PATIENCE // 20 if attempt else PATIENCE):
+        for _ in range(PATIENCE):
             if condition():
                 return
-            await (attempt() if attempt else self.pilot.pause(0.01))
+            await self.pilot.pause(0.01)
+            if attempt and not condition():
+                await attempt()
         pytest.fail(f"not reached: {what}\n{self.app.screen_stack}\n{self.text}")
 
     async def go_home(self):

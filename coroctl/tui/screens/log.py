@@ -88,7 +88,7 @@ class LogScreen(Page):
             self.call_after_refresh(self.action_problems)
 
     def action_problems(self) -> None:
-        self._log.toggle_problems()
+        self._log.call_later(self._log.toggle_problems)  # The key may come before the view is mounted.
 
     def _go_to_moment(self) -> None:
         if self._moment is not None:

@@ -188,6 +188,11 @@ class Overview(NodeActing):
         if self._can_answer and self.is_running:
             self.live_log.follow(view)
 
+    def on_descendant_blur(self) -> None:
+        """A table loses the focus when it is hidden, even for a moment."""
+        if self.focused is None and self.app.app_focus and not self.has_class("-tiny"):
+            self.set_focus(self._nodes_table)
+
     def on_screen_resume(self) -> None:
         if self._view is not None:
             self.show(self._view)

@@ -287,6 +287,7 @@ class LiveTable(RowList):
 
     def filter_like(self, other: LiveTable) -> None:
         """Take the filter of another table, without posting `Filtered`."""
+        self._editor = self._editor if self.has_focus else None
         with self.prevent(self.Filtered):
             self._set_filter(other._filter)
 
