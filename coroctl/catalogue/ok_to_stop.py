@@ -46,8 +46,7 @@ _ANSWERS: Final = {
     "may-have-failed": "{nodes:nodes} {nodes:verb does/do} not answer over ssh, and may have just failed",
     "views-differ": "{node:node} reports a different membership",
     "two-managers": "a cluster manager runs beside corolistener, and its resources were not examined",
-    "other-maintenance": "{nodes:nodes} {nodes:verb is/are} in maintenance, and quorum would depend on "
-    "{nodes:verb it/them}",
+    "other-maintenance": "{nodes:nodes} {nodes:verb is/are} {state}, and quorum would depend on {nodes:verb it/them}",
     "other-shutdown": "the cluster manager is stopping or restarting on {nodes:nodes}",
     "change-in-progress": "a change is in progress: {change}",
     "recovery-in-progress": "the recovery of {nodes:nodes} is not complete",
@@ -88,7 +87,7 @@ _FIRST_STEPS: Final = {
         ),
     ),
     "do-end-maintenance": (
-        "finish the other maintenance; see `coroctl maintenance`",
+        "resume the other node, or finish its maintenance; see `coroctl status`",
         "other-maintenance",
     ),
     "do-list-vms": ("check `virsh list` on {nodes:nodes}", "vms-unaccounted"),

@@ -41,6 +41,8 @@ if TYPE_CHECKING:
 
 TICK_S = 1.0
 """Seconds between updates of the data's age. The same timer notices a source that has stopped answering."""
+LAG_S = 1.5
+"""Seconds by which an action's own effects may be seen after its result. Any later change outdates that."""
 PLACES = {
     "history": "History",
     "links": "Links",
@@ -66,11 +68,13 @@ class ClusterApp(TerminalApp):
 
     follower: Follower
     _overview: Overview
+    _ended_at = 0.0
 
     def enter(self, follower: Follower, overview: Overview, *, read_only: bool) -> None:
         """Make this the cluster that screens and actions are about. The caller shows the overview."""
         self.follower, self._overview, self._acts = follower, overview, not read_only
         self._shown_places: set[str] | None = None
+        self._standings: object = None
 
     @property
     def cluster(self) -> ClusterAccess:
@@ -87,6 +91,10 @@ class ClusterApp(TerminalApp):
     def show_view(self, view: View) -> None:
         whose = (view.label[0], view.snapshot.cluster_name)
         self.name_window(" ".join(filter(None, (view.verdict.word, *whose))))
+        before, self._standings = self._standings, [(one.status, one.role) for one in view.snapshot.nodes]
+        if before != self._standings and view.now - self._ended_at > LAG_S:
+            for screen in (self._overview, *self._others()):
+                screen.outdate_note()
         self._overview.show_update(view, covered=self._covered())
         for screen in self._others():
             screen.show(view)
@@ -277,6 +285,7 @@ class ClusterApp(TerminalApp):
 
     @on(ActionEnded)
     def show_end(self, message: ActionEnded) -> None:
+        self._ended_at = self._current.clock()
         self.show_note(message.note)
 
     def action_next_step(self) -> None:

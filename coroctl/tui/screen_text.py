@@ -60,11 +60,10 @@ def _content(widget: LineWidget) -> Iterator[str]:  # noqa: C901 - a case for ea
                 yield from (f"  # {note.text}" for note in line.notes)
         case AnswersPanel(title=title, notes=notes):
             yield from ("", title, *_aligned([[one.label, one.text] for one in notes]))
-        case LogLines(_frame=frame) if frame and frame.rows:
-            yield from ("", _plain(widget.line(0)).partition(" ─")[0])
-            yield from (row.text if widget.raw else widget._brief(row.text) for row in frame.rows)
+        case LogLines(texts=texts) if texts:
+            yield from ("", _plain(widget.line(0)).partition(" ─")[0], *texts)
         case LogPanel():
-            (name, _, *end), *logged = widget._composed(_UNCUT, widget.size.height)
+            (name, _, *end), *logged = widget.composed(_UNCUT, widget.size.height)
             head = (name, *takewhile(lambda one: Tone.PRESS.value not in one.styles, end))
             yield from ("", *map(_plain, (head, *logged)))
         case LiveTable() if widget.rows and not isinstance(widget, Wall):

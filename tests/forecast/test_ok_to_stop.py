@@ -220,3 +220,9 @@ def test_the_command(monkeypatch, capsys, snapshot, words, code, answer):
     monkeypatch.setattr(target.Target, "snapshot", lambda _self: snapshot)
     assert main.main(["ok-to-stop", "--json", *words]) == code
     assert json.loads(capsys.readouterr().out or "{}").get("answer") == answer
+
+
+def test_a_suspended_node_is_not_said_to_be_in_maintenance():
+    snapshot = replicated(GOOD, GOOD, role=Role.SUSPENDED)
+    answer = ok_to_stop.answer(snapshot, Forecast(ok_to_stop.question([2]), Outcome.UNAFFECTED, service=Service(1, 1)))
+    assert "is suspended, and quorum would depend on it" in ok_to_stop.summary(answer, snapshot)

@@ -195,3 +195,11 @@ def test_blanks_to_the_right_are_erased_and_not_written() -> None:
     canvas.resize(WIDTH, HEIGHT)
     canvas.take(f"\x1b[1;1H{'abcdefghij' * 2}\x1b[1;1H")
     assert canvas.take(f"\x1b[1;1Hab\x1b[2;39;49m{' ' * 18}\x1b[0m\x1b[1;1H") == "\x1b[1;3H\x1b[K\x1b[1;1H"
+
+
+def test_a_line_with_a_sign_of_uncertain_width_is_sent_only_if_it_changes() -> None:
+    canvas = FrameDiff()
+    canvas.resize(WIDTH, HEIGHT)
+    canvas.take("\x1b[1;1H★ a\x1b[1;1H")
+    assert canvas.take("\x1b[1;1H★ a\nb\x1b[1;1H") == "\x1b[2;1Hb\x1b[1;1H"
+    assert canvas.take("\x1b[1;1H- a\x1b[1;1H") == "\x1b[1H\x1b[K\x1b[1;1H- a\x1b[1;1H"

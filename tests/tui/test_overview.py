@@ -5,11 +5,15 @@ from itertools import product
 import pytest
 
 from coroctl.analysis.history.values import History
+from coroctl.changes import ChangeKind
 from coroctl.model import NodeStatus
 from coroctl.tui import live_log
 from coroctl.tui.layout import ALL, Heights, share
+from coroctl.tui.messages import ActionEnded
 from coroctl.tui.presenters import answers, log
+from coroctl.tui.screens.answers_panel import action_words
 from coroctl.tui.screens.log_panel import folded
+from coroctl_widgets import Note, Tone
 from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed, link
 from tests.tui import gallery, managed
 from tests.tui.feeds import ByHand, console_of, remembered, shows
@@ -173,3 +177,24 @@ def test_the_log_names_nodes_omits_routine_and_folds_repeats():
         "corosync: n1 has no active links (2 times)",
         "did not send its log: gone",
     ]
+
+
+def test_confirm_dead_comes_first_only_if_something_waits_for_it():
+    offered = (ChangeKind.CONFIRM_DEAD, ChangeKind.SUSPEND)
+    alarm = view(changed(TWO, status=NodeStatus.LEFT, role=None)).alarms[0]
+    assert [*action_words(offered, [alarm])] == ["suspend", "confirm-dead"]
+    assert [*action_words(offered, [alarm._replace(todo="coroctl confirm-dead n2")])] == ["confirm-dead", "suspend"]
+
+
+@pytest.mark.parametrize(
+    ("tone", "later_s", "left"), [(Tone.GOOD, 0, [""]), (Tone.GOOD, 5, []), (Tone.BAD, 5, ["earlier"])]
+)
+async def test_the_result_of_an_action_does_not_outlive_its_facts(tone, later_s, left):
+    async with console(Engine(), size=(80, 24)) as (pilot, _):
+        app = pilot.app
+        app.show_end(ActionEnded(Note("Now n1 serves", tone)))
+        now = app.follower.current.clock() + later_s
+        app.show_view(view(WELL)._replace(now=now))
+        assert [one.label for one in app.screen.ended.value] == [""]
+        app.show_view(view(changed(ONE, role=None))._replace(now=now))
+        assert [one.label for one in app.screen.ended.value] == left

@@ -118,7 +118,7 @@ async def test_the_cause_stays_longest_and_then_the_command() -> None:
     told = " ".join(await texts(value, 80, 4))
     assert f"db failed on n1; check cable and ports … VMmanager next {command} a More" in told
     cause = "db " * 30 + "failed"
-    assert "failed next … a More" in " ".join(await texts(value._replace(who=cause), 80, 4))
+    assert "failed next press a to read it a More" in " ".join(await texts(value._replace(who=cause), 80, 4))
     assert "the end" in " ".join(await texts(value._replace(who=f"No node serves: {cause} {'x' * 20} the end"), 80, 4))
 
 

@@ -268,7 +268,8 @@ class Band(LineWidget):
         below = shortened(second, room - indent, most - len(who))
         is_cut = len(who) + len(below) > most
         if is_cut:
-            below = [ELLIPSIS][: most - len(who)]
+            pointer = f"press {said.more} to read it" if said.more and said.next else ELLIPSIS  # never half a command
+            below = [crop(pointer, room - indent)][: most - len(who)]
         found: list[Line] = [(Piece(one, (ink,)),) for one in who]
         found += [(*((self._blank(indent),) if y else head), Piece(one, (band,))) for y, one in enumerate(below)]
         return found, is_cut or any(one.endswith(ELLIPSIS) for one in (*who, *below))

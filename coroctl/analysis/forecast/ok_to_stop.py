@@ -139,7 +139,9 @@ def _quorum_obstacles(snapshot: Snapshot, asked: Question, effects: tuple[Note, 
         # Somebody may have been told that those can be switched off.
         together = votes_after(snapshot, question((*asked.gone, *resting)))
         if (together is None or not together.quorate) and any(node.nodeid in asked.gone for node in _online(snapshot)):
-            yield Note("other-maintenance", {"nodes": resting})
+            paused = {one.nodeid for one in snapshot.nodes if one.role is Role.SUSPENDED and not one.maintenance}
+            states = sorted({"suspended" if node in paused else "in maintenance" for node in resting})
+            yield Note("other-maintenance", {"nodes": resting, "state": " or ".join(states)})
 
 
 def _in_maintenance(snapshot: Snapshot) -> list[NodeId]:

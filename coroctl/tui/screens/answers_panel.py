@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
 from coroctl.changes import ChangeKind
@@ -14,6 +15,7 @@ from coroctl_widgets.text import cells, crop, wrap
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+    from coroctl.analysis.alarms import Alarm
     from coroctl_widgets.line_widget import Line
 
 LABEL: Final = len("If it fails")
@@ -21,9 +23,11 @@ _LAST: Final = (ChangeKind.SUSPEND, ChangeKind.DRILL, ChangeKind.PRIORITY)
 """These nearly always apply, so they give way to the others."""
 
 
-def action_words(actions: Iterable[ChangeKind]) -> dict[str, str]:
+def action_words(actions: Iterable[ChangeKind], alarms: Sequence[Alarm]) -> dict[str, str]:
     """Return the actions' words by the IDs of their bindings."""
-    ordered = sorted(actions, key=lambda one: _LAST.index(one) if one in _LAST else -1)
+    is_awaited = any(ChangeKind.CONFIRM_DEAD.command in one.todo for one in alarms)
+    last = _LAST if is_awaited else (*_LAST, ChangeKind.CONFIRM_DEAD)  # Other risks are offered only if awaited.
+    ordered = sorted(actions, key=lambda one: last.index(one) if one in last else -1)
     return {name_of(one): one.label for one in ordered}
 
 
@@ -51,6 +55,15 @@ class AnswersPanel(LineWidget):
         self.notes: Sequence[Note] = ()
         self._keys: Mapping[str, str] = {}
         self._lines: list[Line] = []
+        self._hints = lru_cache(16)(lambda keys, width: hints(self.screen, dict(keys), width))
+        """Reading the bindings would be a large part of the cost of a cursor key."""
+
+    def on_mount(self) -> None:
+        self.screen.bindings_updated_signal.subscribe(self, self._read_keys)
+
+    def _read_keys(self, _: object) -> None:
+        self._hints.cache_clear()
+        self.on_resize()
 
     def show(self, title: str, notes: Sequence[Note], keys: Mapping[str, str], age: str = "") -> None:
         """`keys`: a word for each ID of a binding, the most important first. `age`: that of the forecasts."""
@@ -61,7 +74,7 @@ class AnswersPanel(LineWidget):
     def on_resize(self) -> None:
         if self.is_running:
             width, height = self.size
-            keys = hints(self.screen, self._keys, width - min(cells(self.title), width // 2))
+            keys = self._hints(tuple(self._keys.items()), width - min(cells(self.title), width // 2))
             age = Note(f"forecast {self._age}   ", Tone.DIM)
             if self._age and cells(self.title) + sum(len(one.text) for one in (age, *keys)) < width - 4:
                 keys = (age, *keys)

@@ -53,13 +53,13 @@ class LogPanel(LineWidget):
     def update(self) -> None:
         shown = (self._live.tail, self._live.source, self.only_problems, self.node, self._now, self.size)
         if self.is_running and shown != self._shown:
-            self._shown, self._lines = shown, self._composed(*self.size)
+            self._shown, self._lines = shown, self.composed(*self.size)
             self.repaint()
 
     def line(self, y: int) -> Line:
         return self._lines[y] if y < len(self._lines) else ()
 
-    def _composed(self, width: int, height: int) -> list[Line]:
+    def composed(self, width: int, height: int) -> list[Line]:
         tail, source = self._live.tail, self._live.source
         own = [one for one in tail.lines or () if self.node and one.who == self.node]
         whose = self.node if own else source.whose if source else ""

@@ -126,9 +126,8 @@ class NodeScreen(NodeActing):
             below = ("Problem", "Next") if answers.concerning(view, node) else ()
             notes = tuple(one for one in answers.of_node(view, node, known) if one.label not in below)
         self._answers.styles.height = 1 + len([*fitted(notes, self.app.size.width - 4, len(notes) * 3)])
-        self._answers.show(
-            self.place, notes, {**action_words(self.offers()), "ssh": "Log in"}, self._forecaster.age(asked)
-        )
+        keys = {**action_words(self.offers(), view.alarms if view else ()), "ssh": "Log in"}
+        self._answers.show(self.place, notes, keys, self._forecaster.age(asked))
 
     def _show_links(self, view: View, node: Node) -> None:
         columns, rows, self._links_title.value = links.table(view.snapshot, view.samples, node.nodeid)

@@ -244,7 +244,7 @@ class Overview(NodeActing):
         self._at_stake = what_if.is_at_stake([known.get(one) for one in asked if one.lost], before=self._at_stake)
         keys = {"actions": "Commands"} if self.offers_commands else {}
         if node is not None:
-            keys |= {**action_words(self.offers()), "what-if": "What if", "open": "Details"}
+            keys |= {**action_words(self.offers(), view.alarms), "what-if": "What if", "open": "Details"}
             keys |= {"ssh": "Log in"} if snapshot.views or node.nodeid != snapshot.local else {}
             notes = answers.of_node(view, node, known, self.vm_list)
             self._answers.show(

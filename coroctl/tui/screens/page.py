@@ -194,6 +194,11 @@ class Page(CopyingScreen[None]):
         """Show a note above the last line."""
         self.ended.value = (note._replace(text=f"▸ {note.text}"),)
 
+    def outdate_note(self) -> None:
+        """Remove the note of a success. That of a failure may still be unread, so only mark it as past."""
+        kept = (one for one in self.ended.value if one.tone is not Tone.GOOD)
+        self.ended.value = tuple(one if one.tone is Tone.NORMAL else one._replace(label="earlier") for one in kept)
+
     def on_key(self) -> None:
         self.ended.value = ()
 
@@ -269,10 +274,6 @@ class ActingScreen(Page):
     @abstractmethod
     def wanted(self, action: ChangeKind | None) -> Wanted | None:
         """Return the request for an action (None: the menu) on what is selected, or None if nothing is."""
-
-    @abstractmethod
-    def offers(self) -> tuple[ChangeKind, ...]:
-        """Return the actions that make sense for what is selected."""
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         return (self._actions if action == "shell" else self.acts) or super().check_action(action, parameters)

@@ -82,9 +82,6 @@ class VmsScreen(ActingScreen):
             self._selected.show_lines(vms.details(vm, view.snapshot) if vm else ())
             self._events.show(view.history, vms.events, vm.name if vm else "", taken=FRAME + len(self._notes.value))
 
-    def offers(self) -> tuple[ChangeKind, ...]:
-        return ON_VMS if self._chosen() is not None else ()
-
     def wanted(self, action: ChangeKind | None) -> Wanted | None:
         """Return the request for an action on the VM under the cursor."""
         vm = self._chosen()

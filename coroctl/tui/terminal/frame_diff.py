@@ -101,7 +101,7 @@ class FrameDiff:
             self._unknown = set()
         for y in sorted(touched | self._unknown):
             out.extend(self._line(y, before[y]))
-        self._unknown = {y for y in touched | self._unknown if not all(map(is_certain, self._rows[y]))}
+        self._unknown = set()
         if out or at != self._at:
             out.append(f"\x1b[{at[1] + 1};{at[0] + 1}H")
             self._at = at
@@ -110,10 +110,10 @@ class FrameDiff:
     def _line(self, y: int, old: Row) -> Iterator[str]:
         """Yield the shorter output: only the cells that differ, or the line erased from there on and rewritten."""
         new = self._rows[y]
-        if y in self._unknown or not all(map(is_certain, new)):
-            yield f"\x1b[{y + 1}H{ERASE}{paint(blanks(self._width), new, y)}"
+        if old == new and y not in self._unknown:
             return
-        if old == new:
+        if y in self._unknown or not all(map(is_certain, {*old, *new})):
+            yield f"\x1b[{y + 1}H{ERASE}{paint(blanks(self._width), new, y)}"
             return
         first = next(x for x in range(self._width) if old[x] != new[x])
         end = next((x for x in range(self._width, first, -1) if new[x - 1] != BLANK), first)

@@ -82,6 +82,11 @@ class LogLines(LineWidget, can_focus=True):
         """The number of log lines that are visible."""
         return max(1, self.size.height - 1)
 
+    @property
+    def texts(self) -> list[str]:
+        """The visible lines, in full."""
+        return [row.text if self.raw else self._brief(row.text) for row in self._frame.rows] if self._frame else []
+
     def show(self, frame: Frame) -> None:
         """Paint a frame."""
         self._frame = frame

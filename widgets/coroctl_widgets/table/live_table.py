@@ -320,7 +320,7 @@ class LiveTable(RowList):
 
     def _begins_filter(self, key: str) -> bool:
         """Return True if the key opens the filter. Its binding would run too late: keys typed after it must not act."""
-        bound = self.screen.active_bindings.get(key) if self._arranged else None
+        bound = self.screen.active_bindings.get(key) if self._arranged and key not in ("up", "down") else None  # slow
         return bound is not None and bound.node is self and bound.binding.action == "filter"
 
     def on_paste(self, event: events.Paste) -> None:
