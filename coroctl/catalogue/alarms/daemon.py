@@ -64,7 +64,8 @@ ROWS = (
         "check the disk and the corolistener of the named node; it fetches the file later by itself"),
     Row("corolistener.not-accepted", CRITICAL,
         "no majority stores the lease holder's decision, which can block a failover[; missing: {nodes:nodes}]",
-        "start the named nodes, or check their disks; if corosync.conf was edited there, run coroctl conf adopt",
+        "start the missing nodes[ ({nodes:nodes})], or check their disks;"
+        " if corosync.conf was edited there, run coroctl conf adopt",
         command="conf adopt"),
     Row("corolistener", CRITICAL, "{detail}", "check journalctl -u corolistener"),  # from a later release
 
