@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.alarms.alarm import Finding, found
+from coroctl.analysis.alarms.sides import current
 from coroctl.analysis.margin import can_lose
 from coroctl.model import ON_TIME_S, PASSING_REASONS, Node, NodeId, NodeStatus, Snapshot, Work, named
 
@@ -39,7 +40,9 @@ class Progress(NamedTuple):
 
 def allowing_for_work(snapshot: Snapshot, every: Iterable[Finding]) -> list[Finding]:
     """Return the findings without those that work explains. A node that is joining has one finding that says so."""
-    timely = [one for one in _records(snapshot) if one.is_on_time]
+    # Over ssh, another host may have been read after a change began, and the main one before.
+    told = {one for view in current(snapshot).values() if view.mastership for one in view.mastership.work}
+    timely = [one for one in (*_records(snapshot), *(one for one in told if one.kind == "change")) if one.is_on_time]
     kept = []
     for finding in every:
         cause = finding.fields.get("because", finding) if finding.key.startswith("margin") else finding
@@ -56,10 +59,7 @@ def allowing_for_work(snapshot: Snapshot, every: Iterable[Finding]) -> list[Find
 def _explains(work: Work, finding: Finding, snapshot: Snapshot) -> bool:
     key = finding.key
     if work.kind == "change":
-        if key == "node/never-seen":
-            return work.command == "node add" and finding.node == work.node
-        versions = {finding.fields.get(name, work.version) for name in ("version", "loaded")}
-        return key in _VERSIONS and versions <= {work.version, work.version + 1}
+        return _follows_from_change(finding, snapshot, work)
     if work.kind == "join":
         is_about_it = work.node in (finding.node, finding.fields.get("viewer", snapshot.local))
         if key in _UNHEARD:
@@ -69,6 +69,18 @@ def _explains(work: Work, finding: Finding, snapshot: Snapshot) -> bool:
         other_keys = (one.cause is not None and one.cause.code == "other-key" for one in snapshot.nodes)
         return is_about_it and key in _ABSENT and not work.done and not any(other_keys)
     return work.kind == "switchover" and _follows_from_switchover(finding, snapshot, snapshot.node(work.node))
+
+
+def _follows_from_change(finding: Finding, snapshot: Snapshot, change: Work) -> bool:
+    both = {change.version, change.version + 1}
+    if finding.key == "node/never-seen":
+        return change.command == "node add" and finding.node == change.node
+    if finding.key == "configuration.differs":
+        files = (view.configuration for view in snapshot.views if view.configuration)
+        contents = {one.sha256: one.version for one in files if one.file == finding.fields["file"]}
+        return len(contents) == len(both) and {*contents.values()} == both
+    versions = {finding.fields.get(name, change.version) for name in ("version", "loaded")}
+    return finding.key in _VERSIONS and versions <= both
 
 
 def _follows_from_switchover(finding: Finding, snapshot: Snapshot, successor: Node | None) -> bool:
