@@ -94,7 +94,6 @@ class Daemon:
         self._tasks = Tasks(self.core_loop.fail)
         self._event_log = event_log
         self.recent_history = RecentHistory()
-        self.work = PlannedWork()
         self.reporter = Reporter(
             event_log,
             self.recent_history,
@@ -130,6 +129,7 @@ class Daemon:
         pull = self.peer_network.pull
         self.vm_service = VmService(node, paths.state, post_event, pull, lambda: file.now, self.reporter)
         vm_core_loop = self.vm_service.core_loop
+        self.work = PlannedWork(vm_core_loop.is_moving)
         self.guard = GuardLink(paths.guard)
         config = master_config_of(ready.loaded, node)
         self.master = Master(config, post_event, paths.run_file, self.guard, note, vm_core_loop.carry_out, self._tasks)

@@ -125,7 +125,8 @@ def test_a_joining_node_is_no_spare_and_gets_advice_when_it_is_late():
 
 def test_a_drill_and_a_maintenance_give_their_word():
     slot = Slot()
-    slot.answer(Bid(f"{DRILL}1", "ann"), 0)
+    slot.answer(Bid(f"{DRILL}1", "process 99 of ann@n1"), 0)
+    assert slot.work(1)[0].by == "ann@n1"
     assert headline(view_of(during(GAP, SWITCHOVER, *slot.work(1)))).word == "DRILL"
     assert slot.work(60) == ()
     out = during(changed(TWO, maintenance=Maintenance(Stage.OUT), suspended=True), Work("maintenance", TWO, "ann"))
@@ -149,3 +150,16 @@ def test_a_first_start_names_the_missing_voter():
 def test_the_sentence_has_one_but():
     edited = WELL._replace(configuration=WELL.configuration._replace(version=8))
     assert view_of(edited).verdict.reason.count(" but ") == 1
+
+
+@pytest.mark.parametrize(("suspended", "vms_move"), [(False, False), (False, True), (True, False)])
+def test_a_maintenance_that_stands_still_half_way_gets_advice(cluster, suspended, vms_move):
+    node, work = cluster.sim_nodes[ONE], PlannedWork(lambda: vms_move)
+    files, marked = node.state.files, {"maintenance": Maintenance(Stage.OUT), "suspended": suspended}
+    members = tuple(one._replace(**marked) if one.node == TWO else one for one in files.settings.members)
+    state = node.state._replace(files=files._replace(settings=files.settings._replace(members=members)))
+    advised = []
+    for seconds in (0, 9, 10):
+        work.stepped(state, node.clock.read(cluster.timeline.now) + seconds * SECOND, {})
+        advised.append("maintenance n2 --end" in headline(view_of(during(changed(TWO, **marked), *work.shared))).next)
+    assert advised == [False, False, not (suspended or vms_move)]

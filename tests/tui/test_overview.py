@@ -10,6 +10,7 @@ from coroctl.model import NodeStatus
 from coroctl.tui import live_log
 from coroctl.tui.layout import ALL, Heights, share
 from coroctl.tui.messages import ActionEnded
+from coroctl.tui.offers import offers
 from coroctl.tui.presenters import answers, log
 from coroctl.tui.screens.answers_panel import action_words
 from coroctl.tui.screens.log_panel import folded
@@ -198,3 +199,9 @@ async def test_the_result_of_an_action_does_not_outlive_its_facts(tone, later_s,
         assert [one.label for one in app.screen.ended.value] == [""]
         app.show_view(view(changed(ONE, role=None))._replace(now=now))
         assert [one.label for one in app.screen.ended.value] == left
+
+
+@pytest.mark.parametrize("status", [NodeStatus.LEFT, NodeStatus.UNKNOWN])
+def test_confirm_dead_needs_a_node_that_is_known_to_be_offline(status):
+    snapshot = changed(TWO, status=status, role=None, links=(), heard_ms=60_000)
+    assert (ChangeKind.CONFIRM_DEAD in offers(view(snapshot), snapshot.node(TWO))) == (status is NodeStatus.LEFT)

@@ -65,7 +65,7 @@ ROWS = (
         explains=f"{_OFFLINE} token.lost {_RESOURCES}"),
     Row("quorum/corolistener", OUTAGE, f"{_NO_QUORUM}; offline: {{nodes:nodes}}",
         "check power and network of {nodes:nodes}; if the cluster runs there, check that it still lists {viewer};"
-        " if they are gone for good, see coroctl help runbooks on {viewer}",
+        ' if they are gone for good, see "No quorum" in coroctl help runbooks on {viewer}',
         explains=f"{_OFFLINE} token.lost {_RESOURCES}"),
     Row("quorum/bad-file", OUTAGE, _NO_QUORUM, "fix {viewer}'s corosync.conf first: {problem}",
         explains=f"{_APART} token.lost configuration.error {_RESOURCES}"),

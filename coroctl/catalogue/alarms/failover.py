@@ -130,7 +130,7 @@ ROWS = (
         "check systemctl status corolistener; without it {viewer} can neither vote nor be master",
         explains="daemon/unreachable", on=HOST),
     Row("daemon/unreachable", DEGRADED, "{node:node}: {reason}",
-        "on {node:node}: check systemctl status corolistener, the key (coroctl keygen --show), and the firewall"),
+        "on {node:node}: check systemctl status corolistener, then the key (coroctl keygen --show) and the firewall"),
     Row("daemon/old-release", DEGRADED, "corolistener on {node:node} is too old to vote",
         "upgrade coroctl on {node:node}"),
     Row("daemon/maintenance", DEGRADED, "{node:node} is in maintenance, and its corolistener is unreachable",
@@ -148,7 +148,8 @@ ROWS = (
         "when the work is done: coroctl maintenance {node:node word} --end", action="maintenance --end",
         command="maintenance", on=ANY_NODE),
     Row("node.suspended/unfinished", MINOR, "{node:node} is entering or leaving maintenance",
-        "coroctl maintenance shows the progress; if it was interrupted, run the same command again", on=ANY_NODE),
+        "if it is stuck, run coroctl maintenance {node:node word} --end, or without --end to empty the node;"
+        " coroctl maintenance shows the progress", action="maintenance --end", command="maintenance", on=ANY_NODE),
     Row("clock/ahead", MINOR, "the clock of {node:node} is {skew:seconds} ahead of {viewer}'s",
         "check chronyc tracking or timedatectl on both nodes"),
     Row("clock/behind", MINOR, "the clock of {node:node} is {skew:seconds} behind {viewer}'s",

@@ -68,7 +68,8 @@ class Slot:
 
     def work(self, now: float) -> tuple[Work, ...]:
         """Return the drill that has the slot, if one has."""
-        return (Work("drill", by=self._bid.who),) if now < self._until and self._bid.run.startswith(DRILL) else ()
+        by = self._bid.who.rpartition(" of ")[2]  # without the process
+        return (Work("drill", by=by),) if now < self._until and self._bid.run.startswith(DRILL) else ()
 
 
 def standing(answers: Sequence[Rival | None], nodes: int) -> Standing:

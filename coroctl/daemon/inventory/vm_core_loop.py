@@ -133,6 +133,9 @@ class VmCoreLoop:
             return None
         return Known(self.state, facts_of(self._lease, now_us()))
 
+    def is_moving(self) -> bool:
+        return self.state is not None and any(vm.to for vm in self.state.replica.inventory.vms.values())
+
     def inventory_json(self) -> dict[str, Any]:
         known = self.known()
         return inventory_json(*known) if known else {"inventory": None, "recovery": [], "notices": [], "machines": []}

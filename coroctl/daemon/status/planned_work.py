@@ -17,7 +17,7 @@ from coroctl.decision.state import StepContext
 from coroctl.model import ON_TIME_S, NodeId, Stage, Work
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Callable, Iterable, Mapping
 
     from coroctl.daemon.status.node_report import NodeReport
     from coroctl.decision.state import State
@@ -42,7 +42,10 @@ class _Begun(NamedTuple):
 
 
 class PlannedWork:
-    def __init__(self) -> None:
+    def __init__(self, vms_move: Callable[[], bool] = lambda: False) -> None:
+        self._vms_move = vms_move
+        self._progress: tuple[object, int] = None, 0
+        """The state of the configuration and of the VM inventory, and when that last changed."""
         self.shared: tuple[Work, ...] = ()
         """The records that go with this node's heartbeats."""
         self._change: _Begun | None = None
@@ -112,7 +115,17 @@ class PlannedWork:
             if one.maintenance is not None and one.maintenance.stage is not Stage.QUEUED
         }
         tells = ctx.claim.lease_state is LeaseState.HOLDER or self._switchover is not None
-        return [Work("maintenance", node, by) for node, by in self._maintainers.items() if tells][:_MOST_MAINTAINED]
+        going = self._maintainers.keys() - self._stuck(ctx) if tells and self._maintainers else ()
+        return [Work("maintenance", node, self._maintainers[node]) for node in sorted(going)][:_MOST_MAINTAINED]
+
+    def _stuck(self, ctx: StepContext) -> set[NodeId]:
+        """Return the nodes that are half-way into or out of maintenance, if nothing has happened for too long."""
+        settings = ctx.files.settings
+        half_way = {one.node for one in settings.members if one.node in self._maintainers and not one.suspended}
+        state = settings.identity, ctx.vm_status.position
+        if state != self._progress[0] or (half_way and self._vms_move()):
+            self._progress = state, ctx.now
+        return half_way if ctx.now - self._progress[1] >= ON_TIME_S * SECOND else set()
 
 
 def _hands_over_by_choice(ctx: StepContext, reports: Reports) -> bool:
