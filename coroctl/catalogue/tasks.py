@@ -59,7 +59,7 @@ TASKS: Final = (
          ChangeKind.DRILL),
     Task("Priority of {}", "priority {} N", "priority", "priority prefer weight; set change", ChangeKind.PRIORITY),
     Task("Follow or search the log", "log -f", "log", "log journal syslog tail grep message"),
-    Task("Who changed what? Events", "events", "history", "event audit changed; history timeline"),
+    Task("Who changed what? Events", "events", "all-events", "event audit changed; history timeline"),
     Task("Where do the VMs run?", "vms", "machines", "vm vms guest machine; list"),
     Task("Where do the resources run?", "status", "resources", "resource guest; vm vms container service master who"),
     Task("Move the VM {}", "vm move {} NODE", "machine-move", "move migrate; guest", ChangeKind.VM_MOVE),

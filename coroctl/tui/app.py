@@ -155,7 +155,8 @@ class ClusterApp(TerminalApp):
     def _screen_of(self, place: str, node: Node | None) -> Page:
         """Create a screen. Its module is imported only now, so that the first frame comes soon."""
         view, live = self._current.view, self._overview.live_log
-        module = import_module("coroctl.tui.screens." + {"machines": "vms", "problems": "log"}.get(place, place))
+        name = {"machines": "vms", "problems": "log", "failure": "history"}.get(place, place)
+        module = import_module(f"coroctl.tui.screens.{name}")
         match place:
             case "log" | "problems":
                 only = place == "problems" or any(one.only_problems for one in self.screen.query(LogPanel))
@@ -164,8 +165,10 @@ class ClusterApp(TerminalApp):
                 screen = module.AlarmsScreen(view, live)
             case "machines":
                 screen = module.VmsScreen(view, self.cluster, actions=self._acts)
-            case "history":
-                screen = module.HistoryScreen(view, self.cluster, self.follower.look_back)
+            case "history" | "failure":
+                screen = module.HistoryScreen(
+                    view, self.cluster, self.follower.look_back, at_failure=place == "failure"
+                )
             case "what_if":
                 node = node or (self.screen.chosen() if isinstance(self.screen, NodeActing) else None)
                 screen = module.WhatIfScreen(view, self._overview.forecaster, node, actions=self._acts)

@@ -65,9 +65,10 @@ def on_step(incident: Incident, number: int = 0) -> Cursor:
     return Cursor(incident.steps[number].at, incident, incident.steps[number])
 
 
-def initial(incidents: Sequence[Incident]) -> Cursor:
-    """Return the cursor on the newest failure, else on the newest planned change, else on the present."""
-    found = [one for one in incidents if one.severity is not Severity.INFO] or incidents
+def initial(incidents: Sequence[Incident], *, at_failure: bool = False) -> Cursor:
+    """Return the cursor on the newest failure if it is still open or is asked for, else on the newest incident."""
+    failures = [one for one in incidents if one.severity is not Severity.INFO]
+    found = failures if failures and (at_failure or failures[-1].end is None) else incidents
     return on_step(found[-1]) if found else Cursor()
 
 

@@ -20,6 +20,7 @@ from coroctl.tui.messages import Opened, ResourceOpened, ShellWanted, Wanted
 from coroctl.tui.offers import offers, vm_offers
 from coroctl.tui.presenters import resources
 from coroctl.tui.screens.configuration import ConfigurationScreen
+from coroctl.tui.screens.history import HistoryScreen
 from coroctl.tui.screens.page import ActingScreen
 from coroctl.tui.screens.tasks import Item, ScreenKeys, TasksScreen, legend
 from coroctl.tui.screens.vms import VmsScreen
@@ -52,6 +53,7 @@ LEGEND: Final = (
     "[x]       fails in the forecast; a forecast changes nothing",
     "2/2       links up, of all    v7>8  version 7 is loaded, the file has 8",
 )
+_PAST: Final = {"history": "failure", "all_events": "events"}
 _OPEN: Final = Task("{}", words="; open details")
 _OF_MANAGERS: Final = {
     "empty": "standby drain evacuate empty; reboot move migrate service resource switchover failover suspend upgrade",
@@ -76,7 +78,8 @@ class ClusterTasks:
 
     def _keys_elsewhere(self) -> Iterator[tuple[str | None, str]]:
         """Yield the names of other screens' bindings, each with the key to get there and its own."""
-        for place, screen in (("configuration", ConfigurationScreen), ("machines", VmsScreen)):
+        screens = {"history": HistoryScreen, "configuration": ConfigurationScreen, "machines": VmsScreen}
+        for place, screen in screens.items():
             for one in Binding.make_bindings(screen.BINDINGS) if self._keys.key(place) else ():
                 key = self._app.user_keys.get(one.id or "", one.key).partition(",")[0]
                 yield one.id, f"{self._keys.key(place)} {self._app.get_key_display(one.with_key(key))}"
@@ -129,6 +132,8 @@ class ClusterTasks:
         if "{}" in task.title:
             if view is not None:
                 yield from self._of_vms(task, view) if task.change in ON_VMS else self._of_nodes(task, view)
+        elif place in _PAST:
+            yield self._item(task, partial(app.action_open, _PAST[place]))
         elif place in app.places:
             yield self._item(task, partial(app.run_action, f"open({place!r})"))
         elif task.binding == "master":
@@ -155,7 +160,8 @@ class ClusterTasks:
         if task.binding == "ssh":
             return None if self._read_only else self._posting(ShellWanted, node)
         applies = task.binding == "history" or node.status is NodeStatus.JOINED
-        return partial(self._app.action_open, task.binding.replace("-", "_"), node) if applies else None
+        place = task.binding.replace("-", "_")
+        return partial(self._app.action_open, _PAST.get(place, place), node) if applies else None
 
     def _of_vms(self, task: Task, view: View) -> Iterator[Item]:
         nodes = {node for node in {vm.node for vm in self._vms} if task.change in vm_offers(view, node)}

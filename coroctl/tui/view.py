@@ -92,7 +92,7 @@ class Current:
             self.history = self.history._replace(seen_moves=(*self.history.seen_moves, *fresh)[-KEPT:])
 
     def _see(self, found: Iterable[Observation]) -> None:
-        if fresh := tuple(Happening(self.clock(), one.severity, one.text, (), one.recorded, one.code) for one in found):
+        if fresh := tuple(Happening(self.clock(), **one._asdict()) for one in found):
             self.history = self.history._replace(seen=(*self.history.seen, *fresh)[-KEPT:])
 
 

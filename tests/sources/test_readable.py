@@ -40,7 +40,7 @@ WHEN = 1797864984.339
         (
             f'{AT} notice node3 1 changed what="promote of node 2 to 101" request=d9 actor="uid 0 (pid 9) at node3"',
             "node3",
-            "node2 was promoted by root",
+            "node2 was promoted by root on node3",
         ),
         (
             f'{AT} warning node3 5 suspended reason="corosync is not quorate there"',

@@ -8,7 +8,7 @@ import pytest
 
 from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import History, Period, PeriodState, Record, Story
-from coroctl.model import Downtime, Maintenance, NodeStatus, Role, Stage, Work
+from coroctl.model import Configuration, Downtime, Maintenance, NodeStatus, Role, Stage, Work
 from coroctl.sources.feed import Update
 from coroctl.tui.follower import HURRY_S, Follower
 from coroctl.tui.presenters import history, time_lines
@@ -123,8 +123,8 @@ def test_only_an_operators_change_of_priority_is_an_event():
 
 def test_a_switchover_has_the_downtime_that_clients_feel_or_none():
     events = switchover(500, 1, 2, 720)
-    assert recorded(*events) == ["n2 was promoted; switchover, 0.72 s of downtime"]
-    assert recorded(*events[:-1]) == ["n2 was promoted; switchover"]
+    assert recorded(*events) == ["n2 was promoted; switchover, 0.72 s of downtime; by root"]
+    assert recorded(*events[:-1]) == ["n2 was promoted; switchover; by root"]
 
 
 def of_drill(name, *events):
@@ -138,7 +138,7 @@ def test_each_drill_is_one_line_and_hides_no_other_change():
 
     assert recorded(*drill(500), *drill(520), *switchover(535, 1, 3, 900)) == [
         *["drill by root: 2 switchovers, downtime up to 0.72 s"] * 2,
-        "n3 was promoted; switchover, 0.9 s of downtime",
+        "n3 was promoted; switchover, 0.9 s of downtime; by root",
     ]
     assert recorded(*(one for one in drill(500) if one[1] != 2))[-1] == "drill by root", "n2's events are missing"
 
@@ -160,3 +160,26 @@ def test_a_drill_is_named_while_it_runs_and_read_when_it_ends():
     assert not watched.follower._wanted.is_set()
     watched.see(after)
     assert watched.follower._wanted.is_set()
+
+
+def test_a_switchover_names_who_asked_and_where_and_is_not_cut_off():
+    events = change(500, "promote 2", "uid 0 (pid 7) at n3.example.org"), *switchover(500, 1, 2, 720)[1:]
+    assert recorded(*events)[0].endswith("; by root on n3")
+    after = served_by(TWO, changed(ONE, WELL, role=Role.SLAVE), 720)
+    during = after._replace(mastership=after.mastership._replace(work=(Work("switchover", TWO, "root on n3"),)))
+    assert told(Watched().see(WELL, during), 2) == ["switchover from n1 to n2, 0.72 s of downtime;", "by root on n3"]
+
+
+@pytest.mark.parametrize(("digest", "is_recorded"), [("ab", True), ("cd", False)])
+def test_a_new_file_has_the_author_of_the_change_that_made_it_and_no_other(digest, is_recorded):
+    file = Configuration("corosync.conf", 13, 13, digest * 32)
+    record = Record(ONE, 1, NOW - 1, "changed", "notice", *change(13, "suspend 2")[3:])
+    view = Watched().see(WELL, WELL._replace(configuration=file))
+    past = view.history._replace(story=story_of(PAST._replace(records=(record,))))
+    for notes in (history.details(past.seen[-1], past), history.last_change(past, file, NOW)):
+        assert any("n2 was suspended by root" in one.text for one in notes) is is_recorded
+
+
+def test_the_axis_shows_where_a_widened_present_begins():
+    axis, service, *_ = lines(Watched().see(*FAILOVER))
+    assert axis[service.index("╳") + 1 :] == "│  now"

@@ -261,14 +261,15 @@ def _course(lane: Lane, scale: Scale) -> Iterator[Piece]:
 
 
 def _axis(title: str, left: int, scale: Scale, width: int) -> Line:
-    """Return the title, and a rule with the times above the cells in which they begin."""
-    title = neutral(title)
+    """Return the title, and a rule with the times above the cells in which they begin; also where "now" does."""
+    title, present = neutral(title), width - left - scale.width
+    now = "│" + NOW.rjust(present - 1) if present > len(NOW) else NOW
     rule = title + " " + "─" * (width - len(title) - 1)
     for at, label in _ticks(scale):
         column = left + int((at - scale.begin) / scale.cell_s) - len(label) // 2
-        if len(title) + 2 < column < width - len(label) - len(NOW):
+        if len(title) + 2 < column < width - len(label) - len(now):
             rule = rule[:column] + label + rule[column + len(label) :]
-    rule = rule[: max(width - len(NOW), len(title))] + NOW
+    rule = rule[: max(width - len(now), len(title))] + now
     parts = re.findall("─+|[^─]+", rule[len(title) :])
     return (Piece(title, (STRONG,)), *(Piece(part, (LINE if part[0] == "─" else Tone.DIM.value,)) for part in parts))
 

@@ -43,6 +43,7 @@ class Observation(NamedTuple):
     recorded: bool = False
     """Whether corolisteners record this, too (see `history.values.Happening`)."""
     code: str = ""
+    file: str = ""
 
 
 def changes(before: Snapshot | None, after: Snapshot) -> list[Observation]:
@@ -51,7 +52,13 @@ def changes(before: Snapshot | None, after: Snapshot) -> list[Observation]:
     seen = _over_ssh(before, after) if after.views else _between(before, after) if before else _first(after)
     found = ((events.ROWS[code], fields) for code, fields in seen)
     return [
-        Observation(row.severity, fill(row.sentence, fields, names), bool(fields.get("recorded")), row.code)
+        Observation(
+            row.severity,
+            fill(row.sentence, fields, names),
+            bool(fields.get("recorded")),
+            row.code,
+            str(fields.get("identity", "")),
+        )
         for row, fields in found
     ]
 
@@ -116,7 +123,8 @@ def _over_ssh(before: Snapshot | None, after: Snapshot) -> Found:
 
 def _file(old: Configuration | None, new: Configuration | None, node: NodeId | None = None) -> Found:
     if old and new and new.version is not None and (old.version, old.sha256) != (new.version, new.sha256):
-        yield "file-changed", {"file": new.file, "version": new.version, "digest": new.sha256[:12], "node": node}
+        fields = {"file": new.file, "version": new.version, "digest": new.sha256[:12], "node": node}
+        yield "file-changed", {**fields, "identity": f"{new.version}:{new.sha256}"}
 
 
 def _quorum(before: Snapshot, after: Snapshot) -> Found:

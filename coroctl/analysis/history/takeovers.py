@@ -23,7 +23,7 @@ class Takeovers:
     def __init__(self) -> None:
         self._master: NodeId | None = None
         self._former: NodeId | None = None
-        self._is_vacant = False
+        self._is_vacant, self._by = False, ""
         self._unmeasured: Happening | None = None
         """The last line, while it waits for the service's first answer."""
 
@@ -38,11 +38,12 @@ class Takeovers:
         ms = mastership.downtime.ms if mastership.downtime and mastership.downtime.node == master else None
         if is_new:
             self._former, code = before, _code(snapshot, before)
+            self._by = next((one.by for one in mastership.work if one.kind == "switchover"), "")
         elif self._unmeasured is not None and ms is not None:
             code, seen = self._unmeasured.code, tuple(one for one in seen if one is not self._unmeasured)
         else:
             return seen
-        fields = {"node": master, "former": self._former, "seconds": None if ms is None else ms / 1000}
+        fields = {"node": master, "former": self._former, "by": self._by, "seconds": None if ms is None else ms / 1000}
         row, names = events.ROWS[code], {node.nodeid: label(node) for node in snapshot.nodes}
         line = Happening(now, row.severity, fill(row.sentence, fields, names), recorded=True, code=code)
         self._unmeasured = line if ms is None else None

@@ -74,6 +74,8 @@ class Happening(NamedTuple):
     code: str = ""
     """Its row in the catalogue of events, or `OF_INCIDENT`."""
     moves: tuple[Move, ...] = ()
+    file: str = ""
+    """Of a new corosync.conf that this console has seen: ``VERSION:SHA256``."""
 
 
 class PeriodState(Enum):

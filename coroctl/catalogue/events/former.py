@@ -73,7 +73,7 @@ def change_of(what: str) -> dict[str, str | int]:
 
 
 def author_of(actor: str, origin: str) -> str:
-    """Return ``root from 10.1.1.7``: the user as the kernel knew them; their name and origin as they claim."""
+    """Return ``root from 10.1.1.7 on n1``: the user as the kernel knew them; their name and origin as they claim."""
     if actor.startswith("single_copy_after_s at "):
         return "single_copy_after_s"
     user = re.match(r"uid (\d+)", actor)
@@ -81,4 +81,6 @@ def author_of(actor: str, origin: str) -> str:
         return "corolistener" if actor.endswith(" itself") else ""
     who = "root" if user[1] == "0" else f"uid {user[1]}"
     claimed, _, place = origin.partition(" from ")
-    return f"{who} ({origin})" if claimed not in ("", who) else f"{who} from {place}" if place else who
+    who = f"{who} ({origin})" if claimed not in ("", who) else f"{who} from {place}" if place else who
+    node = re.search(r" at ([\d.]+$|[^.]+)", actor)  # an address, or a name without its domain
+    return f"{who} on {node[1]}" if node else who

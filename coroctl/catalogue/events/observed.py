@@ -8,13 +8,13 @@ from coroctl.catalogue.events.recorded import CRITICAL, INFO, OK, WARNING
 from coroctl.catalogue.row import Row
 
 _VOTES: Final = "[: {present} of {expected} votes]"
-_ENDS: Final = "[ to {node:node}][ between {nodes:nodes}]"
+_ENDS: Final = "[ between {nodes:nodes}]"
 _DOWNTIME: Final = "[, {seconds:seconds} of downtime]"
 
 OBSERVED: Final = (
     Row("took-over", INFO, f"{{node:node}} took over from {{former:node}}{_DOWNTIME}"),
     Row("took-over/failover", WARNING, f"failover from {{former:node}} to {{node:node}}{_DOWNTIME}"),
-    Row("took-over/switchover", INFO, f"switchover from {{former:node}} to {{node:node}}{_DOWNTIME}"),
+    Row("took-over/switchover", INFO, f"switchover from {{former:node}} to {{node:node}}{_DOWNTIME}[; by {{by}}]"),
     Row("took-over/drill", INFO, f"drill: switchover to {{node:node}}{_DOWNTIME}"),
     Row("took-over/found", OK, "{node:node} is serving"),
     Row("drill", INFO, "drill[ by {by}][: {count:count switchover}, downtime up to {seconds:seconds}]"),

@@ -12,7 +12,7 @@ from coroctl.analysis.history.values import OF_INCIDENT
 from coroctl.catalogue.events import BOOKKEEPING
 from coroctl.catalogue.row import Severity
 from coroctl.model import NodeStatus
-from coroctl.words import brief, time_of_day
+from coroctl.words import brief, date, lasting, time_of_day
 from coroctl_widgets import Cell, Column, Note, Row, Tone
 
 if TYPE_CHECKING:
@@ -20,12 +20,12 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.history.incidents.values import Clue, Incident
     from coroctl.analysis.history.values import Happening, History
-    from coroctl.model import Snapshot
+    from coroctl.model import Configuration, Snapshot
 
     Shorten: TypeAlias = Callable[[str], str]
 
 DAY_S = 86_400.0
-TALL = 6
+MOST_LINES = 3
 NEAR_S = 15.0
 """A symptom this close to a step of an incident is a part of that incident."""
 SYMPTOMS = frozenset({
@@ -40,6 +40,7 @@ SYMPTOMS = frozenset({
 WARNING, ALARM = Cell("WARNING", Tone.WARN, badge=True), Cell("CRITICAL", Tone.BAD, badge=True)
 _BADGES = {Severity.WARNING: WARNING, Severity.CRITICAL: ALARM}
 COLUMNS = (Column("time", "Time", 15), Column("level", "", 10), Column("what", "Event", 20, grow=1))
+NARROW = (Column("time", "Time", 9), Column("level", "", 6), COLUMNS[-1])
 BRIEF = (Column("time", "", 9), Column("level", "", 10), Column("what", "", 20, grow=1))
 """The columns of the overview's lists."""
 
@@ -50,13 +51,25 @@ class Entry(NamedTuple):
     at: float
     severity: Severity
     text: str
-    is_incident: bool = False
+    stays: bool = False
+    """Whether it is a failure that is still open or has had effects."""
 
 
 def entry(incident: Incident, short: Shorten) -> Entry:
-    from coroctl.analysis.history.incidents.text import renamed, summary  # not for the first frame
+    from coroctl.analysis.history.incidents import text  # not for the first frame
 
-    return Entry(incident.begin, incident.severity, summary(renamed(incident, short)), is_incident=True)
+    said, is_planned = text.summary(text.renamed(incident, short)), incident.severity is Severity.INFO
+    if is_planned:
+        said += text.filled("[; by {by}]", incident.cause.fields)
+    elif incident.end is not None and text.recoveries(incident) and not text.effects(incident):
+        return Entry(incident.begin, incident.severity, f"{said}; over after {lasting(incident.end - incident.begin)}")
+    return Entry(incident.begin, incident.severity, said, stays=not is_planned)
+
+
+def unread(history: History) -> float:
+    """Return when this console last saw an event that is newer than the records; 0 if there is none."""
+    last = next((one.at for one in reversed(history.seen) if one.code != "watching"), 0.0)
+    return last if history.story and last > history.story.past.until else 0.0
 
 
 def _is_symptom(one: Happening) -> bool:
@@ -106,33 +119,31 @@ def entries(history: History, since: float = 0.0, present: Snapshot | None = Non
         for one in incidents
         if one.severity is not Severity.INFO or not _is_of_drill(clue for step in one.steps for clue in step.clues)
     )
-    found = [*lines, *(Entry(one.at, one.severity, one.text, one.code == FAILOVER) for one in rest)]
+    found = [*lines, *(Entry(one.at, one.severity, one.text, one.code in (FAILOVER, "quorum/lost")) for one in rest)]
     return sorted(found, key=lambda one: one.at)
 
 
 def recent(history: History, now: float, snapshot: Snapshot | None = None, most: int = 0, width: int = 0) -> list[Row]:
     """Return the entries of the last day, the newest last, for a list of `most` lines and `width` cells.
 
-    The newest failure always stays in sight. It takes a second line if it is too long; in a tall list every entry does.
+    The newest failure always stays in sight. Long entries are wrapped, at the expense of older ones.
     """
     found = entries(history, now - DAY_S, snapshot)
     room = width - sum(column.width + 2 for column in BRIEF[:-1]) - 2
-    last = next((one for one in reversed(found) if one.is_incident and one.severity is not Severity.INFO), None)
-    if most == 1 and last and found[-1].at - last.at < NEAR_S:
-        found = [last]
+    order = list(reversed(range(len(found))))
+    last = next((place for place in order if found[place].stays), None)
+    if last is not None and (most > 1 or found[-1].at - found[last].at < NEAR_S):
+        order.sort(key=lambda place: place != last)
+    parts, left = {}, most or len(found)
+    for place in order[:left]:
+        if left:
+            for_newest = place == last != len(found) - 1
+            parts[place] = _wrapped(found[place].text, room, min(left - for_newest, most, MOST_LINES))
+            left -= len(parts[place])
     lines: list[tuple[Cell, ...]] = []
-    newest = slice(0, 0)
-    for one in found:
-        has_two = most >= TALL or (one is last and most >= (2 if one is found[-1] else 3))
-        text, *rest = _halves(one.text, room) if has_two else (one.text,)
-        if one is last:
-            newest = slice(len(lines), len(lines) + 1 + len(rest))
-        lines.append(cells(one._replace(text=text), brief(one.at, now)))
+    for place, (text, *rest) in sorted(parts.items()):
+        lines.append(cells(found[place]._replace(text=text), brief(found[place].at, now)))
         lines += [(Cell(""), Cell(""), Cell(more)) for more in rest]
-    if lines[newest] and most > len(lines[newest]) and newest.start < len(lines) - most:
-        below = lines[len(lines[newest]) - most :]
-        is_cut = not below[0][0].text  # The second line of an entry would seem to belong to the failure.
-        lines = [*lines[newest], *below[is_cut:]]
     return [Row(str(number), line) for number, line in enumerate(lines)]
 
 
@@ -142,12 +153,12 @@ def moves(history: History, now: float) -> list[Row]:
     return [Row(str(number), (Cell(brief(one.at, now), Tone.DIM), Cell(one.text))) for number, one in enumerate(found)]
 
 
-def _halves(text: str, width: int) -> tuple[str, ...]:
-    """Return a text in one part or, if it is longer than a positive `width`, in two."""
-    if not 0 < width < len(text):
+def _wrapped(text: str, width: int, most: int) -> tuple[str, ...]:
+    """Return a text in up to `most` lines of a positive `width`, parted at a semicolon if the rest then fits."""
+    if most < 2 or not 0 < width < len(text):
         return (text,)
-    cut = max(text.rfind("; ", 0, width + 1) + 1 or text.rfind(" ", 0, width + 1), 0)
-    return (text[:cut], text[cut + 1 :]) if cut else (text,)
+    cut = text.rfind("; ", max(len(text) - width - 2, 0), width + 1) + 1 or text.rfind(" ", 0, width + 1)
+    return (text[:cut], *_wrapped(text[cut + 1 :], width, most - 1)) if cut > 0 else (text,)
 
 
 def rows(happenings: Sequence[Happening]) -> list[Row]:
@@ -159,11 +170,37 @@ def rows(happenings: Sequence[Happening]) -> list[Row]:
     return [Row(key, cells(one, time.strftime("%b %d %H:%M:%S", time.localtime(one.at)))) for key, one in keys.items()]
 
 
+def narrowed(row: Row, now: float) -> Row:
+    """Return one of `rows` for the columns `NARROW`."""
+    when, level, what = row.cells
+    return Row(row.key, (when._replace(text=brief(when.rank or 0, now)), level._replace(text=level.text[:4]), what))
+
+
 def cells(one: Entry | Happening, when: str) -> tuple[Cell, ...]:
     return Cell(when, Tone.DIM, one.at), _BADGES.get(one.severity, Cell("")), Cell(one.text)
 
 
-def details(one: Happening) -> tuple[Note, ...]:
+def _changes(history: History) -> dict[str, Happening]:
+    """Return the recorded changes of the configuration, the newest last, each by its ``VERSION:DIGEST``."""
+    found = (one for one in history.happenings if one.code.partition("/")[0] == "changed" and one.clues)
+    return {str(one.clues[0].fields.get("configuration")): one for one in found}
+
+
+def _change_to(history: History, file: str) -> Happening | None:
+    return next((one for known, one in _changes(history).items() if file.startswith(known)), None)
+
+
+def last_change(history: History, file: Configuration | None, now: float) -> tuple[Note, ...]:
+    """Return the last change but for bookkeeping, provided that the records lead up to this file."""
+    if history.story is None or file is None:
+        return ()
+    if (last := _change_to(history, f"{file.version}:{file.sha256}")) is None:
+        return (Note("last change: not in the recent events; see coroctl conf history", Tone.DIM),)
+    last = next((one for one in reversed(_changes(history).values()) if one.code not in BOOKKEEPING), last)
+    return (Note(f"last change: {date(last.at, now)}, {last.text}"),)
+
+
+def details(one: Happening, history: History) -> tuple[Note, ...]:
     """Return when something happened, and what the nodes have recorded of it."""
     when = time.strftime("%A, %B %d, %H:%M:%S", time.localtime(one.at))
     head = (
@@ -172,6 +209,8 @@ def details(one: Happening) -> tuple[Note, ...]:
         Note(""),
     )
     each = [Note(line_of([move]).text, label=time_of_day(move.at)) for move in one.moves if len(one.moves) > 1]
+    if change := _change_to(history, one.file):
+        each, one = [Note(change.text)], change
     if one.clues or each:
         return (*head, *each, *map(_logged, sorted(one.clues, key=lambda clue: clue.at)))
     return (*head, Note("No node has recorded details."))

@@ -43,13 +43,14 @@ def summary(view: View, story: Story) -> tuple[Note, ...]:
     since, found = f"since {date(earliest(story), view.now)}", story.incidents
     is_well = view.verdict.state in (State.SERVING, State.QUORATE) and not view.alarms
     alarms = f", {_count(len(view.alarms), 'alarm')}" * bool(view.alarms)
-    now = "All is well now." if is_well else f"Now: {view.verdict.state.value}{alarms}."
+    now = "All is well now." if is_well else f"Now: {view.verdict.word}{alarms}."
     if not found:
         return (Note(f"No incidents {since}. {now}", Tone.STRONG),)
     failures = [one for one in found if one.severity is not Severity.INFO]
     down = text.downtime(*found)
     lacking = "of downtime" if view.snapshot.is_for_corolistener else "without quorum"
-    total = f"; {down} {lacking}" if down else ""
+    earlier = " before this outage" * (view.verdict.word in (State.DOWN.value, State.NO_QUORUM.value))
+    total = f"; {down} {lacking}{earlier}" if down else ""
     effects = (
         _count(len(failures), "failure"),
         _count(len(found) - len(failures), "planned change"),
@@ -69,7 +70,8 @@ def _workload(view: View) -> str:
 def ago(at: float, now: float) -> str:
     """Return a moment and its age. It changes once a minute at most."""
     minutes = int(now - at) // 60
-    return f"{to_the_second(at, now)}, {f'{lasting(minutes * 60)} ago' if minutes > 0 else 'just now'}"
+    age = "1 min" if minutes == 1 else lasting(minutes * 60)
+    return f"{to_the_second(at, now)}, {f'{age} ago' if minutes > 0 else 'just now'}"
 
 
 def position(incidents: Sequence[Incident], number: int) -> tuple[Note, ...]:
@@ -251,6 +253,8 @@ def before(past: History, until: float, now: float) -> list[Row]:
 
 def missing(past: History) -> tuple[Note, ...]:
     """Return the first gap in the records, and how many more there are."""
+    if past.story and history.unread(past):
+        return (Note(f"what has happened since {time_of_day(past.story.past.until)} is not read yet", Tone.WARN),)
     found = history.missing(past)
     return tuple(one._replace(text=one.text + and_more(len(found) - 1)) for one in found[:1])
 

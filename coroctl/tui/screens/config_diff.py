@@ -34,6 +34,7 @@ class Difference(Page):
         self._node = node
         self._cluster = cluster
         self._compared = view
+        self._lines_title = Heading("Line by line")
         self._notes = Notes(id="differing")
         self._annotated_text = AnnotatedText(empty=f"fetching the file from {self._called} ...", id="lines")
 
@@ -48,7 +49,7 @@ class Difference(Page):
     def parts(self) -> ComposeResult:
         yield Heading("Differences")
         yield self._notes
-        yield Heading("Line by line")
+        yield self._lines_title
         yield self._annotated_text
 
     def on_mount(self) -> None:
@@ -62,6 +63,7 @@ class Difference(Page):
             why = node_facts.unavailable(self._compared.snapshot, self._node, error)
             found = Compared((Note(f"the file of {self._called} cannot be compared: {why}", Tone.WARN),))
         self._notes.show_lines(found.notes)
+        self._lines_title.display = bool(found.lines)
         self._annotated_text.set_lines(found.lines, " ")
 
     def _found(self) -> Compared:

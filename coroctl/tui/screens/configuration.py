@@ -9,7 +9,7 @@ from textual import on
 from textual.binding import Binding
 
 from coroctl.model import NodeId
-from coroctl.tui.presenters import config_file, overview
+from coroctl.tui.presenters import config_file, history, overview
 from coroctl.tui.screens.config_diff import Difference
 from coroctl.tui.screens.page import Page
 from coroctl_widgets import AnnotatedText, Heading, LiveTable, Notes
@@ -82,14 +82,15 @@ class ConfigurationScreen(Page):
         elif snapshot.configuration != self._known:
             self._known = snapshot.configuration
             self.run_worker(self._read(snapshot.configuration), exclusive=True)
-        self._summary.show_lines(config_file.summary(snapshot, self._reading))
+        last = history.last_change(view.history, self._known, view.now) if snapshot.is_for_corolistener else ()
+        self._summary.show_lines((*config_file.summary(snapshot, self._reading), *last))
 
     async def _read(self, known: Configuration) -> None:
         reading = await asyncio.to_thread(self._cluster.configuration, known.file)
         self._reading = reading
         self._file.set_lines(config_file.lines(reading), reading.reason or "the file is empty")
         if self._view is not None:
-            self._summary.show_lines(config_file.summary(self._view.snapshot, reading))
+            self.show(self._view)
 
     def action_difference(self) -> None:
         """Compare the file of the node under the cursor with this node's."""

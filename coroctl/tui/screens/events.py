@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from textual import on
 
 from coroctl.tui.presenters import history
-from coroctl.tui.screens.page import Details, Page
+from coroctl.tui.screens.page import WIDE, Details, Page
 from coroctl_widgets import Heading, LiveTable, Notes
 
 if TYPE_CHECKING:
@@ -28,6 +28,7 @@ class EventsScreen(Page):
         super().__init__(view)
         self._at = at
         self._shown: History | None = None
+        self._is_wide = True
         self._events: dict[str, Happening] = {}
         self._missing = Notes(id="missing")
         self._table = LiveTable(history.COLUMNS, empty="no events yet", arranged=True, id="happenings")
@@ -39,19 +40,25 @@ class EventsScreen(Page):
 
     def show(self, view: View) -> None:
         super().show(view)
-        if self._shown is view.history:
+        is_wide = self.app.size.width >= WIDE
+        if self._shown is view.history and is_wide == self._is_wide:
             return
-        first, self._shown = self._shown is None, view.history
+        first, self._shown, self._is_wide = self._shown is None, view.history, is_wide
+        follows = self._table.cursor_key == next(reversed(self._events), None)
         happenings = view.history.happenings
         rows = history.rows(happenings)
         self._events = {row.key: one for row, one in zip(rows, happenings, strict=True)}
         self._missing.show_lines(history.missing(view.history))
-        self._table.set_rows(rows)
+        shown = rows if is_wide else [history.narrowed(row, view.now) for row in rows]
+        self._table.set_table(history.COLUMNS if is_wide else history.NARROW, shown)
         later = (key for key, one in self._events.items() if self._at is not None and one.at >= self._at)
         if first and not self._table.move_to(next(later, "")):
             self._table.action_last()
+        elif follows and rows and not first:
+            self._table.move_to(rows[-1].key)
 
     @on(LiveTable.RowSelected)
     def open_details(self, message: LiveTable.RowSelected) -> None:
-        if message.key in self._events:
-            self.app.push_screen(Details(self._view, "History  ›  Event", history.details(self._events[message.key])))
+        if self._shown is not None and message.key in self._events:
+            notes = history.details(self._events[message.key], self._shown)
+            self.app.push_screen(Details(self._view, "History  ›  Event", notes))

@@ -41,7 +41,7 @@ _NEED_AN_INCIDENT: Final = frozenset({"step", "skip", "choose", "details", "expo
 
 
 class HistoryScreen(Page):
-    """Only keys move the cursor."""
+    """The cursor follows each new reading until the user moves it."""
 
     PLACE = "History"
     IS_PAST = True
@@ -66,14 +66,18 @@ class HistoryScreen(Page):
         Binding("end,G", "now", "Now", show=False, key_display="End", id="now"),
     ]
 
-    def __init__(self, view: View | None, cluster: ClusterAccess, look_back: Callable[[float], None]) -> None:
+    def __init__(
+        self, view: View | None, cluster: ClusterAccess, look_back: Callable[[float], None], *, at_failure: bool = False
+    ) -> None:
         """`look_back` has the history of so many seconds read, which then comes with a view."""
         super().__init__(view)
         self._cluster, self._look_back = cluster, look_back
         self._panels = HistoryPanels()
         self._period_s = PERIODS_S[0]
         self._cursor: Cursor | None = None
-        """None until the history has been read."""
+        """None until the history has been read up to `_awaited`, the last event before the screen was opened."""
+        self._awaited = history.unread(view.history) if view else 0.0
+        self._at_failure, self._has_moved = at_failure, False
         self._shown: object = None
 
     def parts(self) -> ComposeResult:
@@ -94,11 +98,11 @@ class HistoryScreen(Page):
 
     @property
     def _place(self) -> Place:
-        return located(self._cursor or Cursor(), self._incidents)
+        return located(self._cursor, self._incidents) if self._cursor else Place(None, None)
 
     @property
     def _incident(self) -> Incident:
-        return self._incidents[self._place.incident or 0]
+        return self._incidents[-1 if self._place.incident is None else self._place.incident]
 
     @property
     def _short(self) -> Shorten:
@@ -109,8 +113,8 @@ class HistoryScreen(Page):
     def show(self, view: View) -> None:
         """Show what has changed: the history, the present, the cursor, the size, or the minute."""
         had_incidents, self._view = bool(self._incidents), view
-        if self._cursor is None and view.history.story is not None:
-            self._cursor = initial(self._incidents)
+        if not self._has_moved and view.history.story and view.history.story.past.until >= self._awaited:
+            self._cursor = initial(self._incidents, at_failure=self._at_failure)
         super().show(view)
         width, height = self.app.size
         size = (width - (4 if width >= WIDE else 2), height - AROUND)
@@ -144,7 +148,7 @@ class HistoryScreen(Page):
         return super().check_action(action, parameters)
 
     def _move(self, cursor: Cursor) -> None:
-        self._cursor = cursor
+        self._cursor, self._has_moved = cursor, True
         if self._view is not None:
             self.show(self._view)
 
@@ -181,7 +185,7 @@ class HistoryScreen(Page):
         if needed is None:
             self._say_limit()
             return
-        self._cursor = Cursor(at)
+        self._cursor, self._has_moved = Cursor(at), True
         self._set_period(max(needed, self._period_s))
 
     def action_look_back(self, by: int) -> None:
@@ -206,7 +210,7 @@ class HistoryScreen(Page):
             self.show(self._view)
 
     def action_events(self) -> None:
-        self.app.push_screen(EventsScreen(self._view, self._at))
+        self.app.push_screen(EventsScreen(self._view, self._at if self._has_moved else None))
 
     def action_details(self) -> None:
         assert self._view is not None

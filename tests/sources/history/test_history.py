@@ -257,8 +257,8 @@ def test_a_change_is_told_once_with_its_author() -> None:
     )
     by_hand = record(ONE, 70, "changed", what="", configuration="10:ef")
     assert told(*changed, later, by_hand) == [
-        "node3 was suspended by root from 10.1.1.7",
-        "the priority of node2 was set to 101 by uid 1000",
+        "node3 was suspended by root from 10.1.1.7 on node1",
+        "the priority of node2 was set to 101 by uid 1000 on n",
         "corosync.conf was changed to version 10",
     ]
 
@@ -462,11 +462,11 @@ def test_a_real_failover() -> None:
         "node1 rejoins the cluster",
         "corolistener started on node1",
         "node3 was promoted; switchover",
-        "node3 was promoted by root",
+        "node3 was promoted by root on node2",
         "node2 hands over the master role",
         "node3 takes over from node2, after 0.11 s of downtime",
-        "node2 was suspended by root",
-        "node2 was resumed by root",
+        "node2 was suspended by root on node2",
+        "node2 was resumed by root on node2",
     ]
     assert [one.node for one in story.address if one.state is PeriodState.SERVES] == [ONE, TWO, THREE]
 

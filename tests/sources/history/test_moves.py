@@ -216,7 +216,7 @@ def test_emptying_a_node_is_one_line_without_the_guest_that_stayed():
     lines = [one for n in range(100, 601) for one in (task(1, f"qmigrate:{n}"), task(2, f"qmstart:{n}", "OK"))]
     (line,) = story(logged(*lines, task(2, "qmstop:600", "OK"), task(1, "migrateall:", "OK"))).happenings
     assert line.text == "vm:100, vm:101 and 498 more moved from node1 to node2"
-    assert "vm:317 moved from node1 to node2" in [note.text for note in history.details(line)]
+    assert "vm:317 moved from node1 to node2" in [note.text for note in history.details(line, History())]
 
 
 def test_watch_reports_a_long_series_once_a_minute_and_loses_nothing():

@@ -25,6 +25,8 @@ from tests.incidents.logs import Cluster
 from tests.tui import gallery
 from tests.tui.feeds import ByHand, console_of, remembered, shows
 from tests.tui.test_actions import FakeOperator
+from tests.tui.test_one_age import VACANT
+from tests.tui.test_time_lines import view_of
 
 DAY_S = 86_400.0
 STORY = remembered()
@@ -42,7 +44,7 @@ def with_incidents(*incidents):
 
 
 @asynccontextmanager
-async def opened(remember=remembered, size=(120, 40), snapshot=WELL, log="nowhere.log"):
+async def opened(remember=remembered, size=(120, 40), snapshot=WELL, log="nowhere.log", place="failure"):
     """A console on the history screen."""
     feed = ByHand()
     console = console_of(feed, log, clock=lambda: NOW, remember=remember, operator=FakeOperator())
@@ -51,7 +53,7 @@ async def opened(remember=remembered, size=(120, 40), snapshot=WELL, log="nowher
             await pilot.pause()
         feed.say(snapshot)
         await pilot.pause()
-        await pilot.press("h")
+        console.action_open(place)
         await gallery.whole(pilot)
         yield pilot
 
@@ -69,7 +71,7 @@ def test_a_failover_is_one_line_of_the_overview():
     rows = history.recent(History(STORY), NOW)
     during = [row.cells[-1].text for row in rows if FAILOVER.begin - 1 <= row.cells[0].rank <= FAILOVER.begin + 10]
     assert during[0] == text.summary(FAILOVER)
-    assert set(during) <= {text.summary(one) for one in STORY.incidents}
+    assert set(during) <= {history.entry(one, str).text for one in STORY.incidents}
 
 
 def test_what_was_just_seen_shows_at_once_and_not_twice_afterwards():
@@ -308,3 +310,47 @@ async def test_without_incidents_or_without_records_the_screen_says_so():
         await shows(pilot, "no corolistener runs on this node")
         await pilot.press("e")
         await shows(pilot, "watching")
+
+
+async def test_it_follows_the_newest_incident_or_an_open_failure():
+    stories = [with_incidents(FAILOVER)]
+    async with opened(lambda *_: stories[-1], place="history") as pilot:
+        for failure, number in ((FAILOVER._replace(end=LAST.begin), 2), (FAILOVER._replace(end=None), 1)):
+            stories.append(with_incidents(failure, LAST._replace(severity=Severity.INFO)))
+            pilot.app.follower._show_past(stories[-1])
+            await shows(pilot, f"incident {number} of 2")
+
+
+async def test_it_opens_no_old_incident_while_newer_events_are_unread():
+    old = with_incidents(FAILOVER)._replace(past=STORY.past._replace(until=NOW - 60))
+    async with opened(lambda *_: old, snapshot=VACANT, place="history") as pilot:
+        await shows(pilot, "is not read yet")
+        assert not pilot.app.screen.query_one(Steps).display
+
+
+@pytest.mark.parametrize("keys", [("e",), ("colon", *"audit", "enter")])
+async def test_events_open_at_the_newest_and_leave_a_narrow_screen_to_the_text(keys):
+    async with opened(size=(80, 24)) as pilot:
+        await pilot.press(*keys)
+        await shows(pilot, "WARN ")
+        table = pilot.app.screen.query_one("#happenings", LiveTable)
+        assert table.cursor_key == table.rows[-1].key
+
+
+def test_an_age_in_minutes_is_not_given_in_seconds():
+    assert incident.ago(NOW - 97, NOW).endswith(", 1 min ago")
+
+
+def test_a_fault_that_has_healed_without_effects_says_so_and_gives_way():
+    up = Step(FAILOVER.begin + 20, "n1", "link-up", {})
+    story = with_incidents(FAILOVER._replace(steps=(up,), end=up.at, fenced=(), restarted=()))._replace(happenings=())
+    assert told(History(story))[0].endswith("; over after 20 s")
+    seen = tuple(Happening(NOW, Severity.WARNING, code, code=code) for code in ("quorum/lost", "is-offline", "offline"))
+    assert told(History(story, seen=seen[1:]), 2) == ["is-offline", "offline"]
+    assert told(History(STORY, seen=seen), 2) == ["quorum/lost", "offline"]
+
+
+def test_the_total_counts_no_moment_twice_and_says_that_it_lacks_a_running_outage():
+    found = (shifted(FAILOVER._replace(downtime_s=down_s), by) for by, down_s in ((-500, 5), (0, 44), (-2, 36)))
+    story = with_incidents(*found)
+    assert "49 s of downtime before this outage" in incident.summary(view_of(story, VACANT), story)[0].text

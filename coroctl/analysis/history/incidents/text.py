@@ -152,8 +152,12 @@ def _bounded(seconds: float, *, at_most: bool, at_least: bool) -> str:
 
 
 def downtime(*incidents: Incident) -> str:
-    """Return the sum of the known downtimes; empty if there is none."""
-    seconds = sum(one.downtime_s or 0.0 for one in incidents)
+    """Return the total of the known downtimes, in which no moment counts twice; empty if there is none."""
+    ends = (max((step.at for step in one.steps if step.ends_downtime), default=one.begin) for one in incidents)
+    seconds, counted_from = 0.0, float("inf")
+    for end, length in sorted(zip(ends, (one.downtime_s or 0.0 for one in incidents), strict=True), reverse=True):
+        seconds += max(length - max(end - counted_from, 0.0), 0.0)
+        counted_from = min(counted_from, end - length)
     at_most, at_least = any(one.downtime_at_most for one in incidents), any(one.downtime_at_least for one in incidents)
     return _bounded(seconds, at_most=at_most, at_least=at_least) if seconds else ""
 
@@ -164,14 +168,18 @@ def _duration(*steps: Step) -> str:
     return _bounded(seconds, at_most=at_most, at_least=at_least)
 
 
+def recoveries(incident: Incident) -> list[Step]:
+    return [step for step in incident.steps if STEPS[step.code].severity is Severity.OK]
+
+
 def ending(incident: Incident) -> str:
     """Return how the incident ended, or that it has not."""
     if incident.end is None:
         return f"It is not over: {'; '.join(still_open(incident)) or 'the logs do not show its end'}."
-    recoveries = [step for step in incident.steps if STEPS[step.code].severity is Severity.OK]
-    back = [step.node for step in recoveries if step.code == "back"]
+    good = recoveries(incident)
+    back = [step.node for step in good if step.code == "back"]
     masters = [step.node for step in incident.steps if step.code in ("took-over", "master-again", "first-master")]
-    at = max((step.at for step in recoveries if step.code == "back"), default=incident.end)
+    at = max((step.at for step in good if step.code == "back"), default=incident.end)
     fields = {"back": back, "at": at, "master": masters[-1] if masters else ""}
     if back:
         return filled("{back:names} rejoined the cluster at {at:clock}.[ The master was then {master}.]", fields)
@@ -179,8 +187,8 @@ def ending(incident: Incident) -> str:
         return filled("{node} booted at {at:clock}.", {"node": last.node, "at": last.at})
     if incident.severity is Severity.INFO:
         return filled("It ended at {at:clock}.", fields)
-    if recoveries:
-        return filled("It ended at {at:clock}: {last}.", {**fields, "last": _told(recoveries[-1])})
+    if good:
+        return filled("It ended at {at:clock}: {last}.", {**fields, "last": _told(good[-1])})
     return filled("It was last logged at {at:clock}.", fields)
 
 
