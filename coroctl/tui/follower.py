@@ -76,6 +76,7 @@ class Follower:
 
     def look_back(self, period_s: float) -> None:
         """Have the history of so many seconds read, from now on; at once if it is out of date."""
+        self._pause_s = 0.0
         if period_s != self._period_s:
             self._period_s = period_s
             self._changed.set()

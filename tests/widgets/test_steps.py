@@ -30,3 +30,4 @@ async def test_the_selected_step_is_in_sight_and_no_text_commands_the_terminal()
         assert "step 7" in lines[2]
         assert lines[3].strip() == "steps 6-8 of 9"
         assert all(line.isprintable() and cells(line) == widget.size.width for line in lines[:3])
+        assert "━" not in lines[2], "bars give way to the text"

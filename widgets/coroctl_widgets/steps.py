@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 GAP: Final = 2
 MOST_NAME: Final = 16
 LEAST_BARS, MOST_BARS = 10, 60
-"""Cells for the bars. They get a third of a line if the texts need the rest, and none on a line below NARROW."""
-NARROW: Final = 72
+"""Cells for the bars. On a line below WIDE they give way to long texts, and below NARROW there are none."""
+NARROW, WIDE = 72, 100
 
 
 class TimedStep(NamedTuple):
@@ -107,9 +107,9 @@ def _widths(steps: Sequence[TimedStep], width: int) -> Widths:
     time, name, text, offset = (max(cells(neutral(one[part])) for one in steps) for part in range(4))  # type: ignore[arg-type]
     name = min(name, MOST_NAME, width // 8)
     room = width - len(BAR) - time - name - offset - 3 * GAP
-    if width < NARROW or not any(one.bar for one in steps):
+    if width < NARROW or (width < WIDE and text + GAP + LEAST_BARS > room) or not any(one.bar for one in steps):
         return Widths(time, name, max(room, 0), 0, offset)
-    bars = min(max(room - text - GAP, LEAST_BARS if width < 100 else room // 4), MOST_BARS)
+    bars = min(max(room - text - GAP, LEAST_BARS if width < WIDE else room // 4), MOST_BARS)
     return Widths(time, name, room - bars - GAP, bars, offset)
 
 

@@ -173,7 +173,7 @@ def _node(old: Node, new: Node, *, roles_known: bool) -> Found:
 def _links(before: Snapshot, after: Snapshot) -> Found:
     """Yield changes of links between nodes that stayed online: those of a node that goes offline say nothing new."""
     old, new = link_states(before), link_states(after)
-    for code, down, other in (("link/down", new, old), ("link/up", old, new)):
+    for code, (down, other) in (("link/down", (new, old)), ("link/up", (old, new))):
         for link in down.faults:
             if any(one.number == link.number and one.up and one.expected for one in other.between(*link.pair)):
                 yield code, {"link": link.number, "nodes": link.pair}
