@@ -78,8 +78,8 @@ class ClusterTasks:
 
     def _keys_elsewhere(self) -> Iterator[tuple[str | None, str]]:
         """Yield the names of other screens' bindings, each with the key to get there and its own."""
-        screens = {"history": HistoryScreen, "configuration": ConfigurationScreen, "machines": VmsScreen}
-        for place, screen in screens.items():
+        screens = ("history", HistoryScreen), ("configuration", ConfigurationScreen), ("machines", VmsScreen)
+        for place, screen in screens:
             for one in Binding.make_bindings(screen.BINDINGS) if self._keys.key(place) else ():
                 key = self._app.user_keys.get(one.id or "", one.key).partition(",")[0]
                 yield one.id, f"{self._keys.key(place)} {self._app.get_key_display(one.with_key(key))}"
