@@ -17,7 +17,7 @@ DOWN = link(0, TWO)._replace(connected=False)
 
 
 def cells(snapshot: Snapshot) -> list[list[str]]:
-    return [[cell.text.lstrip("·") for cell in row.cells[1:]] for row in matrix(snapshot, 80).rows]
+    return [[cell.text for cell in row.cells[1:]] for row in matrix(snapshot, 80).rows]
 
 
 def test_one_row_has_numbers_the_others_words() -> None:
@@ -79,7 +79,7 @@ def test_of_many_nodes_the_sick_ones_come_first() -> None:
 )
 def test_links_of_this_node(links: tuple[object, ...], status: NodeStatus, text: str, tone: Tone) -> None:
     found = matrix(changed(TWO, links=links, status=status), 80).rows[0].cells[2]
-    assert (found.text.lstrip("·"), found.tone) == (text, tone)
+    assert (found.text, found.tone) == (text, tone)
 
 
 def test_what_is_not_told_is_a_question_and_says_so() -> None:
