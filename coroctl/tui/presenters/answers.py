@@ -30,8 +30,6 @@ if TYPE_CHECKING:
     from coroctl.tui.view import View
     from coroctl_widgets import Cell
 
-SAME_S: Final = 10.0
-"""By how much the logs and this node's corolistener may differ about the time of a takeover."""
 MOST_FAILURES: Final = 8
 _ABSENT: Final = {
     Standing.FENCED: "it was fenced",
@@ -153,7 +151,9 @@ def _takeover(view: View, master: Node) -> str:
 
     steps = ((step, one) for one in story.incidents for step in one.steps if step.code == "took-over")
     step, incident = max(steps, key=lambda pair: pair[0].at, default=(None, None))
-    if not step or not incident or step.node != story.past.name(master.nodeid) or abs(step.at - told.since) > SAME_S:
+    if not step or not incident or step.node != story.past.name(master.nodeid):
+        return ""
+    if abs(step.at - told.since) > band.TAKEOVER_S:
         return ""
     former, is_planned = step.fields["former"], incident.severity is Severity.INFO
     how = f"{'switchover' if is_planned else 'failover'} from {story.past.short(former)} at {date(step.at, view.now)}"

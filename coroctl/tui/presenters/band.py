@@ -21,8 +21,8 @@ FRESH_S: Final = 5.0
 """Older data are called stale. Links are asked for once a second, and the rest comes as events."""
 RECENT_S: Final = 3600.0
 """For so long a failover is mentioned even beside an alarm."""
-TAKEOVER_S: Final = 120.0
-"""A master that has served since about a step of an incident got its role in that incident."""
+TAKEOVER_S: Final = 10.0
+"""By how much the logs and this node's corolistener may differ about the time of a takeover."""
 _TONES: Final = {
     State.SERVING: Tone.GOOD,
     State.QUORATE: Tone.GOOD,
