@@ -49,7 +49,7 @@ SCREENS = {
     "log": "o",
     "node": "escape g j enter",
     "actions": "escape m",
-    "preflight": "escape P",
+    "preflight": "escape g P",
     "palette": "escape colon r e b o o t",
     "keys": "escape question_mark",
 }
@@ -131,7 +131,7 @@ async def _demo() -> None:
             await pilot.pause(3)
             taken["demo-what-if"] = console.export_screenshot(title=title)
             await pilot.resize_terminal(120, 44)
-            await pilot.press("h", "right")
+            await pilot.press("h", "left_square_bracket", "right")
             await pilot.pause(0.5)
             taken["demo-history"] = console.export_screenshot(title=title)
             await pilot.press("escape")
@@ -173,12 +173,12 @@ def _consoles(lab: Lab) -> None:
         lab.start("node1")
         lab.wait("node1=joined")
         network.unplug(lab.plan, lab.plan.ports(lab.plan.node("node3"))[1:])
-        until(lambda: " DOWN " in lab.run(WATCHER, "coroctl", "links"), 30, "a link to go down", every_s=0.5)
+        until(lambda: "1 of node3" in lab.run(WATCHER, "coroctl", "status"), 30, "a link to go down", every_s=0.5)
         for name, shooting in shootings.items():
             _tell(shooting, "cut" if name == "console" else "")
             if name == "console":
                 _save_film(json.loads(_line(shooting)))
-                _tell(shooting, "")
+                _tell(shooting, "until yes: ")
             save(name, json.loads(_line(shooting)))
         for console, ending in (("console", ""), ("console-light", "-light")):
             for name, keys in SCREENS.items():
@@ -224,7 +224,7 @@ def _line(shooting: subprocess.Popen[str]) -> str:
 def _list(lab: Lab) -> None:
     lab.kill("node3")
     lab.wait("node3=left")
-    console = Console(record=True, width=100, file=io.StringIO())
+    console = Console(record=True, width=140, file=io.StringIO())
     console.print("[b]root@node2:~#[/b] coroctl -l", highlight=False)
     console.print(lab.run(WATCHER, "coroctl", "-l"), highlight=False, markup=False, end="")
     console.print("[b]root@node2:~#[/b] coroctl status", highlight=False)

@@ -31,7 +31,7 @@ _SIDES = "the network is partitioned: quorum on {quorate:sides}, but not on {sid
 _REJOIN = "check the switches and firewalls between the sides"
 _FLAPS = "flapping flapping/pair"
 _PAIR = "link {link:int} between {node:node} and {other:node}"
-_OWN_PORT = "on {node:node}: check the interface[ of {local}] (ip -s link), its cable and switch port, and the firewall"
+_OWN_PORT = "on {node:node}: check the interface[ of {local}], then its cable, switch port and firewall (ip -s link)"
 _SAME_FILE = "find out which file is right, and copy it to the other nodes before corosync restarts or reloads"
 _RETRANSMITS = "{viewer} retransmitted {count:int} messages in 10 minutes"
 
