@@ -22,7 +22,7 @@ _FILLER: Final = re.compile(
 )
 _QUESTIONS: Final = frozenset({"why", "who", "what", "when", "which", "where", "is", "was", "did"})
 _MEANT, _RELATED, _BEGUN, _GUESSED = 8, 5, 3, 1
-"""The scores of a word."""
+"""A typed word scores by whether it means a task, is related to it, begins one of its words, or resembles one."""
 
 
 def search(text: str, tasks: Sequence[tuple[Task, str]]) -> list[int]:

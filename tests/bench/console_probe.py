@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
 SETTLE_S, QUIET_S, DEADLINE_S = 8.0, 20.0, 60.0
 FIRST_FRAME = b"History"
-"""A word of the last line."""
+"""The first frame is taken as drawn when this word of its last line arrives."""
 STARTS, STARTED_S, IDLE_S, DRAWN_S = 3, 12.0, 5.0, 0.12
 DOWN, UP = b"\x1b[B", b"\x1b[A"
 

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from coroctl_widgets.line_widget import Line
 
 ROWS: Final = 3
-"""Lines of a large letter."""
+"""A large letter is this many lines high."""
 NARROW, WIDE = 60, 100
 """Below NARROW the answers stand under the badge. From WIDE on the margins have two cells."""
 GAP: Final = 2

@@ -26,7 +26,7 @@ REWORDED: Final = (
 AHEAD_S: Final = 5.0
 MOST_TEXT: Final = 1000
 _MARK: Final = re.compile(r"(?:\S+ +\| )?-- .* --")
-"""A remark of journalctl."""
+"""journalctl puts remarks of its own between the entries, such as ``-- No entries --``."""
 _ROUTINE: Final = re.compile(r"PMTUD link change for|Global data MTU changed|Resetting MTU for link|\) best link: ")
 """What knet logs at every change of a link. Only the log screen shows it."""
 _HOST: Final = re.compile(r"\b(?:host|link|rx|heartbeat): host: (\d+)(?: link: (\d+))?(?= is | has )")

@@ -36,7 +36,7 @@ class Choices(LiveTable):
 
     _searched = ""
     withdrawn: str | None = None
-    """The key of that row."""
+    """The row with this key no longer applies, and is kept only because the cursor is on it."""
 
     def found(self) -> Sequence[Row]:
         """Return the rows that match what the user has typed."""

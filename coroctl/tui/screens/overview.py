@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from coroctl_widgets import Row
 
 FOOT = 2
-"""The note and the keys."""
+"""The last action's note and the keys take a line each."""
 BESIDE = 44
 """Cells that the VMs take from the events."""
 LOOK_S = 5.0

@@ -6,8 +6,9 @@ import operator
 import re
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.placement import INFINITY
 from coroctl.model import Factor, Fitness, ManagedResource
-from coroctl.sources.managers.pacemaker.elements import INFINITY, PROMOTED, has_flag, has_role, option, score
+from coroctl.sources.managers.pacemaker.elements import PROMOTED, has_flag, has_role, option, score
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence

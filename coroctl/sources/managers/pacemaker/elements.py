@@ -5,6 +5,8 @@ from __future__ import annotations
 from datetime import datetime
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from coroctl.analysis.placement import INFINITY
+
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable, Sequence
     from xml.etree.ElementTree import Element
@@ -22,7 +24,6 @@ _UNDER_WAY: Final = {
 """crm_mon shows a pending action in place of the role. The attribute `pending` is only for a monitor."""
 SETTLE_S: Final = 5
 """For this long after an action or a change of the configuration, the next action may not be recorded yet."""
-INFINITY: Final = 1_000_000
 _PENDING: Final = "193"
 """The result of an action that has not ended."""
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING
 
+from coroctl.analysis.placement import INFINITY
 from coroctl.model import Ban
 from coroctl.sources.managers.pacemaker.elements import (
-    INFINITY,
     PROMOTED,
     doing,
     has_flag,

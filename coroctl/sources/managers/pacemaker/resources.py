@@ -5,11 +5,10 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.placement import in_words, obstacles
+from coroctl.analysis.placement import INFINITY, in_words, obstacles
 from coroctl.model import ManagedResource
 from coroctl.sources.managers.pacemaker import instances, placement
 from coroctl.sources.managers.pacemaker.elements import (
-    INFINITY,
     PROMOTED,
     UNPROMOTED,
     Found,
