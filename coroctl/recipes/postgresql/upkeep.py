@@ -1,0 +1,73 @@
+"""What the service does while the primary runs."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.recipes.postgresql import cluster, configuration, files, server, upstream, wal
+from coroctl.recipes.postgresql.archiving import probation
+from coroctl.recipes.postgresql.instance import Instance, PostgresError
+
+if TYPE_CHECKING:
+    from coroctl.recipes.postgresql.archiving.archive import Archive
+    from coroctl.recipes.postgresql.cluster import Cluster, Watch
+    from coroctl.recipes.postgresql.replication_role import ReplicationRole
+    from coroctl.recipes.postgresql.server import Server
+
+_FIRST_UPKEEP_S, _UPKEEP_S = 0.5, 5.0
+
+
+def serve(
+    instance: Instance, watch: Watch, postmaster: Server, known: Cluster, role: ReplicationRole, wal_archive: Archive
+) -> None:
+    """Keep synchronous_standby_names in line with corosync.conf, and the standbys' role and the archive in order.
+
+    A statement that fails is tried again later: that is no reason to shut the clients out.
+    """
+
+    def outdated() -> bool:
+        now = cluster.read(instance)
+        return bool(now.replicas) and configuration.standby_names(now) != configuration.standby_names(known)
+
+    has_checkpoint, complaint, pause_s = False, "", _FIRST_UPKEEP_S
+    timeline = probation.Probation(instance)
+    while postmaster.is_running:
+        try:
+            timeline.end_if_replicated(known.sync)
+            if not has_checkpoint:  # pg_rewind reads the source's timeline from its last checkpoint.
+                server.query(instance, "CHECKPOINT")
+                has_checkpoint = True
+            _enforce(instance, known)
+            if not role.is_in_order():
+                role.put_in_order()
+                print(f"the role {upstream.ROLE} was changed, and has been restored", flush=True)
+            wal_archive.tend()
+            wal.restore_first_segments(instance)
+            complaint = ""
+        except (PostgresError, OSError) as error:
+            if str(error) != complaint:
+                print(complaint := str(error), flush=True)
+        is_woken = watch.until(lambda: not postmaster.is_running or outdated(), pause_s)
+        pause_s = min(1.5 * pause_s, _UPKEEP_S) if probation.lasts(instance) else _UPKEEP_S
+        if is_woken and (now := cluster.read(instance)).replicas:
+            known = now
+            configure(instance, known)
+            server.reload(instance)
+    raise PostgresError(server.EXITED)
+
+
+def configure(instance: Instance, known: Cluster) -> None:
+    if not known.sync:
+        files.write(configuration.asynchronous(instance), "")
+    configuration.write_for_primary(instance, known)
+
+
+def _enforce(instance: Instance, known: Cluster) -> None:
+    """Wait until commits are synchronous again, and let `status` know.
+
+    Backends wait for standbys only once the checkpointer has reloaded. It does that between two checkpoints at the
+    latest, and the first one may have begun before the signal.
+    """
+    if known.sync and configuration.asynchronous(instance).exists():
+        server.query(instance, "CHECKPOINT;\nCHECKPOINT;")
+        files.remove(configuration.asynchronous(instance))
