@@ -1,4 +1,4 @@
-"""Moves the duty to archive WAL with the primary's role. docs/internals/replication.md has the argument.
+"""Moves the duty to archive WAL with the primary's role. docs/internals/postgresql-rules.md has the argument.
 
 A standby marks each segment as archived when it receives it. A new primary therefore queues again, for PostgreSQL's own
 archiver, whatever its predecessor is not known to have archived.

@@ -1,1 +1,1 @@
-"""Makes a restored backup the database of the cluster. docs/internals/replication.md has the argument."""
+"""Makes a restored backup the database of the cluster. docs/internals/postgresql-rules.md has the argument."""
