@@ -24,7 +24,8 @@ from tests.safety import must_hold
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-PROGRAMS = max(Path("/usr/lib/postgresql").glob("*/bin/postgres"), default=Path("/missing/postgres")).parent
+_DEBIANS = max(Path("/usr/lib/postgresql").glob("*/bin/postgres"), default=Path("/missing/postgres")).parent
+PROGRAMS = Path(os.environ.get("POSTGRESQL_BIN") or _DEBIANS)
 USER = "postgres" if os.geteuid() == 0 else pwd.getpwuid(os.geteuid()).pw_name
 WAIT_S = 90
 
