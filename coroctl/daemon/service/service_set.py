@@ -17,6 +17,7 @@ from coroctl.daemon.clock import TooLate, expired
 from coroctl.daemon.service import drop_ins, guard, systemctl, unit_checks
 from coroctl.daemon.service.members import Member, Members, resolve
 from coroctl.daemon.service.settled_units import SettledUnits
+from coroctl.daemon.service.start_limit import start_limit
 from coroctl.daemon.service.stopper import KILL_AGAIN_S, Stopper, is_mount, processes
 from coroctl.daemon.service.systemctl import ANSWER_S, ServiceError, Unit
 from coroctl.daemon.service.unit_checks import Fault, Problem
@@ -174,7 +175,7 @@ class ServiceSet:
         """
         ends = self._ends
         try:
-            async with asyncio.timeout(timeout_s):
+            async with start_limit(lambda: self.found.names, timeout_s):
                 await self._clear_the_way()
                 self._expected, self._stopper.stuck = set(self.found.names), {}
                 for name in self.found.listed:

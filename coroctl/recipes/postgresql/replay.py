@@ -58,7 +58,7 @@ def reported(instance: Instance, notify: Callable[[str], None]) -> Iterator[None
     def report() -> None:
         while not ended.wait(_LOOK_S):
             if not progress.still_s():
-                notify(f"STATUS=Replaying WAL (coroctl-progress={time.monotonic():.1f})")
+                notify(f"STATUS=Replaying WAL (coroctl-progress={time.monotonic():.3f})")
         notify("STATUS=")
 
     threading.Thread(target=report, daemon=True).start()

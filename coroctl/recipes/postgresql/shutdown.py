@@ -1,44 +1,110 @@
-"""Shuts the primary down without keeping its successor waiting."""
+"""Shuts the primary down without waiting for slow consumers of its WAL (docs/internals/postgresql-rules.md)."""
 
 from __future__ import annotations
 
+import math
+import os
 import signal
+import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import server
+from coroctl.recipes.postgresql import server, upstream
 from coroctl.recipes.postgresql.archiving import archive
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from coroctl.recipes.postgresql.cluster import Watch
     from coroctl.recipes.postgresql.server import Server
 
-_BACKLOG_S, _LAST_FILE_S = 1.0, 10.0
-"""How long a shutdown waits for all files to be archived, and then for the one that is under way."""
+_LOOK_S = 0.1
+_CHECKPOINTS_S, _QUICK_CHECKPOINT_S = 60.0, 0.3
+_CATCH_UP_S = 6.0
+"""A standby that corolistener takes for caught up can be this far behind."""
+_GRACE_S = 1.0
+_LAST_FILE_S = 10.0
+"""An archiver that is ended can leave half a file, which would block the archive."""
+_STANDBYS = """\
+SELECT pid, flush_lsn >= '{lsn}' FROM pg_stat_replication
+WHERE application_name ~ '^coroctl_[0-9]+$' AND flush_lsn IS NOT NULL ORDER BY flush_lsn DESC
+"""
+
+
+def stop(instance: Instance, watch: Watch, postmaster: Server, *, is_planned: bool) -> None:
+    """Shut the server down. A planned stop does most of its writing and waiting while clients are still served."""
+    awaited = _prepare(instance) if is_planned else set()
+    awaited = awaited or {pid for pid, title in _senders(instance).items() if f" {upstream.ROLE} " in title}
+    postmaster.send(signal.SIGINT)
+    if watch.until(lambda: not postmaster.is_running, _GRACE_S, every_s=_LOOK_S):
+        return
+    _deliver_checkpoint(instance, postmaster, awaited)
+    if postmaster.is_running:
+        archive.leave_to_successor(instance)
+        watch.until(lambda: not postmaster.is_running, _LAST_FILE_S, every_s=_LOOK_S)
+        postmaster.send(signal.SIGQUIT)
+
+
+def _prepare(instance: Instance) -> set[int]:
+    """Return the walsenders of the possible successors; none if the server does not tell."""
+    end, awaited = time.monotonic() + _CHECKPOINTS_S, set[int]()
+    with suppress(PostgresError):
+        _write_buffers(instance, end)
+        awaited = _keeping_up(instance)
+        _write_buffers(instance, end)
+    return awaited
+
+
+def _write_buffers(instance: Instance, end: float) -> None:
+    """Repeat checkpoints while they get much shorter. Each writes what the clients have changed during the last."""
+    before_s = math.inf
+    while (began := time.monotonic()) < end:
+        with suppress(PostgresError):
+            server.query(instance, f"SET statement_timeout = '{math.ceil(end - began)}s';\nCHECKPOINT;")
+        if not _QUICK_CHECKPOINT_S < (took_s := time.monotonic() - began) < before_s / 2:
+            return
+        before_s = took_s
+
+
+def _keeping_up(instance: Instance) -> set[int]:
+    """Return the walsenders of the standbys that soon have the WAL written so far, or else that of the foremost one."""
+    question = _STANDBYS.format(lsn=server.query(instance, "SELECT pg_current_wal_flush_lsn()"))
+    end = time.monotonic() + _CATCH_UP_S
+    while True:
+        rows = [row.split("|") for row in server.query(instance, question).splitlines()]
+        current = [row for row in rows if row[1] == "t"]
+        if current == rows or time.monotonic() > end:
+            return {int(pid) for pid, _ in current or rows[:1]}
+        time.sleep(_LOOK_S)
+
+
+def _deliver_checkpoint(instance: Instance, postmaster: Server, awaited: set[int]) -> None:
+    """Return when the shutdown checkpoint is written and no walsender is left. End those that nobody waits for."""
+    end, named = math.inf, set[int]()
+    while postmaster.is_running:
+        senders = _senders(instance)
+        if instance.control_data()["Database cluster state"] != "shut down":
+            awaited = awaited & senders.keys()  # One that has ended by now has delivered nothing.
+        elif not senders:
+            return
+        elif awaited - senders.keys():
+            end = min(end, time.monotonic() + _CATCH_UP_S)
+        for pid in senders.keys() - (awaited if time.monotonic() < end else set()):
+            if pid not in named:
+                named.add(pid)
+                print(f"the shutdown does not wait for process {pid} ({plain(senders[pid])})", flush=True)
+            with suppress(ProcessLookupError):  # It takes a second signal if its last message blocks, too.
+                os.kill(pid, signal.SIGTERM)
+        time.sleep(_LOOK_S)
+
+
+def _senders(instance: Instance) -> dict[int, str]:
+    return {pid: title.strip("\0 ") for pid, title in server.processes(instance).items() if ": walsender" in title}
 
 
 def prepare(instance: Instance) -> None:
-    """Do most of the shutdown's writing while clients are still served."""
-    with suppress(PostgresError):
-        server.query(instance, "SET statement_timeout = '30s';\nCHECKPOINT;")
+    del instance
 
 
 def without_backlog(instance: Instance, watch: Watch, postmaster: Server) -> None:
-    """Shut the server down. It would keep the clients waiting until all WAL is archived; the successor does that."""
-
-    def has_ended() -> bool:
-        return not postmaster.is_running
-
-    def only_archives() -> bool:
-        """The shutdown checkpoint is written, and the standbys have it."""
-        sends = any(": walsender" in title for title in server.processes(instance).values())
-        return not sends and instance.control_data()["Database cluster state"] == "shut down"
-
-    postmaster.send(signal.SIGINT)
-    watch.until(has_ended, _BACKLOG_S)
-    watch.until(lambda: has_ended() or only_archives(), float("inf"), every_s=0.2)
-    if not has_ended():
-        archive.leave_to_successor(instance)
-        watch.until(has_ended, _LAST_FILE_S)
-        postmaster.send(signal.SIGQUIT)
+    stop(instance, watch, postmaster, is_planned=True)
