@@ -80,7 +80,7 @@ class RoleOutcome:
     def steps(self, *, loaded: bool) -> Iterator[str]:
         """Describe the present stage of the role's move. `loaded`: whether a node has loaded the change."""
         snapshot, best = self.status.snapshot, self._best()
-        if loaded and not self._is_left() and best and self._lags(best) and self.missing():
+        if loaded and not (self._is_left() or self.is_stopping) and best and self._lags(best) and self.missing():
             yield f"waiting for the replica on {label(best)} to catch up"
         if loaded and self._former is not None and self._master is None:
             yield f"{named(snapshot, self._former)} has stepped down"
@@ -95,6 +95,12 @@ class RoleOutcome:
         """Whether a new master's service has yet to answer. A corolistener of an earlier release never tells."""
         tells = any(node.has_served for node in self.status.snapshot.nodes)
         return tells and self._is_new_master() and self.status.mastership.downtime is None
+
+    @property
+    def is_stopping(self) -> bool:
+        """Whether the former master has begun to hand over, and so may no longer serve."""
+        work = (one for one in self.status.mastership.work if one.kind == "switchover" and not one.done)
+        return not self._is_left() and any(one.node != self._master for one in work)
 
     @property
     def has_moved(self) -> bool:
@@ -161,6 +167,8 @@ class RoleOutcome:
         node, text = self.status.snapshot.node(nodeid), f"{named(self.status.snapshot, nodeid)} is not master yet"
         if node is None:
             return text
+        if self.is_stopping and self._master is not None:
+            return f"{text} ({named(self.status.snapshot, self._master)} is still stopping its service)"
         if self._lags(node) and self._master is not None:
             return f"{text} (the switchover follows when its replica has caught up)"
         reason = f" ({node.reason})" if node.reason else ""

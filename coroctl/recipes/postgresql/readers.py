@@ -3,12 +3,22 @@
 from __future__ import annotations
 
 import re
+import time
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import replay, server, wal
-from coroctl.recipes.postgresql.instance import Instance, PostgresError
+from coroctl.recipes.postgresql import cluster, replay, server, wal
+from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
 from coroctl.words import plain
 
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.recipes.postgresql.source import Source
+
+_LOOK_S = 0.2
+_STREAMED_TIMELINE = "SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming'"
+_STANDBYS = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND sync_state = 'quorum'"
 _REPLAY = """\
 SELECT pid, pg_last_wal_replay_lsn(), CASE WHEN pg_is_wal_replay_paused() THEN 'pause'
     WHEN wait_event_type IN ('Lock', 'BufferPin') THEN wait_event_type ELSE wait_event END
@@ -36,17 +46,35 @@ _IN_RECORD = {
 }
 
 
-def make_way(instance: Instance, why: str) -> None:
+def wait_streaming(source: Source, sync: int, timeout_s: float) -> bool:
+    """Return whether this standby streams the master's timeline in time. It must replay all its WAL before it can."""
+    instance, watch, end = source.instance, source.watch, time.monotonic() + timeout_s
+
+    def commits_wait() -> bool:
+        login = f"{server.SESSION} {server.AS_WAL_SENDER}"
+        return int(source.run("psql", "--dbname", *PSQL, f"--command={_STANDBYS}", login=login).split()[-1]) < sync
+
+    while time.monotonic() < end and not watch.until(lambda: cluster.read(instance).master != source.master, _LOOK_S):
+        if server.pid_file(instance).status != "ready":
+            continue
+        with suppress(PostgresError):
+            if server.query(instance, _STREAMED_TIMELINE) == str(wal.known_timelines(instance)[0]):
+                return True
+            make_way(instance, f"commits on {source.master.name} wait for this standby", commits_wait)
+    return False
+
+
+def make_way(instance: Instance, why: str, is_due: Callable[[], bool] = lambda: True) -> None:
     """Resume a paused replay, or end the sessions that it waits for now. Call this for as long as `why` holds.
 
     Lowering max_standby_streaming_delay would not do: a replay that waits does not reload its settings.
     """
     with suppress(PostgresError, OSError):  # The server is not open yet, or no longer in recovery.
         startup, lsn, wait = (server.query(instance, _REPLAY) or "||").split("|")
-        if wait == "pause":
+        if wait == "pause" and is_due():
             server.query(instance, "SELECT pg_wal_replay_resume()")
             print(f"resumed the paused WAL replay: {why}", flush=True)
-        elif wait in _IN_THE_WAY:
+        elif wait in _IN_THE_WAY and is_due():
             record = _next_record(instance, int(startup), lsn)
             name = server.query(instance, f"SELECT datname FROM pg_database WHERE oid = {record['database']}")  # noqa: S608
             statement = f"{_END} ({_IN_THE_WAY[wait]})".format(startup=startup, lsn=lsn, **record)

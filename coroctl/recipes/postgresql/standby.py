@@ -6,7 +6,18 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import cluster, configuration, files, rebuild, report, server, timelines, upstream, wal
+from coroctl.recipes.postgresql import (
+    cluster,
+    configuration,
+    files,
+    readers,
+    rebuild,
+    report,
+    server,
+    timelines,
+    upstream,
+    wal,
+)
 from coroctl.recipes.postgresql.archiving import archive_record
 from coroctl.recipes.postgresql.cluster import Cluster, Master, Superseded, Watch
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
@@ -43,6 +54,7 @@ class Standby:
         self._watch = watch
         self._postmaster = postmaster
         self._following: Master | None = None
+        self._streams = False
         self._tip: Tip | None = None
         """The end of the WAL, once it is read; it stands still until the walreceiver is connected."""
         self._pause_s = _FIRST_PAUSE_S
@@ -80,13 +92,17 @@ class Standby:
         source = Source(self._instance, self._watch, master)
         if master == self._following and not requested and server.receivers(self._instance):
             self._fetch_archive_record(source)
-            return _CHECK_S
-        self._following = None
+            return self._wait_streaming(source, known)
+        self._following, self._streams = None, False
         with upstream.locked(self._instance):
             upstream.require_term(self._instance, master.term)
             upstream.disconnect(self._instance)
         why = "an operator has asked for it" if requested else self._unusable() or self._follow(source, known.nodeid)
-        return self._copy(source, why) if why else _CHECK_S
+        return self._copy(source, why) if why else self._wait_streaming(source, known)
+
+    def _wait_streaming(self, source: Source, known: Cluster) -> float:
+        self._streams = self._streams or readers.wait_streaming(source, known.sync, _CHECK_S)
+        return _CHECK_S if self._streams else 0
 
     def _fetch_archive_record(self, source: Source) -> None:
         """A master can begin to archive only with a restart, and so on a new timeline."""

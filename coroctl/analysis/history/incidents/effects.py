@@ -79,7 +79,7 @@ class Effects:
         if case is None:
             self.without_case.append(effect)
             return
-        said = self._facts.find("lease-lost hand-over", gap.former, gap.begin - RECENT_S, effect.at)[-1:]
+        said = self._facts.find("lease-lost hand-over", gap.former, self._left_at(gap) - RECENT_S, effect.at)[-1:]
         case.effects += [_with_useless_time(effect, gap, case), *said]
         if not said and gap.former and gap.measured and effect.at - gap.begin > HAND_OVER_S:
             case.effects.append(Fact(gap.begin, "last-heard", gap.former, effect.observer, {}))
@@ -105,7 +105,8 @@ class Effects:
     def _cause_of(self, gap: Gap) -> Case | None:
         at, successor = gap.begin, gap.successor.node if gap.successor else ""
         is_orderly, over = self._is_orderly(gap), gap.successor.at + TOGETHER_S if gap.successor else inf
-        near = [one for one in self._begun(at - FOLLOWS_S, at + DETECTION_S) if one.end >= at - RECENT_S]
+        left_at = self._left_at(gap)
+        near = [one for one in self._begun(left_at - FOLLOWS_S, at + DETECTION_S) if one.end >= left_at - RECENT_S]
         ended = self._ends[bisect_left(self._ends, at - RECENT_S, key=END) : bisect_right(self._ends, at, key=END)]
         relevant = [one for one in near if one.cause.code not in ("network/token", "clock-step")]
         if is_orderly:  # a later fault does not make it a failover
@@ -131,7 +132,13 @@ class Effects:
         return not gap.former or brief or bool(self._hand_overs(gap, until))
 
     def _hand_overs(self, gap: Gap, until: float) -> list[Fact]:
-        return self._facts.find("hand-over", gap.former, gap.begin - 60, until)
+        return self._facts.find("hand-over", gap.former, min(self._left_at(gap), gap.begin - 60), until)
+
+    def _left_at(self, gap: Gap) -> float:
+        """Return when the former master began a hand-over that it has completed, however slowly its service stopped."""
+        last = self._facts.last("hand-over master lease-lost daemon-started", gap.former, gap.begin)
+        ended = last and last.kind == "hand-over" and self._facts.first("address-down", gap.former, last.at)
+        return last.at if last and ended and abs(ended.at - gap.begin) < RECENT_S else gap.begin
 
     def _lease_cause(self, gap: Gap, until: float) -> Finding:
         if handed := self._hand_overs(gap, until):
