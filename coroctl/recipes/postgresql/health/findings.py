@@ -26,8 +26,8 @@ LASTING_S: dict[str, float] = {
     Kind.UNINSPECTED: EVERY_S,  # The node, or the master, is busy for a moment.
 }
 """For how long a finding must last before it is reported."""
-_TEXT_MAX = 200
-"""A node can have eight kinds at once, and corolistener reads 2000 characters."""
+_TEXT_MAX, _ALL_TEXTS_MAX = 200, 1500
+"""corolistener reads 2000 characters, including the kinds and the position."""
 
 
 class _Late(Exception):
@@ -53,6 +53,7 @@ def current(instance: Instance, now: float | None = None) -> dict[str, str]:
         texts = _inspect(instance, known)
         if Kind.UNINSPECTED in texts:  # nothing is known to be repaired
             texts = {**last.texts, **texts}
+        texts = {kind: _line(text, min(_TEXT_MAX, _ALL_TEXTS_MAX // len(texts))) for kind, text in texts.items()}
         last = _Record(subject, now, texts, {kind: last.since.get(kind, now) for kind in texts})
         try:
             files.write(path, json.dumps(last._asdict()))
@@ -69,12 +70,12 @@ def _inspect(instance: Instance, known: Cluster) -> dict[str, str]:
                 found.setdefault(kind, []).append(text)
     except Exception as error:  # noqa: BLE001 - a switchover needs the position, whatever has failed here
         found[Kind.UNINSPECTED] = [str(error) or repr(error)]
-    return {kind: _line("; ".join(texts)) for kind, texts in found.items()}
+    return {kind: "; ".join(texts) for kind, texts in found.items()}
 
 
-def _line(text: str) -> str:
+def _line(text: str, limit: int) -> str:
     text = "".join(one if one.isprintable() else "?" for one in text)
-    return text if len(text) <= _TEXT_MAX else f"{text[: _TEXT_MAX - 3]}..."
+    return text if len(text) <= limit else f"{text[: limit - 3]}..."
 
 
 @contextmanager

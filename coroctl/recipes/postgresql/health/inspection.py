@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.recipes.postgresql import configuration, server, upstream
 from coroctl.recipes.postgresql.archiving import archive, archive_record, probation
-from coroctl.recipes.postgresql.health import trial_start
+from coroctl.recipes.postgresql.health import data_scan, room, trial_start
 from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
 
 if TYPE_CHECKING:
@@ -25,6 +25,9 @@ class Kind(StrEnum):
     UNINSPECTED = "uninspected"
     LOCKED_OUT = "locked-out"
     UNSAFE_COMMITS = "unsafe-commits"
+    WOULD_NOT_REJOIN = "would-not-rejoin"
+    LOW_SPACE = "low-space"
+    NO_ROOM_FOR_COPY = "no-room-for-copy"
     ARCHIVE_GAP = "archive-gap"
     ARCHIVE_BACKLOG = "archive-backlog"
     ARCHIVE_STALLED = "archive-stalled"
@@ -59,6 +62,8 @@ SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings,
         FROM pg_db_role_setting LEFT JOIN pg_roles ON pg_roles.oid = setrole
             LEFT JOIN pg_database ON pg_database.oid = setdatabase, unnest(setconfig) one
         WHERE starts_with(one, 'synchronous_commit=') ORDER BY 1) AS commit_modes,
+    ARRAY(SELECT ARRAY[quote_ident(subname), quote_ident(datname), subsynccommit] FROM pg_subscription
+        JOIN pg_database ON pg_database.oid = subdbid WHERE subenabled ORDER BY 1) AS subscriptions,
     ARRAY(SELECT slot_name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1) AS slots,
     ARRAY(SELECT spcname FROM pg_tablespace WHERE NOT starts_with(spcname, 'pg_') ORDER BY 1) AS tablespaces,
     pg_size_bytes(current_setting('wal_keep_size')) / (pg_control_init()).bytes_per_wal_segment AS kept_segments,
@@ -77,6 +82,8 @@ class _Facts(NamedTuple):
     open_to_standbys: list[str]
     commit_modes: list[tuple[str, str]]
     """For whom ALTER ROLE or ALTER DATABASE has set synchronous_commit, and to what."""
+    subscriptions: list[tuple[str, str, str]]
+    """The name, the database and the synchronous_commit of each enabled one."""
     slots: list[str]
     tablespaces: list[str]
     kept_segments: int
@@ -86,6 +93,7 @@ class _Facts(NamedTuple):
 
 def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
     """Yield all findings. Raises PostgresError or OSError if it cannot look."""
+    yield from ((Kind.LOW_SPACE, text) for text in room.nearly_full(instance))
     try:
         facts = _Facts(**json.loads(server.query(instance, _FACTS.format(files=_FILES, role=upstream.ROLE))))
     except PostgresError:
@@ -109,6 +117,18 @@ def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
         yield from _archive(instance, facts)
     elif known.master:
         yield from _beside_master(instance, facts, known.master, known.nodeid)
+    yield from _rejoining(instance, facts, known)
+
+
+def _rejoining(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[Finding]:
+    """While the other standbys stream, a copy takes two WAL senders and a slot."""
+    for name, needed in (("max_wal_senders", len(known.replicas)), ("max_replication_slots", len(known.replicas))):
+        if (value := facts.settings.get(name, "10")).isdecimal() and int(value) < needed:
+            yield Kind.WOULD_NOT_REJOIN, f"{name} is {value}, but must be at least {needed}"
+    scan = data_scan.advance(instance)
+    yield from ((Kind.WOULD_NOT_REJOIN, text) for text in data_scan.obstacles(instance, scan))
+    if why := room.lack_for_copy(instance, sum(scan.sizes), scan.entries):
+        yield Kind.NO_ROOM_FOR_COPY, why
 
 
 def _prepared_transactions(instance: Instance) -> Iterator[Finding]:
@@ -126,6 +146,10 @@ def _unsafe_commits(facts: _Facts, known: Cluster) -> Iterator[str]:
     for whom, mode in modes:
         if known.sync and mode.lower() not in _DURABLE:
             yield f"synchronous_commit is {mode} for {whom or 'all roles'}"
+    for name, database, mode in facts.subscriptions * known.is_master:
+        if known.sync and mode.lower() not in _DURABLE:
+            remedy = f"ALTER SUBSCRIPTION {name} SET (synchronous_commit = on)"
+            yield f"a subscription in the database {database} confirms rows too early: {remedy}"
     for name in ("fsync", "full_page_writes"):
         if (value := facts.settings.get(name, "on")).lower() not in _DURABLE:
             yield f"{name} is {value}: ALTER SYSTEM RESET {name}"

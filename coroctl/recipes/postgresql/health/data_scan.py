@@ -1,0 +1,120 @@
+"""Finds the files on which pg_rewind or pg_basebackup would fail, with this node at either end, and measures the data.
+
+Every scan examines the top level, all directories and links, and what it has objected to. The other files take turns.
+"""
+# ruff: noqa: PTH110, PTH114, PTH116 - pathlib would double the time.
+
+from __future__ import annotations
+
+import errno
+import json
+import os
+import stat
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.recipes.postgresql import files, own_files
+from coroctl.words import plain
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from coroctl.recipes.postgresql.instance import Instance
+
+FILES_PER_TURN = 2000
+_LONGEST_TAR_NAME = 99
+_NOT_COPIED = ("pg_dynshmem/", "pg_notify/", "pg_replslot/", "pg_serial/", "pg_snapshots/", "pg_stat_tmp/",
+               "pg_subtrans/", "base/pgsql_tmp/")  # fmt: skip
+
+
+class Scan(NamedTuple):
+    faults: Mapping[str, str] = {}
+    """What is wrong with each path in the data directory."""
+    sizes: tuple[int, ...] = ()
+    """The bytes of relations that each turn has found."""
+    entries: int = 0
+    next_turn: int = 0
+
+
+def advance(instance: Instance) -> Scan:
+    """Take the next turn, and return all that is known."""
+    record, last = instance.runtime / "scan", Scan()
+    with suppress(ValueError, TypeError):
+        last = Scan(**json.loads(files.read(record)))
+    turn, faults, size, count = last.next_turn, {}, 0, 0
+    for count, (name, is_ordinary, is_own) in enumerate(_walk(instance.data), start=1):
+        has_turn = count // FILES_PER_TURN == turn
+        if has_turn or not is_ordinary or name in last.faults:
+            fault, length = _examine(f"{instance.data}/{name}", name, is_own=is_own)
+            size += length if has_turn and name.startswith("base/") else 0
+            if fault and len(faults) < FILES_PER_TURN:
+                faults[name] = fault
+    turns = count // FILES_PER_TURN + 1
+    scan = Scan(faults, (*last.sizes[:turn], size, *last.sizes[turn + 1 : turns]), count, min(turn + 1, turns) % turns)
+    files.write(record, json.dumps(scan._asdict()))
+    return scan
+
+
+def obstacles(instance: Instance, scan: Scan) -> Iterator[str]:
+    for name, fault in sorted(scan.faults.items()):
+        yield f"{plain(str(instance.data / name))} {fault}"
+    for folder in (instance.data.parent, instance.state):
+        if not os.access(folder, os.R_OK | os.W_OK):
+            yield f"{folder} is not writable"
+    if instance.data.stat().st_dev != instance.state.stat().st_dev:
+        yield f"{instance.data} is not on the file system of {instance.state}"
+
+
+def _walk(data: Path) -> Iterator[tuple[str, bool, bool]]:
+    """Yield each name, whether it is a plain file below the top level, and whether it is the node's own."""
+    for path in data.iterdir():
+        is_own = not own_files.is_the_databases(path)
+        yield path.name, False, is_own
+        folders = [path.name] if path.name != "pg_tblspc" else []  # Tablespaces have their own alarm.
+        for folder in folders:  # pg_rewind follows links on the master.
+            with suppress(FileNotFoundError, NotADirectoryError, PermissionError):  # `_examine` judges these.
+                for entry in () if _is_loop(f"{data}/{folder}") else os.scandir(data / folder):
+                    name, is_file = f"{folder}/{entry.name}", entry.is_file(follow_symlinks=False)
+                    yield name, is_file, is_own
+                    if not is_file:
+                        folders.append(name)
+
+
+def _is_loop(path: str) -> bool:
+    try:
+        return Path(path).is_symlink() and any(above.samefile(path) for above in Path(path).parents)
+    except OSError as error:
+        return error.errno == errno.ELOOP
+
+
+def _examine(path: str, name: str, *, is_own: bool) -> tuple[str, int]:
+    """Return what is wrong with a file, and the space that it takes. Both tools pass over a file that has vanished."""
+    try:
+        found = os.stat(path)
+        if name.startswith(_NOT_COPIED) and not stat.S_ISDIR(found.st_mode):
+            return "", 0
+        fault = _fault(path, name, found.st_mode, is_own=is_own)
+    except FileNotFoundError:
+        return "", 0
+    except OSError as error:
+        return f"is not readable ({error.strerror})", 0
+    return fault if fault and os.path.exists(path) else "", found.st_blocks * 512
+
+
+def _fault(path: str, name: str, mode: int, *, is_own: bool) -> str:
+    """A rewind does not write to the node's own files, but it moves those of the top level."""
+    is_folder, is_link = stat.S_ISDIR(mode), os.path.islink(path)
+    is_moved = is_own and is_folder and not is_link and "/" not in name
+    encoded = os.fsencode(name)
+    rules = {
+        "is a socket, pipe or device": not is_folder and not stat.S_ISREG(mode),
+        "is not readable": not os.access(path, os.R_OK | os.X_OK * is_folder),
+        "is not writable": (is_moved or not is_own) and not os.access(path, os.W_OK),
+        "is a mount point": is_moved and os.path.ismount(path),
+        "is a symbolic link": is_link and not is_own and name != "pg_wal",
+        "links to a directory above it": is_link and _is_loop(path),
+        "has too long a name": len(encoded) + is_folder > _LONGEST_TAR_NAME,
+        "has a name that is not UTF-8": encoded.decode(errors="ignore").encode() != encoded,
+    }
+    return next((fault for fault, applies in rules.items() if applies), "")
