@@ -10,6 +10,7 @@ from coroctl.recipes.postgresql import (
     cluster,
     configuration,
     files,
+    own_files,
     readers,
     rebuild,
     report,
@@ -83,6 +84,7 @@ class Standby:
 
         While no master is known, a walreceiver stays connected: a restart of corolistener must not block commits.
         """
+        own_files.put_back(self._instance)
         master = None if known.is_master or known.nodeid not in known.replicas else known.master
         requested = rebuild.request(self._instance).exists()
         if not (master and requested):  # a requested copy must not depend on the data that it replaces
