@@ -85,6 +85,8 @@ class Wanted:
     """Whether a power cut loses what the node has not synced."""
     ordinary: bool = False
     """Whether the nodes have ext4, ufw, and a router with a client behind it. Implies `lose_unsynced`."""
+    storage: str = ""
+    """A folder of the caller's, for data that must not be in memory: a node has its NODE/NAME as /var/lib/NAME."""
 
 
 def check_host() -> None:

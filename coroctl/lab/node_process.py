@@ -83,11 +83,13 @@ def _power_cycle(plan: Plan, node: NodePlan, folder: Path) -> int:
 def _command(plan: Plan, node: NodePlan, folder: Path) -> list[str]:
     cables = [f"--network-veth-extra={port}:eth{k}" for k, port in enumerate(plan.ports(node))]
     binds = [f"--bind-ro={path}" for path in disk.binds()]
+    stored = Path(plan.storage, node.name).glob("*") if plan.storage else ()
     writable = (
         *vms.binds(plan, node),
         *fencing.binds(plan, node),
         *shared_disk.binds(plan),
         *backups.binds(plan, node),
+        *((path, f"/var/lib/{path.name}") for path in stored),
     )
     binds += [f"--bind={path}:{place}" for path, place in writable if node in plan.nodes]
     return [

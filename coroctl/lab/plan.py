@@ -88,6 +88,7 @@ class Plan:
     """The virtual IPs beside `cloud_ip`, each as ``ADDRESS@DEVICE``."""
     lose_unsynced: bool = False
     ordinary: bool = False
+    storage: str = ""
 
     @property
     def outsiders(self) -> tuple[NodePlan, ...]:
@@ -201,6 +202,7 @@ def make_plan(wanted: Wanted, index: int, nodes: tuple[tuple[str, int], ...], ow
         extra_ips=_extra_ips(wanted.extra_ips, prefixes),
         lose_unsynced=wanted.lose_unsynced or wanted.ordinary,
         ordinary=wanted.ordinary,
+        storage=wanted.storage,
     )
 
 
@@ -265,4 +267,5 @@ def load(name: str) -> Plan:
         extra_ips=tuple(stored.get("extra_ips", ())),
         lose_unsynced=stored.get("lose_unsynced", False),
         ordinary=stored.get("ordinary", False),
+        storage=stored.get("storage", ""),
     )

@@ -13,7 +13,7 @@ PARTS = {
     "contenders": "downtime after a power failure, and spurious failovers, beside keepalived and Patroni",
     "faults": "downtime in five faults beside keepalived, with HAProxy and with a service that only the master runs",
     "moving": "downtime of a move from keepalived, and of the way back",
-    "database": "time without commits in four faults beside Patroni, under pgbench",
+    "database": "time without commits in four faults of a busy database on disk, beside Patroni",
     "console": "commands and console on a lab of 16 nodes",
     "console_release": "first frame, keys, idle CPU and bytes of the console, beside those of release cfa4e69a",
     "nodes": "the console with 64 simulated nodes",
@@ -48,13 +48,11 @@ def parser() -> argparse.ArgumentParser:
         "--rounds",
         type=_positive,
         metavar="N",
-        help="runs per row in contenders (5), faults, moving and database (3), console_release (2), and failover (20)",
+        help="runs per row in contenders (5), faults and moving (3), console_release (2), database (1), failover (20)",
     )
+    made.add_argument("--load", type=_positive, metavar="SECONDS", help="how long contenders overloads the host (45)")
     made.add_argument(
-        "--load",
-        type=_positive,
-        metavar="SECONDS",
-        help="how long contenders overloads the host (45), and database writes before each fault (30)",
+        "--wal", type=_positive, metavar="MB", help="the WAL between a checkpoint and each fault of database (2048)"
     )
     rows = made.add_mutually_exclusive_group()
     rows.add_argument(
@@ -83,6 +81,7 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # Labs are removed on the way out.
     rounds = {"rounds": args.rounds} if args.rounds else {}
     load = {"load_s": args.load} if args.load else {}
+    wal = {"wal_mb": args.wal} if args.wal else {}
     options = {
         "failover": rounds,
         "console_release": rounds,
@@ -91,7 +90,7 @@ def main() -> int:
         "faults": {**rounds, "only": args.only},
         "why": {"only": args.only, "record": args.record},
         "contenders": {**rounds, "only": args.only, **load},
-        "database": {**rounds, "only": args.only, **load},
+        "database": {**rounds, "only": args.only, **wal},
     }
     shown = None
     for name in args.parts or PARTS:

@@ -1,7 +1,8 @@
 """A client that never gives up: ``client_probe.py page|sql ADDRESS...``, until its standard input ends.
 
-For each answer it prints the time (CLOCK_MONOTONIC) and the name of the node that answered. It runs on the lab's client
-machine, and needs only Python and, for ``sql``, libpq. It has real-time priority, so that it misses nothing under load.
+For each answer it prints the time (CLOCK_MONOTONIC) and the name of the node that answered; for ``sql``, the number
+of the row, too. It runs on the lab's client machine, and needs only Python and, for ``sql``, libpq. It has real-time
+priority, so that it misses nothing under load.
 """
 
 from __future__ import annotations
@@ -26,8 +27,8 @@ _numbers = itertools.count(time.monotonic_ns() // 1_000_000 % 1_000_000_000)
 """Rises more slowly than the clock, so a later probe repeats no number."""
 
 
-def answered(name: str) -> None:
-    os.write(1, f"{time.monotonic()} {name}\n".encode())
+def answered(text: str) -> None:
+    os.write(1, f"{time.monotonic()} {text}\n".encode())
 
 
 def get_pages(address: str) -> None:
@@ -61,9 +62,9 @@ def write_rows(address: str) -> None:
             continue
         session = ctypes.c_void_p(pq.PQconnectdb(f"host={address} {_LOGIN}".encode()))
         while is_replica := ask(session, "SELECT pg_is_in_recovery()"):
-            insert = f"INSERT INTO numbers VALUES ({next(_numbers)}) RETURNING node()"  # noqa: S608
-            if is_replica == "f" and (name := ask(session, insert)):
-                answered(name)
+            insert = f"INSERT INTO numbers VALUES ({next(_numbers)}) RETURNING node() || ' ' || number"  # noqa: S608
+            if is_replica == "f" and (answer := ask(session, insert)):
+                answered(answer)
             time.sleep(2 * PAUSE_S)
         pq.PQfinish(session)
 

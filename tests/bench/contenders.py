@@ -68,6 +68,8 @@ PAIRS = (
 class Answer(NamedTuple):
     at: float
     node: str
+    row: str = ""
+    """The number that a database has committed."""
 
 
 @dataclass
@@ -187,8 +189,8 @@ def probing(one: Running) -> Iterator[list[Answer]]:
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as probe:
 
         def read() -> None:
-            for at, node in map(str.split, probe.stdout):
-                answers.append(Answer(float(at), node))
+            for at, *answer in map(str.split, probe.stdout):
+                answers.append(Answer(float(at), *answer))
 
         reader = threading.Thread(target=read)
         reader.start()

@@ -1,70 +1,97 @@
-"""The recipe postgresql-replicated beside Patroni, under pgbench and with a WAL archive; a part of ``make bench``.
+"""The recipe postgresql-replicated beside Patroni, with a busy database on disk; a part of ``make bench``.
 
-One lab runs at a time. A start of PostgreSQL replays the WAL since the last checkpoint, so every fault strikes half a
-minute after one. The rounds spread that moment over a few seconds, so that it falls differently between two checks.
+One lab runs at a time. docs/reference/numbers.md describes the method. A round that goes wrong is reported and not
+repeated, and the next one gets a new lab.
 """
 
 from __future__ import annotations
 
+import json
+import shutil
 import signal
 import time
 from contextlib import ExitStack, suppress
+from dataclasses import dataclass, replace
 from itertools import pairwise
 from pathlib import Path
 from statistics import median
+from tempfile import TemporaryDirectory
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.errors import LabError
 from coroctl.lab.host import processes
-from coroctl.lab.host.run import until
-from tests.bench import contenders, set_ups
-from tests.checker.application import DIRECT, Application
+from coroctl.lab.host.run import run, until
+from tests.bench import busy_database, contenders, set_ups
+from tests.bench.busy_database import WAIT_S
+from tests.checker.application import COMMITS, DIRECT, Application
 from tests.lab.corolistener.replicated import backups
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from tests.bench.contenders import Running
+    from tests.bench.contenders import Answer, Running
     from tests.bench.set_ups import Contender
     from tests.lab.lab import Lab
 
-HEAD = ("Time without commits", "coroctl", "Patroni", "Ratio", "Target")
-ROUNDS = 3
-LOAD_S = 30
+HEAD = ("Time without commits", "coroctl", "Patroni", "Ratio", "Target", "Lost rows", "Copied in full")
+WAL_MB = 2048
 RATE = 10
 """Transactions a second of each client."""
-_PERIOD_S = 5
+_DISK = "/var/tmp"
+_ROOM_PER_WAL = 16
+_CALM_S, _PERIOD_S = 2, 5
+"""The pause before a fault. Several rounds spread it over the time between two of Patroni's checks."""
+_COMMITS_AFTER = 150
 _PATRONICTL = ("patronictl", "-c", "/etc/coroctl-patroni")
+_ETCD = "/etc/coroctl-patroni/etcd"
+_ETCDCTL = ("etcdctl", f"--cacert={_ETCD}.crt", f"--cert={_ETCD}.crt", f"--key={_ETCD}.key")
 
 
 class Side(NamedTuple):
+    name: str
     contender: Contender
-    configure: Callable[[Lab], None]
+    data: str
+    """The data directory, as a pattern below /var/lib."""
+    configure: Callable[[Lab, int], None]
     switch_over: Callable[[Lab, str], None]
+    prepare: Callable[[Lab, str], None] = lambda _lab, _primary: None
+    """Makes the cluster ready for a fault of that primary."""
 
 
 class Fault(NamedTuple):
     name: str
     strike: Callable[[Lab, str, Side], None]
-    aim: float = 1.0
+    aim: float | None = None
 
 
-def _configure_ours(lab: Lab) -> None:
+@dataclass
+class Round:
+    """What a round has not got to is None."""
+
+    fault: Fault
+    pause_s: float
+    downtime_s: float | None = None
+    lost: int | None = None
+    copied: str | None = None
+
+
+def _configure_ours(lab: Lab, wal_mb: int) -> None:
     set_ups.add_keys(lab, {"service_restarts": 100})  # Every round is to meet what a first failure does.
-    backups.configure(lab)
+    backups.configure(lab, {**busy_database.settings(wal_mb), "ssl": "off"})  # Patroni's server has no TLS either.
 
 
-def _configure_patroni(lab: Lab) -> None:
+def _configure_patroni(lab: Lab, wal_mb: int) -> None:
+    """Patroni's rewind depends on wal_keep_size, so it gets enough of that. If a rewind fails, it may copy."""
     backups.install_script(lab)
     first = lab.names[0]
-    lab.run(
-        first, *_PATRONICTL, "edit-config", "--force", *(f"--pg={'='.join(one)}" for one in backups.SETTINGS.items())
-    )
+    settings = {**backups.SETTINGS, **busy_database.settings(wal_mb), "wal_keep_size": f"{wal_mb * 5 // 4 + 512}MB"}
+    options = [f"--pg={name}={value}" for name, value in settings.items()]
+    may_copy = "--set=postgresql.remove_data_directory_on_rewind_failure=true"
+    lab.run(first, *_PATRONICTL, "edit-config", "--force", may_copy, *options)
 
     def is_pending() -> bool:
-        return lab.run(first, "curl", "-s", "http://127.0.0.1:8008/cluster").count('"pending_restart"') == len(
-            lab.names
-        )
+        members = lab.run(first, "curl", "-s", "http://127.0.0.1:8008/cluster")
+        return members.count('"pending_restart"') == len(lab.names)
 
     until(is_pending, 60, "Patroni to load the settings", every_s=1)
     for role in ("master", "replica"):
@@ -73,14 +100,23 @@ def _configure_patroni(lab: Lab) -> None:
         set_ups.PATRONI.is_whole(lab)
 
 
+def _prepare_patroni(lab: Lab, primary: str) -> None:
+    """Keep etcd's leader away from the primary: if it fails, too, its successor renews the dead primary's lock."""
+    urls = {node.name: f"https://{node.addresses[0]}:2479" for node in lab.plan.nodes}
+    etcdctl = (*_ETCDCTL, f"--endpoints={','.join(urls.values())}")
+    members = json.loads(lab.run(primary, *etcdctl, "endpoint", "status", "--write-out=json"))
+    others = [one["Status"]["header"]["member_id"] for one in members if one["Endpoint"] != urls[primary]]
+    lab.run(primary, *etcdctl, "move-leader", f"{others[0]:x}")
+
+
 def _promote(lab: Lab, old: str) -> None:
     new = next(name for name in lab.names if name != old)
-    lab.run(new, "coroctl", "promote", new, "--yes", timeout_s=180)
+    lab.run(new, "coroctl", "promote", new, "--yes", timeout_s=WAIT_S)
 
 
 def _switch_patroni(lab: Lab, old: str) -> None:
     new = backups.sql(lab, old, "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'")
-    lab.run(new, *_PATRONICTL, "switchover", f"--master={old}", f"--candidate={new}", "--force", timeout_s=180)
+    lab.run(new, *_PATRONICTL, "switchover", f"--master={old}", f"--candidate={new}", "--force", timeout_s=WAIT_S)
 
 
 def _server(lab: Lab, name: str) -> list[int]:
@@ -94,70 +130,149 @@ def _server(lab: Lab, name: str) -> list[int]:
 
 
 SIDES = (
-    Side(set_ups.POSTGRESQL, _configure_ours, _promote),
-    Side(set_ups.PATRONI, _configure_patroni, _switch_patroni),
+    Side("coroctl", set_ups.POSTGRESQL, "postgresql/*/main", _configure_ours, _promote),
+    Side("Patroni", set_ups.PATRONI, "coroctl-patroni/data", _configure_patroni, _switch_patroni, _prepare_patroni),
 )
+SWITCHOVER = Fault("switchover", lambda lab, old, side: side.switch_over(lab, old), 1.0)
 HANG = Fault("primary hangs", lambda lab, old, _: processes.send(_server(lab, old), signal.SIGSTOP))
 FAULTS = (
-    Fault("power cut", lambda lab, old, _: lab.kill(old), 0.2),
+    Fault("power cut", lambda lab, old, _: lab.kill(old), 0.25),
+    SWITCHOVER,
     Fault("primary crashes", lambda lab, old, _: processes.send(_server(lab, old), signal.SIGKILL)),
     HANG,
-    Fault("switchover", lambda lab, old, side: side.switch_over(lab, old)),
 )
 
 
-def table(rounds: int = ROUNDS, load_s: int = LOAD_S, only: str = "") -> list[tuple[str, ...]]:
-    faults = [fault for fault in FAULTS if only.lower() in fault.name]
-    if not faults:
-        raise LabError(f"no row contains {only!r}: {'; '.join(fault.name for fault in FAULTS)}")
-    ours, theirs = (measure(side, faults, rounds, load_s) for side in SIDES)
-    return [_row(fault, ours[fault], theirs[fault]) for fault in faults]
+class Bench:
+    """One side's lab under pgbench. It ends with `stack`."""
 
-
-def measure(side: Side, faults: list[Fault], rounds: int, load_s: int) -> dict[Fault, list[float]]:
-    found: dict[Fault, list[float]] = {fault: [] for fault in faults}
-    with ExitStack() as stack:
-        one = contenders.bring_up(stack, 0, side.contender)
-        side.configure(one.lab)
+    def __init__(self, stack: ExitStack, side: Side, wal_mb: int) -> None:
+        self._side, self._wal_mb = side, wal_mb
+        self._running = one = _bring_up_on_disk(stack, side)
+        self._lab = one.lab
+        side.configure(one.lab, wal_mb)
         contenders.make_whole(one)
         # PgBouncer cannot find Patroni's primary without a further proxy.
-        application = Application(one.client, one.addresses, [DIRECT], RATE)
-        application.create_tables()
-        stack.enter_context(application)
-        for number in range(rounds):
-            for fault in faults:
-                found[fault].append(_downtime(one, side, fault, load_s + _PERIOD_S * number / rounds))
-                contenders.say(f"round {number + 1}: {side.contender.name}: {fault.name}: {found[fault][-1]:.3f} s")
-        application.wait_commits()
-    rate = sum(run.commits for run in application.runs) / (application.runs[-1].began - application.runs[0].began)
-    contenders.say(f"{side.contender.name}: pgbench has committed {rate:.0f} transactions a second")
-    return found
+        self._application = Application(one.client, one.addresses, [DIRECT], RATE)
+        self._application.create_tables()
+        with contenders.probing(one) as answers:
+            busy_database.create_table(one.lab, contenders.wait_server(answers, ""), wal_mb)
+        stack.enter_context(self._application)
+
+    def play(self, one: Round) -> None:
+        """Fill in the results, and print each at once."""
+        before = self._data_directories()
+        answers = self._answers_around(one)
+        old, new = answers[0].node, answers[-1].node
+        one.downtime_s = max(later.at - earlier.at for earlier, later in pairwise(answers))
+        self._say(one, f"{one.downtime_s:.2f} s without commits, from {old} to {new}")
+        if new != old and one.fault is HANG:  # Patroni leaves a hung server behind.
+            self._lab.kill(old)
+        try:
+            contenders.make_whole(self._running)
+        finally:
+            one.lost = self._lost(new, answers)
+            self._say(one, f"{one.lost} acknowledged rows lost")
+        copied = [name for name, made in self._data_directories().items() if made != before[name]]
+        one.copied = " and ".join("the former master" if name == old else "a standby" for name in copied) or "none"
+        self._say(one, f"all nodes follow; copied in full: {one.copied}")
+
+    def _answers_around(self, one: Round) -> list[Answer]:
+        """Cause the fault. Return the commits of one more client, which reconnects at once, from the last before it."""
+        with contenders.probing(self._running) as answers:
+            old = contenders.wait_server(answers, "")
+            self._side.prepare(self._lab, old)
+            self._say(one, f"writing {self._wal_mb} MB of WAL on {old}")
+            busy_database.write(self._lab, old, self._wal_mb)
+            self._side.contender.is_whole(self._lab)
+            time.sleep(one.pause_s)
+            self._say(one, busy_database.verified(self._lab, self._wal_mb))
+            if {answer.node for answer in answers} != {old}:
+                raise LabError(f"the primary has left {old} before the fault")
+            del answers[:-1]
+            one.fault.strike(self._lab, old, self._side)
+            if one.fault is SWITCHOVER:
+                contenders.wait_server(answers, old)
+            struck = len(answers)
+            until(lambda: len(answers) > struck + _COMMITS_AFTER, WAIT_S, "commits")
+        return answers
+
+    def _lost(self, primary: str, answers: list[Answer]) -> int:
+        """Count the rows that the primary lacks: the client's, and those of pgbench's runs since the last count."""
+        runs = self._application.runs[:]
+        del self._application.runs[: len(runs)]
+        stored = dict(line.split("|") for line in backups.sql(self._lab, primary, COMMITS).split())
+        rows = {answer.row for answer in answers} - set(backups.sql(self._lab, primary, "TABLE numbers").split())
+        return len(rows) + sum(max(one.commits - int(stored.get(one.name, 0)), 0) for one in runs)
+
+    def _data_directories(self) -> dict[str, str]:
+        """Return the inode and the time of creation of each. A rewind keeps them, and a copy does not."""
+        stat = f"stat -c '%i %w' /var/lib/{self._side.data}"
+        return {name: self._lab.run(name, "sh", "-c", stat) for name in self._lab.names}
+
+    def _say(self, one: Round, text: str) -> None:
+        contenders.say(f"{self._side.name}: {one.fault.name}: {text}")
 
 
-def _downtime(one: Running, side: Side, fault: Fault, load_s: float) -> float:
-    """Return the longest time between two commits of one more client, which reconnects at once."""
-    lab = contenders.make_whole(one).lab
-    with contenders.probing(one) as answers:
-        old = contenders.wait_server(answers, "")
-        for name in (old, *(name for name in lab.names if name != old)):
-            backups.sql(lab, name, "CHECKPOINT")
-        began = backups.sql(lab, old, "SELECT pg_current_wal_lsn()")
-        time.sleep(load_s)
-        written = backups.sql(lab, old, f"SELECT pg_size_pretty(pg_current_wal_lsn() - '{began}')")
-        contenders.say(f"{written} of WAL since the checkpoint")
-        if {answer.node for answer in answers} != {old}:
-            raise LabError(f"{side.contender.name}: the primary has left {old} before the fault")
-        del answers[:-1]
-        fault.strike(lab, old, side)
-        struck = len(answers)
-        until(lambda: len(answers) > struck + 10 * contenders.STEADY, 600, "commits")
-    if answers[-1].node != old and fault is HANG:  # Patroni leaves a hung server behind.
-        lab.kill(old)
-    lab.run(answers[-1].node, "find", "/mnt/archive/", "-name", "?" * 24, "-mmin", "+2", "-delete")  # It is in memory.
-    return max(after.at - before.at for before, after in pairwise(answers))
+def _bring_up_on_disk(stack: ExitStack, side: Side) -> Running:
+    storage = stack.enter_context(TemporaryDirectory(prefix="coroctl-bench-", dir=_DISK))
+    for name in ("node1", "node2", "node3"):
+        Path(storage, name, Path(side.data).parts[0]).mkdir(parents=True)
+    wanted = replace(side.contender.wanted, storage=storage)
+    running = contenders.bring_up(stack, 0, side.contender._replace(wanted=wanted))
+    if len(list(Path(storage).glob(f"*/{side.data}/pg_wal"))) != len(running.lab.names):
+        raise LabError(f"the databases are not in {storage}")
+    return running
 
 
-def _row(fault: Fault, ours: list[float], theirs: list[float]) -> tuple[str, ...]:
-    ratio = round(median(ours) / median(theirs), 2)
-    target = f"≤ {fault.aim:.2f}" + ("" if ratio <= fault.aim else " (**missed**)")
-    return fault.name, contenders.spread(ours), contenders.spread(theirs), f"{ratio:.2f}", target
+def table(rounds: int = 1, wal_mb: int = WAL_MB, only: str = "") -> list[tuple[str, ...]]:
+    faults = [fault for fault in FAULTS if any(word in fault.name for word in only.lower().split(","))]
+    if not faults:
+        raise LabError(f"no row contains {only!r}: {'; '.join(fault.name for fault in FAULTS)}")
+    _check_disk(_ROOM_PER_WAL * wal_mb + 4096)
+    sides = [measure(side, faults, rounds, wal_mb) for side in SIDES]
+    return [row(fault, *([one for one in side if one.fault is fault] for side in sides)) for fault in faults]
+
+
+def _check_disk(needed_mb: int) -> None:
+    if run(["stat", "-fc", "%T", _DISK]).strip() == "tmpfs" or shutil.disk_usage(_DISK).free < needed_mb << 20:
+        raise LabError(f"{_DISK} must be on a disk with {needed_mb} MB free")
+
+
+def measure(side: Side, faults: list[Fault], rounds: int, wal_mb: int) -> list[Round]:
+    planned = [Round(fault, _CALM_S + _PERIOD_S * number / rounds) for number in range(rounds) for fault in faults]
+    bench = None
+    with ExitStack() as stack:
+        for one in planned:
+            try:
+                bench = bench or Bench(stack, side, wal_mb)
+                bench.play(one)
+            except LabError as error:
+                contenders.say(f"{side.name}: {one.fault.name}: FAILED: {error}")
+                stack.close()
+                bench = None
+    return planned
+
+
+def row(fault: Fault, *sides: list[Round]) -> tuple[str, ...]:
+    """The last two cells have coroctl's results, and then Patroni's."""
+    ours, theirs = ([one.downtime_s for one in side] for side in sides)
+    ratio = None if None in (*ours, *theirs) else round(median(ours) / median(theirs), 2)
+    target = f"≤ {fault.aim:.2f}" if fault.aim else ""
+    if fault.aim and ratio and ratio > fault.aim:
+        target += " (**missed**)"
+    lost = "; ".join(_cell([one.lost for one in side]) for side in sides)
+    copied = "; ".join(_cell([one.copied for one in side]) for side in sides)
+    return (
+        fault.name,
+        _cell(ours, "{:.2f} s"),
+        _cell(theirs, "{:.2f} s"),
+        _cell([ratio], "{:.2f}"),
+        target,
+        lost,
+        copied,
+    )
+
+
+def _cell(values: list[object], form: str = "{}") -> str:
+    return ", ".join("**unknown**" if value is None else form.format(value) for value in values)

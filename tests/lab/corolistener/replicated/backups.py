@@ -12,7 +12,7 @@ from coroctl.lab.services.backups import PLACE
 from tests.checker import application
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping
 
     from tests.lab.lab import Lab
 
@@ -48,10 +48,10 @@ def install_script(lab: Lab) -> None:
         lab.run(host.name, "sh", "-ec", _INSTALL, "sh", script)
 
 
-def configure(lab: Lab) -> None:
-    """Give the servers of the recipe postgresql-replicated the `SETTINGS`, and restart them."""
+def configure(lab: Lab, settings: Mapping[str, str]) -> None:
+    """Give the servers of the recipe postgresql-replicated the `SETTINGS` and these, and restart them."""
     install_script(lab)
-    lines = "".join(f"{name} = '{value}'\n" for name, value in SETTINGS.items())
+    lines = "".join(f"{name} = '{value}'\n" for name, value in {**SETTINGS, **settings}.items())
     edit = 'cd /etc/postgresql/*/main; printf %s "$1" >> postgresql.conf; sync -f .'
     for host in lab.plan.hosts:
         lab.run(host.name, "sh", "-ec", edit, "sh", lines)

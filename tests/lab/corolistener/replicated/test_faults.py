@@ -126,7 +126,7 @@ def test_no_commit_is_lost_in_random_faults_and_a_backup_rolls_forward(lab: Lab,
     random.shuffle(schedule)
     if len(lab.plan.hosts) == 2:
         edit(lab, lambda text: text.replace("replica_sync: 1", "replica_sync: 1\n    single_copy_after_s: 10"))
-    backups.configure(lab)
+    backups.configure(lab, {})
     with Client(lab.plan) as client, Writers(lab, client) as writers:
         database = Database(lab, writers, random)
         database.wait_all_follow()
