@@ -116,7 +116,9 @@ class Watch:
         command, environment = self._instance.command(tool, *arguments), {**TOOL_ENVIRONMENT, "PGPASSWORD": password}
         with (
             os.fdopen(memfd_create(tool), "w+", errors="replace") as output,
-            subprocess.Popen(command, env=environment, stdout=output, stderr=output, process_group=0) as process,
+            subprocess.Popen(
+                command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output, process_group=0
+            ) as process,
         ):
             try:
                 self.during(master, lambda: process.poll() is not None, float("inf"), every_s=_LOOK_S)

@@ -41,6 +41,9 @@ REQUIRED = {
 }
 OF_THE_ROLE = ("hot_standby", "synchronous_standby_names", "primary_conninfo")
 ARCHIVE_PAUSE = "archive-pause.conf"
+_ADJUSTED = f"adjusted/{ARCHIVE_PAUSE}"
+"""Every release leaves files of this name out when it compares the nodes' settings."""
+_DECLARED = "declared.conf"
 _LINE = re.compile(r"""\s*(?:(\w+)\s*[=\s]\s*(?:'((?:[^'\\]|\\.|'')*)'|([^\s#'"=]+)))?\s*(?:#.*)?""")
 
 
@@ -113,6 +116,22 @@ def write_upstream(instance: Instance, conninfo: str) -> bool:
     return True
 
 
+def adjust(instance: Instance, settings: Mapping[str, str]) -> bool:
+    """Set values that depend on this node's situation, above the user's. Return True if that is a change."""
+    path = instance.runtime / _ADJUSTED
+    before = files.read(path).splitlines(keepends=True)
+    lines = {_setting_of(line): line for line in (*before, *_lines(settings).splitlines(keepends=True))}
+    if is_new := list(lines.values()) != before:
+        path.parent.mkdir(exist_ok=True)
+        files.write(path, "".join(lines.values()))
+    return is_new
+
+
+def declared(instance: Instance, name: str) -> str:
+    """Return a setting in its base unit, as the user or a default has set it. Raises PostgresError."""
+    return instance.run("postgres", "-C", name, *options(instance), f"--config_file={instance.runtime / _DECLARED}")
+
+
 def disable_overrides(instance: Instance) -> None:
     """Comment out what ALTER SYSTEM has set against the recipe; postgresql.auto.conf is read last."""
     path, ours = overrides(instance.data), {*REQUIRED, *OF_THE_ROLE}
@@ -140,7 +159,8 @@ def _write(instance: Instance, of_the_role: Mapping[str, str]) -> None:
         {"include_if_exists": ARCHIVE_PAUSE},
     )
     head = f"# Generated at each start. Edit {instance.config_file} instead.\n"
-    files.write(main_file(instance), head + "\n".join(map(_lines, parts)))
+    files.write(instance.runtime / _DECLARED, head + "\n".join(map(_lines, parts)))
+    files.write(main_file(instance), head + "\n".join(map(_lines, (*parts, {"include_if_exists": _ADJUSTED}))))
 
 
 def _lines(settings: Mapping[str, str]) -> str:

@@ -19,7 +19,9 @@ SELECT timeline, encode(pg_read_binary_file('pg_wal/' || timeline || '.history')
     (pg_control_init()).bytes_per_wal_segment, lsn,
     (SELECT string_agg(left(name, 24), ' ') FROM pg_ls_dir('pg_wal', true, false) name
         WHERE name ~ '^[0-9A-F]{24}([.]partial)?$'),
-    encode(pg_read_binary_file('coroctl-archive.json', 0, 65536, true), 'hex')
+    encode(pg_read_binary_file('coroctl-archive.json', 0, 65536, true), 'hex'),
+    current_setting('max_replication_slots')::int - (SELECT count(*) FROM pg_replication_slots),
+    current_setting('max_slot_wal_keep_size')
 FROM pg_current_wal_lsn() lsn, left(pg_walfile_name(lsn), 8) timeline
 """
 
@@ -32,6 +34,13 @@ class Description(NamedTuple):
     """Whether the last checkpoint is on the current timeline."""
     kept: KeptWal
     archive_record: str
+    free_slots: int
+    limits_slots: bool
+
+    @property
+    def offers_slot(self) -> bool:
+        """The last slot is left for backups, and one without a limit could fill the master's disk."""
+        return self.free_slots > 1 and self.limits_slots
 
 
 class Source(NamedTuple):
@@ -44,13 +53,17 @@ class Source(NamedTuple):
         target = f"{connect_option}={upstream.conninfo(self.instance, self.master)} {login}"
         return self.watch.run(self.master, upstream.password(self.instance, self.master.term), tool, target, *arguments)
 
+    def query(self, question: str) -> str:
+        """Return the one row of the answer."""
+        login = f"{server.SESSION} {server.AS_WAL_SENDER}"  # Waiting commits may have used up max_connections.
+        return self.run("psql", "--dbname", *PSQL, f"--command={question}", login=login).rpartition("\n")[2]
+
     def describe(self) -> Description:
         """Ask the master. One that is still starting gets some time first, which spares it failed logins."""
         self.watch.during(self.master, lambda: cluster.read(self.instance).serving, _STARTING_S, every_s=_STARTING_S)
-        login = f"{server.SESSION} {server.AS_WAL_SENDER}"  # Waiting commits may have used up max_connections.
-        row = self.run("psql", "--dbname", *PSQL, f"--command={_DESCRIBE}", login=login).rpartition("\n")[2]
+        row = self.query(_DESCRIBE)
         try:
-            number, history, system, checkpoint, segment_size, end, names, record = row.split("|")
+            number, history, system, checkpoint, segment_size, end, names, record, slots, slot_limit = row.split("|")
             record = bytes.fromhex(record).decode()
             lineage = timelines.lineage(int(number, 16), bytes.fromhex(history).decode(errors="surrogateescape"))
             kept = KeptWal(lineage, timelines.parse_lsn(end), int(segment_size), frozenset(names.split()))
@@ -58,4 +71,5 @@ class Source(NamedTuple):
             raise PostgresError(f"{self.master.name} gave an unexpected answer: {row[:100]!r}") from None
         if (term := lineage[-1].term) != self.master.term:
             raise PostgresError(f"the database on {self.master.name} is in term {term}, not {self.master.term}")
-        return Description(system, lineage, checkpoint == str(lineage[-1].number), kept, record)
+        checkpointed = checkpoint == str(lineage[-1].number)
+        return Description(system, lineage, checkpointed, kept, record, int(slots), slot_limit != "-1")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
@@ -14,6 +15,8 @@ from coroctl.recipes.postgresql import (
     readers,
     rebuild,
     report,
+    retention,
+    rewinding,
     server,
     timelines,
     upstream,
@@ -63,6 +66,8 @@ class Standby:
         self._fetch_at = 0.0
         """When the record of the archive is fetched next."""
         self._newest_timeline = 0
+        self._retention = retention.Retention(instance)
+        self._copied_from: Master | None = None
 
     def run(self) -> None:
         while True:
@@ -94,6 +99,7 @@ class Standby:
         source = Source(self._instance, self._watch, master)
         if master == self._following and not requested and server.receivers(self._instance):
             self._fetch_archive_record(source)
+            self._retention.tend(known, source.query)
             return self._wait_streaming(source, known)
         self._following, self._streams = None, False
         with upstream.locked(self._instance):
@@ -138,6 +144,7 @@ class Standby:
             self._tip = wal.tip(self._instance)
             wal.forget_later_timelines(self._instance, self._tip)
         configuration.write_for_standby(self._instance)
+        retention.hold(self._instance)
         self._postmaster.start(hot_standby=True)
 
     def _follow(self, source: Source, nodeid: int) -> str:
@@ -150,12 +157,13 @@ class Standby:
         way, why = self._way(tip, theirs, source.master)
         if way is Way.COPY:
             return why
+        configuration.adjust(self._instance, {"wal_receiver_create_temp_slot": "on" if theirs.offers_slot else "off"})
         if way is Way.REWIND:
             self._say(f"rewinding from {source.master.name}: {why}", Doing.REBUILDING)
             self._tip = None
             try:
-                rebuild.rewind(source, self._postmaster, tip)
-            except rebuild.CannotRewind as error:
+                rewinding.rewind(source, self._postmaster, tip, theirs.kept)
+            except rewinding.CannotRewind as error:
                 return f"a rewind is not possible: {error}"
         else:
             self._adopt_history(tip, theirs.lineage)
@@ -188,6 +196,7 @@ class Standby:
         source.describe()
         self._say(f"copying the database from {source.master.name}: {why}", Doing.REBUILDING)
         self._tip = None
+        is_repeated = source.master == self._copied_from and not rebuild.request(self._instance).exists()
         try:
             aside = rebuild.copy(source, self._postmaster)
         except Superseded:
@@ -196,6 +205,10 @@ class Standby:
             self._say(f"the copy from {source.master.name} failed: {error}", Doing.FAILING)
             pause_s, self._pause_s = self._pause_s, min(2 * self._pause_s, _LONGEST_PAUSE_S)
             return pause_s
+        self._copied_from = source.master
+        if aside and is_repeated:  # All of it has come from this master in this term.
+            shutil.rmtree(aside)
+            aside = None
         self._say("the copy is complete" + (f"; the former data is in {aside}" if aside else ""), Doing.REBUILDING)
         return 0
 

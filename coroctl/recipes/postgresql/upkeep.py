@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import cluster, configuration, files, server, upstream, wal
+from coroctl.recipes.postgresql import cluster, configuration, files, retention, server, upstream, wal
 from coroctl.recipes.postgresql.archiving import probation
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
@@ -30,9 +30,10 @@ def serve(
         return bool(now.replicas) and configuration.standby_names(now) != configuration.standby_names(known)
 
     has_checkpoint, complaint, pause_s = False, "", _FIRST_UPKEEP_S
-    timeline = probation.Probation(instance)
+    timeline, kept_wal = probation.Probation(instance), retention.Retention(instance)
     while postmaster.is_running:
         try:
+            kept_wal.tend(known, lambda question: server.query(instance, question))
             timeline.end_if_replicated(known.sync)
             if not has_checkpoint:  # pg_rewind reads the source's timeline from its last checkpoint.
                 server.query(instance, "CHECKPOINT")
@@ -60,6 +61,7 @@ def configure(instance: Instance, known: Cluster) -> None:
     if not known.sync:
         files.write(configuration.asynchronous(instance), "")
     configuration.write_for_primary(instance, known)
+    retention.hold(instance)
 
 
 def _enforce(instance: Instance, known: Cluster) -> None:

@@ -1,0 +1,90 @@
+"""Sets how much WAL this node keeps for the other copies. docs/internals/postgresql-rules.md has the argument.
+
+Sizes are in megabytes, as in PostgreSQL's settings.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import time
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from coroctl.recipes.postgresql import configuration, server
+from coroctl.recipes.postgresql.instance import Instance, PostgresError
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.recipes.postgresql.cluster import Cluster
+
+SETTINGS = ("wal_keep_size", "max_slot_wal_keep_size")
+_LEFT_FREE = 0.1
+"""The share of the disk that kept WAL never takes. The warning of a full disk begins below it."""
+_IDLE_S = 60
+_CAUGHT_UP = """\
+SELECT string_agg(application_name, ' ') FROM pg_stat_replication WHERE state = 'streaming'
+    AND pg_current_wal_lsn() - flush_lsn < pg_size_bytes(current_setting('max_wal_size')) / 4
+"""
+
+
+class Retention:
+    """Keeps WAL up to the limit for as long as any copy is not known to have caught up."""
+
+    def __init__(self, instance: Instance) -> None:
+        self._instance = instance
+        self._seen: object = None
+
+    def tend(self, known: Cluster, ask_master: Callable[[str], str]) -> None:
+        """Ask again when a segment has begun, or a slot or the cluster has changed, and otherwise once a minute."""
+        written = _wal_files(self._instance)
+        newest = max(written, key=lambda name: written[name].st_mtime_ns, default="")
+        slots = set(self._instance.data.glob("pg_replslot/*"))
+        before, self._seen = self._seen, (newest, slots, known, time.monotonic() // _IDLE_S)
+        if self._seen != before:
+            _keep(self._instance, up_to_limit=not _have_caught_up(known, ask_master))
+
+
+def hold(instance: Instance) -> None:
+    """Keep WAL up to the limit until `Retention.tend` knows better. The server may be down."""
+    _keep(instance, up_to_limit=True)
+
+
+def default_limit(usable: int, total: int, max_wal_size: int) -> int:
+    """Return half of the room that pg_wal can spare. It changes in coarse steps, since each one costs a reload."""
+    half = max(0, usable - int(_LEFT_FREE * total) - max_wal_size) // 2
+    dropped_bits = max(0, half.bit_length() - 3)
+    return half >> dropped_bits << dropped_bits
+
+
+def _have_caught_up(known: Cluster, ask_master: Callable[[str], str]) -> bool:
+    with suppress(PostgresError, OSError):
+        if known.master:
+            others = {configuration.replica_name(nodeid) for nodeid in known.replicas if nodeid != known.master.nodeid}
+            return others <= set(ask_master(_CAUGHT_UP).split())
+    return False
+
+
+def _keep(instance: Instance, *, up_to_limit: bool) -> None:
+    """A failure leaves the last values in force. It must not stop a promotion, or keep a standby from following."""
+    try:
+        least, limit, usual = (int(configuration.declared(instance, name)) for name in (*SETTINGS, "max_wal_size"))
+        if limit < 0:
+            disk, in_use = shutil.disk_usage(instance.wal), sum(one.st_size for one in _wal_files(instance).values())
+            limit = default_limit((disk.free + in_use) >> 20, (disk.used + disk.free) >> 20, usual)
+        kept = max(least, limit if up_to_limit else min(limit, usual))
+        sizes = {"wal_keep_size": kept, "max_slot_wal_keep_size": limit, "coroctl.wal_keep_size": least}
+        if configuration.adjust(instance, {name: f"{size}MB" for name, size in sizes.items()}):
+            server.reload(instance)
+    except (PostgresError, OSError) as error:
+        print(f"wal_keep_size cannot be adjusted: {error}", flush=True)
+
+
+def _wal_files(instance: Instance) -> dict[str, os.stat_result]:
+    found = {}
+    for entry in os.scandir(instance.wal):
+        with suppress(FileNotFoundError):  # a checkpoint has just removed it
+            if entry.is_file():
+                found[entry.name] = entry.stat()
+    return found

@@ -1,0 +1,194 @@
+"""Undoes the WAL that the master does not have, with pg_rewind.
+
+The caller has entered the master's term, and has disconnected the walreceiver.
+"""
+
+from __future__ import annotations
+
+import re
+import shutil
+import time
+from typing import TYPE_CHECKING
+
+from coroctl.recipes.postgresql import (
+    configuration,
+    files,
+    kept_wal,
+    own_files,
+    readers,
+    retention,
+    server,
+    upstream,
+    wal,
+)
+from coroctl.recipes.postgresql.instance import Instance, PostgresError
+from coroctl.recipes.postgresql.rebuild import check_term
+from coroctl.recipes.postgresql.replay import Progress
+from coroctl.recipes.postgresql.timelines import format_lsn, parse_lsn
+from coroctl.words import size
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+    from coroctl.recipes.postgresql.kept_wal import Checkpoint, KeptWal
+    from coroctl.recipes.postgresql.server import Server
+    from coroctl.recipes.postgresql.source import Source
+    from coroctl.recipes.postgresql.timelines import Tip
+
+_POLL_S, _PAUSE_S = 0.1, 1.0
+_AT_END_S, _STUCK_S = 3, 60
+"""For how long the replay may stand still before a rewind, and after it."""
+_ATTEMPTS = 3
+_OPEN_ALL_FILES = """\
+WITH RECURSIVE tree (path, is_folder) AS (SELECT '.', true UNION ALL
+    SELECT path || '/' || name, (pg_stat_file(path || '/' || name, true)).isdir
+    FROM tree, pg_ls_dir(CASE WHEN is_folder THEN path END, true, false) name)
+SELECT count(pg_read_binary_file(path, 0, 0, true)) FROM tree WHERE NOT is_folder
+"""
+
+
+class CannotRewind(PostgresError):
+    """A new copy is needed."""
+
+
+def rewind(source: Source, postmaster: Server, tip: Tip, theirs: KeptWal) -> None:
+    """Leave the server running and consistent. Raises CannotRewind, or PostgresError if the master is not available."""
+    instance, master = source.instance, source.master
+    retention.hold(instance)
+    common = kept_wal.last_common_checkpoint(instance, tip, theirs)
+    if common is None:
+        raise CannotRewind("this node no longer has its own WAL since the last common checkpoint")
+    _check_master(source, common)
+    _shut_down_at(source, postmaster, tip)
+    _wait(source, lambda: source.describe().checkpointed)
+    theirs = _check_master(source, common)
+    _overwrite(source, tip, common)
+    has_all = theirs._replace(names=frozenset(wal.segments(instance))).reaches_back_to(common.redo)
+    postmaster.start(hot_standby=True)
+    # The node has no position yet, so its acknowledgements must not count.
+    upstream.connect(instance, master, "coroctl_rewinding")
+    _become_consistent(source, postmaster, streams_from=theirs.end if has_all else common.redo)
+    with upstream.locked(instance):
+        upstream.require_term(instance, master.term)
+        upstream.disconnect(instance)
+        check_term(instance, master.term)
+        files.remove(upstream.incomplete(instance))
+
+
+def _check_master(source: Source, common: Checkpoint) -> KeptWal:
+    """Return the master's WAL. Raises CannotRewind for what would show only once the data is overwritten."""
+    folder, theirs = source.instance.wal, source.describe().kept
+    _require_wal(theirs, common.redo)
+    needed = theirs.segment_size * len(theirs.names.difference(wal.segments(source.instance)))
+    if needed > shutil.disk_usage(folder).free:
+        raise CannotRewind(f"{folder} has no room for {size(needed)} of the master's WAL")
+    try:
+        source.query(_OPEN_ALL_FILES)
+    except PostgresError as error:
+        source.describe()
+        raise CannotRewind(f"on {source.master.name}: {error}") from None
+    return theirs
+
+
+def _require_wal(theirs: KeptWal, lsn: int) -> None:
+    if not theirs.reaches_back_to(lsn):
+        raise CannotRewind(f"the master no longer has the WAL from {format_lsn(lsn)} on (see max_slot_wal_keep_size)")
+
+
+def _shut_down_at(source: Source, postmaster: Server, tip: Tip) -> None:
+    """Replay all WAL and shut down cleanly. Hot standby may never open, if a transaction had over 64 savepoints."""
+    instance, progress = source.instance, Progress(source.instance)
+
+    def has_ended() -> bool:
+        if postmaster.has_status("ready"):
+            if server.query(instance, f"SELECT pg_last_wal_replay_lsn() > '{format_lsn(tip.lsn)}'") == "t":
+                # With no restartpoint left to make, the shutdown records the end of the WAL.
+                server.query(instance, "CHECKPOINT")
+                return True
+            readers.make_way(instance, "a rewind waits for it")
+        return progress.still_s() > _AT_END_S
+
+    _wait(source, has_ended)
+    postmaster.stop()
+
+
+def _is_settled(instance: Instance, tip: Tip, common: Checkpoint) -> bool:
+    """Return True if the data files have all that precedes the checkpoint, and pg_rewind would read all later WAL."""
+    control = instance.control_data()
+    # Before PostgreSQL 16, pg_rewind takes the last checkpoint's timeline for the current one.
+    return (
+        control["Database cluster state"] == "shut down in recovery"
+        and control["Latest checkpoint's TimeLineID"] == str(tip.timeline.number)
+        and parse_lsn(control["Latest checkpoint location"]) >= common.record
+        and parse_lsn(control["Minimum recovery ending location"]) > tip.lsn
+    )
+
+
+def _settle(source: Source, tip: Tip) -> None:
+    """Run a crash recovery. Its checkpoint extends the old timeline, so the node must have no position."""
+    instance = source.instance
+    files.remove(instance.data / "standby.signal")
+    source.watch.run(source.master, "", "postgres", "--single", *configuration.options(instance), "postgres")
+    if parse_lsn(instance.control_data()["Latest checkpoint location"]) <= tip.lsn:
+        raise CannotRewind(f"this node's WAL cannot be replayed up to {format_lsn(tip.lsn)}")
+
+
+def _overwrite(source: Source, tip: Tip, common: Checkpoint) -> None:
+    """Give up the position, and run pg_rewind. If that fails without having changed a file, the position is back."""
+    instance, master = source.instance, source.master
+    intact = _change_times(instance)
+    with upstream.locked(instance):
+        upstream.require_term(instance, master.term)
+        files.write(upstream.incomplete(instance), f"the rewind from {master.name} is not complete")
+    try:
+        if not _is_settled(instance, tip, common):
+            _settle(source, tip)
+        with own_files.sheltered(instance):
+            found = re.search(r"last common checkpoint at (\S+)", _run_pg_rewind(source))
+        if not found or parse_lsn(found[1]) != common.record:
+            raise CannotRewind(f"pg_rewind has not gone back to the checkpoint at {format_lsn(common.record)}")
+    except (PostgresError, OSError) as error:
+        if _change_times(instance) == intact:
+            with upstream.locked(instance):
+                files.remove(upstream.incomplete(instance))
+        source.describe()
+        raise CannotRewind(str(error)) from None
+
+
+def _run_pg_rewind(source: Source) -> str:
+    """Try again while nothing has changed: the master's reserved connections can all be in use for a moment."""
+    arguments = ("pg_rewind", "--source-server", f"--target-pgdata={source.instance.data}", "--no-ensure-shutdown")
+    before = _change_times(source.instance)
+    for _ in range(_ATTEMPTS - 1):
+        try:
+            return source.run(*arguments)
+        except PostgresError:
+            if _change_times(source.instance) != before:
+                raise
+        source.watch.during(source.master, lambda: False, _PAUSE_S, every_s=_PAUSE_S)
+    return source.run(*arguments)
+
+
+def _change_times(instance: Instance) -> dict[Path, int]:
+    entries = filter(own_files.is_the_databases, instance.data.iterdir())
+    return {path: path.lstat().st_ctime_ns for entry in entries for path in (entry, *entry.rglob("*"))}
+
+
+def _become_consistent(source: Source, postmaster: Server, *, streams_from: int) -> None:
+    progress = Progress(source.instance)
+    while not source.watch.during(source.master, lambda: postmaster.has_status("ready"), _PAUSE_S, every_s=_POLL_S):
+        try:
+            theirs = source.describe().kept
+        except PostgresError:  # A new copy would have to wait for the master, too.
+            progress = Progress(source.instance)
+            continue
+        if still_s := progress.still_s():
+            _require_wal(theirs, streams_from)
+        if still_s > _STUCK_S:
+            raise CannotRewind(f"the replay of the rewound database has stood still for {_STUCK_S} s")
+
+
+def _wait(source: Source, condition: Callable[[], bool]) -> None:
+    while not source.watch.during(source.master, condition, 0, every_s=0):
+        time.sleep(_POLL_S)  # The end of a tool that the condition has run would wake the watch at once.
