@@ -171,6 +171,7 @@ def test_a_replica_that_is_ahead_of_the_new_master_is_rewound(nodes):
 @slow
 def test_a_replica_is_copied_anew_when_its_wal_is_gone_and_follows_across_timelines_otherwise(nodes):
     first, second, absent = nodes
+    first.configure("max_slot_wal_keep_size = 16MB")
     absent.stop()
     for term, (old, new) in enumerate([(first, second), (second, first)], start=2):
         old.stop()

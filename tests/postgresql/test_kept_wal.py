@@ -17,6 +17,7 @@ from tests.postgresql.test_failover import wait_checkpoint
 slow = pytest.mark.slow
 
 USUAL_MB = 8
+DIRTY_BUFFERS = "CHECKPOINT; CREATE TABLE dirty AS SELECT generate_series(1, 100000) AS n; UPDATE dirty SET n = 0"
 
 
 def start(nodes, *lines):
@@ -51,7 +52,7 @@ def spread_checkpoint(master, megabytes):
     """Complete a checkpoint whose record is that far behind its redo location."""
     wait_checkpoint(master)
     reload(master, "max_wal_size = 4GB", "checkpoint_timeout = 1h", "checkpoint_completion_target = 0.9")
-    master.sql("CHECKPOINT; CREATE TABLE dirty AS SELECT generate_series(1, 100000); UPDATE dirty SET generate_series = 0")
+    master.sql(DIRTY_BUFFERS)
     writes = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'CheckpointWriteDelay'"
     with ThreadPoolExecutor() as pool:
         done = pool.submit(master.sql, "SELECT pg_backup_start('spread', false)")
@@ -154,7 +155,7 @@ def test_beyond_the_limit_the_data_is_not_overwritten_and_only_one_copy_is_set_a
 @slow
 def test_a_timeline_without_a_checkpoint_is_rewound_on_its_master_and_on_a_standby(nodes):
     old, new, ahead = nodes
-    old.sql("CHECKPOINT; CREATE TABLE dirty AS SELECT generate_series(1, 100000); UPDATE dirty SET generate_series = 0")
+    old.sql(DIRTY_BUFFERS)
     old.crash()
     old.promote(2)
     os.kill(old.unit.pid, signal.SIGSTOP)

@@ -62,9 +62,11 @@ def main_file(instance: Instance) -> Path:
     return instance.runtime / "postgresql.conf"
 
 
-def options(instance: Instance) -> tuple[str, ...]:
-    """Return the options with which postgres finds its files."""
-    return "-D", str(instance.config_file.parent), "-c", f"config_file={main_file(instance)}"
+def options(instance: Instance, *, adjusted: bool = True) -> tuple[str, ...]:
+    """Return the options with which postgres finds its files, with or without what `adjust` has set."""
+    declared = instance.runtime / _DECLARED  # A unit of an earlier release neither writes it nor adjusts anything.
+    file = declared if not adjusted and declared.exists() else main_file(instance)
+    return "-D", str(instance.config_file.parent), "-c", f"config_file={file}"
 
 
 def debians(instance: Instance, name: str) -> dict[str, str]:
@@ -129,7 +131,7 @@ def adjust(instance: Instance, settings: Mapping[str, str]) -> bool:
 
 def declared(instance: Instance, name: str) -> str:
     """Return a setting in its base unit, as the user or a default has set it. Raises PostgresError."""
-    return instance.run("postgres", "-C", name, *options(instance), f"--config_file={instance.runtime / _DECLARED}")
+    return instance.run("postgres", "-C", name, *options(instance, adjusted=False))
 
 
 def disable_overrides(instance: Instance) -> None:

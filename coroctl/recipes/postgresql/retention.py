@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from coroctl.recipes.postgresql.cluster import Cluster
 
-SETTINGS = ("wal_keep_size", "max_slot_wal_keep_size")
+_SETTINGS = ("wal_keep_size", "max_slot_wal_keep_size", "max_wal_size")
 _LEFT_FREE = 0.1
 """The share of the disk that kept WAL never takes. The warning of a full disk begins below it."""
 _IDLE_S = 60
@@ -69,7 +69,7 @@ def _have_caught_up(known: Cluster, ask_master: Callable[[str], str]) -> bool:
 def _keep(instance: Instance, *, up_to_limit: bool) -> None:
     """A failure leaves the last values in force. It must not stop a promotion, or keep a standby from following."""
     try:
-        least, limit, usual = (int(configuration.declared(instance, name)) for name in (*SETTINGS, "max_wal_size"))
+        least, limit, usual = (int(configuration.declared(instance, name)) for name in _SETTINGS)
         if limit < 0:
             disk, in_use = shutil.disk_usage(instance.wal), sum(one.st_size for one in _wal_files(instance).values())
             limit = default_limit((disk.free + in_use) >> 20, (disk.used + disk.free) >> 20, usual)

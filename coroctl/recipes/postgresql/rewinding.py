@@ -28,7 +28,6 @@ from coroctl.recipes.postgresql.timelines import format_lsn, parse_lsn
 from coroctl.words import size
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
     from pathlib import Path
 
     from coroctl.recipes.postgresql.kept_wal import Checkpoint, KeptWal
@@ -60,8 +59,9 @@ def rewind(source: Source, postmaster: Server, tip: Tip, theirs: KeptWal) -> Non
     if common is None:
         raise CannotRewind("this node no longer has its own WAL since the last common checkpoint")
     _check_master(source, common)
+    if not source.describe().checkpointed:  # pg_rewind reads the master's timeline from its last checkpoint.
+        source.query("CHECKPOINT")
     _shut_down_at(source, postmaster, tip)
-    _wait(source, lambda: source.describe().checkpointed)
     theirs = _check_master(source, common)
     _overwrite(source, tip, common)
     has_all = theirs._replace(names=frozenset(wal.segments(instance))).reaches_back_to(common.redo)
@@ -109,7 +109,8 @@ def _shut_down_at(source: Source, postmaster: Server, tip: Tip) -> None:
             readers.make_way(instance, "a rewind waits for it")
         return progress.still_s() > _AT_END_S
 
-    _wait(source, has_ended)
+    while not source.watch.during(source.master, has_ended, 0, every_s=0):
+        time.sleep(_POLL_S)  # The end of psql would wake the watch at once.
     postmaster.stop()
 
 
@@ -187,8 +188,3 @@ def _become_consistent(source: Source, postmaster: Server, *, streams_from: int)
             _require_wal(theirs, streams_from)
         if still_s > _STUCK_S:
             raise CannotRewind(f"the replay of the rewound database has stood still for {_STUCK_S} s")
-
-
-def _wait(source: Source, condition: Callable[[], bool]) -> None:
-    while not source.watch.during(source.master, condition, 0, every_s=0):
-        time.sleep(_POLL_S)  # The end of a tool that the condition has run would wake the watch at once.

@@ -66,7 +66,8 @@ SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings,
         JOIN pg_database ON pg_database.oid = subdbid WHERE subenabled ORDER BY 1) AS subscriptions,
     ARRAY(SELECT slot_name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1) AS slots,
     ARRAY(SELECT spcname FROM pg_tablespace WHERE NOT starts_with(spcname, 'pg_') ORDER BY 1) AS tablespaces,
-    pg_size_bytes(current_setting('wal_keep_size')) / (pg_control_init()).bytes_per_wal_segment AS kept_segments,
+    pg_size_bytes(coalesce(current_setting('coroctl.wal_keep_size', true), current_setting('wal_keep_size')))
+        / (pg_control_init()).bytes_per_wal_segment AS kept_segments,
     EXISTS (SELECT FROM pg_roles WHERE rolname = '{role}' AND rolsuper) AS may_compare) facts
 """
 _ON_THE_MASTER = """\
@@ -165,6 +166,8 @@ def _unsupported(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[
         yield f"with archive_mode = always, {risk}: use on"
     for name in sorted(configuration.overridden(instance).intersection(probation.SETTINGS)) * (mode != "off"):
         yield f"with {name} set by ALTER SYSTEM, {risk}: move it to postgresql.conf"
+    if "wal_keep_size" in configuration.overridden(instance):
+        yield "with wal_keep_size set by ALTER SYSTEM, no more WAL is kept for a rewind: move it to postgresql.conf"
     if configuration.debians(instance, "pg_ctl.conf").get("pg_ctl_options"):
         yield "pg_ctl_options in pg_ctl.conf have no effect"
     for number in configuration.invalid_lines(instance, "environment"):

@@ -55,7 +55,8 @@ def _try(instance: Instance) -> str:
         (folder / "global").mkdir()
         shutil.copy(instance.data / "global/pg_control", folder / "global")
         settings = (f"--data_directory={folder}", "--log_destination=stderr", "--log_line_prefix=")
-        command = instance.command("postgres", "-C", "shared_memory_size", *configuration.options(instance), *settings)
+        options = configuration.options(instance, adjusted=False)
+        command = instance.command("postgres", "-C", "shared_memory_size", *options, *settings)
         environment = {**TOOL_ENVIRONMENT, **configuration.debians(instance, "environment")}
         done = subprocess.run(
             command, env=environment, input="", capture_output=True, text=True, errors="replace", check=False
