@@ -91,7 +91,7 @@ class ConfigProgress:
         return self._role is not None and self._role.awaits_answer()
 
     def about_master(self) -> bool:
-        """Whether the change was to decide who serves, or the master has changed anyway. One that stops is not named."""
+        """Whether the change was to decide who serves, or the master has changed anyway; not while it stops."""
         if self._role is not None and self._role.is_stopping:
             return False
         is_meant = self._operation.action is ChangeKind.PROMOTE or self._preflight.may_move

@@ -99,8 +99,8 @@ class RoleOutcome:
     @property
     def is_stopping(self) -> bool:
         """Whether the former master has begun to hand over, and so may no longer serve."""
-        work = (one for one in self.status.mastership.work if one.kind == "switchover" and not one.done)
-        return not self._is_left() and any(one.node != self._master for one in work)
+        work = self.status.mastership.work
+        return not self._is_left() and any(one.is_switching and one.node != self._master for one in work)
 
     @property
     def has_moved(self) -> bool:

@@ -114,6 +114,10 @@ class Work(NamedTuple):
     done: bool = False
 
     @property
+    def is_switching(self) -> bool:
+        return self.kind == "switchover" and not self.done
+
+    @property
     def is_on_time(self) -> bool:
         return self.age_s < self.allowed_s
 

@@ -8,13 +8,14 @@ import pytest
 
 from coroctl.changes import ChangeKind, Check, Seen, Verdict
 from coroctl.cli.commands import status as status_command
+from coroctl.control.config_progress import ConfigProgress
 from coroctl.control.operations import OperationRequest
 from coroctl.control.preflight import FORECAST, PreflightResult
 from coroctl.control.role_outcome import RoleOutcome
 from coroctl.daemon.status.facts import DaemonFacts
 from coroctl.daemon.status.report import status
 from coroctl.demo.simulated import numbered
-from coroctl.model import NodeId
+from coroctl.model import NodeId, Work
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sources.corolistener.snapshot import snapshot_of, status_of
 from tests.schedules.scenario import build, parse
@@ -30,9 +31,10 @@ def started(commands):
     return cluster
 
 
-def seen_at(cluster, node):
+def seen_at(cluster, node, *work):
     sim_node = cluster.sim_nodes[node]
     facts = DaemonFacts("c", {one: numbered(one) for one in cluster.sim_nodes})
+    facts = facts._replace(mastership=facts.mastership._replace(work=work))
     return json.loads(json.dumps(status(sim_node.state, sim_node.clock.read(cluster.timeline.now), facts)))
 
 
@@ -93,3 +95,18 @@ def test_every_node_shows_a_promotion_that_waits_for_a_replica():
     for node in (1, 2, 3):
         lines = status_command.lines(snapshot_of(seen_at(cluster, node)))
         assert any(line.endswith("switchover to node2 (2) waits for its replica to catch up") for line in lines)
+
+
+def test_a_master_that_stops_slowly_is_not_said_to_serve_or_to_wait_for_a_replica():
+    cluster = started(REPLICAS)
+    first = seen_at(cluster, 3)
+    seen = Seen(first["term"], **first["configuration"]["loaded"])
+    progress = ConfigProgress(
+        OperationRequest(PROMOTE, 2), PreflightResult("", seen, (), (), "", 1, 2, 0, False, False)
+    )
+    cluster.ask(NodeId(3), PROMOTE, NodeId(2))
+    cluster.run(3 * SECOND)
+    stopping = status_of(seen_at(cluster, 3, Work("switchover", NodeId(2))))
+    assert not any("replica" in line for line in progress.take(stopping))
+    assert progress.missing() == "node2 is not master yet (node1 is still stopping its service)"
+    assert (progress.about_master(), stopping.mastership.switchover_waits_for) == (False, None)

@@ -33,6 +33,18 @@ def test_a_failure_soon_after_a_switchover_is_no_failover(logs):
     assert text.summary(failure) == "node1 failed"
 
 
+@pytest.mark.parametrize("is_completed", [True, False])
+def test_a_switchover_stays_one_however_long_the_service_takes_to_stop(is_completed):
+    cluster = Cluster().event(10, 1, "master").event(99, 1, "changed configuration=2:f1 verb=promote node=2 value=0")
+    cluster.event(100, 1, "hand-over")
+    if is_completed:
+        cluster.event(300, 1, "step step=disarm")
+    cluster.event(301, 2, 'step step="add address" silent_ms=1000').event(302, 2, "master")
+    summaries = [text.summary(one) for one in cluster.analysis().incidents]
+    assert len(summaries) == (1 if is_completed else 2)
+    assert ("switchover to node2" if is_completed else "stopped responding") in summaries[-1]
+
+
 @pytest.mark.parametrize(("uptime_s", "died"), [(90, False), (500, True)])
 def test_a_daemon_that_starts_long_after_a_boot_has_not_died(uptime_s, died):
     cluster = Cluster().event(10, 3, "incarnation life=1 uptime_s=300")

@@ -40,8 +40,9 @@ def status(state: State, now: int, facts: DaemonFacts) -> Json:
     holder = holder_of(ctx)
     nodes = [_node_row(ctx, facts, _node(ctx, facts, node, holder)) for node in _known(ctx)]
     replication = in_force.replication(state)
-    sync, successor = replication.sync if replication else None, lagging_successor(ctx)
+    sync = replication.sync if replication else None
     work = (*facts.mastership.work, *(one for node in ctx.heard for one in facts.report(node).work))
+    successor = None if any(one.is_switching for one in work) else lagging_successor(ctx)
     mastership = plain(
         _mastership(facts, holder)._replace(replica_sync=sync, switchover_waits_for=successor, work=work)
     )
