@@ -42,7 +42,7 @@ def test_a_switchover_stays_one_however_long_the_service_takes_to_stop(is_comple
     cluster.event(301, 2, 'step step="add address" silent_ms=1000').event(302, 2, "master")
     summaries = [text.summary(one) for one in cluster.analysis().incidents]
     assert len(summaries) == (1 if is_completed else 2)
-    assert ("switchover to node2" if is_completed else "stopped responding") in summaries[-1]
+    assert ("node2 was promoted; switchover" if is_completed else "stopped responding") in summaries[-1]
 
 
 @pytest.mark.parametrize(("uptime_s", "died"), [(90, False), (500, True)])
