@@ -12,7 +12,7 @@ import socket
 import subprocess
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from coroctl.interpreter import command
 from coroctl.lab.host.run import until
@@ -78,11 +78,14 @@ class Node:
         assert code in (0, 3), line
         return None if code else tuple(map(int, line.split()))
 
-    def learn(self, master: Node | None, term: int | str = "", *, replicas: str = "1 2 3", sync: int = 1) -> None:
+    def learn(
+        self, master: Node | None, term: int | str = "", *, replicas: str = "1 2 3", sync: int = 1, **more: str
+    ) -> None:
         values = {
             "NODEID": self.nodeid, "REPLICA_IDS": replicas, "REPLICA_SYNC": sync, "TERM": term,
             "MASTER": master.name if master else "", "MASTER_ID": master.nodeid if master else "",
             "MASTER_ADDRESS": master.address if master else "", "MASTER_STATE": "serving" if master else "",
+            **{name.upper(): value for name, value in more.items()},
         }  # fmt: skip
         draft = self.instance.environment.with_suffix(".new")
         draft.write_text("".join(f'COROLISTENER_{name}="{value}"\n' for name, value in values.items()))
@@ -94,9 +97,9 @@ class Node:
             environment = {"NOTIFY_SOCKET": notify, "PYTHONDONTWRITEBYTECODE": "1"}
             self.unit = subprocess.Popen(self._command(role), stdout=log, stderr=log, env=environment)
 
-    def promote(self, term: int) -> None:
+    def promote(self, term: int, **told: Any) -> None:
         """Start the service, and wait for its READY=1."""
-        self.learn(self, term)
+        self.learn(self, term, **told)
         name = f"coroctl-test-{os.getpid()}"
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
             systemd.bind(f"\0{name}")

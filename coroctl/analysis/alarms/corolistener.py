@@ -24,7 +24,8 @@ _TAKEOVER, _UNREACHABLE = "corolistener.takeover", "corolistener.unreachable"
 _UNSERVED = "manager.unserved-address"
 _FAILED_AS_MASTER = ("corolistener.promotion", "corolistener.service")
 _NO_UPLINK = ("uplink", "ping")
-_NOT_FOLLOWING = ("failover.replica-not-following", "failover.replica-no-copy")
+_HELD = "database.lone-commits"
+_NOT_FOLLOWING = ("failover.replica-not-following", "failover.replica-no-copy", _HELD)
 
 
 def presence(snapshot: Snapshot) -> Iterator[Finding]:
@@ -141,7 +142,9 @@ def _commits_wait(snapshot: Snapshot, mastership: Mastership, master: Node, repo
         if (node.role is None and node.status is not NodeStatus.JOINED)
         or any((node.nodeid, key) in reports for key in _NOT_FOLLOWING)
     ]
-    if missing and after_s:
+    if len(standbys) == mastership.replica_sync == 1 and (standbys[0].nodeid, _HELD) in reports:
+        yield found("manager.commits-wait/held", master.nodeid, nodes=missing)
+    elif missing and after_s:
         yield found("manager.commits-wait/automatic", master.nodeid, nodes=missing, after_s=after_s)
     elif missing and len(standbys) - len(missing) < (mastership.replica_sync or 0):
         yield found(

@@ -1,12 +1,16 @@
 """Warnings that corolistener raises for the findings of ``replica_position status``. They are part of daemon.ROWS."""
 
-from coroctl.catalogue.alarms.row import DEGRADED, LAST_SPARE, MINOR
+from coroctl.catalogue.alarms.row import CRITICAL, DEGRADED, LAST_SPARE, MINOR
 from coroctl.catalogue.alarms.row import AlarmRow as Row
 
 _ARCHIVE = "check the archive, and look for errors in the service's journal, such as journalctl -u coroctl-postgresql"
 
 # fmt: off
 ROWS = (
+    Row("database.lone-commits", CRITICAL, "its copy may be the only one with some acknowledged commits[: {detail}]",
+        "to keep them, make this copy the master as in coroctl help postgresql, under Forgotten commits;"
+        " to give them up, run coroctl postgresql rebuild",
+        explains="failover.replica-not-following"),
     Row("database.would-not-start", LAST_SPARE, "the database would not start as the primary[: {detail}]",
         "fix that before the next restart or failover; the running server is not affected"),
     Row("database.uninspected", LAST_SPARE, "it is unknown whether the database would start[: {detail}]",

@@ -82,9 +82,9 @@ def _status(instance: Instance) -> int:
 
     instance.enter()
     answer = report.status(instance)
-    if answer.code == report.OK:
-        for kind, text in findings.current(instance).items():
-            print(f"finding {kind}: {text}", file=sys.stderr, flush=True)
+    found = findings.current(instance) if answer.code == report.OK else {}
+    for kind, text in (found | dict(answer.findings)).items():
+        print(f"finding {kind}: {text}", file=sys.stderr, flush=True)
     return _print(answer)
 
 

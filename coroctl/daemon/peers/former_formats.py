@@ -28,7 +28,7 @@ FENCED = "FENCED"
 FENCED_MAX = 6
 """More nodes do not fit into the text of an alarm."""
 _FENCED_NODE = re.compile(r"node (\d{1,10}) fenced at (\d{1,11})")
-CODES_SINCE_6 = frozenset({"OLD_RELEASE", "NOT_ACCEPTED", "GATE_CLOSED"})
+CODES_SINCE_6 = frozenset({"OLD_RELEASE", "NOT_ACCEPTED", "GATE_CLOSED", "LONE_COMMITS"})
 """Earlier releases have no sentence for these, and show the text as it is."""
 WARNINGS_SINCE_6 = frozenset({
     "WAS_UNREACHABLE", "VOTE_DISK", "NO_TCP", "DIFFERS", "UNCOMPARED", "EDIT_OVERWRITTEN", "WOULD_NOT_REJOIN",

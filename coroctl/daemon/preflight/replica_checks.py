@@ -180,9 +180,12 @@ def single_copy(subject: Subject) -> Iterator[Check]:
     if why := _objection(subject):
         yield Check("master", Verdict.FAIL, why, safety=True)
         return
-    yield Check("master", Verdict.PASS, f"{subject.name} is master, and has every acknowledged commit", safety=True)
+    yield Check("master", Verdict.PASS, f"{subject.name} is master", safety=True)
     (standby,) = _standbys(subject)
-    if problem := _problem(subject, standby)[0]:
+    if "LONE_COMMITS" in subject.warnings(standby):
+        text = f"{subject.label(standby)} may have commits that {subject.name} lacks: first decide which copy to keep"
+        yield Check("standby", Verdict.FAIL, text)
+    elif problem := _problem(subject, standby)[0]:
         heard = standby == subject.ctx.instance.node or standby in subject.ctx.heard
         yield Check("standby", Verdict.PASS, problem if heard else f"{subject.label(standby)} is unreachable")
     else:

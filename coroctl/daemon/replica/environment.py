@@ -37,6 +37,10 @@ def variables(cluster: Cluster, node: NodeId, master: ConfirmedMaster | None, co
             "MASTER_STATE": "serving" if master.serving else "starting",
             "TERM": str(master.term),
         }
+        if master.node == node:
+            is_survivor = cluster.listener.former_replica_sync > 0 and commits.copies == (node,)
+            values["SINGLE_COPY"] = "yes" if commits.alone or is_survivor else ""
+            values["GIVEN_UP_IDS"] = " ".join(map(str, sorted({*commits.given_up, *cluster.lost})))
     return {f"COROLISTENER_{name}": value for name, value in values.items()}
 
 

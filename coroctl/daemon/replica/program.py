@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 NO_COPY = 3
+LONE_COMMITS = "LONE_COMMITS"
+"""The only finding of a `status` that fails."""
 STATUS_S = 10.0
 POSITION_UNIT = "corolistener-replica-position"
 """One name for all calls of `position`, so that systemd lets none overlap, also across a restart of the daemon."""
@@ -57,7 +59,8 @@ def result_of(said: outside_program.Said) -> Result:
     line = said.text.rpartition("\n")[2].strip()
     if said.code != 0:
         ending = "killed by a signal" if said.code is None else f"exit code {said.code}"
-        return Result(no_copy=said.code == NO_COPY, why=line or ending)
+        held = tuple(one for one in _findings(said.text) if one[0] == LONE_COMMITS)
+        return Result(no_copy=said.code == NO_COPY, why=line or ending, findings=held)
     found = _POSITION.fullmatch(line)
     if found is None or max(int(found[1]), int(found[2])) >= 1 << 63:
         return Result(why=f"expected DATA_TERM OFFSET as the last line, got {line[:80]!r}")

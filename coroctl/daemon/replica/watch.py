@@ -59,7 +59,7 @@ class ReplicaWatch:
         self._status_trouble = self._position_trouble = self._file_trouble = ""
         self._report: ReplicaReport | None = None
         self._findings: tuple[tuple[str, str], ...] = ()
-        """Those of the last `status` that has succeeded."""
+        """Those of the last `status` that has succeeded, or has named a finding."""
         self._synchronous_from: DataPosition | None = None
         """This master's first position under the decided entry. Rejoining copies must reach it (R11)."""
 
@@ -149,8 +149,10 @@ class ReplicaWatch:
         if (master, commits) != (self._master, self._commits) or cluster is not self._cluster or not self._is_watched():
             return
         self._status_trouble = result.why
-        if result.position is not None:
+        if result.position is not None or result.findings:
             self._findings = result.findings
+        elif result.no_copy:
+            self._findings = tuple(one for one in self._findings if one[0] != program.LONE_COMMITS)
         if result.position is None and master.node == self._node:
             self._set_report(ReplicaReport(master.term, ReplicaHealth.UNKNOWN))
         elif result.position is None:

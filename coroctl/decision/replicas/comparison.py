@@ -141,6 +141,7 @@ def confirm(ctx: StepContext) -> bool:
     )
     if is_pending or now is None or confirming_entry(ctx, now) is not None:
         return False
+    ctx.replica = ctx.replica._replace(confirmed_without=ctx.replica.abandoned)
     log(ctx, LogEvent.NEWEST_DATA, str(reading.position or "none"), ctx.now - ctx.replica.asking_since)
     return True
 

@@ -33,9 +33,11 @@ def commits(state: State) -> Commits | None:
     found, master = replication(state), state.replica.master
     if found is None:
         return None
-    alone = found.others is Stale.ON and master is not None and master.node == found.master == state.instance.node
+    is_master = master is not None and master.node == found.master == state.instance.node
+    alone = is_master and found.others is Stale.ON
+    given_up = state.replica.confirmed_without if is_master else frozenset()
     rejoining = state.disk.wanted.decided.ballot if found.others is Stale.REJOINING else None
-    return Commits(found.copies, 0 if alone else found.sync, rejoining)
+    return Commits(found.copies, 0 if alone else found.sync, rejoining, alone, given_up)
 
 
 def not_alone(found: Replication) -> Replication:

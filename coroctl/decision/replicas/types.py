@@ -44,6 +44,10 @@ class Commits(NamedTuple):
     sync: int
     rejoining: Ballot | None = None
     """The ballot of the decided entry, if its mark is `rejoining` (R11)."""
+    alone: bool = False
+    """Whether `sync` is 0 because a single copy was accepted (R10)."""
+    given_up: frozenset[NodeId] = frozenset()
+    """On the confirmed master, the nodes whose commits it may lack by an operator's decision."""
 
 
 class Reading(NamedTuple):
@@ -109,3 +113,5 @@ class ReplicaState(NamedTuple):
     waits_for: tuple[NodeId, ...] = ()
     abandoned: frozenset[NodeId] = frozenset()
     """The nodes whose data an operator has given up, for this one comparison."""
+    confirmed_without: frozenset[NodeId] = frozenset()
+    """What `abandoned` was when this node was last confirmed. It is only passed on to the service."""

@@ -40,6 +40,10 @@ class Cluster(NamedTuple):
     sync: int = 1
     master: Master | None = None
     serving: bool = False
+    is_alone: bool = False
+    """Whether this node is a master with a single copy. A configured `replica_sync: 0` does not count."""
+    given_up: tuple[int, ...] = ()
+    """On the master, the nodes whose data an operator has given up."""
 
     @property
     def is_master(self) -> bool:
@@ -66,7 +70,9 @@ def read(instance: Instance) -> Cluster:
             master = Master(int(values["MASTER_ID"]), values["MASTER"], values["MASTER_ADDRESS"], int(values["TERM"]))
         replicas = tuple(map(int, values["REPLICA_IDS"].split()))
         serving = values["MASTER_STATE"] == "serving"
-        return Cluster(int(values["NODEID"]), replicas, int(values["REPLICA_SYNC"]), master, serving)
+        is_alone, given_up = bool(values.get("SINGLE_COPY")), tuple(map(int, values.get("GIVEN_UP_IDS", "").split()))
+        nodeid, sync = int(values["NODEID"]), int(values["REPLICA_SYNC"])
+        return Cluster(nodeid, replicas, sync, master, serving, is_alone, given_up)
     except (KeyError, ValueError) as error:
         raise PostgresError(f"{instance.environment} is damaged: {error!r}") from None
 

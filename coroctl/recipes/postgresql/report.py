@@ -5,12 +5,13 @@ from __future__ import annotations
 from enum import Enum
 from typing import NamedTuple
 
-from coroctl.recipes.postgresql import cluster, configuration, files, server, timelines, upstream, wal
+from coroctl.recipes.postgresql import cluster, configuration, files, lone_commits, server, timelines, upstream, wal
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
 OK, FAILED, NO_COPY = 0, 1, 3
 """Exit codes."""
 
+_HELD = "this copy is kept for its commits until an operator decides: see `coroctl help postgresql`"
 _STATUS = """\
 SELECT pg_is_in_recovery(), current_setting('synchronous_standby_names'), (SELECT status FROM pg_stat_wal_receiver),
     CASE WHEN pg_is_in_recovery() THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())
@@ -25,12 +26,15 @@ SELECT pg_is_in_recovery(), current_setting('synchronous_standby_names'), (SELEC
 class Answer(NamedTuple):
     code: int
     line: str
+    findings: tuple[tuple[str, str], ...] = ()
+    """The kind and the text of each finding that explains a failure."""
 
 
 class Doing(Enum):
     FOLLOWING = "following"
     REBUILDING = "rebuilding"
     FAILING = "failing"
+    HOLDING = "holding"
 
 
 class Note(NamedTuple):
@@ -65,6 +69,8 @@ def status(instance: Instance) -> Answer:
     last = _last_note(instance)
     if last.doing is Doing.REBUILDING:
         return Answer(NO_COPY, last.text)
+    if last.doing is Doing.HOLDING:
+        return Answer(FAILED, _HELD, (("lone-commits", last.text),))
     noted = last.text if last.doing is Doing.FAILING else ""
     if why := files.read(upstream.incomplete(instance)).strip():
         return Answer(FAILED, noted) if noted else Answer(NO_COPY, why)
@@ -75,6 +81,8 @@ def status(instance: Instance) -> Answer:
 
 def _ask_server(instance: Instance, known: cluster.Cluster, noted: str) -> Answer:
     was_asynchronous = configuration.asynchronous(instance).exists()  # It must be read before the position.
+    if known.is_master and known.serving:
+        lone_commits.review(instance)
     in_recovery, names, receiver, lsn, paused, hangs = server.query(instance, _STATUS).split("|")
     if in_recovery == "f":
         if not known.is_master:

@@ -11,6 +11,7 @@ from coroctl.recipes.postgresql import (
     cluster,
     configuration,
     files,
+    lone_commits,
     own_files,
     readers,
     rebuild,
@@ -74,6 +75,9 @@ class Standby:
             known = cluster.read(self._instance)
             try:
                 pause_s = self._step(known)
+            except lone_commits.Held as held:
+                self._say(str(held), Doing.HOLDING)
+                pause_s = _CHECK_S
             except (PostgresError, OSError) as error:
                 self._say(str(error), Doing.FAILING)
                 pause_s = _RETRY_S
@@ -102,6 +106,9 @@ class Standby:
             self._retention.tend(known, source.query)
             return self._wait_streaming(source, known)
         self._following, self._streams = None, False
+        if requested:
+            lone_commits.forget(self._instance)
+        self._protect_lone_commits(source)
         with upstream.locked(self._instance):
             upstream.require_term(self._instance, master.term)
             upstream.disconnect(self._instance)
@@ -111,6 +118,14 @@ class Standby:
     def _wait_streaming(self, source: Source, known: Cluster) -> float:
         self._streams = self._streams or readers.wait_streaming(source, known.sync, _CHECK_S)
         return _CHECK_S if self._streams else 0
+
+    def _protect_lone_commits(self, source: Source) -> None:
+        """This comes before the check of the term: a cluster that has forgotten the commits may have a lower one."""
+        if (record := lone_commits.read(self._instance)) and not self._unusable():
+            with upstream.locked(self._instance):
+                upstream.disconnect(self._instance)
+            self._tip = self._tip or wal.tip(self._instance)
+            lone_commits.protect(source, self._tip, record)
 
     def _fetch_archive_record(self, source: Source) -> None:
         """A master can begin to archive only with a restart, and so on a new timeline."""

@@ -13,9 +13,12 @@ from typing import TYPE_CHECKING, NamedTuple
 from coroctl.recipes.postgresql.instance import PostgresError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
-_STAMP = re.compile(r"^# coroctl: term (\d+) opens the next timeline$\n?", re.MULTILINE)
+_STAMP = re.compile(r"^# coroctl: term (\d+) opens the next timeline$")
+_MASTER = re.compile(r"^# coroctl: its master is node (\d+)$")
+_GIVEN_UP = re.compile(r"^# coroctl: an operator has given up the data of node (\d+)$")
+_COMMENT = re.compile(r"^# coroctl: .*\n?", re.MULTILINE)
 _RESTORED = "\trestored from a backup by coroctl\n"
 _SWITCH = re.compile(r"\s*(\d+)\s+([0-9A-Fa-f]+/[0-9A-Fa-f]+)(\s|$)")
 
@@ -28,14 +31,21 @@ class Timeline(NamedTuple):
     """0 if it was not opened by a master."""
     history: str
     """The text of its history file."""
+    master: int = 0
+    """The node that has opened it; 0 if that is not recorded."""
+    given_up: frozenset[int] = frozenset()
+    """The nodes whose commits an operator had given up by then."""
 
     @property
     def is_restored(self) -> bool:
         return self.history.endswith(_RESTORED)
 
     def is_same(self, other: Timeline) -> bool:
-        """The number alone does not identify a timeline: two interrupted promotions can choose the same one."""
-        return self[:3] == other[:3]
+        """The number alone does not identify a timeline: two interrupted promotions can choose the same one.
+
+        A cluster that has lost its state can even use the term again.
+        """
+        return self[:3] == other[:3] and self.master == other.master
 
 
 Lineage = tuple[Timeline, ...]
@@ -76,10 +86,12 @@ def format_lsn(lsn: int) -> str:
     return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"
 
 
-def stamped(history: str, term: int) -> str:
+def stamped(history: str, term: int, master: int = 0, given_up: Iterable[int] = ()) -> str:
     """Return a history file's text, prepared for a promotion in that term."""
     newline = "\n" if history and not history.endswith("\n") else ""
-    return f"{history}{newline}# coroctl: term {term} opens the next timeline\n"
+    comments = [f"term {term} opens the next timeline", *([f"its master is node {master}"] if master else [])]
+    comments += [f"an operator has given up the data of node {nodeid}" for nodeid in given_up]
+    return history + newline + "".join(f"# coroctl: {comment}\n" for comment in comments)
 
 
 def as_restored(recovered: Lineage, term: int) -> str:
@@ -92,24 +104,28 @@ def as_restored(recovered: Lineage, term: int) -> str:
 
 
 def without_stamps(history: str) -> str:
-    return _STAMP.sub("", history)
+    return _COMMENT.sub("", history)
 
 
 def lineage(number: int, history: str) -> Lineage:
     """Return a timeline's lineage from its history file. Raises PostgresError if the text is damaged."""
     found: list[Timeline] = []
-    begin = term = next_term = 0
-    text = parent_text = ""
+    current = following = blank = Timeline(number, 0, 0, "")
+    text = ""
     for line in history.splitlines(keepends=True):
         text += line
         if stamp := _STAMP.match(line):
-            next_term = int(stamp[1])
+            following = blank._replace(term=int(stamp[1]))
+        elif node := _MASTER.match(line):
+            following = following._replace(master=int(node[1]))
+        elif node := _GIVEN_UP.match(line):
+            following = following._replace(given_up=following.given_up | {int(node[1])})
         elif switch := _SWITCH.match(line):
-            found.append(Timeline(int(switch[1]), begin, term, parent_text))
-            begin, term, next_term, parent_text = parse_lsn(switch[2]), next_term, 0, text
+            found.append(current._replace(number=int(switch[1])))
+            current, following = following._replace(begin=parse_lsn(switch[2]), history=text), blank
         elif line.strip() and not line.lstrip().startswith("#"):
             raise PostgresError(f"the history of timeline {number} is damaged: {line.strip()!r}")
-    return (*found, Timeline(number, begin, term, parent_text))
+    return (*found, current)
 
 
 def leads_to(own: Lineage, other: Lineage) -> bool:
@@ -122,6 +138,17 @@ def term_at(of: Lineage, end: int) -> int:
     return max((one.term for one in of if one.begin < end), default=0)
 
 
+def first_lacking(tip: Tip, master: Lineage) -> tuple[int, int] | None:
+    """Return the term and the location from which a node's WAL is not in the master's history; None if all of it is."""
+    ends = [*(one.begin for one in tip.lineage[1:]), tip.lsn + 1]
+    for own, end, theirs, later in zip(tip.lineage, ends, (*master, None), (*master[1:], None, None), strict=False):
+        if not (theirs and own.is_same(theirs)):
+            return term_at(tip.lineage, own.begin + 1), own.begin
+        if later and later.begin < end:
+            return own.term, later.begin
+    return None
+
+
 def way_to_follow(tip: Tip, master: Lineage, has_wal_from: Callable[[int], bool]) -> tuple[Way, str]:
     """Return how a copy of the master's database can follow it, and why it cannot simply stream."""
     if not leads_to(tip.lineage, master):
@@ -131,7 +158,7 @@ def way_to_follow(tip: Tip, master: Lineage, has_wal_from: Callable[[int], bool]
     if any(one.is_restored for one in later):
         return Way.COPY, "the master's database was restored from a backup"
     if not has_wal_from(min([tip.lsn, *(one.begin for one in later)])):
-        return Way.COPY, "the master no longer has the WAL that this node needs (see wal_keep_size)"
+        return Way.COPY, "the master no longer has the WAL that this node needs (see max_slot_wal_keep_size)"
     if later and tip.lsn >= later[0].begin:
         return Way.REWIND, f"this node has WAL beyond {format_lsn(later[0].begin)} that the master does not have"
     return Way.STREAM, ""

@@ -4,7 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import cluster, configuration, files, retention, server, upstream, wal
+from coroctl.recipes.postgresql import (
+    cluster,
+    configuration,
+    files,
+    lone_commits,
+    rebuild,
+    retention,
+    server,
+    upstream,
+    wal,
+)
 from coroctl.recipes.postgresql.archiving import probation
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
@@ -60,6 +70,9 @@ def serve(
 def configure(instance: Instance, known: Cluster) -> None:
     if not known.sync:
         files.write(configuration.asynchronous(instance), "")
+    if known.is_alone:
+        files.remove(rebuild.request(instance))  # It was not meant for the commits that follow.
+        lone_commits.begin(instance, known)
     configuration.write_for_primary(instance, known)
     retention.hold(instance)
 
