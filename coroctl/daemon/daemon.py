@@ -367,7 +367,9 @@ class Daemon:
             self.peer_network.keep(contacts(state))
         transport = self.peer_network.transport
         own = transport.own_report
-        self.work.stepped(state, clock.now_us(), {**transport.reports, self.ready.node: own}, transport.audible())
+        reports = {**transport.reports, self.ready.node: own}
+        self.replica.take_sources({node: one.sources for node, one in reports.items() if one.sources})
+        self.work.stepped(state, clock.now_us(), reports, transport.audible())
         if own.work != self.work.shared or self._shared.is_due(clock.now_us(), self.recent_history.alarms):
             self._share_alarms()
         if self._sockets.snapshots.watchers:

@@ -157,7 +157,9 @@ def report_of(daemon: Observed) -> NodeReport:
     ips = daemon.master.resources.config.virtual_ips
     alarms = for_heartbeat(daemon.recent_history.alarms, warnings_of(daemon), ips)
     fenced = tuple(sorted(fenced_by(daemon).items()))
-    return NodeReport(alarms, fenced, _own_links(daemon), daemon.work.shared, daemon.change_requests.forecast_ms)
+    sources = daemon.peer_network.sources() if daemon.file.now.cluster.listener.replica_position else ()
+    forecast_ms = daemon.change_requests.forecast_ms
+    return NodeReport(alarms, fenced, _own_links(daemon), daemon.work.shared, forecast_ms, sources)
 
 
 def _own_links(daemon: Observed) -> tuple[LinkPeers, ...] | None:

@@ -107,10 +107,19 @@ def test_the_file_names_only_a_confirmed_master(standby: Standby) -> None:
         *('NODE="n9"', 'NODEID="9"', 'REPLICAS="n7 n9"', 'REPLICA_IDS="7 9"', 'REPLICA_ADDRESSES="10.0.0.7 10.0.0.9"'),
         *('REPLICA_SYNC="1"', 'MASTER="n7"', 'MASTER_ID="7"', 'MASTER_ADDRESS="10.0.0.7"', 'MASTER_STATE="starting"'),
         'TERM="5"',
+        'SOURCES=""',
     ]
     assert standby.file.stat().st_mode & 0o777 == 0o644
     standby.watch.follow(parsed(GOOD).cluster, None, None)
     assert not standby.file.exists()
+
+
+def test_the_reported_sources_are_published_at_once_and_outlast_a_master(standby: Standby) -> None:
+    standby.watch.take_sources({9: ("10.0.0.9",), 7: ("10.0.0.7", "fd00::7")})
+    line = 'COROLISTENER_SOURCES="7=10.0.0.7,fd00::7 9=10.0.0.9"\n'
+    assert line in standby.file.read_text()
+    standby.watch.follow(standby.cluster, MASTER._replace(serving=False), COMMITS)
+    assert line in standby.file.read_text()
 
 
 def test_a_file_that_cannot_be_replaced_is_removed(standby: Standby) -> None:

@@ -50,6 +50,8 @@ class Node:
             PROGRAMS, folder / "postgresql.conf", folder / "main", port, USER,
             folder / "secret", folder / "run", folder / "corolistener/replication.env",
         )  # fmt: skip
+        self.sources = ""
+        """The value of COROLISTENER_SOURCES. All connections on loopback come from 127.0.0.1."""
         self.unit: subprocess.Popen[bytes] | None = None
         self.instance.environment.parent.mkdir(parents=True)
         shutil.chown(folder, USER)
@@ -85,7 +87,7 @@ class Node:
             "NODEID": self.nodeid, "REPLICA_IDS": replicas, "REPLICA_SYNC": sync, "TERM": term,
             "MASTER": master.name if master else "", "MASTER_ID": master.nodeid if master else "",
             "MASTER_ADDRESS": master.address if master else "", "MASTER_STATE": "serving" if master else "",
-            **{name.upper(): value for name, value in more.items()},
+            "SOURCES": self.sources, **{name.upper(): value for name, value in more.items()},
         }  # fmt: skip
         draft = self.instance.environment.with_suffix(".new")
         draft.write_text("".join(f'COROLISTENER_{name}="{value}"\n' for name, value in values.items()))

@@ -96,7 +96,8 @@ def test_the_role_is_restored_after_a_dump_of_an_earlier_term_and_other_changes(
     restored = next(line for line in dump.splitlines() if line.startswith(alter))
     master.promote(2)
     others = ("VALID UNTIL '2020-01-01'", "NOSUPERUSER CONNECTION LIMIT 0", "SET session_preload_libraries = absent")
-    for change in (restored, *(f"{alter} {one}" for one in others), "DROP ROLE coroctl_replication"):
+    dropped = "DROP OWNED BY coroctl_replication; DROP ROLE coroctl_replication"
+    for change in (restored, *(f"{alter} {one}" for one in others), dropped):
         standby.stop()
         before = master.log().count("has been restored")
         master.sql(f"SET synchronous_commit = local; {change}")

@@ -44,6 +44,17 @@ def can_bind(address: str) -> bool:
     return True
 
 
+def source_for(address: str) -> str:
+    """Return the address from which an unbound socket reaches a numeric one, or "" without a route. Nothing is sent."""
+    try:
+        [(family, kind, _, _, name), *_] = socket.getaddrinfo(address, 0, type=socket.SOCK_DGRAM)
+        with socket.socket(family, kind) as probe:
+            probe.connect(name)
+            return str(probe.getsockname()[0])
+    except OSError:
+        return ""
+
+
 def with_zones(links: Mapping[NodeId, tuple[str, ...]], node: NodeId) -> dict[NodeId, tuple[str, ...]]:
     """Return the numeric addresses by node and link, the link-local ones with the zone of `node`'s end of the link.
 

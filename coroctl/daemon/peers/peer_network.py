@@ -13,7 +13,7 @@ from coroctl.daemon.node_config import Loaded, numeric, parsed
 from coroctl.daemon.peers.cluster_keys import Key, KeyFileError, load_keys, make_key, write
 from coroctl.daemon.peers.datagrams import Transport
 from coroctl.daemon.peers.encryption import Reason, state_tag
-from coroctl.daemon.peers.own_addresses import with_zones
+from coroctl.daemon.peers.own_addresses import source_for, with_zones
 from coroctl.daemon.peers.tcp_client import PullClient
 from coroctl.daemon.peers.tcp_protocol import About, NewKeys, PullError, Question, Reply
 from coroctl.daemon.peers.tcp_server import PullServer
@@ -189,6 +189,12 @@ class PeerNetwork:
     def heard(self) -> tuple[NodeId, ...]:
         ages = self.transport.reachability().get(self._node, {})
         return tuple(node for node, age_us in ages.items() if age_us < HEARD_US)
+
+    def sources(self) -> tuple[str, ...]:
+        """Return the address of this node's first link, and those from which its programs reach the others' first."""
+        first = {node: next(filter(None, links)) for node, links in self._links.items() if any(links)}
+        found = (address if node == self._node else source_for(address) for node, address in first.items())
+        return tuple(sorted({address.partition("%")[0] for address in found if address}))
 
     def troubles(self) -> tuple[str, ...]:
         """Return one line for each unusable link, each unresolved name, and a port that is closed or outdated."""

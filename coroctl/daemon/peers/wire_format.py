@@ -335,6 +335,7 @@ NODE_REPORT = Record(
     links=optional(Several(Record(LinkPeers, number=BYTE, connected=NODES, down=NODES, flaps=FLAPS), LISTS_MAX)),
     work=Several(WORK, LISTS_MAX),
     forecast_ms=COUNT,
+    sources=Several(Text(ID_MAX), NODES_MAX),
 )
 
 

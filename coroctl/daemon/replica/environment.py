@@ -44,6 +44,10 @@ def variables(cluster: Cluster, node: NodeId, master: ConfirmedMaster | None, co
     return {f"COROLISTENER_{name}": value for name, value in values.items()}
 
 
+def of_sources(sources: Mapping[NodeId, tuple[str, ...]]) -> dict[str, str]:
+    return {"COROLISTENER_SOURCES": " ".join(f"{node}={','.join(sources[node])}" for node in sorted(sources))}
+
+
 def _name(row: NodeConf) -> str:
     return row.name or row.address
 

@@ -52,6 +52,7 @@ class ReplicaWatch:
         self._master: ConfirmedMaster | None = None
         self._commits: Commits | None = None
         self._variables: dict[str, str] | None = None
+        self._sources: dict[NodeId, tuple[str, ...]] = {}
         self._changed = asyncio.Event()
         self._watching = False
         self._caught_up = 0
@@ -81,6 +82,12 @@ class ReplicaWatch:
             self._watching = True
             self._tasks.begin(self._watch())
 
+    def take_sources(self, sources: dict[NodeId, tuple[str, ...]]) -> None:
+        """Take in the addresses from which the nodes have said that they connect."""
+        if sources != self._sources:
+            self._sources = sources
+            self._publish(self._variables or {})
+
     def read_position(self, term: int) -> None:
         self._tasks.begin(self._read_position(term))
 
@@ -105,6 +112,7 @@ class ReplicaWatch:
         return self._commits is not None and self._node in self._commits.copies
 
     def _publish(self, variables: dict[str, str]) -> None:
+        variables = variables and variables | environment.of_sources(self._sources)
         if variables == self._variables and not self._file_trouble:
             return
         self._variables = variables

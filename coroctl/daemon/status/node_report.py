@@ -37,6 +37,8 @@ class NodeReport(NamedTuple):
     """Since protocol version 6."""
     forecast_ms: int = 0
     """Since protocol version 6: the forecast downtime of the last switchover that was requested at the sender."""
+    sources: tuple[str, ...] = ()
+    """Since protocol version 6: the addresses from which the sender's database connects to the other nodes."""
 
     def alarm(self, code: str) -> SharedAlarm | None:
         return next((alarm for alarm in self.alarms if alarm.code == code), None)

@@ -18,7 +18,7 @@ from coroctl.recipes.postgresql.instance import TOOL_ENVIRONMENT, Instance, Post
 from coroctl.system_calls import memfd_create
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Mapping
 
 _LOOK_S = 1.0
 """The longest sleep, in case the kernel does not report changes of the folder."""
@@ -44,6 +44,8 @@ class Cluster(NamedTuple):
     """Whether this node is a master with a single copy. A configured `replica_sync: 0` does not count."""
     given_up: tuple[int, ...] = ()
     """On the master, the nodes whose data an operator has given up."""
+    sources: Mapping[int, tuple[str, ...]] = {}
+    """The addresses from which the replicas connect, for those that have reported them."""
 
     @property
     def is_master(self) -> bool:
@@ -72,7 +74,9 @@ def read(instance: Instance) -> Cluster:
         serving = values["MASTER_STATE"] == "serving"
         is_alone, given_up = bool(values.get("SINGLE_COPY")), tuple(map(int, values.get("GIVEN_UP_IDS", "").split()))
         nodeid, sync = int(values["NODEID"]), int(values["REPLICA_SYNC"])
-        return Cluster(nodeid, replicas, sync, master, serving, is_alone, given_up)
+        reported = dict(one.split("=") for one in values.get("SOURCES", "").split())
+        sources = {node: tuple(reported[str(node)].split(",")) for node in replicas if str(node) in reported}
+        return Cluster(nodeid, replicas, sync, master, serving, is_alone, given_up, sources)
     except (KeyError, ValueError) as error:
         raise PostgresError(f"{instance.environment} is damaged: {error!r}") from None
 

@@ -69,6 +69,23 @@ def options(instance: Instance, *, adjusted: bool = True) -> tuple[str, ...]:
     return "-D", str(instance.config_file.parent), "-c", f"config_file={file}"
 
 
+def users_setting(instance: Instance, name: str) -> str:
+    """Return a setting as the server would read it from the user's files. Raises PostgresError."""
+    return instance.run("postgres", "-C", name, "-D", instance.config_file.parent)
+
+
+def has_reserve_for_roles(instance: Instance) -> bool:
+    return int((instance.data / "PG_VERSION").read_text()) >= 16
+
+
+def shared_reserve(instance: Instance) -> tuple[str, ...]:
+    """Return the options that open the superusers' reserve to pg_rewind. Clients keep all their connections."""
+    if not has_reserve_for_roles(instance) or users_setting(instance, "reserved_connections") != "0":
+        return ()
+    reserve = users_setting(instance, "superuser_reserved_connections")
+    return f"--reserved_connections={reserve}", "--superuser_reserved_connections=0"
+
+
 def debians(instance: Instance, name: str) -> dict[str, str]:
     """Return the assignments in one of the files that pg_ctlcluster reads: `environment` or `pg_ctl.conf`."""
     found = (line.groups("") for line in _debians_lines(instance, name) if line and line[1])

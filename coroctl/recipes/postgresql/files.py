@@ -6,7 +6,7 @@ import fcntl
 import os
 import shutil
 import time
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -25,6 +25,14 @@ def write(path: Path, text: str, *, mode: int = 0o600, owner: int = -1) -> None:
         os.fsync(stream.fileno())
     draft.replace(path)
     sync(path.parent)
+
+
+def edit(path: Path, text: str) -> None:
+    """Change a file of the user's, and keep its mode, a symbolic link to it, and if possible its group."""
+    before = path.stat()
+    write(path.resolve(), text, mode=before.st_mode)
+    with suppress(PermissionError):
+        os.chown(path, -1, before.st_gid)
 
 
 def copy(source: Path, path: Path) -> None:

@@ -11,6 +11,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coroctl.recipes.postgresql import files, server, timelines, unlogged, upstream, wal
+from coroctl.recipes.postgresql.access import hba
+from coroctl.recipes.postgresql.configuration import users_setting
 from coroctl.recipes.postgresql.instance import TOOL_ENVIRONMENT, Instance, PostgresError, failure
 
 if TYPE_CHECKING:
@@ -21,14 +23,6 @@ OLDEST_VERSION = 15
 """Debian's configuration of earlier versions needs a stats_temp_directory that only pg_ctlcluster creates."""
 
 NOT_COPIED = "this node has not copied the database yet"
-HBA_BEGIN = "# coroctl: replication between the nodes. Keep these lines first."
-_HBA = f"""\
-{HBA_BEGIN}
-local  postgres     {{user}}  peer
-host   replication  {upstream.ROLE}  all  scram-sha-256
-host   postgres     {upstream.ROLE}  all  scram-sha-256
-
-"""
 _TOO_LATE = (
     "Warning: --first has no effect, since this node is set up already. It does not make this node's data "
     "the cluster's: to restore a backup, see `coroctl help postgresql-backups`."
@@ -48,7 +42,8 @@ def find(name: str | None) -> Instance:
     if not version.isdecimal() or int(version) < OLDEST_VERSION:
         raise PostgresError(f"the recipe needs PostgreSQL {OLDEST_VERSION} or newer, and {name} is older")
     found = Instance(Path(f"/usr/lib/postgresql/{version}/bin"), CLUSTERS / name / "postgresql.conf", Path(), 0)
-    return found._replace(data=Path(_setting(found, "data_directory")).resolve(), port=int(_setting(found, "port")))
+    data, port = users_setting(found, "data_directory"), users_setting(found, "port")
+    return found._replace(data=Path(data).resolve(), port=int(port))
 
 
 def set_up(
@@ -65,7 +60,7 @@ def set_up(
     yield from _change(instance, settings, first=first and not is_late, may_empty=may_empty)
     if is_late:
         yield _TOO_LATE
-    if (mode := _setting(instance, "synchronous_commit")) not in ("on", "remote_apply"):
+    if (mode := users_setting(instance, "synchronous_commit")) not in ("on", "remote_apply"):
         yield f"Warning: synchronous_commit is {mode} in {instance.config_file}, so a failover can lose commits."
 
 
@@ -79,16 +74,16 @@ def _change(
             raise PostgresError(
                 "nothing was changed: keep the unlogged tables with ALTER TABLE ... SET LOGGED, or add --empty-unlogged"
             )
-    hba = Path(_setting(instance, "hba_file"))
-    if HBA_BEGIN not in files.read(hba):
+    rules = Path(users_setting(instance, "hba_file"))
+    if (text := hba.set_up(files.read(rules), instance.user)) != files.read(rules):
         with _as_its_user(instance):
-            _replace(hba, _HBA.format(user=instance.user) + files.read(hba))
-        yield f"Allowed the role {upstream.ROLE} to log in with a password, in {hba}."
+            files.edit(rules, text)
+        yield f"Allowed the role {upstream.ROLE} to log in with a password, in {rules}."
     start_conf = instance.config_file.with_name("start.conf")
     if start_conf.exists() and files.read(start_conf) != _START_CONF:
         _stop_debians_unit(instance)
         with _as_its_user(instance):
-            _replace(start_conf, _START_CONF)
+            files.edit(start_conf, _START_CONF)
         yield f"Stopped Debian's unit, and disabled it in {start_conf}."
     if is_new:
         if server.processes(instance):
@@ -134,7 +129,7 @@ def _make_state(instance: Instance, *, first: bool) -> None:
         # A restored backup has the terms of the cluster that it came from.
         for path in (wal.history_file(instance, number) for number in wal.known_timelines(instance)):
             if (plain := timelines.without_stamps(files.read(path))) != files.read(path):
-                _replace(path, plain)
+                files.edit(path, plain)
     draft = instance.state.with_name(f"{instance.state.name}.new")
     shutil.rmtree(draft, ignore_errors=True)
     draft.mkdir(0o700)
@@ -148,21 +143,11 @@ def _make_state(instance: Instance, *, first: bool) -> None:
 def _stop_debians_unit(instance: Instance) -> None:
     if Path("/run/systemd/system").is_dir():
         folder = instance.config_file.parent
-        _run(["systemctl", "stop", f"postgresql@{folder.parent.name}-{folder.name}.service"])
-
-
-def _setting(instance: Instance, name: str) -> str:
-    """Return a setting as the server would read it."""
-    command = instance.command("postgres", "-C", name, "-D", instance.config_file.parent)
-    return _run(command, instance.user if os.geteuid() == 0 else None)
-
-
-def _run(command: list[str], user: str | None = None) -> str:
-    environment = {**TOOL_ENVIRONMENT, "PATH": os.defpath}
-    done = subprocess.run(command, env=environment, user=user, cwd="/", capture_output=True, text=True, check=False)
-    if done.returncode:
-        raise failure(command[0], done.stderr)
-    return done.stdout.strip()
+        command = ["systemctl", "stop", f"postgresql@{folder.parent.name}-{folder.name}.service"]
+        environment = {**TOOL_ENVIRONMENT, "PATH": os.defpath}
+        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise failure(command[0], done.stderr)
 
 
 @contextmanager
@@ -176,9 +161,3 @@ def _as_its_user(instance: Instance) -> Iterator[None]:
     finally:
         os.seteuid(before[0])
         os.setegid(before[1])
-
-
-def _replace(path: Path, text: str) -> None:
-    """Change a file of the user's, and keep its mode."""
-    path = path.resolve()
-    files.write(path, text, mode=path.stat().st_mode)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.recipes.postgresql import cluster, server, timelines, upstream
+from coroctl.recipes.postgresql.access import tls
 from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
 from coroctl.recipes.postgresql.kept_wal import KeptWal
 
@@ -53,15 +54,15 @@ class Source(NamedTuple):
         target = f"{connect_option}={upstream.conninfo(self.instance, self.master)} {login}"
         return self.watch.run(self.master, upstream.password(self.instance, self.master.term), tool, target, *arguments)
 
-    def query(self, question: str) -> str:
+    def query(self, question: str, login: str = "") -> str:
         """Return the one row of the answer."""
-        login = f"{server.SESSION} {server.AS_WAL_SENDER}"  # Waiting commits may have used up max_connections.
+        login = f"{login} {server.SESSION} {server.AS_WAL_SENDER}"  # Waiting commits may have used up max_connections.
         return self.run("psql", "--dbname", *PSQL, f"--command={question}", login=login).rpartition("\n")[2]
 
     def describe(self) -> Description:
         """Ask the master. One that is still starting gets some time first, which spares it failed logins."""
         self.watch.during(self.master, lambda: cluster.read(self.instance).serving, _STARTING_S, every_s=_STARTING_S)
-        row = self.query(_DESCRIBE)
+        row = tls.negotiate(self.instance, self.master, lambda login: self.query(_DESCRIBE, login))
         try:
             number, history, system, checkpoint, segment_size, end, names, record, slots, slot_limit = row.split("|")
             record = bytes.fromhex(record).decode()

@@ -23,6 +23,7 @@ from coroctl.recipes.postgresql import (
     upstream,
     wal,
 )
+from coroctl.recipes.postgresql.access.hba import Admission
 from coroctl.recipes.postgresql.archiving import archive_record
 from coroctl.recipes.postgresql.cluster import Cluster, Master, Superseded, Watch
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
@@ -58,6 +59,7 @@ class Standby:
         self._instance = instance
         self._watch = watch
         self._postmaster = postmaster
+        self._admission = Admission(instance)
         self._following: Master | None = None
         self._streams = False
         self._tip: Tip | None = None
@@ -73,6 +75,7 @@ class Standby:
     def run(self) -> None:
         while True:
             known = cluster.read(self._instance)
+            self._admission.follow(known)
             try:
                 pause_s = self._step(known)
             except lone_commits.Held as held:
@@ -102,7 +105,8 @@ class Standby:
             return _CHECK_S
         source = Source(self._instance, self._watch, master)
         if master == self._following and not requested and server.receivers(self._instance):
-            self._fetch_archive_record(source)
+            self._fetch_archive_record(source, known.nodeid)
+            self._admission.tend(known, source.query)
             self._retention.tend(known, source.query)
             return self._wait_streaming(source, known)
         self._following, self._streams = None, False
@@ -127,13 +131,15 @@ class Standby:
             self._tip = self._tip or wal.tip(self._instance)
             lone_commits.protect(source, self._tip, record)
 
-    def _fetch_archive_record(self, source: Source) -> None:
+    def _fetch_archive_record(self, source: Source, nodeid: int) -> None:
         """A master can begin to archive only with a restart, and so on a new timeline."""
         before, self._newest_timeline = self._newest_timeline, wal.known_timelines(self._instance)[0]
         is_new = before != self._newest_timeline
         if is_new or time.monotonic() >= self._fetch_at:
             with suppress(PostgresError):  # `status` reports a login that fails
                 archive_record.adopt(self._instance, source.describe().archive_record)
+                if upstream.is_outdated(self._instance, source.master):  # The new TLS options have just worked.
+                    upstream.connect(self._instance, source.master, configuration.replica_name(nodeid))
             pause_s = _ARCHIVE_S if is_new or archive_record.read(self._instance) else _NO_ARCHIVE_S
             self._fetch_at = time.monotonic() + pause_s
 

@@ -15,6 +15,7 @@ from coroctl.recipes.postgresql import (
     upstream,
     wal,
 )
+from coroctl.recipes.postgresql.access.hba import Admission
 from coroctl.recipes.postgresql.archiving import probation
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
@@ -41,8 +42,11 @@ def serve(
 
     has_checkpoint, complaint, pause_s = False, "", _FIRST_UPKEEP_S
     timeline, kept_wal = probation.Probation(instance), retention.Retention(instance)
+    admission = Admission(instance)
     while postmaster.is_running:
         try:
+            admission.follow(latest := cluster.read(instance))
+            admission.tend(latest, lambda question: server.query(instance, question))
             kept_wal.tend(known, lambda question: server.query(instance, question))
             timeline.end_if_replicated(known.sync)
             if not has_checkpoint:  # pg_rewind reads the source's timeline from its last checkpoint.

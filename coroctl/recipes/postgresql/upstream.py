@@ -15,6 +15,7 @@ from contextlib import AbstractContextManager, suppress
 from typing import TYPE_CHECKING
 
 from coroctl.recipes.postgresql import configuration, files, server
+from coroctl.recipes.postgresql.access import tls
 from coroctl.recipes.postgresql.cluster import Master, Superseded
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
@@ -75,10 +76,16 @@ def password(instance: Instance, term: int) -> str:
 
 
 def conninfo(instance: Instance, master: Master) -> str:
+    protection = tls.options(instance, bound=tls.binding_mark(instance, master).exists())
     return (
         f"host={master.address} port={instance.port} user={ROLE} dbname=postgres target_session_attrs=primary "
-        "tcp_user_timeout=10000 keepalives_idle=5 keepalives_interval=2"
+        f"tcp_user_timeout=10000 keepalives_idle=5 keepalives_interval=2 {protection}"
     )
+
+
+def is_outdated(instance: Instance, master: Master) -> bool:
+    """Return True if the walreceiver was given other options than a new connection would get."""
+    return conninfo(instance, master).replace("'", "''") not in files.read(instance.runtime / "upstream.conf")
 
 
 def connect(instance: Instance, master: Master, name: str) -> None:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final
 
-from coroctl.recipes.postgresql.set_up import HBA_BEGIN, NOT_COPIED, OLDEST_VERSION
+from coroctl.recipes.postgresql.access.hba import BEGIN as HBA_BEGIN
+from coroctl.recipes.postgresql.set_up import NOT_COPIED, OLDEST_VERSION
 from coroctl.recipes.postgresql.upstream import ROLE
 from coroctl.setup.hosts.record import former
 from coroctl.shell_commands import word

@@ -5,11 +5,12 @@ from __future__ import annotations
 import json
 import os
 from enum import StrEnum
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.recipes.postgresql import configuration, server, upstream
+from coroctl.recipes.postgresql.access import tls
 from coroctl.recipes.postgresql.archiving import archive, archive_record, probation
-from coroctl.recipes.postgresql.health import data_scan, room, trial_start
+from coroctl.recipes.postgresql.health import data_scan, logins, room, trial_start
 from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
 
 if TYPE_CHECKING:
@@ -48,16 +49,20 @@ _USUAL_BACKLOG = 4
 _DURABLE = ("on", "true", "yes", "1", "remote_apply")
 _FILES = f"""\
 SELECT jsonb_object_agg(lower(name), setting ORDER BY seqno) || jsonb_build_object('pg_hba.conf', ARRAY(
-    SELECT (type, database, user_name, address, netmask, auth_method)::text FROM pg_hba_file_rules)::text)
+    SELECT (type, database, user_name, address, netmask, auth_method)::text FROM pg_hba_file_rules
+    WHERE (type, user_name) IS DISTINCT FROM ('host', ARRAY['{upstream.ROLE}'])
+        OR auth_method NOT IN ('scram-sha-256', 'reject'))::text)
 FROM pg_file_settings WHERE name IS NOT NULL AND sourcefile NOT LIKE '%/{configuration.ARCHIVE_PAUSE}'
 """  # noqa: S608
-"""Both views read the files anew. Of several values for one key, jsonb keeps the last, as the server does."""
+"""Both views read the files anew. Of several values for one key, jsonb keeps the last, as the server does.
+
+The addresses of the recipe's role are left out: each node updates and checks its own.
+"""
 _FACTS = """\
 SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings,
     ARRAY(SELECT concat(coalesce(to_jsonb(one) ->> 'file_name', 'pg_hba.conf'), ', line ', line_number, ': ', error)
         FROM pg_hba_file_rules one WHERE type IS NULL) AS hba_errors,
-    ARRAY(SELECT unnest(database) FROM pg_hba_file_rules
-        WHERE type <> 'local' AND '{role}' = ANY (user_name) AND auth_method <> 'reject') AS open_to_standbys,
+    ARRAY({rules}) AS rules, current_setting('hba_file') AS hba_file, current_setting('ssl')::bool AS has_tls,
     ARRAY(SELECT ARRAY[concat_ws(' in ', 'the role ' || rolname, 'the database ' || datname), split_part(one, '=', 2)]
         FROM pg_db_role_setting LEFT JOIN pg_roles ON pg_roles.oid = setrole
             LEFT JOIN pg_database ON pg_database.oid = setdatabase, unnest(setconfig) one
@@ -68,7 +73,8 @@ SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings,
     ARRAY(SELECT spcname FROM pg_tablespace WHERE NOT starts_with(spcname, 'pg_') ORDER BY 1) AS tablespaces,
     pg_size_bytes(coalesce(current_setting('coroctl.wal_keep_size', true), current_setting('wal_keep_size')))
         / (pg_control_init()).bytes_per_wal_segment AS kept_segments,
-    EXISTS (SELECT FROM pg_roles WHERE rolname = '{role}' AND rolsuper) AS may_compare) facts
+    EXISTS (SELECT FROM pg_roles WHERE rolname = '{role}' AND has_table_privilege(oid, 'pg_file_settings', 'SELECT'))
+        AS may_compare) facts
 """
 _ON_THE_MASTER = """\
 SELECT jsonb_build_array(({files}), (SELECT max(extract(epoch FROM replay_lag))::bigint FROM pg_stat_replication
@@ -80,7 +86,9 @@ class _Facts(NamedTuple):
     settings: dict[str, str]
     """What the files say now, and so what the next start will get."""
     hba_errors: list[str]
-    open_to_standbys: list[str]
+    rules: list[list[Any]]
+    hba_file: str
+    has_tls: bool
     commit_modes: list[tuple[str, str]]
     """For whom ALTER ROLE or ALTER DATABASE has set synchronous_commit, and to what."""
     subscriptions: list[tuple[str, str, str]]
@@ -89,14 +97,15 @@ class _Facts(NamedTuple):
     tablespaces: list[str]
     kept_segments: int
     may_compare: bool
-    """False until a master of this release has opened a term: only superusers can read the files."""
+    """False under a master of release 0.2.0.dev0, whose role cannot read the files."""
 
 
 def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
     """Yield all findings. Raises PostgresError or OSError if it cannot look."""
     yield from ((Kind.LOW_SPACE, text) for text in room.nearly_full(instance))
     try:
-        facts = _Facts(**json.loads(server.query(instance, _FACTS.format(files=_FILES, role=upstream.ROLE))))
+        question = _FACTS.format(files=_FILES, rules=logins.RULES, role=upstream.ROLE)
+        facts = _Facts(**json.loads(server.query(instance, question)))
     except PostgresError:
         if os.access(path := server.query(instance, "SHOW hba_file"), os.R_OK):
             raise
@@ -107,8 +116,7 @@ def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
     elif not known.is_master:
         yield from _prepared_transactions(instance)
     yield from ((Kind.WOULD_NOT_START, error) for error in facts.hba_errors)
-    if "replication" not in facts.open_to_standbys or {"postgres", "all"}.isdisjoint(facts.open_to_standbys):
-        yield Kind.LOCKED_OUT, f"pg_hba.conf lacks the lines for {upstream.ROLE}: restore them, and reload"
+    yield from _logins(instance, facts, known)
     yield from ((Kind.UNSAFE_COMMITS, text) for text in _unsafe_commits(facts, known))
     yield from ((Kind.UNSUPPORTED, text) for text in _unsupported(instance, facts, known))
     for former in sorted(instance.data.parent.glob(f"{instance.data.name}.replaced-*")):
@@ -130,6 +138,17 @@ def _rejoining(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[Fi
     yield from ((Kind.WOULD_NOT_REJOIN, text) for text in data_scan.obstacles(instance, scan))
     if why := room.lack_for_copy(instance, sum(scan.sizes), scan.entries):
         yield Kind.NO_ROOM_FOR_COPY, why
+
+
+def _logins(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[Finding]:
+    rules = [logins.Rule(*row) for row in facts.rules]
+    yield from ((Kind.LOCKED_OUT, text) for text in logins.locked_out(rules, known))
+    for text in logins.unsupported(rules, known, facts.hba_file, has_tls=facts.has_tls):
+        yield Kind.UNSUPPORTED, text
+    if tls.CANNOT_BIND.search(why := logins.tls_error(instance, known, has_tls=facts.has_tls)):
+        yield Kind.UNSUPPORTED, f"channel binding needs scram-sha-256, and a certificate signed by RSA or ECDSA ({why})"
+    elif why:
+        yield Kind.LOCKED_OUT, f"standbys could not verify this node: {why}"
 
 
 def _prepared_transactions(instance: Instance) -> Iterator[Finding]:
@@ -189,6 +208,8 @@ def _archive(instance: Instance, facts: _Facts) -> Iterator[Finding]:
 def _beside_master(instance: Instance, facts: _Facts, master: Master, nodeid: int) -> Iterator[Finding]:
     """Log in anew, as the next start would, and compare the files."""
     target = f"--dbname={upstream.conninfo(instance, master)} {server.SESSION} {server.AS_WAL_SENDER}"
+    if not facts.has_tls:  # This node would not insist on it.
+        target += f" {tls.options(instance, bound=False)}"
     question = _ON_THE_MASTER.format(files=_FILES, name=configuration.replica_name(nodeid)) if facts.may_compare else ""
     try:
         password = upstream.password(instance, master.term)

@@ -1,0 +1,1 @@
+"""From where the standbys may log in, and how their connections are protected."""

@@ -1,0 +1,117 @@
+"""Keeps the recipe's lines in pg_hba.conf in step with the nodelist. A line that somebody has edited is theirs."""
+
+from __future__ import annotations
+
+import os
+import re
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from coroctl.recipes.postgresql import configuration, files, server
+from coroctl.recipes.postgresql.instance import Instance, PostgresError
+from coroctl.recipes.postgresql.upstream import ROLE
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.recipes.postgresql.cluster import Cluster
+
+BEGIN = "# coroctl: replication between the nodes. Keep these lines first."
+DATABASES = {"replication": "replication", "postgres": "all"}
+"""What the role logs in to, and the keyword that covers all connections of that kind."""
+_TAG = "# coroctl: node "
+_RETRY_S = 5.0
+_CONNECTED = f"SELECT string_agg(host(client_addr), ' ') FROM pg_stat_replication WHERE usename = '{ROLE}'"  # noqa: S608
+_LOADED_AT = "SELECT extract(epoch FROM pg_conf_load_time())"
+
+
+def set_up(text: str, user: str) -> str:
+    """Return the file with the recipe's lines. They admit all addresses until those of the nodes are known."""
+    if BEGIN in text:
+        return text
+    has_own = re.search(rf"(?m)^\s*host[^#\n]*\b{ROLE}\b", text)
+    lines = () if has_own else (_line(database, "all") for database in DATABASES)
+    return "\n".join((BEGIN, f"local  postgres     {user}  peer", *lines, "", text))
+
+
+def updated(text: str, known: Cluster, *, narrow: bool = True) -> str:
+    """Return the file with lines for these nodes. `narrow` also replaces those for `all`, if every node is known."""
+    lines = text.split("\n")
+    for database in DATABASES if known.sources else ():
+        lines = _updated(lines, database, known, narrow=narrow and known.sources.keys() >= set(known.replicas))
+    return "\n".join(lines)
+
+
+def _updated(lines: list[str], database: str, known: Cluster, *, narrow: bool) -> list[str]:
+    plain = [" ".join(line.split()) for line in lines]
+    generated = re.compile(rf"host {database} {ROLE} ([\d.]+/32|[\da-f:.]+/128) scram-sha-256 {_TAG}(\d+)")
+    ours = {at: found for at, line in enumerate(plain) if (found := generated.fullmatch(line))}
+    wide = [at for at, line in enumerate(plain) if narrow and line.split() == _line(database, "all").split()]
+    if not (replaced := {*ours, *wide}):
+        return lines
+    edited = {line.partition(_TAG)[2] for at, line in enumerate(plain) if at not in ours and database in line.split()}
+    new = []
+    for node in (node for node in known.replicas if str(node) not in edited):
+        reported = [f"{one}/{128 if ':' in one else 32}" for one in known.sources.get(node, ())]
+        addresses = reported or [found[1] for found in ours.values() if found[2] == str(node)]
+        new += [f"{_line(database, address)}  {_TAG}{node}" for address in addresses]
+    if wide:
+        new.append(_line(DATABASES[database], "all", "reject"))
+    first = min(replaced)
+    ending = "\r" * lines[first].endswith("\r")
+    rest = (line for at, line in enumerate(lines) if at > first and at not in replaced)
+    return [*lines[:first], *(line + ending for line in new), *rest]
+
+
+def _line(database: str, address: str, method: str = "scram-sha-256") -> str:
+    return f"host   {database:<11}  {ROLE}  {address}  {method}"
+
+
+def is_writable(path: Path) -> bool:
+    return path.stat().st_uid == os.geteuid() and all(os.access(one, os.W_OK) for one in (path, path.resolve().parent))
+
+
+class Admission:
+    """Updates the file for a unit, and reloads the server. The inspection reports a node that stays locked out."""
+
+    def __init__(self, instance: Instance) -> None:
+        self._instance = instance
+        self._path: Path | None = None
+        self._nodes: object = None
+        self._retry_at = 0.0
+
+    def follow(self, known: Cluster) -> None:
+        """Apply a change of the nodes at once."""
+        with suppress(PostgresError, OSError):
+            if (nodes := (known.replicas, known.sources)) != self._nodes:
+                self._update(known, narrow=False)
+                self._nodes = nodes
+
+    def tend(self, known: Cluster, ask_master: Callable[[str], str]) -> None:
+        """Narrow the lines, or repair them. That can wait while the file has an edit that is not loaded yet."""
+        with suppress(PostgresError, OSError):
+            text = files.read(path := self._file())
+            if time.monotonic() >= self._retry_at and updated(text, known) != text and is_writable(path):
+                self._retry_at = time.monotonic() + _RETRY_S
+                is_proven = _is_as_reported(known, set(ask_master(_CONNECTED).split()))
+                if float(server.query(self._instance, _LOADED_AT)) >= path.stat().st_mtime:
+                    self._update(known, narrow=is_proven)
+
+    def _file(self) -> Path:
+        self._path = self._path or Path(configuration.users_setting(self._instance, "hba_file"))
+        return self._path
+
+    def _update(self, known: Cluster, *, narrow: bool) -> None:
+        text = files.read(path := self._file())
+        if (new := updated(text, known, narrow=narrow)) != text and is_writable(path):
+            files.edit(path, new)
+            server.reload(self._instance)
+            print(f"updated the addresses of {ROLE} in {path}", flush=True)
+
+
+def _is_as_reported(known: Cluster, connected: set[str]) -> bool:
+    """Return True if each standby is connected from an address that it has reported. Behind NAT, it is not."""
+    standbys = (node for node in known.replicas if not known.master or node != known.master.nodeid)
+    return all(connected.intersection(known.sources.get(node, ())) for node in standbys)

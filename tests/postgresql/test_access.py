@@ -1,0 +1,164 @@
+"""What the standbys' role may do, from where it may log in, and how TLS protects it."""
+
+from __future__ import annotations
+
+import shutil
+
+import pytest
+
+from coroctl.lab.host.run import until
+from coroctl.recipes.postgresql import upstream
+from coroctl.recipes.postgresql.access import tls
+from tests.postgresql.nodes import WAIT_S, as_user, start_all
+
+pytestmark = pytest.mark.slow
+
+BOTH = "1=127.0.0.1,127.0.38.1 2=127.0.0.1,127.0.38.2"
+
+
+def report(nodes, sources, replicas="1 2"):
+    for node in nodes:
+        node.sources = sources
+        node.learn(nodes[0], 1, replicas=replicas)
+
+
+def rules(node):
+    return node.folder / "pg_hba.conf"
+
+
+def reload(node, *lines):
+    node.configure(*lines)
+    before = node.sql("SELECT pg_conf_load_time()")
+    node.sql("SELECT pg_reload_conf()")
+    until(lambda: node.sql("SELECT pg_conf_load_time()") != before, WAIT_S, "the reload")
+
+
+def certify(node, key="rsa:2048"):
+    """Give the node a self-signed certificate, like Debian's, and return the settings for it."""
+    crt, secret = node.folder / "tls.crt", node.folder / "tls.key"
+    as_user(
+        "openssl", "req", "-x509", "-nodes", "-newkey", key, f"-subj=/CN={node.name}", "-keyout", secret, "-out", crt
+    )
+    return "ssl = on", f"ssl_cert_file = '{crt}'", f"ssl_key_file = '{secret}'"
+
+
+def receiver(node):
+    return node.sql("SELECT conninfo FROM pg_stat_wal_receiver")
+
+
+def reconnect(standby, master, term=1):
+    standby.stop()
+    standby.wait_following(master, term)
+    return receiver(standby)
+
+
+def wait_finding(node, kind, words):
+    until(lambda: words in node.findings().get(kind, ""), WAIT_S, words)
+
+
+def test_the_role_is_a_superuser_only_on_15_and_gets_its_rights_back(pair):
+    master, standby = pair
+    master.sql(
+        f"ALTER ROLE {upstream.ROLE} SUPERUSER; DROP OWNED BY {upstream.ROLE};"
+        "REVOKE CONNECT ON DATABASE postgres FROM PUBLIC;"
+        "CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN RAISE division_by_zero; END';"
+        "CREATE EVENT TRIGGER frozen ON ddl_command_start EXECUTE FUNCTION refuse()"
+    )
+    master.promote(2)
+    standby.wait_following(master, 2)
+    is_15 = master.sql("SELECT current_setting('server_version_num')::int < 160000")
+    assert master.sql("SELECT rolsuper FROM pg_roles WHERE rolname = 'coroctl_replication'") == is_15
+    standby.configure("work_mem = 5MB")
+    assert standby.findings() == {"settings-differ": "work_mem"}
+
+
+def test_only_the_nodes_are_admitted(pair):
+    master, standby = pair
+    rules(master).symlink_to(rules(master).rename(master.folder / "linked"))
+    rules(master).chmod(0o640)
+    for node in pair:
+        rules(node).write_text(f"{rules(node).read_text()}host all,replication all all scram-sha-256\n")
+    reload(master)
+    report(pair, BOTH)
+    until(lambda: "reject" in rules(master).read_text(), WAIT_S, "narrow lines")
+    assert master.findings() == standby.findings() == {}
+    assert "reject" not in rules(standby).read_text(), "its edit is not loaded yet"
+    reload(standby)
+    until(lambda: rules(standby).read_text() == rules(master).read_text(), WAIT_S, "the same lines")
+    assert (rules(master).is_symlink(), rules(master).stat().st_mode & 0o777) == (True, 0o640)
+
+    rules(standby).chmod(0o440)
+    report(pair, "1=127.0.38.1 2=127.0.38.2 3=127.0.38.3", "1 2 3")
+    wait_finding(standby, "locked-out", "pg_hba.conf rejects")
+    assert "from node 3 (127.0.38.3)" in standby.findings()["locked-out"]
+    assert "read-only" in standby.findings()["unsupported"]
+    report(pair, BOTH)
+    until(lambda: not standby.findings(), WAIT_S, "a login")
+
+
+def test_nothing_is_narrowed_while_a_standby_connects_from_another_address(pair):
+    for node in pair:
+        reload(node, "log_statement = all")
+    asked = {node: node.log().count("FROM pg_conf_load_time") for node in pair}
+    report(pair, "1=127.0.38.1 2=127.0.38.2")
+    for node in pair:
+
+        def has_decided(node=node):
+            return "reject" in rules(node).read_text() or node.log().count("FROM pg_conf_load_time") > asked[node] + 1
+
+        until(has_decided, WAIT_S, "a second look")
+        assert "reject" not in rules(node).read_text()
+
+
+def test_tls_is_turned_on_and_off_node_by_node_but_the_master_alone_cannot_drop_it(pair):
+    master, standby = pair
+    reload(standby, *certify(standby))
+    assert "channel_binding=disable" in reconnect(standby, master)
+    assert standby.findings() == {"settings-differ": "ssl"}
+    reload(master, *certify(master, "ed25519"))
+    report(pair, BOTH)
+    wait_finding(master, "unsupported", "could not find digest")
+    assert "channel_binding=disable" in reconnect(standby, master)
+    reload(master, *certify(master))
+    assert "channel_binding=require" in reconnect(standby, master)
+
+    before = rules(master).read_text()
+    for old, new, words in (("scram-sha-256", "trust", "channel binding"), ("host ", "hostnossl ", "pg_hba.conf")):
+        rules(master).write_text(before.replace(old, new))
+        reload(master)
+        assert words in standby.findings()["locked-out"]
+        assert words in master.findings()["unsupported"]
+    rules(master).write_text(before)
+    reload(master, "ssl = off")
+    assert "does not support SSL" in standby.findings()["locked-out"]
+    master.insert(2)
+    standby.start("standby")
+    standby.wait_status(1, "does not support SSL")
+    reload(standby, "ssl = off")
+    standby.wait_following(master, 1)
+
+
+def test_a_copy_and_a_rewind_verify_the_named_authority(fresh):
+    old, new = pair = fresh[:2]
+    for node in pair:
+        node.configure(*certify(node))
+        node.sources = BOTH
+    for node in pair:
+        shutil.copy(old.folder / "tls.crt", tls.authority(node.instance))
+    start_all(pair)
+    assert {"sslmode=verify-ca", "channel_binding=require"} <= set(receiver(new).split())
+    assert old.findings() == {}
+    assert "certificate verify failed" in new.findings()["locked-out"]
+    old.sql("CHECKPOINT")
+    old.insert(2)
+    new.position(2)
+    old.insert(3, acknowledged=False)
+    old.crash()
+    new.promote(2)
+    old.learn(new, 2)
+    old.start("standby")
+    old.wait_status(1, "certificate verify failed")
+    shutil.copy(new.folder / "tls.crt", tls.authority(old.instance))
+    old.wait_following(new, 2)
+    old.must_have(1, 2)
+    assert old.set_aside() == []
