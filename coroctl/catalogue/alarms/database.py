@@ -20,11 +20,11 @@ ROWS = (
     Row("database.unsafe-commits", LAST_SPARE, "a failover can lose acknowledged commits[: {detail}]",
         "change that setting; if it is intended, coroctl check --ignore database.unsafe-commits"),
     Row("database.would-not-rejoin", DEGRADED, "a rewind or a new copy would fail[: {detail}]",
-        "fix that before the next failover; move such a file out of the data directory, or chown it to postgres"),
+        "fix that before the next failover; move a stray file out of the data directory, or chown it to postgres"),
     Row("database.low-space", DEGRADED, "the database's disk is nearly full[: {detail}]",
         "free some space or enlarge the disk, but never delete files in pg_wal"),
     Row("database.no-room-for-copy", MINOR, "a new copy of the database would not fit[: {detail}]",
-        "make room; to accept that this node may not rejoin by itself, "
+        "make room for a second copy of the database; to accept that this node may not rejoin by itself, "
         "coroctl check --ignore database.no-room-for-copy"),
     Row("database.archive-gap", DEGRADED, "a new base backup is due, since the archive may have a gap[: {detail}]",
         "take a base backup, and then run coroctl postgresql confirm-archive on the master"),

@@ -30,7 +30,7 @@ _NOT_COPIED = ("pg_dynshmem/", "pg_notify/", "pg_replslot/", "pg_serial/", "pg_s
 
 class Scan(NamedTuple):
     faults: Mapping[str, str] = {}
-    """What is wrong with each path in the data directory."""
+    """What is wrong with each path in the data directory, as the words that precede it."""
     sizes: tuple[int, ...] = ()
     """The bytes of relations that each turn has found."""
     entries: int = 0
@@ -58,10 +58,10 @@ def advance(instance: Instance) -> Scan:
 
 def obstacles(instance: Instance, scan: Scan) -> Iterator[str]:
     for name, fault in sorted(scan.faults.items()):
-        yield f"{plain(str(instance.data / name))} {fault}"
+        yield f"{fault} {plain(str(instance.data / name))}"
     for folder in (instance.data.parent, instance.state):
         if not os.access(folder, os.R_OK | os.W_OK):
-            yield f"{folder} is not writable"
+            yield f"postgres cannot write to {folder}"
     if instance.data.stat().st_dev != instance.state.stat().st_dev:
         yield f"{instance.data} is not on the file system of {instance.state}"
 
@@ -97,8 +97,8 @@ def _examine(path: str, name: str, *, is_own: bool) -> tuple[str, int]:
         fault = _fault(path, name, found.st_mode, is_own=is_own)
     except FileNotFoundError:
         return "", 0
-    except OSError as error:
-        return f"is not readable ({error.strerror})", 0
+    except OSError:
+        return "postgres cannot read", 0
     return fault if fault and os.path.exists(path) else "", found.st_blocks * 512
 
 
@@ -108,13 +108,13 @@ def _fault(path: str, name: str, mode: int, *, is_own: bool) -> str:
     is_moved = is_own and is_folder and not is_link and "/" not in name
     encoded = os.fsencode(name)
     rules = {
-        "is a socket, pipe or device": not is_folder and not stat.S_ISREG(mode),
-        "is not readable": not os.access(path, os.R_OK | os.X_OK * is_folder),
-        "is not writable": (is_moved or not is_own) and not os.access(path, os.W_OK),
-        "is a mount point": is_moved and os.path.ismount(path),
-        "is a symbolic link": is_link and not is_own and name != "pg_wal",
-        "links to a directory above it": is_link and _is_loop(path),
-        "has too long a name": len(encoded) + is_folder > _LONGEST_TAR_NAME,
-        "has a name that is not UTF-8": encoded.decode(errors="ignore").encode() != encoded,
+        "there is a socket, pipe or device at": not is_folder and not stat.S_ISREG(mode),
+        "postgres cannot read": not os.access(path, os.R_OK | os.X_OK * is_folder),
+        "postgres cannot write to": (is_moved or not is_own) and not os.access(path, os.W_OK),
+        "there is a mount point at": is_moved and os.path.ismount(path),
+        "there is a symbolic link at": is_link and not is_own and name != "pg_wal",
+        "there is a loop of links at": is_link and _is_loop(path),
+        "the name is too long:": len(encoded) + is_folder > _LONGEST_TAR_NAME,
+        "the name is not UTF-8:": encoded.decode(errors="ignore").encode() != encoded,
     }
     return next((fault for fault, applies in rules.items() if applies), "")

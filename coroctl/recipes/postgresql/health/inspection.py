@@ -69,6 +69,7 @@ SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings,
         WHERE starts_with(one, 'synchronous_commit=') ORDER BY 1) AS commit_modes,
     ARRAY(SELECT ARRAY[quote_ident(subname), quote_ident(datname), subsynccommit] FROM pg_subscription
         JOIN pg_database ON pg_database.oid = subdbid WHERE subenabled ORDER BY 1) AS subscriptions,
+    (SELECT count(*) FROM pg_stat_replication WHERE usename <> '{role}' AND state = 'streaming') AS other_senders,
     ARRAY(SELECT slot_name FROM pg_replication_slots WHERE NOT temporary ORDER BY 1) AS slots,
     ARRAY(SELECT spcname FROM pg_tablespace WHERE NOT starts_with(spcname, 'pg_') ORDER BY 1) AS tablespaces,
     pg_size_bytes(coalesce(current_setting('coroctl.wal_keep_size', true), current_setting('wal_keep_size')))
@@ -93,6 +94,7 @@ class _Facts(NamedTuple):
     """For whom ALTER ROLE or ALTER DATABASE has set synchronous_commit, and to what."""
     subscriptions: list[tuple[str, str, str]]
     """The name, the database and the synchronous_commit of each enabled one."""
+    other_senders: int
     slots: list[str]
     tablespaces: list[str]
     kept_segments: int
@@ -130,10 +132,9 @@ def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
 
 
 def _rejoining(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[Finding]:
-    """While the other standbys stream, a copy takes two WAL senders and a slot."""
-    for name, needed in (("max_wal_senders", len(known.replicas)), ("max_replication_slots", len(known.replicas))):
-        if (value := facts.settings.get(name, "10")).isdecimal() and int(value) < needed:
-            yield Kind.WOULD_NOT_REJOIN, f"{name} is {value}, but must be at least {needed}"
+    needed = len(known.replicas) + facts.other_senders  # A copy takes two WAL senders, and each other standby one.
+    if (senders := facts.settings.get("max_wal_senders", "10")).isdecimal() and int(senders) < needed:
+        yield Kind.WOULD_NOT_REJOIN, f"max_wal_senders is {senders}: raise it to {needed + len(known.replicas)}"
     scan = data_scan.advance(instance)
     yield from ((Kind.WOULD_NOT_REJOIN, text) for text in data_scan.obstacles(instance, scan))
     if why := room.lack_for_copy(instance, sum(scan.sizes), scan.entries):
