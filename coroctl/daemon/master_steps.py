@@ -77,7 +77,8 @@ class MasterSteps:
                 raise TooLate("the standby service had to stop first")
             case Step.START_SERVICE:
                 self._record.insist_on_guard()
-                await service.start(before, config.listener.service_start_s)
+                with self._standby.offered_server.delivered():
+                    await service.start(before, config.listener.service_start_s)
             case Step.STOP_SERVICE:
                 await service.stop(config.listener.service_stop_s)
             case Step.KILL_SERVICE:

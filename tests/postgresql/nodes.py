@@ -107,7 +107,8 @@ class Node:
             systemd.bind(f"\0{name}")
             systemd.settimeout(WAIT_S)
             self.start("primary", f"@{name}")
-            assert systemd.recv(100) == b"READY=1"
+            while (told := systemd.recv(100)) != b"READY=1":
+                assert told.startswith(b"STATUS=")
 
     def stop(self) -> None:
         if self.unit:

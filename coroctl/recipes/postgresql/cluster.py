@@ -87,6 +87,7 @@ class Watch:
     def __init__(self, instance: Instance) -> None:
         self._instance = instance
         self._woken, waker = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        self._handles: set[int] = set()
         signal.set_wakeup_fd(waker, warn_on_full_buffer=False)
         for number in (signal.SIGIO, signal.SIGCHLD):
             signal.signal(number, lambda *_: None)
@@ -97,6 +98,10 @@ class Watch:
             atexit.register(os.close, folder)  # Python resets its handlers at the end, and SIGIO would kill it.
             fcntl.fcntl(folder, fcntl.F_NOTIFY, fcntl.DN_CREATE | fcntl.DN_DELETE | fcntl.DN_MULTISHOT)
 
+    def wake_once(self, handle: int) -> None:
+        """Also wake up when the process of this pidfd ends, which is no child."""
+        self._handles.add(handle)
+
     def until(self, condition: Callable[[], bool], timeout_s: float, *, every_s: float = _LOOK_S) -> bool:
         """Return True as soon as the condition holds, or False after the timeout."""
         end = time.monotonic() + timeout_s
@@ -104,7 +109,9 @@ class Watch:
             left = end - time.monotonic()
             if left <= 0:
                 return False
-            if select.select([self._woken], [], [], min(left, every_s))[0]:
+            readable = select.select([self._woken, *self._handles], [], [], min(left, every_s))[0]
+            self._handles.difference_update(readable)
+            if self._woken in readable:
                 os.read(self._woken, 4096)
         return True
 

@@ -118,12 +118,11 @@ def archive_pause(instance: Instance) -> Path:
 
 def write_for_standby(instance: Instance) -> None:
     files.write(archive_pause(instance), "")
-    _write(instance, {"hot_standby": "on", "synchronous_standby_names": NOBODY})
+    _write(instance, {"synchronous_standby_names": NOBODY})
 
 
 def write_for_primary(instance: Instance, cluster: Cluster) -> None:
-    """Without hot_standby, no client connects before the promotion is complete."""
-    _write(instance, {"hot_standby": "off", "synchronous_standby_names": standby_names(cluster)})
+    _write(instance, {"synchronous_standby_names": standby_names(cluster)})
 
 
 def write_upstream(instance: Instance, conninfo: str) -> bool:

@@ -7,7 +7,18 @@ import socket
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import cluster, files, shutdown, timelines, upkeep, upstream, wal
+from coroctl.recipes.postgresql import (
+    cluster,
+    files,
+    in_place,
+    orphan,
+    replay,
+    shutdown,
+    timelines,
+    upkeep,
+    upstream,
+    wal,
+)
 from coroctl.recipes.postgresql.archiving import archive, probation
 from coroctl.recipes.postgresql.archiving.archive import Archive
 from coroctl.recipes.postgresql.cluster import Cluster, Watch
@@ -17,6 +28,7 @@ from coroctl.recipes.postgresql.restoring import offer
 from coroctl.recipes.postgresql.server import Server
 
 if TYPE_CHECKING:
+    from coroctl.recipes.postgresql.orphan import Orphan
     from coroctl.recipes.postgresql.timelines import Tip
 
 _CHECKPOINT_AFTER_S = 0.5
@@ -27,28 +39,31 @@ def run(instance: Instance) -> None:
     """Serve until Terminated is raised. Raises PostgresError if the promotion fails or the server exits."""
     watch = Watch(instance)
     _confirmed(instance)
-    with files.locked(upstream.server_lock(instance)) as first, files.locked(upstream.primary_lock(instance)) as second:
-        postmaster = Server(instance, watch, (first, second))
+    with files.locked(upstream.server_lock(instance)), files.locked(upstream.primary_lock(instance)) as lock:
+        postmaster, is_planned = Server(instance, watch, (lock,)), False
         try:
             known, term = _confirmed(instance)
             role = ReplicationRole(instance, term)
-            _promote(instance, postmaster, known, term)
+            with replay.reported(instance, _notify):
+                _promote(instance, watch, postmaster, known, term)
             wal_archive = Archive(instance, known.nodeid)
             with suppress(PostgresError, OSError):  # `upkeep.serve` tries both again, and logs the error.
                 wal.restore_first_segments(instance)
                 wal_archive.tend()
             role.put_in_order()  # No replica that has answered for a new term can log in before this.
-            _notify_ready()
+            _notify("READY=1")
             watch.until(lambda: not postmaster.is_running, _CHECKPOINT_AFTER_S)
             upkeep.serve(instance, watch, postmaster, known, role, wal_archive)
         except cluster.Terminated:
-            shutdown.prepare(instance)
+            is_planned = True
             raise
         finally:
             try:
-                shutdown.without_backlog(instance, watch, postmaster)
+                if postmaster.is_running:
+                    shutdown.stop(instance, watch, postmaster, is_planned=is_planned)
             finally:
                 postmaster.stop()
+                orphan.end(instance)
 
 
 def _confirmed(instance: Instance) -> tuple[Cluster, int]:
@@ -58,26 +73,45 @@ def _confirmed(instance: Instance) -> tuple[Cluster, int]:
     return known, known.master.term
 
 
-def _promote(instance: Instance, postmaster: Server, known: Cluster, term: int) -> None:
-    postmaster.check_alone()
+def _promote(instance: Instance, watch: Watch, postmaster: Server, known: Cluster, term: int) -> None:
     with upstream.locked(instance):
         upstream.require_term(instance, term)
         upstream.disconnect(instance)
         if why := files.read(upstream.incomplete(instance)).strip():
             raise PostgresError(f"this node has no usable copy: {why}")
-        offer.take(instance, term)
-        tip = wal.tip(instance)
+        suspended, tip = _server_and_tip(instance, watch, postmaster, known, term)
         if tip.term > term:
             raise PostgresError(f"the data is of term {tip.term}, which is newer than this master's term {term}")
         wal.forget_later_timelines(instance, tip)
         history = wal.history_file(instance, tip.timeline.number)
         archive.hold_back(instance, history)
-        files.write(history, timelines.stamped(tip.timeline.history, term))
+        files.write(history, timelines.stamped(tip.timeline.history, term, known.nodeid, known.given_up))
     upkeep.configure(instance, known)
     probation.begin(instance)
-    postmaster.start(hot_standby=False)
-    postmaster.promote()
-    _verify(instance, tip, term)
+    if suspended:
+        in_place.promote(instance, watch)
+        _verify(instance, tip, term)
+        postmaster.resume(suspended)
+    else:
+        postmaster.start(hot_standby=False)  # No client connects before the promotion is complete.
+        postmaster.promote()
+        _verify(instance, tip, term)
+
+
+def _server_and_tip(
+    instance: Instance, watch: Watch, postmaster: Server, known: Cluster, term: int
+) -> tuple[Orphan | None, Tip]:
+    """Return the standby's server if it can be promoted in place. Otherwise, no server runs afterwards."""
+    try:
+        suspended, tip = in_place.take_over(instance, watch, known)
+    except in_place.MustRestart as why:
+        print(f"starting a new server for term {term}: {why}", flush=True)
+        orphan.end(instance)
+        postmaster.check_alone()
+        offer.take(instance, term)
+        return None, wal.tip(instance)
+    print(f"promoting the running server (process {suspended.pid}) in place for term {term}", flush=True)
+    return suspended, tip
 
 
 def _verify(instance: Instance, tip: Tip, term: int) -> None:
@@ -91,7 +125,7 @@ def _verify(instance: Instance, tip: Tip, term: int) -> None:
         raise PostgresError(f"the WAL is damaged: {why}")
 
 
-def _notify_ready() -> None:
+def _notify(text: str) -> None:
     if address := os.environ.get("NOTIFY_SOCKET"):
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as channel:
-            channel.sendto(b"READY=1", f"\0{address[1:]}" if address.startswith("@") else address)
+            channel.sendto(text.encode(), f"\0{address[1:]}" if address.startswith("@") else address)

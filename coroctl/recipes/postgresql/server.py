@@ -1,4 +1,4 @@
-"""The local server: a child of the unit's main process, and so in the control group that corolistener kills."""
+"""The local server: it runs in the control group of the unit's main process, which corolistener kills."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from coroctl.recipes.postgresql.instance import PSQL, Instance, NoConnection, Po
 
 if TYPE_CHECKING:
     from coroctl.recipes.postgresql.cluster import Watch
+    from coroctl.recipes.postgresql.orphan import Orphan
 
 SEE_LOG = "check `journalctl -u 'coroctl-postgresql*'`"
 EXITED = f"PostgreSQL has exited: {SEE_LOG}"
@@ -26,6 +27,8 @@ SESSION = (
 """Overrides what the user has configured. Commits must not wait for replicas, which cannot connect without them."""
 AS_WAL_SENDER = "replication=database"
 """Such a connection can run SQL, but counts against max_wal_senders instead of max_connections."""
+OFFERED = "--coroctl.offered=on"
+"""corolistener moves a server with this argument into the service, instead of stopping it with the standby."""
 _CONTROL = "global/pg_control"
 _LIMITS = {
     "max_connections": "max_connections setting",
@@ -100,17 +103,29 @@ def primarys_limits(instance: Instance) -> dict[str, int]:
     return {name: int(control[field]) for name, field in _LIMITS.items()}
 
 
+def environment(instance: Instance) -> dict[str, str]:
+    """Return the environment of a server that this process starts."""
+    own = {name: value for name, value in os.environ.items() if name != "NOTIFY_SOCKET"}
+    return own | configuration.debians(instance, "environment")
+
+
 class Server:
     """Starts and stops the postmaster. It always starts in recovery, and so never writes to an old timeline."""
 
-    def __init__(self, instance: Instance, watch: Watch, locks: tuple[int, ...]) -> None:
+    def __init__(self, instance: Instance, watch: Watch, locks: tuple[int, ...] = ()) -> None:
         self._instance = instance
         self._watch = watch
         self._locks = locks
-        self._process: subprocess.Popen[bytes] | None = None
+        self._process: subprocess.Popen[bytes] | Orphan | None = None
+        self.environment: dict[str, str] = {}
         self._limits: dict[str, int] = {}
         self._control_changed = 0
         signal.signal(signal.SIGHUP, lambda *_: reload(instance))
+
+    @property
+    def pid(self) -> int:
+        assert self._process
+        return self._process.pid
 
     @property
     def has_failed(self) -> bool:
@@ -152,17 +167,30 @@ class Server:
         (instance.data / "postmaster.pid").unlink(missing_ok=True)
         files.write(instance.data / "standby.signal", "")
         configuration.disable_overrides(instance)
-        options = configuration.options(instance)
-        # With lower limits a hot standby does not start, and would never learn that the primary has lowered them, too.
-        self._limits = {
-            name: max(least, own_limit(instance, name))
-            for name, least in (primarys_limits(instance) if hot_standby else {}).items()
-        }
-        command = instance.command("postgres", *options, *(f"--{name}={value}" for name, value in self._limits.items()))
-        environment = {name: value for name, value in os.environ.items() if name != "NOTIFY_SOCKET"}
-        environment |= configuration.debians(instance, "environment")
-        self._process = subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, pass_fds=self._locks)
+        configuration.adjust(instance, {"hot_standby": "on" if hot_standby else "off"})
+        options = (*configuration.shared_reserve(instance), *(self._standby_options() if hot_standby else ()))
+        command = instance.command("postgres", *configuration.options(instance), *options)
+        self.environment = environment(instance)
+        self._process = subprocess.Popen(command, env=self.environment, stdin=subprocess.DEVNULL, pass_fds=self._locks)
         self._watch.until(lambda: self.has_status("starting", "standby", "ready"), float("inf"), every_s=POLL_S)
+
+    def _standby_options(self) -> list[str]:
+        """With lower limits a hot standby does not start, and would never learn that the primary has lowered them."""
+        least = primarys_limits(self._instance)
+        own = {name: own_limit(self._instance, name) for name in least}
+        borrowed = {name: value for name, value in least.items() if value > own[name]}
+        self._limits = own | borrowed
+        return [OFFERED, *(f"--{name}={value}" for name, value in borrowed.items())]
+
+    def release(self) -> None:
+        """Leave the server to the next unit."""
+        self._process = None
+
+    def resume(self, suspended: Orphan) -> None:
+        """Take charge of the server that the previous unit has released, and let it accept connections."""
+        self._process = suspended
+        self._watch.wake_once(suspended.handle)
+        self.send(signal.SIGCONT)
 
     def promote(self) -> None:
         """Let the server replay all WAL in pg_wal and open a new timeline; return when it accepts connections.
@@ -184,5 +212,6 @@ class Server:
         """Shut the server down cleanly (fast mode), and wait for that."""
         if self._process:
             self._process.send_signal(signal.SIGINT)
+            self._process.send_signal(signal.SIGCONT)
             self._process.wait()
             self._process = None

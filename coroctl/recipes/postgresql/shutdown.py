@@ -100,11 +100,3 @@ def _deliver_checkpoint(instance: Instance, postmaster: Server, awaited: set[int
 
 def _senders(instance: Instance) -> dict[int, str]:
     return {pid: title.strip("\0 ") for pid, title in server.processes(instance).items() if ": walsender" in title}
-
-
-def prepare(instance: Instance) -> None:
-    del instance
-
-
-def without_backlog(instance: Instance, watch: Watch, postmaster: Server) -> None:
-    stop(instance, watch, postmaster, is_planned=True)

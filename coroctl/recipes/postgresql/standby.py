@@ -11,7 +11,9 @@ from coroctl.recipes.postgresql import (
     cluster,
     configuration,
     files,
+    in_place,
     lone_commits,
+    orphan,
     own_files,
     readers,
     rebuild,
@@ -45,11 +47,15 @@ _FIRST_PAUSE_S, _LONGEST_PAUSE_S = 5.0, 600.0
 def run(instance: Instance) -> None:
     """Follow the masters until Terminated is raised."""
     watch = Watch(instance)
-    with files.locked(upstream.server_lock(instance)) as lock:
-        postmaster = Server(instance, watch, (lock,))
+    with files.locked(upstream.server_lock(instance)):
+        orphan.end(instance)
+        postmaster = Server(instance, watch)
         report.note(instance, Note())
         try:
             Standby(instance, watch, postmaster).run()
+        except cluster.Terminated:
+            in_place.hand_over(instance, watch, postmaster)
+            raise
         finally:
             postmaster.stop()
 

@@ -38,6 +38,10 @@ def made(instance: Instance, restored: Instance) -> Iterator[None]:
                 files.remove(_file(instance))
 
 
+def is_made(instance: Instance) -> bool:
+    return _file(instance).exists() and files.is_locked(_lock(instance))
+
+
 def check_timeline(instance: Instance, restored: Instance) -> None:
     """Raise PostgresError unless the recovery has opened a timeline that the cluster has not used."""
     if (number := wal.known_timelines(restored)[0]) <= wal.known_timelines(instance)[0]:
@@ -49,8 +53,9 @@ def check_timeline(instance: Instance, restored: Instance) -> None:
 
 def take(instance: Instance, term: int) -> None:
     """As the confirmed master, put offered data in place. Hold `upstream.locked`; the server must be down."""
-    if not (text := files.read(_file(instance))) or not files.is_locked(_lock(instance)):
+    if not is_made(instance):
         return
+    text = files.read(_file(instance))
     files.remove(_file(instance))
     folder, valid_until = json.loads(text)
     restored = instance._replace(data=Path(folder))

@@ -1,0 +1,154 @@
+"""Promotes the standby's running server. docs/internals/postgresql-rules.md has the rule and its argument.
+
+The standby service calls `hand_over` as it stops, and the service then calls `take_over` and `promote`. In between,
+the postmaster is suspended, so that new clients wait in its listen queue.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import signal
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from coroctl import process_tree
+from coroctl.recipes.postgresql import cluster, configuration, files, orphan, restart_reasons, server, wal
+from coroctl.recipes.postgresql.archiving import probation
+from coroctl.recipes.postgresql.instance import Instance, PostgresError
+from coroctl.recipes.postgresql.restoring import offer
+from coroctl.recipes.postgresql.server import POLL_S
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from coroctl.recipes.postgresql.cluster import Cluster, Watch
+    from coroctl.recipes.postgresql.orphan import Orphan
+    from coroctl.recipes.postgresql.server import Server
+    from coroctl.recipes.postgresql.timelines import Tip
+
+_MOVE_S = 3.0
+_SESSIONS_S, _ATTEMPTS = 0.2, 10
+_SESSION = re.compile(rf"^postgres: .* (\[local\]|\S+\(\d+\))[ \0]|{re.escape(server.OFFERED)}")
+"""A session's title names its client. Until the client has spoken, it still has the postmaster's command line."""
+
+
+class MustRestart(PostgresError):
+    """There is no server that can be promoted in place."""
+
+
+def hand_over(instance: Instance, watch: Watch, postmaster: Server) -> None:
+    """On the confirmed master, leave the server to the service. Otherwise `postmaster` keeps it, and can stop it."""
+    known = cluster.read(instance)
+    if not known.is_master:
+        return
+    try:
+        _check(instance, postmaster)
+        _configure(instance, known)
+        _suspend(watch, postmaster)
+        _write_note(instance, known, pid=postmaster.pid, inherited=restart_reasons.inherited(postmaster.environment))
+    except (PostgresError, OSError) as error:
+        _write_note(instance, known, obstacle=str(error))
+    else:
+        postmaster.release()
+
+
+def take_over(instance: Instance, watch: Watch, known: Cluster) -> tuple[Orphan, Tip]:
+    """Return the suspended postmaster and its last record, once the guard would kill it all. Raises MustRestart."""
+    note = json.loads(files.read(_note(instance)) or "{}")
+    files.remove(_note(instance))
+    if note.get("occasion") != _occasion(known):
+        raise MustRestart("the standby service has handed no server over")
+    if why := note.get("obstacle") or restart_reasons.of_the_unit(note["inherited"], server.environment(instance)):
+        raise MustRestart(why)
+    postmaster = orphan.find(instance)
+    if not (postmaster and postmaster.pid == note["pid"] and process_tree.is_stopped(postmaster.pid)):
+        raise MustRestart("the standby's server has ended, or was resumed")
+    if not watch.until(lambda: all(map(_is_in_this_unit, process_tree.family(note["pid"]))), _MOVE_S, every_s=POLL_S):
+        raise MustRestart("corolistener has not moved the standby's server into this unit")
+    if offer.is_made(instance):
+        raise MustRestart("a restored backup is to be adopted")
+    tip = wal.tip(instance)
+    if (target := wal.known_timelines(instance)[0]) > tip.timeline.number:
+        raise MustRestart(f"the standby's server is heading for timeline {target}, of which it has no WAL")
+    return postmaster, tip
+
+
+def promote(instance: Instance, watch: Watch) -> None:
+    """Let the server replay all WAL and open a new timeline. These are the signals that its postmaster would send."""
+    before, startup = wal.known_timelines(instance), _child(instance, "startup")
+    server.reload(instance)
+    os.kill(_child(instance, "checkpointer"), signal.SIGHUP)
+    (instance.data / "promote").touch()
+    os.kill(startup, signal.SIGUSR2)
+    watch.until(lambda: process_tree.has_ended(startup), float("inf"), every_s=POLL_S)
+    if wal.known_timelines(instance) == before:
+        raise PostgresError(server.EXITED)
+
+
+def _check(instance: Instance, postmaster: Server) -> None:
+    if not (postmaster.is_standby and postmaster.has_status("ready")):
+        raise MustRestart("the standby's server was not open for queries")
+    if "INVOCATION_ID" in os.environ and _is_in_this_unit(postmaster.pid):  # systemd is about to kill it
+        raise MustRestart("corolistener has not taken the server out of the standby's unit")
+    # Otherwise the checkpointer, which reloads late, may still be telling the backends not to wait.
+    if server.query(instance, "SHOW synchronous_standby_names") != configuration.NOBODY:
+        raise MustRestart("ALTER SYSTEM has set synchronous_standby_names")
+
+
+def _configure(instance: Instance, known: Cluster) -> None:
+    """A reload reads all files or none, so the new names show that the archive is held back, too."""
+    probation.begin(instance)
+    configuration.write_for_primary(instance, known)
+    server.reload(instance)
+    running = restart_reasons.ask(instance)
+    if why := restart_reasons.of_the_server(instance, running):
+        raise MustRestart(why)
+    if running.standby_names != configuration.standby_names(known):
+        raise MustRestart("the server has not reloaded its configuration files")
+
+
+def _suspend(watch: Watch, postmaster: Server) -> None:
+    """Leave the postmaster suspended, and without sessions. A parallel query cannot end without its help."""
+    for _ in range(_ATTEMPTS):
+        postmaster.send(signal.SIGSTOP)
+        is_stopped = watch.until(lambda: process_tree.is_stopped(postmaster.pid), _SESSIONS_S, every_s=POLL_S)
+        if is_stopped and _end_sessions(watch, postmaster.pid):
+            return
+        postmaster.send(signal.SIGCONT)
+        watch.until(lambda: False, 4 * POLL_S)
+    raise MustRestart("a session on the standby has not ended")
+
+
+def _end_sessions(watch: Watch, postmaster: int) -> bool:
+    _, *others = process_tree.family(postmaster)
+    sessions = [pid for pid in others if _SESSION.search(process_tree.fact(pid, "cmdline"))]
+    for pid in sessions:
+        with suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGTERM)
+            os.killpg(pid, signal.SIGTERM)  # the program of a COPY
+    return watch.until(lambda: all(map(process_tree.has_ended, sessions)), _SESSIONS_S, every_s=POLL_S)
+
+
+def _is_in_this_unit(pid: int) -> bool:
+    return process_tree.unit_groups(pid) == process_tree.unit_groups(os.getpid())
+
+
+def _child(instance: Instance, kind: str) -> int:
+    for pid, title in server.processes(instance).items():
+        if re.search(rf": {kind}[ \0]", title):
+            return pid
+    raise PostgresError(server.EXITED)
+
+
+def _note(instance: Instance) -> Path:
+    return instance.runtime / "handed-over.json"
+
+
+def _write_note(instance: Instance, known: Cluster, **facts: object) -> None:
+    files.write(_note(instance), json.dumps({"occasion": _occasion(known), **facts}))
+
+
+def _occasion(known: Cluster) -> list[object]:
+    return [known.master and known.master.term, configuration.standby_names(known)]
