@@ -41,7 +41,7 @@ def settings(wal_mb: int) -> dict[str, str]:
     """Return settings with which so much WAL causes no checkpoint, and the changed pages stay in the buffers."""
     return {
         "shared_buffers": f"{max(wal_mb // 2, 128)}MB",
-        "max_wal_size": f"{max(8 * wal_mb, 2048)}MB",
+        "max_wal_size": f"{max(3 * wal_mb, 2048)}MB",
         "wal_keep_size": f"{wal_mb // 2}MB",
         "checkpoint_timeout": "1h",
     }

@@ -3,7 +3,7 @@
 import pytest
 
 from coroctl.errors import LabError
-from tests.bench import faults
+from tests.bench import database, faults
 from tests.bench.__main__ import parser
 from tests.bench.contenders import Answer, downtime, failovers
 
@@ -29,6 +29,13 @@ def test_a_slower_failure_is_marked_and_a_switchover_is_only_reported():
     power_cut, *_, switchover = faults.FAULTS
     ratios = [faults.row("HAProxy", fault, [1, 3, 9], [2])[-1] for fault in (power_cut, switchover)]
     assert ratios == ["1.50 (**slower**)", "1.50"]
+
+
+def test_the_database_marks_a_missed_aim_and_what_a_failed_round_has_not_measured():
+    power_cut = database.FAULTS[0]
+    ours, theirs = database.Round(power_cut, 0, 6, 0, "none"), database.Round(power_cut, 0, 20, 1)
+    assert database.row(power_cut, [ours], [theirs])[3:] == ("0.30", "≤ 0.25 (**missed**)", "0; 1", "none; **unknown**")
+    assert database.row(power_cut, [ours], [database.Round(power_cut, 0)])[3] == "**unknown**"
 
 
 @pytest.mark.parametrize(
