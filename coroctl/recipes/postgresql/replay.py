@@ -61,11 +61,13 @@ def reported(instance: Instance, notify: Callable[[str], None]) -> Iterator[None
                 notify(f"STATUS=Replaying WAL (coroctl-progress={time.monotonic():.3f})")
         notify("STATUS=")
 
-    threading.Thread(target=report, daemon=True).start()
+    reporter = threading.Thread(target=report, daemon=True)
+    reporter.start()
     try:
         yield
     finally:
         ended.set()
+        reporter.join()
 
 
 def open_files(pid: int) -> Iterator[Path]:
