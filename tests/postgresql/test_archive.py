@@ -32,6 +32,7 @@ def nodes(fresh):
     shutil.chown(folder, USER)
     for node in fresh[:2]:
         node.configure("archive_mode = on", "archive_command = 'sh ../archive.sh %p %f'")
+        node.configure("max_slot_wal_keep_size = 16MB")
         archive_with(node, REPEATABLE)
     (master.folder / "pg_hba.conf").write_text("local all,replication all peer\n")
     wait_archived(*start_all(fresh[:2]))

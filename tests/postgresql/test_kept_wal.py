@@ -103,11 +103,18 @@ def test_wal_is_kept_for_a_stalled_standby_and_an_absent_one_until_they_follow(f
     fail_over(old, new, 2)
     late.wait_following(new, 2)
     assert late.set_aside() == []
+    until(lambda: late.sql("SELECT count(slot_name) FROM pg_stat_wal_receiver") == "1", WAIT_S, "a slot", every_s=0.1)
+    assert "could not create replication slot" not in late.log()
 
     new.learn(new, 2, replicas="2 3")
     wait_keeping(new, more=False)
     new.sql("CHECKPOINT")
     assert len(wal.segments(new.instance)) < 30
+
+    new.configure("wal_keep_size = plenty")
+    assert "wal_keep_size" in new.findings()["would-not-start"]
+    new.sql("ALTER SYSTEM SET wal_keep_size = 2")
+    assert "wal_keep_size set by ALTER SYSTEM" in new.findings()["unsupported"]
 
 
 @slow

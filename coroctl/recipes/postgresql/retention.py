@@ -51,6 +51,12 @@ def hold(instance: Instance) -> None:
     _keep(instance, up_to_limit=True)
 
 
+def use_slot(instance: Instance, *, wanted: bool) -> None:
+    """Let the walreceiver have a temporary slot on the master, or none. It reconnects at once if that is a change."""
+    if configuration.adjust(instance, {"wal_receiver_create_temp_slot": "on" if wanted else "off"}):
+        server.reload(instance)
+
+
 def default_limit(usable: int, total: int, max_wal_size: int) -> int:
     """Return half of the room that pg_wal can spare. It changes in coarse steps, since each one costs a reload."""
     half = max(0, usable - int(_LEFT_FREE * total) - max_wal_size) // 2

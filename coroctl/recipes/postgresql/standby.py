@@ -76,6 +76,7 @@ class Standby:
         """When the record of the archive is fetched next."""
         self._newest_timeline = 0
         self._retention = retention.Retention(instance)
+        self._gets_slot = False
         self._copied_from: Master | None = None
 
     def run(self) -> None:
@@ -127,6 +128,8 @@ class Standby:
 
     def _wait_streaming(self, source: Source, known: Cluster) -> float:
         self._streams = self._streams or readers.wait_streaming(source, known.sync, _CHECK_S)
+        if self._streams:
+            retention.use_slot(self._instance, wanted=self._gets_slot)
         return _CHECK_S if self._streams else 0
 
     def _protect_lone_commits(self, source: Source) -> None:
@@ -184,7 +187,9 @@ class Standby:
         way, why = self._way(tip, theirs, source.master)
         if way is Way.COPY:
             return why
-        configuration.adjust(self._instance, {"wal_receiver_create_temp_slot": "on" if theirs.offers_slot else "off"})
+        # A walreceiver with a temporary slot fails at a timeline switch, and commits would wait for the next one.
+        self._gets_slot = theirs.offers_slot
+        retention.use_slot(self._instance, wanted=self._gets_slot and tip.timeline.is_same(theirs.lineage[-1]))
         if way is Way.REWIND:
             self._say(f"rewinding from {source.master.name}: {why}", Doing.REBUILDING)
             self._tip = None

@@ -47,7 +47,7 @@ def serve(
         try:
             admission.follow(latest := cluster.read(instance))
             admission.tend(latest, lambda question: server.query(instance, question))
-            kept_wal.tend(known, lambda question: server.query(instance, question))
+            kept_wal.tend(latest, lambda question: server.query(instance, question))
             timeline.end_if_replicated(known.sync)
             if not has_checkpoint:  # pg_rewind reads the source's timeline from its last checkpoint.
                 server.query(instance, "CHECKPOINT")
