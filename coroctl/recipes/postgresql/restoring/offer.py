@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import configuration, files, server, timelines, upstream, wal
+from coroctl.recipes.postgresql import configuration, files, own_files, server, timelines, upstream, wal
 from coroctl.recipes.postgresql.archiving import archive_record
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
@@ -88,6 +88,7 @@ def _prepare(instance: Instance, restored: Instance, term: int) -> None:
     mark(restored).unlink()
     tip = wal.tip(restored)
     number, begin = tip.timeline.number, tip.timeline.begin
+    own_files.copy_into(instance, restored.data)
     files.write(configuration.overrides(restored.data), files.read(configuration.overrides(instance.data)))
     files.write(wal.history_file(restored, number), timelines.as_restored(tip.lineage, term))
     begin -= begin % int(restored.control_data()["Bytes per WAL segment"])
