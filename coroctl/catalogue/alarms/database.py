@@ -24,7 +24,7 @@ ROWS = (
     Row("database.low-space", DEGRADED, "the database's disk is nearly full[: {detail}]",
         "free some space or enlarge the disk, but never delete files in pg_wal"),
     Row("database.no-room-for-copy", MINOR, "a new copy of the database would not fit[: {detail}]",
-        "make room for a second copy of the database; to accept that this node may not rejoin by itself, "
+        "make room for a second copy of the database; to accept that the node may not rejoin by itself, "
         "coroctl check --ignore database.no-room-for-copy"),
     Row("database.archive-gap", DEGRADED, "a new base backup is due, since the archive may have a gap[: {detail}]",
         "take a base backup, and then run coroctl postgresql confirm-archive on the master"),

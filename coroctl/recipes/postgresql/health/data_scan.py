@@ -42,7 +42,8 @@ def advance(instance: Instance) -> Scan:
     record, last = instance.runtime / "scan", Scan()
     with suppress(ValueError, TypeError):
         last = Scan(**json.loads(files.read(record)))
-    turn, faults, size, count = last.next_turn, {}, 0, 0
+    faults: dict[str, str] = {}
+    turn, size, count = last.next_turn, 0, 0
     for count, (name, is_ordinary, is_own) in enumerate(_walk(instance.data), start=1):
         has_turn = count // FILES_PER_TURN == turn
         if has_turn or not is_ordinary or name in last.faults:
