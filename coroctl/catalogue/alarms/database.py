@@ -35,6 +35,8 @@ ROWS = (
         "remove it, or let another program manage the database; see coroctl help databases"),
     Row("database.settings-differ", DEGRADED, "the database's settings differ from the master's[: {detail}]",
         "make them the same on all nodes: configuration files and ALTER SYSTEM are not replicated"),
+    Row("database.needs-restart", MINOR, "a failover would be slow, since the replica needs a restart[: {detail}]",
+        "restart the standby service there, on one node at a time; without another standby, commits wait meanwhile"),
     Row("database.replay-lags", MINOR, "queries on the replica see old data[: {detail}]",
         "look for a long query or a slow disk there; no commit is at risk, but a failover takes longer"),
     Row("database.former-data", MINOR, "a replaced copy of the database takes up disk space[: {detail}]",

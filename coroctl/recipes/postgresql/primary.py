@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from coroctl.recipes.postgresql.orphan import Orphan
     from coroctl.recipes.postgresql.timelines import Tip
 
-_CHECKPOINT_AFTER_S = 0.5
+_UPKEEP_AFTER_S = 0.5
 """The replicas connect first: commits wait for them."""
 
 
@@ -52,7 +52,7 @@ def run(instance: Instance) -> None:
                 wal_archive.tend()
             role.put_in_order()  # No replica that has answered for a new term can log in before this.
             _notify("READY=1")
-            watch.until(lambda: not postmaster.is_running, _CHECKPOINT_AFTER_S)
+            watch.until(lambda: not postmaster.is_running, _UPKEEP_AFTER_S)
             upkeep.serve(instance, watch, postmaster, known, role, wal_archive)
         except cluster.Terminated:
             is_planned = True

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 _OF_ONE_RUN = ("INVOCATION_ID", "JOURNAL_STREAM", "MEMORY_PRESSURE_WATCH", "SYSTEMD_EXEC_PID")
 _NAMESPACES = ("ipc", "mnt", "net", "pid", "user", "uts")
 _PRIVILEGES = re.compile(r"^(?:Gid|Groups|Cap\w+|NoNewPrivs|Seccomp\w*):.*", re.MULTILINE)
-_RUNNING = """\
+RUNNING = """\
 SELECT json_build_array(current_setting('synchronous_standby_names'), current_setting('listen_addresses'),
     ARRAY(SELECT name FROM pg_settings WHERE pending_restart OR (source = 'command line' AND name ~ '^max_')))
 """
@@ -35,7 +35,7 @@ class Running(NamedTuple):
 
 
 def ask(instance: Instance) -> Running:
-    return Running(*json.loads(server.query(instance, _RUNNING)))
+    return Running(*json.loads(server.query(instance, RUNNING)))
 
 
 def of_the_server(instance: Instance, running: Running) -> str:

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import threading
+import time
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from coroctl.recipes.postgresql import (
@@ -26,6 +29,8 @@ if TYPE_CHECKING:
     from coroctl.recipes.postgresql.server import Server
 
 _FIRST_UPKEEP_S, _UPKEEP_S = 0.5, 5.0
+_CHECKPOINT_ANYWAY_S = 60.0
+"""A former master of an earlier release waits for the checkpoint before its rewind, instead of asking for it."""
 
 
 def serve(
@@ -40,7 +45,8 @@ def serve(
         now = cluster.read(instance)
         return bool(now.replicas) and configuration.standby_names(now) != configuration.standby_names(known)
 
-    has_checkpoint, complaint, pause_s = False, "", _FIRST_UPKEEP_S
+    can_commit, complaint, pause_s = threading.Event(), "", _FIRST_UPKEEP_S
+    threading.Thread(target=_first_checkpoint, args=(instance, can_commit), daemon=True).start()
     timeline, kept_wal = probation.Probation(instance), retention.Retention(instance)
     admission = Admission(instance)
     while postmaster.is_running:
@@ -49,9 +55,8 @@ def serve(
             admission.tend(latest, lambda question: server.query(instance, question))
             kept_wal.tend(latest, lambda question: server.query(instance, question))
             timeline.end_if_replicated(known.sync)
-            if not has_checkpoint:  # pg_rewind reads the source's timeline from its last checkpoint.
-                server.query(instance, "CHECKPOINT")
-                has_checkpoint = True
+            if not probation.lasts(instance):
+                can_commit.set()
             _enforce(instance, known)
             if not role.is_in_order():
                 role.put_in_order()
@@ -79,6 +84,19 @@ def configure(instance: Instance, known: Cluster) -> None:
         lone_commits.begin(instance, known)
     configuration.write_for_primary(instance, known)
     retention.hold(instance)
+
+
+def _first_checkpoint(instance: Instance, can_commit: threading.Event) -> None:
+    """Hasten the new timeline's first checkpoint, without which neither this node nor another can be rewound.
+
+    The checkpointer does not reload meanwhile, so an earlier one could keep a single copy from taking effect.
+    """
+    can_commit.wait(_CHECKPOINT_ANYWAY_S)
+    while True:
+        with suppress(PostgresError, OSError):
+            server.query(instance, "CHECKPOINT")
+            return
+        time.sleep(_UPKEEP_S)
 
 
 def _enforce(instance: Instance, known: Cluster) -> None:

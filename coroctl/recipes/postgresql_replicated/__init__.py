@@ -51,7 +51,7 @@ RECIPE = Recipe(
         "standby_service": _UNITS[1],
         "replica_position": _POSITION,
         "replica_sync": "1",
-        # A promotion replays the WAL since the last checkpoint, and a shutdown writes a checkpoint.
+        # A restart replays the WAL since the last checkpoint, and a shutdown writes a checkpoint.
         "service_start_s": "300",
         "service_stop_s": "120",
         # A disk under a checkpoint can be slow for some seconds. Fourteen seconds without a response is a hang.

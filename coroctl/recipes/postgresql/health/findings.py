@@ -22,6 +22,7 @@ LIMIT_S = 5.0
 """Half of the time that corolistener gives to `status`."""
 LASTING_S: dict[str, float] = {
     Kind.SETTINGS_DIFFER: 60,  # An operator edits one node after the other.
+    Kind.NEEDS_RESTART: 60,
     Kind.LOCKED_OUT: EVERY_S,  # The master repairs the role by itself, or it is just stopping.
     Kind.UNINSPECTED: EVERY_S,  # The node, or the master, is busy for a moment.
 }

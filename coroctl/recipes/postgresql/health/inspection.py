@@ -7,7 +7,7 @@ import os
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from coroctl.recipes.postgresql import configuration, server, upstream
+from coroctl.recipes.postgresql import configuration, restart_reasons, server, upstream
 from coroctl.recipes.postgresql.access import tls
 from coroctl.recipes.postgresql.archiving import archive, archive_record, probation
 from coroctl.recipes.postgresql.health import data_scan, logins, room, trial_start
@@ -34,6 +34,7 @@ class Kind(StrEnum):
     ARCHIVE_STALLED = "archive-stalled"
     UNSUPPORTED = "unsupported"
     SETTINGS_DIFFER = "settings-differ"
+    NEEDS_RESTART = "needs-restart"
     REPLAY_LAGS = "replay-lags"
     FORMER_DATA = "former-data"
 
@@ -59,7 +60,7 @@ FROM pg_file_settings WHERE name IS NOT NULL AND sourcefile NOT LIKE '%/{configu
 The addresses of the recipe's role are left out: each node updates and checks its own.
 """
 _FACTS = """\
-SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings,
+SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings, ({running}) AS running,
     ARRAY(SELECT concat(coalesce(to_jsonb(one) ->> 'file_name', 'pg_hba.conf'), ', line ', line_number, ': ', error)
         FROM pg_hba_file_rules one WHERE type IS NULL) AS hba_errors,
     ARRAY({rules}) AS rules, current_setting('hba_file') AS hba_file, current_setting('ssl')::bool AS has_tls,
@@ -86,6 +87,7 @@ SELECT jsonb_build_array(({files}), (SELECT max(extract(epoch FROM replay_lag)):
 class _Facts(NamedTuple):
     settings: dict[str, str]
     """What the files say now, and so what the next start will get."""
+    running: list[Any]
     hba_errors: list[str]
     rules: list[list[Any]]
     hba_file: str
@@ -106,7 +108,7 @@ def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
     """Yield all findings. Raises PostgresError or OSError if it cannot look."""
     yield from ((Kind.LOW_SPACE, text) for text in room.nearly_full(instance))
     try:
-        question = _FACTS.format(files=_FILES, rules=logins.RULES, role=upstream.ROLE)
+        question = _FACTS.format(files=_FILES, running=restart_reasons.RUNNING, rules=logins.RULES, role=upstream.ROLE)
         facts = _Facts(**json.loads(server.query(instance, question)))
     except PostgresError:
         if os.access(path := server.query(instance, "SHOW hba_file"), os.R_OK):
@@ -127,6 +129,8 @@ def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
     if known.is_master:
         yield from _archive(instance, facts)
     elif known.master:
+        if why := restart_reasons.of_the_server(instance, restart_reasons.Running(*facts.running)):
+            yield Kind.NEEDS_RESTART, why
         yield from _beside_master(instance, facts, known.master, known.nodeid)
     yield from _rejoining(instance, facts, known)
 
