@@ -46,7 +46,10 @@ def test_files_that_would_not_start_are_found_without_a_reload(pair):
             '"max_connections"', "max_connections"
         )
     harmless = with_line(standby, "postgresql.conf", "shared_preload_libraries = pg_stat_statements")
-    assert harmless == {"settings-differ": "shared_preload_libraries"}
+    assert harmless == {
+        "settings-differ": "shared_preload_libraries",
+        "needs-restart": "a restart changes shared_preload_libraries",
+    }
     assert with_line(master, "pg_hba.conf", "hostssl all all ::1/128 md5") == {}
     (standby.folder / "pg_hba.conf").chmod(0)
     assert "cannot read" in standby.findings()["would-not-start"]

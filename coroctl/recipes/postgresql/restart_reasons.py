@@ -23,7 +23,8 @@ _NAMESPACES = ("ipc", "mnt", "net", "pid", "user", "uts")
 _PRIVILEGES = re.compile(r"^(?:Gid|Groups|Cap\w+|NoNewPrivs|Seccomp\w*):.*", re.MULTILINE)
 RUNNING = """\
 SELECT json_build_array(current_setting('synchronous_standby_names'), current_setting('listen_addresses'),
-    ARRAY(SELECT name FROM pg_settings WHERE pending_restart OR (source = 'command line' AND name ~ '^max_')))
+    ARRAY(SELECT name FROM pg_settings WHERE pending_restart OR (source = 'command line' AND name ~ '^max_'
+        AND (name, setting) NOT IN (SELECT name, setting FROM pg_file_settings WHERE name IS NOT NULL))))
 """
 
 

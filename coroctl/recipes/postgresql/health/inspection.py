@@ -118,7 +118,7 @@ def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
     if why := trial_start.objection(instance, facts.settings):
         yield Kind.WOULD_NOT_START, why
     elif not known.is_master:
-        yield from _prepared_transactions(instance)
+        yield from list(_prepared_transactions(instance)) or _due_restart(instance, facts)
     yield from ((Kind.WOULD_NOT_START, error) for error in facts.hba_errors)
     yield from _logins(instance, facts, known)
     yield from ((Kind.UNSAFE_COMMITS, text) for text in _unsafe_commits(facts, known))
@@ -129,8 +129,6 @@ def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
     if known.is_master:
         yield from _archive(instance, facts)
     elif known.master:
-        if why := restart_reasons.of_the_server(instance, restart_reasons.Running(*facts.running)):
-            yield Kind.NEEDS_RESTART, why
         yield from _beside_master(instance, facts, known.master, known.nodeid)
     yield from _rejoining(instance, facts, known)
 
@@ -154,6 +152,13 @@ def _logins(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[Findi
         yield Kind.UNSUPPORTED, f"channel binding needs scram-sha-256, and a certificate signed by RSA or ECDSA ({why})"
     elif why:
         yield Kind.LOCKED_OUT, f"standbys could not verify this node: {why}"
+
+
+def _due_restart(instance: Instance, facts: _Facts) -> Iterator[Finding]:
+    """A restart is advised only if it would succeed."""
+    why = restart_reasons.of_the_server(instance, restart_reasons.Running(*facts.running))
+    if why and not facts.hba_errors:
+        yield Kind.NEEDS_RESTART, why
 
 
 def _prepared_transactions(instance: Instance) -> Iterator[Finding]:
