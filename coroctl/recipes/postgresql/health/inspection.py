@@ -189,7 +189,7 @@ def _unsupported(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[
     for name in facts.tablespaces * known.is_master:
         yield f"the tablespace {name} keeps standbys from copying the database"
     for name in facts.slots:
-        yield f"the replication slot {name} stays behind when the role moves, and keeps WAL for ever"
+        yield f"the replication slot {name} stays behind when the role moves, and keeps WAL there"
     mode, risk = facts.settings.get("archive_mode", "off").lower(), "an interrupted failover can spoil the archive"
     if mode == "always":
         yield f"with archive_mode = always, {risk}: use on"
