@@ -72,6 +72,18 @@ def test_the_role_is_a_superuser_only_on_15_and_gets_its_rights_back(pair):
     assert standby.findings() == {"settings-differ": "work_mem"}
 
 
+def test_the_reserve_fits_a_small_server_and_asks_for_no_restart(fresh):
+    node = fresh[0]
+    node.configure("max_connections = 6", "superuser_reserved_connections = 5")
+    node.set_up(first=True)
+    for term in (1, 2):
+        node.promote(term)
+        reload(node)
+        assert node.sql("SELECT sum(setting::int) FROM pg_settings WHERE name ~ 'reserved_connections'") == "5"
+        assert node.sql("SELECT name FROM pg_settings WHERE pending_restart") == ""
+        node.sql("ALTER SYSTEM SET superuser_reserved_connections = 5")
+
+
 def test_only_the_nodes_are_admitted(pair):
     master, standby = pair
     rules(master).symlink_to(rules(master).rename(master.folder / "linked"))

@@ -78,12 +78,16 @@ def has_reserve_for_roles(instance: Instance) -> bool:
     return int((instance.data / "PG_VERSION").read_text()) >= 16
 
 
-def shared_reserve(instance: Instance) -> tuple[str, ...]:
-    """Return the options that open the superusers' reserve to pg_rewind. Clients keep all their connections."""
-    if not has_reserve_for_roles(instance) or users_setting(instance, "reserved_connections") != "0":
-        return ()
-    reserve = users_setting(instance, "superuser_reserved_connections")
-    return f"--reserved_connections={reserve}", "--superuser_reserved_connections=0"
+def share_reserve(instance: Instance) -> None:
+    """Open the superusers' reserve to pg_rewind, unless the user has one for roles. Clients keep their connections."""
+    shared, exclusive = names = "reserved_connections", "superuser_reserved_connections"
+    adjust(instance, {}, without=names)
+    if not has_reserve_for_roles(instance) or shared in overridden(instance) or declared(instance, shared) != "0":
+        return
+    reserve = int(declared(instance, exclusive))
+    if exclusive in overridden(instance):  # ALTER SYSTEM has the last word, so the clients have to give some up.
+        reserve = min(reserve, (int(declared(instance, "max_connections")) - reserve) // 4)
+    adjust(instance, {shared: str(reserve), exclusive: "0"})
 
 
 def debians(instance: Instance, name: str) -> dict[str, str]:
@@ -134,11 +138,12 @@ def write_upstream(instance: Instance, conninfo: str) -> bool:
     return True
 
 
-def adjust(instance: Instance, settings: Mapping[str, str]) -> bool:
+def adjust(instance: Instance, settings: Mapping[str, str], without: tuple[str, ...] = ()) -> bool:
     """Set values that depend on this node's situation, above the user's. Return True if that is a change."""
     path = instance.runtime / _ADJUSTED
     before = files.read(path).splitlines(keepends=True)
-    lines = {_setting_of(line): line for line in (*before, *_lines(settings).splitlines(keepends=True))}
+    kept = (line for line in before if _setting_of(line) not in without)
+    lines = {_setting_of(line): line for line in (*kept, *_lines(settings).splitlines(keepends=True))}
     if is_new := list(lines.values()) != before:
         path.parent.mkdir(exist_ok=True)
         files.write(path, "".join(lines.values()))

@@ -168,7 +168,8 @@ class Server:
         files.write(instance.data / "standby.signal", "")
         configuration.disable_overrides(instance)
         configuration.adjust(instance, {"hot_standby": "on" if hot_standby else "off"})
-        options = (*configuration.shared_reserve(instance), *(self._standby_options() if hot_standby else ()))
+        configuration.share_reserve(instance)
+        options = self._standby_options() if hot_standby else []
         command = instance.command("postgres", *configuration.options(instance), *options)
         self.environment = environment(instance)
         self._process = subprocess.Popen(command, env=self.environment, stdin=subprocess.DEVNULL, pass_fds=self._locks)
