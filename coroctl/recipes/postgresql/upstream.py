@@ -32,12 +32,12 @@ def locked(instance: Instance) -> AbstractContextManager[int]:
 
 
 def primary_lock(instance: Instance) -> Path:
-    """Every process of the service holds this lock."""
+    """The service's main process holds this lock, and so does a server that it has started."""
     return instance.runtime / "primary.lock"
 
 
 def server_lock(instance: Instance) -> Path:
-    """The unit that may run a server holds this lock, and so does every process of its server."""
+    """The main process of the unit that may run a server holds this lock."""
     return instance.runtime / "server.lock"
 
 

@@ -82,6 +82,14 @@ async def test_names_are_looked_up_until_they_are_known(monkeypatch: pytest.Monk
     await them.close()
 
 
+async def test_the_sources_are_the_first_link_and_what_the_routes_choose() -> None:
+    loaded = named("127.0.0.2")
+    them = PeerNetwork(Ready(loaded, NodeId(1), "node1", (make_key(b"x" * 32),), ()), lambda _event: None, unheard)
+    await them.configure(loaded)
+    assert them.sources() == ("127.0.0.1", "192.0.2.1")
+    await them.close()
+
+
 async def test_a_name_that_was_known_stays_known_without_a_name_server(monkeypatch: pytest.MonkeyPatch) -> None:
     server = NameServer(monkeypatch)
     server.known["two.example"] = "192.0.2.2"
