@@ -16,6 +16,7 @@ from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
 if TYPE_CHECKING:
     from collections.abc import Callable
+    from pathlib import Path
 
     from coroctl.recipes.postgresql.cluster import Cluster
 
@@ -35,13 +36,20 @@ class Retention:
     def __init__(self, instance: Instance) -> None:
         self._instance = instance
         self._seen: object = None
+        self._slots: set[Path] = set()
+
+    def has_lost_standby(self) -> bool:
+        """Return True once if a slot has ended on this primary. That is cheap to ask, and makes `tend` due."""
+        before, self._slots = self._slots, set(self._instance.data.glob("pg_replslot/*"))
+        if lost := bool(before - self._slots):
+            self._seen = None
+        return lost
 
     def tend(self, known: Cluster, ask_master: Callable[[str], str]) -> None:
-        """Ask again when a segment has begun, or a slot or the cluster has changed, and otherwise once a minute."""
+        """Ask again when a segment has begun, or the cluster has changed, and otherwise once a minute."""
         written = _wal_files(self._instance)
         newest = max(written, key=lambda name: written[name].st_mtime_ns, default="")
-        slots = set(self._instance.data.glob("pg_replslot/*"))
-        before, self._seen = self._seen, (newest, slots, known, time.monotonic() // _IDLE_S)
+        before, self._seen = self._seen, (newest, known, time.monotonic() // _IDLE_S)
         if self._seen != before:
             _keep(self._instance, up_to_limit=not _have_caught_up(known, ask_master))
 

@@ -67,9 +67,9 @@ def serve(
         except (PostgresError, OSError) as error:
             if str(error) != complaint:
                 print(complaint := str(error), flush=True)
-        is_woken = watch.until(lambda: not postmaster.is_running or outdated(), pause_s)
+        watch.until(lambda: not postmaster.is_running or outdated() or kept_wal.has_lost_standby(), pause_s)
         pause_s = min(1.5 * pause_s, _UPKEEP_S) if probation.lasts(instance) else _UPKEEP_S
-        if is_woken and (now := cluster.read(instance)).replicas:
+        if outdated() and (now := cluster.read(instance)).replicas:
             known = now
             configure(instance, known)
             server.reload(instance)
