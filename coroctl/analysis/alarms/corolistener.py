@@ -83,7 +83,7 @@ def _reported(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
             key = "corolistener/warning" if trouble in mastership.warnings else "corolistener"
             yield found(key, node, detail=trouble.text, which=which, reported=True)
             continue
-        detail = trouble.about or (trouble.what if row.impact > Impact.CRITICAL else "")
+        detail = trouble.about or (trouble.what if row.impact > Impact.CRITICAL or row.key == _HELD else "")
         if row.key in _FAILED_AS_MASTER and _is_past_failure(mastership, node):
             yield found(f"{row.key}/standby", node, detail=detail, reported=True)
         elif row.key != "corolistener.not-staged" or not offline.issuperset(trouble.nodes or (node,)):

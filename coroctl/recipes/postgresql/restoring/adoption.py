@@ -91,7 +91,7 @@ def _refuse(why: str) -> None:
 def _unfit_node(instance: Instance) -> str:
     if cluster.read(instance).is_master:
         return "this node is the master: run this on a standby, or first move the role with `coroctl promote`"
-    code, line = report.status(instance)
+    code, line, _ = report.status(instance)
     return "" if code == report.OK else f"this node must follow a master, but does not: {line}"
 
 
