@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 import os
+import shutil
 import signal
 import socket
+import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
 from coroctl.lab.host import processes
 from coroctl.lab.host.run import until
 from coroctl.recipes.postgresql import server, timelines, wal
-from tests.postgresql.nodes import WAIT_S, Node
+from tests.postgresql.nodes import PROGRAMS, WAIT_S, Node
 from tests.postgresql.test_failover import FILL
 from tests.safety import must_hold
 
@@ -160,6 +163,29 @@ def test_a_server_that_differs_from_a_new_one_is_restarted(single):
         single.promote(term)
         assert why in single.log().partition(f"starting a new server for term {term}: ")[2].partition("\n")[0]
     assert single.sql("SHOW max_connections") == "9"
+
+
+@slow
+def test_a_standby_is_restarted_after_a_minor_upgrade(single):
+    with tempfile.TemporaryDirectory() as folder:
+        programs = Path(shutil.copytree(PROGRAMS, folder, copy_function=os.symlink, dirs_exist_ok=True))
+        single.settings.write_text(single.instance._replace(programs=programs).as_json())
+        stand_by(single)
+        (programs / "postgres").unlink()
+        shutil.copy(PROGRAMS / "postgres", programs)
+        assert "was upgraded" in single.findings()["needs-restart"]
+        hand_over(single, 2)
+    assert server.processes(single.instance) == {}
+
+
+@slow
+def test_a_checkpoint_that_hangs_does_not_hold_up_the_upkeep(single):
+    checkpointer = int(single.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
+    os.kill(checkpointer, signal.SIGSTOP)
+    single.learn(single, 1, sync=0)
+    wait_sessions(single, "query = 'CHECKPOINT'")
+    single.learn(single, 1)
+    until(lambda: single.sql("SHOW synchronous_standby_names"), WAIT_S, "the names", every_s=0.1)
 
 
 @slow

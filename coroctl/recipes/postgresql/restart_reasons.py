@@ -41,11 +41,14 @@ def ask(instance: Instance) -> Running:
 
 def of_the_server(instance: Instance, running: Running) -> str:
     """Return the first difference, or "". Raises OSError."""
+    pid = server.pid_file(instance).pid
+    if server.OFFERED not in process_tree.arguments(pid):
+        return "an earlier release of coroctl has started the server"
     if names := configuration.overridden(instance) & {*configuration.REQUIRED, *configuration.OF_THE_ROLE}:
         return f"ALTER SYSTEM has set {', '.join(sorted(names))}"
     if running.outdated:
         return f"a restart changes {', '.join(running.outdated)}"
-    if not Path(f"/proc/{server.pid_file(instance).pid}/exe").samefile(instance.programs / "postgres"):
+    if not Path(f"/proc/{pid}/exe").samefile(instance.programs / "postgres"):
         return "PostgreSQL was upgraded after the server's start"
     for host in re.findall(r'[^\s,"*]+', running.listen_addresses):
         if _is_free(host, instance.port):
