@@ -76,6 +76,7 @@ def test_a_stop_waits_for_the_foremost_standby_if_all_are_slow(nodes):
     old, new, last = nodes
     old.learn(old, 1, sync=0)
     set_on(old, "wal_sender_timeout", "0")
+    set_on(new, "wal_receiver_timeout", "0")
     last.signal_all(signal.SIGSTOP)
     old.insert(2)
     new.wait_following(old, 1)

@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from coroctl.recipes.postgresql import cluster, replay, server, wal
-from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
+from coroctl.recipes.postgresql.instance import Instance, PostgresError
 from coroctl.words import plain
 
 if TYPE_CHECKING:
@@ -51,8 +51,7 @@ def wait_streaming(source: Source, sync: int, timeout_s: float) -> bool:
     instance, watch, end = source.instance, source.watch, time.monotonic() + timeout_s
 
     def commits_wait() -> bool:
-        login = f"{server.SESSION} {server.AS_WAL_SENDER}"
-        return int(source.run("psql", "--dbname", *PSQL, f"--command={_STANDBYS}", login=login).split()[-1]) < sync
+        return int(source.query(_STANDBYS)) < sync
 
     while time.monotonic() < end and not watch.until(lambda: cluster.read(instance).master != source.master, _LOOK_S):
         if server.pid_file(instance).status != "ready":
