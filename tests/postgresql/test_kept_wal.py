@@ -10,7 +10,7 @@ import pytest
 
 from coroctl.lab.host.run import until
 from coroctl.recipes.postgresql import retention, wal
-from tests.postgresql.nodes import USER, WAIT_S, start_all
+from tests.postgresql.nodes import PROGRAMS, USER, WAIT_S, start_all
 from tests.postgresql.test_clients import use_up_connections
 from tests.postgresql.test_failover import wait_checkpoint
 
@@ -199,3 +199,22 @@ def test_a_rewind_that_cannot_begin_leaves_the_position(pair):
     old.start("standby")
     until(lambda: "too many clients" in old.log(), WAIT_S, "pg_rewind to fail")
     assert old.position(2) == position
+
+
+@slow
+def test_wal_that_is_lost_during_a_rewind_is_not_waited_for(pair):
+    old, new = pair
+    wait_checkpoint(old)
+    fail_over(old, new, 2)
+    write(new, 2)
+    lost = new.sql("SELECT pg_walfile_name(pg_current_wal_lsn() - 1)")
+    write(new, 2)
+    (programs := old.folder / "bin").mkdir()
+    for program in set(PROGRAMS.iterdir()) - {PROGRAMS / "pg_rewind"}:
+        (programs / program.name).symlink_to(program)
+    (programs / "pg_rewind").write_text(f'#!/bin/sh\nrm {new.instance.wal / lost}\nexec {PROGRAMS}/pg_rewind "$@"\n')
+    (programs / "pg_rewind").chmod(0o755)
+    old.settings.write_text(old.instance._replace(programs=programs).as_json())
+    old.wait_following(new, 2)
+    assert "a rewind is not possible: the master no longer has the WAL from" in old.log()
+    old.must_have(1)
