@@ -42,6 +42,7 @@ _ROOM_PER_WAL = 16
 _CALM_S, _PERIOD_S = 2, 5
 """The pause before a fault. Several rounds spread it over the time between two of Patroni's checks."""
 _COMMITS_AFTER = 150
+_STARTED = "SELECT pg_postmaster_start_time()"
 _PATRONICTL = ("patronictl", "-c", "/etc/coroctl-patroni")
 _ETCD = "/etc/coroctl-patroni/etcd"
 _ETCDCTL = ("etcdctl", f"--cacert={_ETCD}.crt", f"--cert={_ETCD}.crt", f"--key={_ETCD}.key")
@@ -162,10 +163,13 @@ class Bench:
     def play(self, one: Round) -> None:
         """Fill in the results, and print each at once."""
         before = self._data_directories()
+        started = {name: backups.sql(self._lab, name, _STARTED) for name in self._lab.names}
         answers = self._answers_around(one)
         old, new = answers[0].node, answers[-1].node
         one.downtime_s = max(later.at - earlier.at for earlier, later in pairwise(answers))
         self._say(one, f"{one.downtime_s:.2f} s without commits, from {old} to {new}")
+        if new != old and backups.sql(self._lab, new, _STARTED) != started[new]:
+            self._say(one, "the promotion was NOT in place")
         if new != old and one.fault is HANG:  # Patroni leaves a hung server behind.
             self._lab.kill(old)
         try:

@@ -55,9 +55,20 @@ def configure(lab: Lab, settings: Mapping[str, str]) -> None:
     edit = 'cd /etc/postgresql/*/main; printf %s "$1" >> postgresql.conf; sync -f .'
     for host in lab.plan.hosts:
         lab.run(host.name, "sh", "-ec", edit, "sh", lines)
-    for unit in ("coroctl-postgresql", "coroctl-postgresql-standby"):
-        for host in lab.plan.hosts:
-            lab.ask(host.name, "systemctl", "try-restart", unit, timeout_s=_WAIT_S)  # corolistener may take that over
+    _restart(lab, "coroctl-postgresql")
+
+    def knows_the_limit(name: str) -> bool:
+        """A standby that starts before that keeps the former max_connections, and is not promoted in place."""
+        control = lab.run(name, "sh", "-c", "/usr/lib/postgresql/*/bin/pg_controldata /var/lib/postgresql/*/main")
+        return bool(re.search(rf"max_connections setting: +{SETTINGS['max_connections']}\n", control))
+
+    until(lambda: all(knows_the_limit(host.name) for host in lab.plan.hosts), 180, "the new settings", every_s=0.3)
+    _restart(lab, "coroctl-postgresql-standby")
+
+
+def _restart(lab: Lab, unit: str) -> None:
+    for host in lab.plan.hosts:
+        lab.ask(host.name, "systemctl", "try-restart", unit, timeout_s=_WAIT_S)  # corolistener may take that over
 
 
 def take(lab: Lab, master: str) -> None:

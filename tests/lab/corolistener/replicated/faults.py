@@ -10,16 +10,17 @@ from typing import TYPE_CHECKING
 from coroctl.lab.host.run import until
 from coroctl.lab.plan import WITNESS
 from tests.checker.recorder import now_us
+from tests.lab.corolistener.replicated import bursts
+from tests.lab.corolistener.replicated.baseline import DATA, Baseline, are_legitimate
 from tests.safety import must_hold
 
 if TYPE_CHECKING:
     from random import Random
 
-    from tests.lab.corolistener.replicated.writers import Writers
+    from tests.lab.corolistener.replicated.writers import Row, Writers
     from tests.lab.lab import Lab
 
 WAIT_S = 180
-DATA = "var/lib/postgresql/*/main"
 HISTORIES = f"{DATA}/pg_wal/*.history"
 _DROP_WAL = (
     "add table inet lag; add chain inet lag input { type filter hook input priority 0; }; "
@@ -35,6 +36,14 @@ class Database:
         self.master = ""
         self.all_follow = False
         self.downtimes_s: list[float] = []
+        self.failures = 0
+        """Since all copies last followed."""
+        self.single_failures = self.promotions_in_place = 0
+        """How many were judged."""
+        self.copies: list[str] = []
+        self.checkpoint_spans_mb: list[int] = []
+        self._baseline: Baseline | None = None
+        self._timeline = self._baseline_timeline = 0
         self._frozen: list[tuple[str, str]] = []
 
     @property
@@ -70,12 +79,29 @@ class Database:
         """One fault in a healthy cluster must not need a repair. After an earlier one, waiting may be right."""
         if self.all_follow:
             since_us = now_us()
-            self.downtimes_s.append((self.writers.wait_rows(not_on=self.master).acknowledged_us - since_us) / 1e6)
+            self.downtimes_s.append((self.wait_successor().acknowledged_us - since_us) / 1e6)
         else:
             self.let_time_pass(8)
 
+    def wait_successor(self) -> Row:
+        """Return its first commit. The first promotion after all copies have followed must be in place."""
+        row = self.writers.wait_rows(not_on=self.master)
+        if row.timeline == self._baseline_timeline + 1:
+            self._baseline.assert_promoted_in_place(row.node)
+            self.promotions_in_place += 1
+        return row
+
+    def promote(self, name: str) -> None:
+        """An earlier fault can bar the node for a while."""
+        command = ("coroctl", "promote", name, "--yes")
+        until(lambda: not self.lab.ask(name, *command, timeout_s=WAIT_S).returncode, WAIT_S, "a switchover", every_s=2)
+
+    def burst(self, name: str) -> None:
+        self.checkpoint_spans_mb += bursts.write(self.lab, name)
+
     def wait_commits(self) -> None:
-        self.master = self.writers.wait_rows().node
+        row = self.writers.wait_rows()
+        self.master, self._timeline = row.node, row.timeline
 
     def wait_all_follow(self) -> None:
         for name in self.hosts:
@@ -83,6 +109,9 @@ class Database:
         until(self._is_unmarked, WAIT_S, "every copy to count again", every_s=0.5)
         self.wait_commits()
         self.all_follow = True
+        if self._baseline:
+            self._judge_copies()
+        self._baseline, self._baseline_timeline, self.failures = Baseline(self.lab), self._timeline, 0
 
     def repair(self) -> None:
         self.all_follow = False
@@ -93,6 +122,13 @@ class Database:
             if not self.lab.is_on(name):
                 self.lab.start(name)
         self.wait_commits()
+
+    def _judge_copies(self) -> None:
+        """A busy host can add a failure of its own, which shows as a further timeline."""
+        copies, failures = self._baseline.copies(), max(self.failures, self._timeline - self._baseline_timeline)
+        assert are_legitimate(copies, failures), f"copied in full after {failures} failure(s): {copies}"
+        self.single_failures += failures == 1
+        self.copies += [f"{name}: {reason}" for name, reason in copies.items()]
 
     def _is_unmarked(self) -> bool:
         shown = json.loads(self.lab.ask(self.lab.names[-1], "coroctl", "status", "--json").stdout or "{}")
@@ -217,13 +253,8 @@ def killed_primary(database: Database) -> None:
 
 def switchover(database: Database) -> None:
     database.wait_all_follow()
-    successor = database.random.choice(database.standbys)
-
-    def promoted() -> bool:
-        """An earlier fault can bar the node for a while."""
-        return database.lab.ask(successor, "coroctl", "promote", successor, "--yes", timeout_s=WAIT_S).returncode == 0
-
-    until(promoted, WAIT_S, f"{successor} to be promoted", every_s=2)
+    database.promote(database.random.choice(database.standbys))
+    database.wait_successor()
 
 
 def hung_primary(database: Database) -> None:
@@ -254,6 +285,8 @@ def power_of_the_only_current_copy(database: Database) -> None:
     until(waits, WAIT_S, f"{stale} to wait for the data of {database.master}", every_s=1)
 
 
+DOUBLE = (power_of_all, second_failure_during_the_promotion, second_failure_during_the_rewind)
+"""In these, a second failure can interrupt the recovery from the first."""
 _ANYWHERE = (
     power_of_the_master,
     power_of_a_standby,

@@ -19,8 +19,9 @@ from coroctl.lab.lifecycle import Wanted
 from tests.checker.application import COMMITS, DIRECT, IS_BALANCED, POOLED, Application
 from tests.checker.client import Client
 from tests.lab.corolistener.cluster import LEASE_S, edit
-from tests.lab.corolistener.replicated import backups, faults
-from tests.lab.corolistener.replicated.faults import DATA, WAIT_S, Database
+from tests.lab.corolistener.replicated import backups, bursts, faults
+from tests.lab.corolistener.replicated.baseline import DATA, are_legitimate
+from tests.lab.corolistener.replicated.faults import WAIT_S, Database
 from tests.lab.corolistener.replicated.writers import Row, Writers, overlaps
 from tests.safety import must_hold
 
@@ -45,7 +46,11 @@ def lab(make_lab, request) -> Iterator[Lab]:
     """Three nodes; with the parameter True, the third is a witness."""
     lease_ms = int(os.environ.get("COROCTL_LEASE_MS", LEASE_S * 1000))
     wanted = Wanted(listener=True, lease_ms=lease_ms, service="postgresql-replicated", lose_unsynced=True)
-    made = make_lab(replace(wanted, witness=getattr(request, "param", False)))
+    yield from diagnosed(make_lab(replace(wanted, witness=getattr(request, "param", False))), request)
+
+
+def diagnosed(made: Lab, request) -> Iterator[Lab]:
+    """Yield the lab, and print the nodes' logs if the test fails."""
     failed = request.session.testsfailed
     yield made
     if request.session.testsfailed > failed:
@@ -66,22 +71,34 @@ def must_be_safe(lab: Lab, writers: Writers, name: str) -> None:
     must_hold(not lost, f"{name} lacks the acknowledged rows {sorted(lost)}")
 
 
-def strike(database: Database, schedule: Sequence[Callable[[Database], None]]) -> None:
-    """Half of the faults hit a cluster that has not yet recovered from the one before."""
-    copies, remove = 0, f"ls -d /{DATA}.replaced-* || :; rm -rf /{DATA}.replaced-*"
+def strike(database: Database, schedule: Sequence[Callable[[Database], None]], *, busy: bool = False) -> None:
+    """Half of the faults hit a cluster that has not yet recovered from the one before.
+
+    A `busy` database gets a burst of WAL before every third fault, and after each failover, before the repair.
+    """
     database.wait_all_follow()
     for number, fault in enumerate(schedule, start=1):
         print(f"{time.strftime('%X')} {number}: {fault.__name__}, master {database.master}", flush=True)
+        if busy and number % 3 == 1:
+            database.burst(database.master)
+        failovers = len(database.downtimes_s)
         fault(database)
+        database.failures += 2 if fault in faults.DOUBLE else 1
+        is_ordinary_failover = database.failures == 1 and len(database.downtimes_s) > failovers
+        if busy and is_ordinary_failover:
+            database.wait_commits()
+            database.burst(database.master)
         database.repair()
-        if number == len(schedule) or database.random.random() < 0.5:
+        is_first = is_ordinary_failover and not failovers  # Its copies are judged without the excuse of a second fault.
+        if number == len(schedule) or (busy and is_first) or database.random.random() < 0.5:
             database.wait_all_follow()
         for name in database.hosts:  # the lab's disks are in memory
-            copies += len(database.lab.run(name, "sh", "-c", remove).split())
+            database.lab.run(name, "sh", "-c", f"rm -rf /{DATA}.replaced-*")
     rows = database.writers.rows
     print(f"{len(schedule)} faults: {dict(Counter(fault.__name__ for fault in schedule))}")
     print(f"{len(rows)} numbered rows on {len({row.timeline for row in rows})} timelines")
-    print(f"{copies - len(database.standbys)} new copies")
+    print(f"{database.promotions_in_place} promotions in place, {database.single_failures} single failures")
+    print(f"{len(database.copies)} new copies", *database.copies, sep="\n")
     print(f"failovers: {', '.join(f'{downtime_s:.1f} s' for downtime_s in database.downtimes_s)}")
 
 
@@ -106,6 +123,7 @@ def test_no_commit_is_lost_with_a_lagging_successor_or_a_primary_that_runs_on(la
         database = Database(lab, writers, Random(0))  # noqa: S311
         strike(database, [faults.lagging_successor, faults.frozen_daemon_and_guard])
     must_all_have_every_row(database)
+    assert database.promotions_in_place
 
 
 @pytest.mark.parametrize(
@@ -126,7 +144,7 @@ def test_no_commit_is_lost_in_random_faults_and_a_backup_rolls_forward(lab: Lab,
     random.shuffle(schedule)
     if len(lab.plan.hosts) == 2:
         edit(lab, lambda text: text.replace("replica_sync: 1", "replica_sync: 1\n    single_copy_after_s: 10"))
-    backups.configure(lab, {})
+    backups.configure(lab, bursts.SETTINGS)
     with Client(lab.plan) as client, Writers(lab, client) as writers:
         database = Database(lab, writers, random)
         database.wait_all_follow()
@@ -134,7 +152,7 @@ def test_no_commit_is_lost_in_random_faults_and_a_backup_rolls_forward(lab: Lab,
         application.create_tables()
         backups.take(lab, database.master)
         with application:
-            strike(database, schedule)
+            strike(database, schedule, busy=True)
             backups.wait_archived(lab, database.master)
             if gap := backups.gap(lab, database.master):
                 print(f"a new backup is due: {gap}")
@@ -149,6 +167,16 @@ def test_no_commit_is_lost_in_random_faults_and_a_backup_rolls_forward(lab: Lab,
     backups.wait_archived(lab, database.master)
     with backups.rolled_forward(lab, database.master):
         must_have_every_commit(database, application, database.master, backups.PORT)
+    print(f"megabytes between a checkpoint's redo location and its record: {sorted(set(database.checkpoint_spans_mb))}")
+    assert max(database.checkpoint_spans_mb) > bursts.KEPT_MB
+
+
+def test_only_a_second_failure_justifies_a_copy_and_missing_wal_does_not() -> None:
+    interrupted = {"node1": "the rewind from node2 is not complete"}
+    behind = {"node3": "the master no longer has the WAL that this node needs"}
+    assert not are_legitimate(interrupted, 1)
+    assert not are_legitimate(behind, 2)
+    assert are_legitimate(interrupted | behind, 2)
 
 
 def test_the_check_for_two_servers_allows_only_a_late_answer() -> None:
