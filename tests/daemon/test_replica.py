@@ -17,9 +17,11 @@ from coroctl.daemon.status.replica_report import ReplicaReport, lag_of
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.events import CaughtUp, Event, PositionFailed, PositionRead, Synchronous
 from coroctl.decision.lease_types import Ballot
+from coroctl.decision.replicas import in_force
 from coroctl.decision.replicas.types import Commits, ConfirmedMaster, DataPosition
 from coroctl.model import NodeId, ReplicaHealth
 from tests.conf.samples import GOOD, with_keys
+from tests.daemon.preflight.test_replicas import cluster_after
 from tests.daemon.test_hooks import put
 from tests.somebody import as_root
 
@@ -196,3 +198,35 @@ async def test_a_rejoining_copy_must_reach_the_first_position_under_the_new_entr
         standby.reports[N7] = ReplicaReport(5, ReplicaHealth.FOLLOWING, DataPosition(5, theirs), 0)
         standby.watch._review_rejoining(5, DataPosition(5, own))
     assert await standby.event() == Synchronous(Ballot(5, 1, 7))
+
+
+@pytest.mark.parametrize(
+    ("keys", "commits", "told"),
+    [
+        (("replica_sync: 0",), Commits((N7,), 0), ("", "")),
+        (("replica_sync: 1",), Commits((N7, N9), 0, alone=True, given_up=frozenset({N9})), ("yes", "9")),
+        (("former_replica_sync: 1", "lost_nodes: 2 3"), Commits((N7,), 0), ("yes", "2 3")),
+        (("former_replica_sync: 1", "lost_nodes: 2 3"), Commits((N7, N9), 0), ("", "2 3")),
+    ],
+)
+def test_the_master_is_told_of_a_single_copy_and_of_accepted_losses(keys, commits, told) -> None:
+    cluster = parsed(with_keys("corolistener", *keys, data=WITH_COPIES)).cluster
+    found = environment.variables(cluster, N7, MASTER, commits)
+    assert (found["COROLISTENER_SINGLE_COPY"], found["COROLISTENER_GIVEN_UP_IDS"]) == told
+
+
+def test_the_core_passes_on_a_single_copy_and_an_accepted_loss() -> None:
+    alone = "cluster nodes=3 witness=1 lease=1000 replicas=2 sync=1\n6 lag 3\n7 ask 2 SINGLE_COPY 2\n"
+    assert in_force.commits(cluster_after(f"{alone}end 9").sim_nodes[2].state).alone
+    after = in_force.commits(cluster_after(f"{alone}9 off 2\n14 ask 3 ACCEPT_DATA_LOSS 2\nend 18").sim_nodes[3].state)
+    assert (after.alone, after.given_up) == (False, {2})
+
+
+@as_root
+async def test_a_held_copy_is_reported_until_it_is_replaced(standby: Standby) -> None:
+    standby.watch._watching = True  # The test makes the calls.
+    standby.watch.follow(standby.cluster, MASTER, COMMITS)
+    for text, why in (("echo finding lone-commits: why; exit 1", "why"), ("exit 1", "why"), ("exit 3", None)):
+        standby.program(text)
+        await standby.watch._check()
+        assert dict(standby.watch.warnings()).get("LONE_COMMITS") == why

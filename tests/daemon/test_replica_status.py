@@ -20,7 +20,14 @@ from coroctl.model import Node, NodeId, NodeStatus, ReplicaHealth
 from coroctl.sources.corolistener.snapshot import snapshot_of
 from coroctl.tui.presenters.overview import replica_lag
 from coroctl.words import size
-from tests.daemon.preflight.test_replicas import HEALTHY, MASTER_AND_DISK_LOST, THIRD_OFF, cluster_after, following
+from tests.daemon.preflight.test_replicas import (
+    HEALTHY,
+    MASTER_AND_DISK_LOST,
+    THIRD_OFF,
+    TWO_HOSTS,
+    cluster_after,
+    following,
+)
 
 if TYPE_CHECKING:
     from coroctl.model import Snapshot
@@ -28,7 +35,7 @@ if TYPE_CHECKING:
 PRIMARY = ReplicaReport(1, ReplicaHealth.PRIMARY, DataPosition(1, 100), 0)
 
 
-def snapshot(commands: str, *reports: ReplicaReport, at: int = 2, stalled: tuple[int, ...] = ()) -> Snapshot:
+def snapshot(commands: str, *reports: ReplicaReport, at: int = 2, stalled: tuple[int, ...] = (), held=()) -> Snapshot:
     """Return what a client of node `at` reads. `reports` are those of the nodes 1, 2 and so on."""
     cluster = cluster_after(commands)
     sim_node = cluster.sim_nodes[NodeId(at)]
@@ -40,7 +47,8 @@ def snapshot(commands: str, *reports: ReplicaReport, at: int = 2, stalled: tuple
         nodes={node: Node(node, f"n{node}", "", NodeStatus.UNKNOWN) for node in listed},
         votes=Votes(len(sim_node.state.environment.members), 2, 3),
         reports=dict.fromkeys(waiting, NodeReport((SharedAlarm("POSITIONS", nodes=(1,)),)))
-        | {NodeId(node): NodeReport((SharedAlarm("REPLICA_NOT_FOLLOWING"),)) for node in stalled},
+        | {NodeId(node): NodeReport((SharedAlarm("REPLICA_NOT_FOLLOWING"),)) for node in stalled}
+        | {NodeId(node): NodeReport((SharedAlarm("LONE_COMMITS", "why"),)) for node in held},
         replicas={NodeId(node): report for node, report in enumerate(reports, 1)},
     )
     return snapshot_of(json.loads(json.dumps(status(sim_node.state, sim_node.clock.read(cluster.timeline.now), facts))))
@@ -121,3 +129,11 @@ def test_a_marked_holder_calls_a_copy_the_only_one_only_if_it_waits_for_no_other
     shown = snapshot(f"7 lag 2\n7 lag 3\n7.1 by-hand-everywhere 1 sync=2\n{more}\n")
     assert shown.node(2).replica.stale.value == "rejoining"
     assert alarms(shown, 0)[0].text.endswith(text)
+
+
+def test_a_held_copy_is_critical_on_other_nodes_and_no_alarm_advises_a_single_copy() -> None:
+    found = {one.code: one for one in alarms(snapshot(TWO_HOSTS, held=(3,)), 0)}
+    assert found["database.lone-commits"].severity.value == "critical"
+    assert found["database.lone-commits"].text.endswith("acknowledged commits: why")
+    assert found["manager.commits-wait"].todo.startswith("decide which copy to keep")
+    assert not [one for one in found.values() if "accept-single-copy" in one.todo]

@@ -107,3 +107,28 @@ def test_a_restored_history_has_no_term_above_the_present_one(earlier, kept):
 def test_wal_that_a_recovery_has_abandoned_is_not_needed():
     recovered = promoted(promoted(promoted(FIRST, None, 9000), None, 3000), 1, 4000)
     assert KeptWal(recovered, 5500, 1000, frozenset({f"{4:08X}{5:016X}"})).reaches_back_to(5100)
+
+
+def history_of(*promotions):
+    """Return the lineage after promotions, each with its term, its location and its master."""
+    text = ""
+    for parent, (term, begin, master) in enumerate(promotions, start=1):
+        text = f"{stamped(text, term, master)}{parent}\t{timelines.format_lsn(begin)}\tx\n"
+    return lineage(len(promotions) + 1, text)
+
+
+@pytest.mark.parametrize(
+    ("later", "lacking"),
+    [
+        ([(2, 200, 1)], None),
+        ([(2, 200, 1), (3, 301, 2)], None),
+        ([(2, 200, 1), (3, 300, 2)], (2, 300)),
+        ([(2, 200, 2)], (2, 200)),
+        ([(3, 250, 2)], (2, 200)),
+        ([(3, 150, 2)], (1, 150)),
+        ([], (2, 200)),
+    ],
+)
+def test_the_first_position_that_a_master_lacks(later, lacking):
+    tip = Tip(history_of((1, 100, 1), (2, 200, 1)), 300)
+    assert timelines.first_lacking(tip, history_of((1, 100, 1), *later)) == lacking

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from tests.simulator import Cluster
 
 HEALTHY = "end 6"
+TWO_HOSTS = "cluster nodes=3 witness=1 lease=1000 replicas=2 sync=1\nend 6"
 THIRD_OFF = "5 off 3\nend 10"
 MASTER_AND_DISK_LOST = "5 off 1\n5.05 data-lost 3\nend 8"
 NEWEST_CANNOT_SERVE = "5 lag 2\n5 uplink 3 for=99\n6 off 1\nend 9"
@@ -189,3 +190,10 @@ def test_a_node_that_would_not_start_is_no_successor() -> None:
 def test_a_promotion_warns_of_a_difference_and_of_a_closed_port(code) -> None:
     found = preflight(HEALTHY, ChangeKind.PROMOTE, 2, following(0), at=1, alarms={2: [(code, "the detail")]})
     assert [one.verdict for one in found.checks if "the detail" in one.reason] == [Verdict.WARN]
+
+
+@pytest.mark.parametrize("commands", [TWO_HOSTS, TWO_HOSTS.replace("end 6", "6 off 3\nend 12")])
+def test_no_single_copy_is_accepted_beside_a_held_one(commands: str) -> None:
+    found = preflight(commands, ChangeKind.SINGLE_COPY, 2, alarms={3: [("LONE_COMMITS", "why")]})
+    verdict, reason = check(found, "standby")
+    assert (verdict, reason.endswith("first decide which copy to keep")) == (Verdict.FAIL, True)
