@@ -347,14 +347,13 @@ def test_a_recycled_piece_of_an_unfinished_record_does_not_hide_a_timeline(nodes
     """At a timeline switch, PostgreSQL reuses the old timeline's later segments, in any order, as future ones."""
     old, new, _ = nodes
     assert new.position(2)
-    before = set(old.instance.wal.iterdir())
     old.sql("SELECT pg_logical_emit_message(false, 'long', repeat('x', 4500000)); CHECKPOINT")
     old.crash()
     new.promote(2)
     new.insert(2, acknowledged=False)
     new.crash()
     position = new.position(3)
-    piece = max(path for path in set(old.instance.wal.iterdir()) - before if path.read_bytes().count(b"x") > 10**6)
+    piece = max(path for path in old.instance.wal.glob("0*") if path.read_bytes().count(b"x") > 10**6)
     subprocess.run(["cp", "-p", piece, new.instance.wal / f"{3:08X}{piece.name[8:]}"], check=True)
     assert new.position(3) == position
 
