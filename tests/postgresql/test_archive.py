@@ -218,5 +218,8 @@ def test_a_master_that_has_not_archived_leaves_a_gap_and_a_later_gap_replaces_it
     assert "not known" in new.findings()["archive-gap"]
     old.wait_following(new, 2)
     write_segments(new, *range(2, 24))
+    new.sql("CHECKPOINT")
+    old.wait_following(new, 2)
+    old.sql("CHECKPOINT")
     hand_over(new, old, 3)
     assert "no longer on the new master" in old.findings()["archive-gap"]
