@@ -166,6 +166,14 @@ def test_a_server_that_differs_from_a_new_one_is_restarted(single):
 
 
 @slow
+def test_the_running_server_is_kept_if_a_new_one_would_not_start(single):
+    before = stand_by(single)
+    single.configure("shared_preload_libraries = absent")
+    single.promote(2)
+    assert pid(single) == before
+
+
+@slow
 def test_a_standby_is_restarted_after_a_minor_upgrade(single):
     with tempfile.TemporaryDirectory() as folder:
         programs = Path(shutil.copytree(PROGRAMS, folder, copy_function=os.symlink, dirs_exist_ok=True))

@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coroctl.cli import target
-from coroctl.control.change import EXIT_UNKNOWN
 from coroctl.recipes.postgresql import cluster, files, report
 from coroctl.recipes.postgresql.instance import SETTINGS, Instance, PostgresError
 
@@ -141,6 +140,7 @@ def _unconfirmed(args: argparse.Namespace, label: str) -> str:
 
 def _adopt(instance: Instance, args: argparse.Namespace) -> int:
     from coroctl.cli import change
+    from coroctl.control.change import EXIT_UNKNOWN
     from coroctl.recipes.postgresql.restoring import adoption, switchover
 
     if not (args.yes or sys.stdin.isatty()):

@@ -16,9 +16,11 @@ from typing import TYPE_CHECKING
 from coroctl import process_tree
 from coroctl.recipes.postgresql import cluster, configuration, files, orphan, restart_reasons, server, wal
 from coroctl.recipes.postgresql.archiving import probation
+from coroctl.recipes.postgresql.health import trial_start
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 from coroctl.recipes.postgresql.restoring import offer
 from coroctl.recipes.postgresql.server import POLL_S
+from coroctl.words import plain
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -104,7 +106,9 @@ def _configure(instance: Instance, known: Cluster) -> None:
     server.reload(instance)
     running = restart_reasons.ask(instance)
     if why := restart_reasons.of_the_server(instance, running):
-        raise MustRestart(why)
+        if restart_reasons.of_alter_system(instance) or not (objection := trial_start.objection(instance, {})):
+            raise MustRestart(why)
+        print(f"{why}, but a new server would not start: {plain(objection)}", flush=True)
     if running.standby_names != configuration.standby_names(known):
         raise MustRestart("the server has not reloaded its configuration files")
 

@@ -44,8 +44,8 @@ def of_the_server(instance: Instance, running: Running) -> str:
     pid = server.pid_file(instance).pid
     if server.OFFERED not in process_tree.arguments(pid):
         return "an earlier release of coroctl has started the server"
-    if names := configuration.overridden(instance) & {*configuration.REQUIRED, *configuration.OF_THE_ROLE}:
-        return f"ALTER SYSTEM has set {', '.join(sorted(names))}"
+    if why := of_alter_system(instance):
+        return why
     if running.outdated:
         return f"a restart changes {', '.join(running.outdated)}"
     if not Path(f"/proc/{pid}/exe").samefile(instance.programs / "postgres"):
@@ -54,6 +54,11 @@ def of_the_server(instance: Instance, running: Running) -> str:
         if _is_free(host, instance.port):
             return f"{host} in listen_addresses did not exist at the server's start"
     return ""
+
+
+def of_alter_system(instance: Instance) -> str:
+    names = configuration.overridden(instance) & {*configuration.REQUIRED, *configuration.OF_THE_ROLE}
+    return f"ALTER SYSTEM has set {', '.join(sorted(names))}" if names else ""
 
 
 def inherited(environment: Mapping[str, str]) -> dict[str, str]:
