@@ -68,9 +68,8 @@ def test_a_term_and_a_timeline_that_are_used_again_do_not_hide_the_commits(pair)
     good.wait_status(0)
     must_be_held(good, stale, 2, 1, 2)
 
-    stale.promote(4)
     good.ask("rebuild")
-    good.wait_following(stale, 4)
+    good.wait_following(stale, 2)
     assert (good.numbers(), len(good.set_aside()), lone_commits.read(good.instance)) == ([1], 1, None)
 
 

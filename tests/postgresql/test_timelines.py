@@ -132,3 +132,9 @@ def history_of(*promotions):
 def test_the_first_position_that_a_master_lacks(later, lacking):
     tip = Tip(history_of((1, 100, 1), (2, 200, 1)), 300)
     assert timelines.first_lacking(tip, history_of((1, 100, 1), *later)) == lacking
+
+
+@pytest.mark.parametrize(("successor", "way"), [(1, Way.COPY), (2, Way.REWIND)])
+def test_wal_that_its_own_writer_has_lost_is_not_rewound(successor, way):
+    tip, master = Tip(history_of((1, 100, 1)), 300), history_of((1, 100, 1), (2, 200, successor))
+    assert way_to_follow(tip, master, lambda _: True)[0] is way

@@ -9,7 +9,7 @@ import shutil
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import cluster, files, own_files, server, upstream, wal
+from coroctl.recipes.postgresql import cluster, files, lone_commits, own_files, server, upstream, wal
 from coroctl.recipes.postgresql.health import room
 from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
 from coroctl.words import size
@@ -65,6 +65,8 @@ def copy(source: Source, postmaster: Server) -> Path | None:
             aside = files.set_aside(instance.data)
             draft.rename(instance.data)
             files.sync(instance.data.parent)
+            if request(instance).exists():
+                lone_commits.forget(instance)
             files.remove(request(instance))
             files.remove(upstream.incomplete(instance))
     finally:

@@ -103,6 +103,10 @@ def _ask_server(instance: Instance, known: cluster.Cluster, noted: str) -> Answe
     return Answer(OK, f"{timelines.term_at(wal.lineage(instance, wal.known_timelines(instance)[0]), end)} {end}")
 
 
+def is_held(instance: Instance) -> bool:
+    return _last_note(instance).doing is Doing.HOLDING
+
+
 def _last_note(instance: Instance) -> Note:
     doing, _, text = files.read(instance.runtime / "note").partition(" ")
     return Note(Doing(doing), text) if doing and not files.is_locked(upstream.primary_lock(instance)) else Note()

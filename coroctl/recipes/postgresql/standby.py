@@ -117,9 +117,8 @@ class Standby:
             self._retention.tend(known, source.query)
             return self._wait_streaming(source, known)
         self._following, self._streams = None, False
-        if requested:
-            lone_commits.forget(self._instance)
-        self._protect_lone_commits(source)
+        if not requested:
+            self._protect_lone_commits(source)
         with upstream.locked(self._instance):
             upstream.require_term(self._instance, master.term)
             upstream.disconnect(self._instance)

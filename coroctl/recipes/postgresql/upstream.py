@@ -1,8 +1,9 @@
 """Which master this node may receive WAL from, and the durable state that the position depends on.
 
-The *term limit* is the highest term that the node has answered for or followed. It never falls. The walreceiver can log
-in only while its password file exists; that file is written for the master of exactly that term, and is removed before
-the limit rises. Each term has its own password, so a node cannot log in to a host that is still in an earlier term.
+The *term limit* is the highest term that the node has answered for or followed. Only an operator lowers it. The
+walreceiver can log in only while its password file exists; that file is written for the master of exactly that term,
+and is removed before the limit rises. Each term has its own password, so a node cannot log in to a host that is still
+in an earlier term.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ import time
 from contextlib import AbstractContextManager, suppress
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import configuration, files, server
+from coroctl.recipes.postgresql import cluster, configuration, files, server
 from coroctl.recipes.postgresql.access import tls
 from coroctl.recipes.postgresql.cluster import Master, Superseded
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
@@ -66,6 +67,16 @@ def require_term(instance: Instance, term: int) -> None:
     enter_term(instance, term)
     if (limit := term_limit(instance)) > term:
         raise Superseded(f"the master's term is {term}, but this node has already answered for term {limit}")
+
+
+def return_to_masters_term(instance: Instance) -> None:
+    """Lower a limit from terms that the cluster has forgotten.
+
+    No election rests on it: corolistener stops naming a master before it asks for a position in a later term.
+    """
+    with locked(instance):
+        if (master := cluster.read(instance).master) and master.term < term_limit(instance):
+            files.write(instance.state / "term", f"{master.term}\n")
 
 
 def password(instance: Instance, term: int) -> str:
