@@ -103,6 +103,22 @@ def test_a_paused_replay_that_ends_at_damaged_wal_admits_no_client(pair):
 
 
 @slow
+def test_a_standby_whose_remaining_wal_raises_a_limit_is_restarted(pair):
+    old, new = pair
+    old.configure("max_locks_per_transaction = 128")
+    os.kill(new.unit.pid, signal.SIGSTOP)  # It would restart its server for the limit.
+    old.promote(1)
+    old.insert(2)
+    old.crash()
+    new.learn(new, 2)
+    new.unit.terminate()
+    os.kill(new.unit.pid, signal.SIGCONT)
+    new.promote(2)
+    new.must_have(1, 2)
+    assert "has failed in its replay" in new.log()
+
+
+@slow
 def test_without_synchronous_standbys_commits_do_not_wait_and_unlogged_tables_are_empty(single):
     single.sql("SET synchronous_commit = local; CREATE UNLOGGED TABLE scratch AS SELECT 1")
     before = stand_by(single)

@@ -22,8 +22,8 @@ if TYPE_CHECKING:
 _STANDBY, _SERVICE = "coroctl-postgresql-standby.service", "coroctl-postgresql.service"
 _OFFER = "--coroctl.offered=on"
 """The argument with which the recipe starts a server that the service can take over."""
-_FILTERS = ("IPAddressDeny", "IPIngressFilterPath", "IPEgressFilterPath")
-"""They apply only to sockets that were opened in the unit."""
+_FILTERS = ("IPAddressDeny", "IPIngressFilterPath", "IPEgressFilterPath", "RestrictNetworkInterfaces")
+"""A socket keeps those of the unit in which it was opened. An empty deny list is shown as "~"."""
 _MOVES = WorkerThread("control groups")
 """With a single thread, no move overtakes an earlier one."""
 _LOOK_S = 0.03
@@ -40,7 +40,8 @@ class OfferedServer:
         if _STANDBY in standbys:
             with self._optional():
                 async with asyncio.timeout(timeout_s):
-                    if not any((await systemctl.properties([_SERVICE], _FILTERS))[0].values()):
+                    units = await systemctl.properties([_STANDBY, _SERVICE], ("Id", *_FILTERS))
+                    if not any(unit.get(key, "").strip("~") for unit in units for key in _FILTERS):
                         self._is_parked = True
                         await _MOVES(_move, _STANDBY, guard.DAEMON)
 

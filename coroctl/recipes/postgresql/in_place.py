@@ -77,16 +77,18 @@ def take_over(instance: Instance, watch: Watch, known: Cluster) -> tuple[Orphan,
     return postmaster, tip
 
 
-def promote(instance: Instance, watch: Watch) -> None:
-    """Let the server replay all WAL and open a new timeline. These are the signals that its postmaster would send."""
+def promote(instance: Instance, watch: Watch) -> bool:
+    """Let the server replay all WAL and open a new timeline, with the signals that its postmaster would send.
+
+    Return False if it has failed, as a hot standby does at WAL that raises a limit above its own.
+    """
     before, startup = wal.known_timelines(instance), _child(instance, "startup")
     server.reload(instance)
     os.kill(_child(instance, "checkpointer"), signal.SIGHUP)
     (instance.data / "promote").touch()
     os.kill(startup, signal.SIGUSR2)
     watch.until(lambda: process_tree.has_ended(startup), float("inf"), every_s=POLL_S)
-    if wal.known_timelines(instance) == before:
-        raise PostgresError(server.EXITED)
+    return wal.known_timelines(instance) != before
 
 
 def _check(instance: Instance, postmaster: Server) -> None:

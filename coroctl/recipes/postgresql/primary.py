@@ -88,14 +88,16 @@ def _promote(instance: Instance, watch: Watch, postmaster: Server, known: Cluste
         files.write(history, timelines.stamped(tip.timeline.history, term, known.nodeid, known.given_up))
     upkeep.configure(instance, known)
     probation.begin(instance)
-    if suspended:
-        in_place.promote(instance, watch)
+    if suspended and in_place.promote(instance, watch):
         _verify(instance, tip, term)
         postmaster.resume(suspended)
-    else:
-        postmaster.start(hot_standby=False)  # No client connects before the promotion is complete.
-        postmaster.promote()
-        _verify(instance, tip, term)
+        return
+    if suspended:
+        print(f"starting a new server for term {term}: the standby's server has failed in its replay", flush=True)
+        orphan.end(instance)
+    postmaster.start(hot_standby=False)  # No client connects before the promotion is complete.
+    postmaster.promote()
+    _verify(instance, tip, term)
 
 
 def _server_and_tip(

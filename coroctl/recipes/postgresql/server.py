@@ -82,10 +82,17 @@ def socket_options(instance: Instance) -> tuple[str, str]:
     return f"--host={found.socket_folder}", f"--port={found.port}"
 
 
+def long_session(instance: Instance) -> str:
+    """Return `SESSION` for statements that can take long. Only PostgreSQL 17 and newer accept the further setting."""
+    version = files.read(instance.data / "PG_VERSION").strip()
+    has_limit = version.isdecimal() and int(version) >= 17
+    return SESSION.replace("-c", "-c transaction_timeout=0 -c", 1) if has_limit else SESSION
+
+
 def query(instance: Instance, statements: str, database: str = "postgres") -> str:
     """Run SQL that can be repeated on the local server, as its superuser. Return the rows, or raise PostgresError."""
     name = database.replace("\\", "\\\\").replace("'", "\\'")
-    options, target = (*PSQL, *socket_options(instance)), f"--dbname=dbname='{name}' {SESSION}"
+    options, target = (*PSQL, *socket_options(instance)), f"--dbname=dbname='{name}' {long_session(instance)}"
     try:
         return instance.run("psql", *options, target, given=statements)
     except NoConnection:  # Clients that log in as superusers can use up the reserved connections, too.

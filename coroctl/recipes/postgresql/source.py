@@ -56,7 +56,8 @@ class Source(NamedTuple):
 
     def query(self, question: str, login: str = "") -> str:
         """Return the one row of the answer."""
-        login = f"{login} {server.SESSION} {server.AS_WAL_SENDER}"  # Waiting commits may have used up max_connections.
+        # Waiting commits may have used up max_connections.
+        login = f"{login} {server.long_session(self.instance)} {server.AS_WAL_SENDER}"
         return self.run("psql", "--dbname", *PSQL, f"--command={question}", login=login).rpartition("\n")[2]
 
     def describe(self) -> Description:

@@ -96,6 +96,7 @@ def interrupt(database, step, unit, number):
     begin_switchover(database, name)
     lab.until(lambda: "start-pre" in lab.run(name, "systemctl", "show", "-PSubState", SERVICE), WAIT_S, "the start")
     assert set(units(lab, name).values()) == {"corolistener.service"}
+    assert not database.files(name, f"{DATA}/promote")
     if step == "promoting":
         startup = lab.run(name, "pgrep", "--parent", before, "--full", ": startup").strip()
         lab.run(name, "sh", "-c", f"kill -STOP {startup}; rm /run/gate")
