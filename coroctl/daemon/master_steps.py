@@ -77,7 +77,7 @@ class MasterSteps:
                 raise TooLate("the standby service had to stop first")
             case Step.START_SERVICE:
                 self._record.insist_on_guard()
-                with self._standby.offered_server.delivered():
+                with self._standby.server_handover.delivered():
                     await service.start(before, config.listener.service_start_s)
             case Step.STOP_SERVICE:
                 await service.stop(config.listener.service_stop_s)

@@ -12,9 +12,14 @@ from pathlib import Path
 
 import pytest
 
+from coroctl.daemon.service import server_handover
 from coroctl.lab.host import processes
 from coroctl.lab.host.run import until
-from coroctl.recipes.postgresql import server, timelines, wal
+from coroctl.recipes import postgresql_replicated
+from coroctl.recipes.postgresql import restart_reasons, server, timelines, wal
+from coroctl.recipes.postgresql.health import lasting_restarts
+from coroctl.recipes.postgresql.instance import Instance
+from coroctl.recipes.postgresql_replicated import RECIPE
 from tests.postgresql.nodes import PROGRAMS, WAIT_S, Node
 from tests.postgresql.test_failover import FILL
 from tests.safety import must_hold
@@ -52,6 +57,26 @@ def single(fresh) -> Node:
     node.set_up(first=True)
     node.promote(1)
     return node
+
+
+def test_the_daemon_and_the_recipe_use_the_same_names():
+    assert server_handover.PROMOTABLE == server.PROMOTABLE
+    assert RECIPE.units == lasting_restarts.UNITS == (server_handover.SERVICE, server_handover.STANDBY)
+
+
+def test_set_ups_with_which_every_promotion_restarts_are_foreseen(tmp_path):
+    instance = Instance(Path(), Path(), Path(), 0, environment=tmp_path / "env")
+    instance.environment.write_text('COROLISTENER_REPLICA_ADDRESSES="192.0.2.1 192.0.2.2"')
+    own_lines = ("LimitCORE=7\nPrivateTmp=yes", "ProtectHome=no\nMemoryMax=1G")
+    for unit, lines in zip(RECIPE.units, own_lines, strict=True):
+        shutil.copy(Path(postgresql_replicated.__file__).with_name(unit), tmp_path)
+        (tmp_path / f"{unit}.d").mkdir()
+        (tmp_path / f"{unit}.d/own.conf").write_text(f"[Service]\nNice=1\n{lines}\n")
+    assert list(lasting_restarts.find(instance, "127.0.0.1, 192.0.2.2, 192.0.2.200", tmp_path)) == [
+        "a standby cannot bind 192.0.2.200 in listen_addresses",
+        "the two units differ in LimitCORE=",
+        "a unit has PrivateTmp=",
+    ]
 
 
 def test_a_reader_ends_and_an_early_client_gets_a_synchronous_primary(pair):
@@ -190,16 +215,15 @@ def test_the_running_server_is_kept_if_a_new_one_would_not_start(single):
 
 
 @slow
-def test_a_standby_is_restarted_after_a_minor_upgrade(single):
+def test_a_minor_upgrade_is_a_reason_for_a_restart(single):
     with tempfile.TemporaryDirectory() as folder:
         programs = Path(shutil.copytree(PROGRAMS, folder, copy_function=os.symlink, dirs_exist_ok=True))
         single.settings.write_text(single.instance._replace(programs=programs).as_json())
         stand_by(single)
         (programs / "postgres").unlink()
         shutil.copy(PROGRAMS / "postgres", programs)
-        assert "was upgraded" in single.findings()["needs-restart"]
-        hand_over(single, 2)
-    assert server.processes(single.instance) == {}
+        upgraded = single.instance._replace(programs=programs)
+        assert "was upgraded" in restart_reasons.of_the_server(upgraded, restart_reasons.ask(single.instance))
 
 
 @slow
@@ -209,7 +233,7 @@ def test_a_checkpoint_that_hangs_does_not_hold_up_the_upkeep(single):
     single.learn(single, 1, sync=0)
     wait_sessions(single, "query = 'CHECKPOINT'")
     single.learn(single, 1)
-    until(lambda: single.sql("SHOW synchronous_standby_names"), WAIT_S, "the names", every_s=0.1)
+    until(lambda: "ANY 1" in single.sql("SHOW synchronous_standby_names"), WAIT_S, "the names", every_s=0.1)
 
 
 @slow

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from coroctl.conf.cluster import unit_names
 from coroctl.daemon.service import drop_ins, systemctl
 from coroctl.daemon.service.members import Member, Members, resolve
-from coroctl.daemon.service.offered_server import OfferedServer
+from coroctl.daemon.service.server_handover import ServerHandover
 from coroctl.daemon.service.service_set import failed
 from coroctl.daemon.service.service_watch import until_failed
 from coroctl.daemon.service.stopper import KILL_AGAIN_S, Stopper
@@ -47,7 +47,7 @@ class Standby:
         self._changing = asyncio.Lock()
         self._stopper = Stopper(warn)
         self._needs_reload = False
-        self.offered_server = OfferedServer(warn)
+        self.server_handover = ServerHandover(warn)
         self.problem = ""
         """Why the units do not run although they should."""
 
@@ -68,7 +68,7 @@ class Standby:
             if config.standby_service and not self._found.members:
                 await self._hold_back(config)
             units = drop_ins.standbys()
-            await self.offered_server.park(units, config.listener.standby_stop_s)
+            await self.server_handover.park(units, config.listener.standby_stop_s)
             await self._stop([*self._found.names, *(name for name in units if name not in self._found.names)], config)
             self._is_down = True
 

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 _MOVE_S = 3.0
 _SESSIONS_S, _ATTEMPTS = 0.2, 10
-_SESSION = re.compile(rf"^postgres: .* (\[local\]|\S+\(\d+\))[ \0]|{re.escape(server.OFFERED)}")
+_SESSION = re.compile(rf"^postgres: .* (\[local\]|\S+\(\d+\))[ \0]|{re.escape(server.PROMOTABLE)}")
 """A session's title names its client. Until the client has spoken, it still has the postmaster's command line."""
 
 
@@ -60,9 +60,9 @@ def take_over(instance: Instance, watch: Watch, known: Cluster) -> tuple[Orphan,
     """Return the suspended postmaster and its last record, once the guard would kill it all. Raises MustRestart."""
     note = json.loads(files.read(_note(instance)) or "{}")
     files.remove(_note(instance))
-    if note.get("occasion") != _occasion(known):
+    if note.get("meant_for") != _term_and_standbys(known):
         raise MustRestart("the standby service has handed no server over")
-    if why := note.get("obstacle") or restart_reasons.of_the_unit(note["inherited"], server.environment(instance)):
+    if why := note.get("obstacle") or restart_reasons.unit_difference(note["inherited"], server.environment(instance)):
         raise MustRestart(why)
     postmaster = orphan.find(instance)
     if not (postmaster and postmaster.pid == note["pid"] and process_tree.is_stopped(postmaster.pid)):
@@ -102,7 +102,7 @@ def _check(instance: Instance, postmaster: Server) -> None:
 
 
 def _configure(instance: Instance, known: Cluster) -> None:
-    """A reload reads all files or none, so the new names show that the archive is held back, too."""
+    """Put the primary's settings in force. A reload reads all files or none, so reading one back proves them all."""
     probation.begin(instance)
     configuration.write_for_primary(instance, known)
     server.reload(instance)
@@ -142,9 +142,8 @@ def _is_in_this_unit(pid: int) -> bool:
 
 
 def _child(instance: Instance, kind: str) -> int:
-    for pid, title in server.processes(instance).items():
-        if re.search(rf": {kind}[ \0]", title):
-            return pid
+    if found := server.processes(instance, kind):
+        return min(found)
     raise PostgresError(server.EXITED)
 
 
@@ -153,8 +152,8 @@ def _note(instance: Instance) -> Path:
 
 
 def _write_note(instance: Instance, known: Cluster, **facts: object) -> None:
-    files.write(_note(instance), json.dumps({"occasion": _occasion(known), **facts}))
+    files.write(_note(instance), json.dumps({"meant_for": _term_and_standbys(known), **facts}))
 
 
-def _occasion(known: Cluster) -> list[object]:
+def _term_and_standbys(known: Cluster) -> list[object]:
     return [known.master and known.master.term, configuration.standby_names(known)]

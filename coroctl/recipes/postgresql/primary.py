@@ -86,7 +86,7 @@ def _promote(instance: Instance, watch: Watch, postmaster: Server, known: Cluste
         history = wal.history_file(instance, tip.timeline.number)
         archive.hold_back(instance, history)
         files.write(history, timelines.stamped(tip.timeline.history, term, known.nodeid, known.given_up))
-    upkeep.configure(instance, known)
+    upkeep.configure(instance, known)  # This completes what a server that was handed over has loaded already.
     probation.begin(instance)
     if suspended and in_place.promote(instance, watch):
         _verify(instance, tip, term)

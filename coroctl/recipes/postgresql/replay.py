@@ -42,10 +42,10 @@ class Progress:
         return now - self._advanced_at
 
     def _signs(self) -> Iterator[str]:
-        for startup in _processes(self._instance, "startup"):
+        for startup in server.processes(self._instance, "startup"):
             yield from map(str, open_files(startup))
             yield from _DISK_WAIT.findall(Path(f"/proc/{startup}/status").read_text())
-            for checkpointer in _processes(self._instance, "checkpointer"):
+            for checkpointer in server.processes(self._instance, "checkpointer"):
                 yield from _DISK_WAIT.findall(Path(f"/proc/{checkpointer}/status").read_text())
                 yield from _WRITTEN.findall(Path(f"/proc/{checkpointer}/io").read_text())
 
@@ -74,7 +74,3 @@ def open_files(pid: int) -> Iterator[Path]:
     for descriptor in Path(f"/proc/{pid}/fd").iterdir():
         with suppress(FileNotFoundError):
             yield descriptor.readlink()
-
-
-def _processes(instance: Instance, kind: str) -> list[int]:
-    return [pid for pid, title in server.processes(instance).items() if f": {kind}" in title]

@@ -5,8 +5,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import socket
-from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -42,7 +40,7 @@ def ask(instance: Instance) -> Running:
 def of_the_server(instance: Instance, running: Running) -> str:
     """Return the first difference, or "". Raises OSError."""
     pid = server.pid_file(instance).pid
-    if server.OFFERED not in process_tree.arguments(pid):
+    if server.PROMOTABLE not in process_tree.arguments(pid):
         return "an earlier release of coroctl has started the server"
     if why := of_alter_system(instance):
         return why
@@ -50,8 +48,8 @@ def of_the_server(instance: Instance, running: Running) -> str:
         return f"a restart changes {', '.join(running.outdated)}"
     if not Path(f"/proc/{pid}/exe").samefile(instance.programs / "postgres"):
         return "PostgreSQL was upgraded after the server's start"
-    for host in re.findall(r'[^\s,"*]+', running.listen_addresses):
-        if _is_free(host, instance.port):
+    for host in server.items(running.listen_addresses):
+        if host != "*" and server.can_bind(host, instance.port):
             return f"{host} in listen_addresses did not exist at the server's start"
     return ""
 
@@ -74,18 +72,7 @@ def inherited(environment: Mapping[str, str]) -> dict[str, str]:
     }
 
 
-def of_the_unit(standbys: Mapping[str, str], environment: Mapping[str, str]) -> str:
+def unit_difference(of_standby: Mapping[str, str], environment: Mapping[str, str]) -> str:
     """Compare what the standby's server has `inherited` with what this unit would give it."""
-    names = sorted({name for name, _ in standbys.items() ^ inherited(environment).items()})
+    names = sorted({name for name, _ in of_standby.items() ^ inherited(environment).items()})
     return f"the standby's server differs from this unit in {', '.join(names)}" if names else ""
-
-
-def _is_free(host: str, port: int) -> bool:
-    """Return True if this node has the address, but nothing listens there."""
-    with suppress(OSError):
-        for family, kind, *_, address in socket.getaddrinfo(host.encode(), port, type=socket.SOCK_STREAM):
-            with suppress(OSError), socket.socket(family, kind) as probe:
-                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-                probe.bind(address)
-                return True
-    return False

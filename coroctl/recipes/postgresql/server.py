@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
+import socket
 import subprocess
 from contextlib import suppress
 from pathlib import Path
@@ -27,7 +29,7 @@ SESSION = (
 """Overrides what the user has configured. Commits must not wait for replicas, which cannot connect without them."""
 AS_WAL_SENDER = "replication=database"
 """Such a connection can run SQL, but counts against max_wal_senders instead of max_connections."""
-OFFERED = "--coroctl.offered=on"
+PROMOTABLE = "--coroctl.promotable=on"
 """corolistener moves a server with this argument into the service, instead of stopping it with the standby."""
 _CONTROL = "global/pg_control"
 _LIMITS = {
@@ -52,8 +54,8 @@ def pid_file(instance: Instance) -> PidFile:
     return PidFile(int(lines[0]), lines[3], lines[4], lines[7]) if lines[0].isdecimal() else PidFile()
 
 
-def processes(instance: Instance) -> dict[int, str]:
-    """Return the title of each server process that works on the data, whoever has started it."""
+def processes(instance: Instance, kind: str = "") -> dict[int, str]:
+    """Return the title of each server process that works on the data, whoever has started it; or of one kind."""
     found, data = {}, instance.data.resolve()
     for folder in Path("/proc").iterdir():
         with suppress(OSError):
@@ -61,11 +63,11 @@ def processes(instance: Instance) -> dict[int, str]:
                 program = (folder / "exe").readlink().name.removesuffix(" (deleted)")
                 if program == "postgres":
                     found[int(folder.name)] = (folder / "cmdline").read_text(errors="replace")
-    return found
+    return {pid: title for pid, title in found.items() if not kind or re.search(rf": {kind}\b", title)}
 
 
 def receivers(instance: Instance) -> list[int]:
-    return [pid for pid, title in processes(instance).items() if ": walreceiver" in title]
+    return list(processes(instance, "walreceiver"))
 
 
 def reload(instance: Instance) -> None:
@@ -99,6 +101,23 @@ def query(instance: Instance, statements: str, database: str = "postgres") -> st
         return instance.run("psql", *options, f"{target} {AS_WAL_SENDER}", given=statements)
 
 
+def items(setting: str) -> list[str]:
+    """Split a setting that is a list."""
+    return [one.strip().strip('"') for one in setting.split(",") if one.strip()]
+
+
+def can_bind(host: str, port: int = 0) -> bool:
+    """Return True if this node has an address of that item of listen_addresses, and the port is free there."""
+    with suppress(OSError):
+        found = socket.getaddrinfo(None if host == "*" else host.encode(), port, type=socket.SOCK_STREAM)
+        for family, kind, *_, address in found:
+            with suppress(OSError), socket.socket(family, kind) as probe:
+                probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                probe.bind(address)
+                return True
+    return False
+
+
 def own_limit(instance: Instance, name: str) -> int:
     """Return a limit as this node's files set it."""
     return int(instance.run("postgres", "-C", name, *configuration.options(instance)))
@@ -117,7 +136,7 @@ def environment(instance: Instance) -> dict[str, str]:
 
 
 class Server:
-    """Starts and stops the postmaster. It always starts in recovery, and so never writes to an old timeline."""
+    """Starts and stops the postmaster. It starts in recovery, so that no client writes to an old timeline."""
 
     def __init__(self, instance: Instance, watch: Watch, locks: tuple[int, ...] = ()) -> None:
         self._instance = instance
@@ -183,12 +202,12 @@ class Server:
         self._watch.until(lambda: self.has_status("starting", "standby", "ready"), float("inf"), every_s=POLL_S)
 
     def _standby_options(self) -> list[str]:
-        """With lower limits a hot standby does not start, and would never learn that the primary has lowered them."""
+        """Return a hot standby's options. It borrows the primary's higher limits, without which it would not start."""
         least = primarys_limits(self._instance)
         own = {name: own_limit(self._instance, name) for name in least}
         borrowed = {name: value for name, value in least.items() if value > own[name]}
         self._limits = own | borrowed
-        return [OFFERED, *(f"--{name}={value}" for name, value in borrowed.items())]
+        return [PROMOTABLE, *(f"--{name}={value}" for name, value in borrowed.items())]
 
     def release(self) -> None:
         """Leave the server to the next unit."""

@@ -17,7 +17,7 @@ _STANDBYS = "SELECT count(*) FROM pg_stat_replication WHERE sync_priority > 0 AN
 
 
 def begin(instance: Instance) -> None:
-    """Call this before the server starts. With an empty command, PostgreSQL keeps the files for later."""
+    """Pause the archive before a promotion. With an empty command, PostgreSQL keeps the files for later."""
     files.write(configuration.archive_pause(instance), "".join(f"{name} = ''\n" for name in SETTINGS))
 
 

@@ -9,13 +9,11 @@ from __future__ import annotations
 
 import os
 import shutil
-import socket
 import subprocess
 import tempfile
-from contextlib import suppress
 from pathlib import Path
 
-from coroctl.recipes.postgresql import configuration
+from coroctl.recipes.postgresql import configuration, server
 from coroctl.recipes.postgresql.instance import TOOL_ENVIRONMENT, Instance
 
 
@@ -26,20 +24,12 @@ def objection(instance: Instance, settings: dict[str, str]) -> str:
 
 def _without_sockets(settings: dict[str, str]) -> str:
     """The trial ends before the server opens its sockets. It needs all of their folders, and one of the addresses."""
-    for folder in _items(settings.get("unix_socket_directories", "")):
+    for folder in server.items(settings.get("unix_socket_directories", "")):
         if folder.startswith("/") and not os.access(folder, os.W_OK):
             return f"{folder} in unix_socket_directories is missing or not writable"
-    for host in _items(settings.get("listen_addresses", "*")):
-        with suppress(OSError):
-            for family, kind, *_, address in socket.getaddrinfo(None if host == "*" else host.encode(), 0):
-                with suppress(OSError), socket.socket(family, kind) as probe:
-                    probe.bind(address)
-                    return ""
+    if any(map(server.can_bind, server.items(settings.get("listen_addresses", "*")))):
+        return ""
     return "listen_addresses has no local address"
-
-
-def _items(text: str) -> list[str]:
-    return [one.strip().strip('"') for one in text.split(",")]
 
 
 def _is_the_servers(path: Path) -> bool:

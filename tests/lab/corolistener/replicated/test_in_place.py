@@ -8,8 +8,9 @@ import pytest
 
 from coroctl.lab.lifecycle import Wanted
 from tests.checker.client import Client
-from tests.lab.corolistener.replicated.faults import DATA, WAIT_S, Database
-from tests.lab.corolistener.replicated.test_faults import must_be_safe
+from tests.lab.corolistener.replicated.baseline import DATA, Baseline
+from tests.lab.corolistener.replicated.faults import WAIT_S, Database
+from tests.lab.corolistener.replicated.test_faults import diagnosed, must_be_safe
 from tests.lab.corolistener.replicated.test_two_hosts import LEASE_MS
 from tests.lab.corolistener.replicated.writers import Writers
 from tests.safety import must_hold
@@ -21,8 +22,12 @@ GATE = "ExecStartPre=/bin/sh -c 'while [ -e /run/gate ]; do sleep 0.1; done'"
 
 
 @pytest.fixture
-def database(make_lab):
-    lab = make_lab(Wanted(listener=True, lease_ms=LEASE_MS, service="postgresql-replicated"))
+def lab(make_lab, request):
+    yield from diagnosed(make_lab(Wanted(listener=True, lease_ms=LEASE_MS, service="postgresql-replicated")), request)
+
+
+@pytest.fixture
+def database(lab):
     with Client(lab.plan) as client, Writers(lab, client) as writers:
         made = Database(lab, writers, Random(0))  # noqa: S311
         made.wait_all_follow()
@@ -51,7 +56,7 @@ def drop_in(lab, name, line):
 
 
 def begin_switchover(database, name):
-    """The command is repeated while it is refused, as it is shortly after another change of master."""
+    """Return while it is under way. The command is refused for a while after another change of master."""
     script = f"until coroctl promote {name} --yes; do sleep 1; done"
     database.lab.run(database.master, "systemd-run", "--collect", "--unit=switchover", "sh", "-c", script)
     database.lab.until(lambda: database.is_confirmed(name), WAIT_S, f"{name} to be confirmed")
@@ -61,22 +66,23 @@ def begin_switchover(database, name):
 @pytest.mark.slow
 def test_the_server_survives_a_switchover_and_a_failover_but_not_the_guard(database):
     lab, second = database.lab, database.standbys[0]
-    before = postmaster(database, second)
-    begin_switchover(database, second)
+    baseline = Baseline(lab)
+    database.promote(second)
     database.wait_all_follow()
-    assert (database.master, postmaster(database, second)) == (second, before), journal(lab, second)
+    baseline.assert_promoted_in_place(second)
     promoted = units(lab, second)
     must_hold(set(promoted.values()) == {SERVICE}, f"the guard would miss some of {promoted}")
     lab.until(lambda: "checkpoint complete" in journal(lab, second), WAIT_S, "the server's log in the service's")
 
-    standbys = {name: postmaster(database, name) for name in database.standbys}
+    baseline = Baseline(lab)
     lab.freeze(second, "corolistener")
     third = database.writers.wait_rows(not_on=second).node
     must_hold(promoted.keys().isdisjoint(units(lab, second)), "a process of the former primary is left")
-    assert postmaster(database, third) == standbys.pop(third), journal(lab, third)
+    baseline.assert_promoted_in_place(third)
     lab.until(lambda: "processes killed" in journal(lab, second, "corolistener-guard"), WAIT_S, "the guard's line")
 
-    [(other, before)] = standbys.items()
+    [other] = set(database.hosts) - {second, third}
+    before = postmaster(database, other)
     lab.run(other, "systemctl", "restart", STANDBY)
     assert before not in units(lab, other)
 
@@ -100,7 +106,7 @@ def interrupt(database, step, unit, number):
     if step == "promoting":
         startup = lab.run(name, "pgrep", "--parent", before, "--full", ": startup").strip()
         lab.run(name, "sh", "-c", f"kill -STOP {startup}; rm /run/gate")
-        lab.until(lambda: database.files(name, f"{DATA}/promote"), WAIT_S, "the promotion")
+        lab.until(lambda: bool(database.files(name, f"{DATA}/promote")), WAIT_S, "the promotion")
     whom = "control" if (step, unit) == ("parked", SERVICE) else "main"
     lab.run(name, "systemctl", "kill", f"--kill-who={whom}", f"--signal={number}", unit)
     if (step, unit, number) == ("promoting", "corolistener", "KILL"):  # A restarted daemon may let the start go on.
@@ -122,7 +128,7 @@ def test_a_drop_in_of_the_service_applies_to_the_primary(database):
         name = database.standbys[0]
         before = postmaster(database, name)
         drop_in(lab, name, line)
-        begin_switchover(database, name)
+        database.promote(name)
         database.wait_all_follow()
         assert (database.master, before in units(lab, name)) == (name, False)
         assert why in journal(lab, name)

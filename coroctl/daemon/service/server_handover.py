@@ -19,8 +19,8 @@ from coroctl.daemon.worker_thread import WorkerThread
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterator
 
-_STANDBY, _SERVICE = "coroctl-postgresql-standby.service", "coroctl-postgresql.service"
-_OFFER = "--coroctl.offered=on"
+STANDBY, SERVICE = "coroctl-postgresql-standby.service", "coroctl-postgresql.service"
+PROMOTABLE = "--coroctl.promotable=on"
 """The argument with which the recipe starts a server that the service can take over."""
 _FILTERS = ("IPAddressDeny", "IPIngressFilterPath", "IPEgressFilterPath", "RestrictNetworkInterfaces")
 """A socket keeps those of the unit in which it was opened. An empty deny list is shown as "~"."""
@@ -30,20 +30,20 @@ _LOOK_S = 0.03
 _PASSES = 10
 
 
-class OfferedServer:
+class ServerHandover:
     def __init__(self, warn: Callable[[str], None]) -> None:
         self._warn = warn
         self._is_parked = False
 
     async def park(self, standbys: Collection[str], timeout_s: float) -> None:
         """Take the server out of the standby service, which is about to stop."""
-        if _STANDBY in standbys:
+        if STANDBY in standbys:
             with self._optional():
                 async with asyncio.timeout(timeout_s):
-                    units = await systemctl.properties([_STANDBY, _SERVICE], ("Id", *_FILTERS))
+                    units = await systemctl.properties([STANDBY, SERVICE], ("Id", *_FILTERS))
                     if not any(unit.get(key, "").strip("~") for unit in units for key in _FILTERS):
                         self._is_parked = True
-                        await _MOVES(_move, _STANDBY, guard.DAEMON)
+                        await _MOVES(_move, STANDBY, guard.DAEMON)
 
     @contextmanager
     def delivered(self) -> Iterator[None]:
@@ -59,8 +59,8 @@ class OfferedServer:
             while self._is_parked:
                 await asyncio.sleep(_LOOK_S)
                 # Before that, systemd would take the server for a leftover of an earlier run.
-                if guard.groups(_SERVICE) and int((await systemctl.show([_SERVICE]))[0].MainPID or 0):
-                    await _MOVES(_move, guard.DAEMON, _SERVICE)
+                if guard.groups(SERVICE) and int((await systemctl.show([SERVICE]))[0].MainPID or 0):
+                    await _MOVES(_move, guard.DAEMON, SERVICE)
                     self._is_parked = False
 
     @contextmanager
@@ -74,7 +74,7 @@ class OfferedServer:
 def _move(source: str, target: str) -> None:
     """Move the postmaster first. Another pass finds the children that a process has forked before its own move."""
     groups = guard.groups(target)
-    roots = [pid for pid in guard.processes(source) if _OFFER in process_tree.arguments(pid)]
+    roots = [pid for pid in guard.processes(source) if PROMOTABLE in process_tree.arguments(pid)]
     for _ in range(_PASSES):
         left = guard.processes(source)
         both = left | guard.processes(target)
