@@ -49,6 +49,18 @@ def test_a_failure_on_a_standby_is_critical_only_while_nobody_serves(code):
     assert alarm(master=None, work=(Work("switchover", THREE, allowed_s=10),)).severity is Severity.WARNING
 
 
+def test_a_slow_stop_for_a_switchover_is_not_blamed_on_the_firewall():
+    def advice(**work):
+        mastership = SERVED._replace(work=(Work("switchover", THREE, **work),))
+        found = alarms(changed(TWO, alarms=(REFUSED,))._replace(mastership=mastership), NOW)
+        return "".join(one.todo for one in found if one.code == "manager.unreachable")
+
+    assert advice(age_s=1) == ""
+    assert "service_stop_s" in advice(age_s=50)
+    assert "firewall" not in advice(age_s=50)
+    assert "firewall" in advice(age_s=50, done=True)
+
+
 @pytest.mark.parametrize("local", [ONE, TWO, THREE])
 class TestOnEveryNode:
     def test_no_other_node_reaches_the_master(self, local):

@@ -109,6 +109,7 @@ def test_the_file_names_only_a_confirmed_master(standby: Standby) -> None:
         *('NODE="n9"', 'NODEID="9"', 'REPLICAS="n7 n9"', 'REPLICA_IDS="7 9"', 'REPLICA_ADDRESSES="10.0.0.7 10.0.0.9"'),
         *('REPLICA_SYNC="1"', 'MASTER="n7"', 'MASTER_ID="7"', 'MASTER_ADDRESS="10.0.0.7"', 'MASTER_STATE="starting"'),
         'TERM="5"',
+        'SERVICE_STOP_S="30"',
         'SOURCES=""',
     ]
     assert standby.file.stat().st_mode & 0o777 == 0o644

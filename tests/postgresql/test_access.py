@@ -106,6 +106,8 @@ def test_only_the_nodes_are_admitted(pair):
     assert "read-only" in standby.findings()["unsupported"]
     report(pair, BOTH)
     until(lambda: not standby.findings(), WAIT_S, "a login")
+    master.learn(master, 1, replicas="1 2 4", replica_addresses="127.0.38.1 127.0.38.2 127.0.38.4")
+    until(lambda: "127.0.38.4/32" in rules(master).read_text(), WAIT_S, "a node that reports nothing")
 
 
 def test_nothing_is_narrowed_while_a_standby_connects_from_another_address(pair):
@@ -120,19 +122,25 @@ def test_nothing_is_narrowed_while_a_standby_connects_from_another_address(pair)
 
         until(has_decided, WAIT_S, "a second look")
         assert "reject" not in rules(node).read_text()
+        assert node.log().count("from all addresses: node 2 is not connected from its own address") == 1
+    rules(pair[1]).chmod(0o440)
+    until(lambda: "from all addresses: the file is read-only" in pair[1].log(), WAIT_S, "the other reason")
 
 
 def test_tls_is_turned_on_and_off_node_by_node_but_the_master_alone_cannot_drop_it(pair):
     master, standby = pair
     reload(standby, *certify(standby))
     assert "channel_binding=disable" in reconnect(standby, master)
-    assert standby.findings() == {"settings-differ": "ssl"}
+    found = standby.findings()
+    assert "streams without channel binding" in found.pop("unsupported")
+    assert found == {"settings-differ": "ssl"}
     reload(master, *certify(master, "ed25519"))
     report(pair, BOTH)
     wait_finding(master, "unsupported", "could not find digest")
     assert "channel_binding=disable" in reconnect(standby, master)
     reload(master, *certify(master))
     assert "channel_binding=require" in reconnect(standby, master)
+    assert standby.findings() == {}
 
     before = rules(master).read_text()
     for old, new, words in (("scram-sha-256", "trust", "channel binding"), ("host ", "hostnossl ", "pg_hba.conf")):

@@ -30,6 +30,13 @@ def test_a_silent_node_keeps_its_lines_while_others_come_and_go():
     assert admitted(changed) == ["10.0.0.2/32", "fd00::2/128", "10.0.0.3/32"]
 
 
+@pytest.mark.parametrize(("listed", "address"), [("10.0.0.3", "10.0.0.3/32"), ("localhost", "127.0.0.1/32")])
+def test_a_new_node_that_reports_nothing_is_admitted_from_its_listed_address(listed, address):
+    changed = hba.updated(NARROW, TWO._replace(replicas=(1, 2, 3), addresses={3: listed}))
+    assert address in admitted(changed)
+    assert address in admitted(changed, "postgres")
+
+
 def test_line_endings_are_kept():
     assert hba.updated(WIDE.replace("\n", "\r\n"), TWO) == NARROW.replace("\n", "\r\n")
 

@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 import pytest
 
 from coroctl.lab.host.run import until
-from coroctl.recipes.postgresql import files, own_files
+from coroctl.recipes.postgresql import configuration, files, own_files, upstream
 from coroctl.recipes.postgresql.health import data_scan, room
 from coroctl.recipes.postgresql.instance import Instance
 from tests.postgresql.nodes import WAIT_S, as_user
@@ -135,7 +135,8 @@ def test_a_subscription_must_wait_for_the_standby(pair):
 
 
 def listing(node):
-    script = "find server.key ca.crt conf.d pg_log node1.txt -printf '%p %y %m %l\n' | sort; cat server.key conf.d/*"
+    names = "server.key ca.crt conf.d pg_log pg_dumps auto_explain_node1 node1.txt"
+    script = f"find {names} -printf '%p %y %m %l\n' | sort; cat server.key conf.d/*"
     return as_user("sh", "-ec", f"cd {node.instance.data}; {script}")
 
 
@@ -146,6 +147,7 @@ def test_own_files_survive_a_rewind_and_a_copy(pair):
         script = "mkdir -m 750 conf.d pg_log auto_explain_data; ln -s ../pg_hba.conf ca.crt; touch pg_log/$n $n.txt"
         texts = 'echo "cluster_name = $n" | tee server.key conf.d/$n.conf auto_explain_data/a; chmod 400 server.key'
         shell(node.instance.data, f"n={node.name}; {script}; {texts}")
+        shell(node.instance.data, f"n={node.name}; mkdir pg_dumps auto_explain_$n; touch pg_dumps/$n auto_explain_$n/a")
         node.configure("include_dir = 'main/conf.d'", "shared_preload_libraries = auto_explain")
     before = listing(one)
     two.stop()
@@ -155,8 +157,14 @@ def test_own_files_survive_a_rewind_and_a_copy(pair):
     one.wait_following(two, 2)
     assert (listing(one), one.set_aside()) == (before, [])
     assert "node2" in (one.instance.data / "auto_explain_data/a").read_text()
+    assert "node1" in Path(one.findings()["former-data"], "a").read_text()
     one.ask("rebuild")
     until(lambda: bool(one.set_aside()), WAIT_S, "the copy")
+    one.wait_following(two, 2)
+    assert listing(one) == before
+    one.stop()
+    upstream.incomplete(one.instance).write_text("killed between the renames of a copy")
+    one.instance.data.rename(one.folder / "main.leaving")
     one.wait_following(two, 2)
     assert listing(one) == before
     one.must_have(1)
@@ -182,3 +190,33 @@ def test_own_files_survive_a_kill_at_any_step(instance, monkeypatch, tmp_path_fa
         (draft := folder / "draft").mkdir()
         own_files.copy_into(instance._replace(data=folder / "main"), draft)
         assert {path.name: path.read_text() for path in draft.iterdir()} == dict.fromkeys(names, "own")
+
+
+@pytest.mark.parametrize(("fails", "replaced"), [(False, {"pg_future", "vault"}), (True, set())])
+def test_a_doubtful_directory_is_neither_destroyed_nor_left_stale(instance, monkeypatch, fails, replaced):
+    monkeypatch.setattr(configuration, "users_setting", lambda *_: '"$libdir/vault.so"')
+    (instance.data / "PG_VERSION").write_text("99\n")
+    names = {"pg_future", "pg_backup", "vault", "vault_notes"}
+    for name in names:
+        (instance.data / name / "own").mkdir(parents=True)
+    with suppress(InterruptedError), own_files.sheltered(instance):
+        (instance.data / "pg_future").mkdir()
+        if fails:
+            raise InterruptedError
+    assert {path.parent.name for path in instance.data.glob("*/own")} == names - replaced
+    assert {path.parent.name for path in instance.data.parent.glob("main.rewound-*/*/own")} == replaced
+
+
+def test_an_interrupted_exchange_leaves_the_own_files_in_the_data_directory(instance):
+    (instance.data / "server.key").write_text("own")
+    with pytest.raises(FileNotFoundError):
+        files.exchange(instance.data, instance.state / "missing")
+    own_files.put_back(instance)
+    assert (instance.data / "server.key").read_text() == "own"
+
+
+@slow
+def test_all_that_initdb_creates_is_known(fresh):
+    assert {path.suffix for path in fresh[0].instance.data.iterdir() if not own_files.is_the_databases(path)} == {
+        ".conf"
+    }

@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import signal
 
 import pytest
 
+from coroctl.control.config_progress import SETTLE_S
 from coroctl.lab.host.run import until
 from coroctl.recipes.postgresql import readers, replay, server
 from tests.postgresql.nodes import PROGRAMS, WAIT_S, start_all
@@ -87,6 +89,16 @@ def test_a_stop_waits_for_the_foremost_standby_if_all_are_slow(nodes):
     new.signal_all(signal.SIGCONT)
     old.stop()
     assert old.position(2) == new.position(2)
+
+
+@pytest.mark.parametrize(("stop_s", "limit_s"), [(20, 5), (3600, SETTLE_S / 2)])
+def test_the_checkpoints_before_a_stop_leave_time_for_the_rest(fresh, stop_s, limit_s):
+    node = fresh[0]
+    node.configure("log_statement = all")
+    node.set_up(first=True)
+    node.promote(1, service_stop_s=stop_s)
+    node.stop()
+    assert max(map(int, re.findall(r"SET statement_timeout = '(\d+)s'", node.log()))) <= limit_s
 
 
 def test_only_the_readers_that_hold_up_the_replay_are_ended(pair, capsys):

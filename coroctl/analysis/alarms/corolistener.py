@@ -111,6 +111,8 @@ def _unserved(snapshot: Snapshot, mastership: Mastership, master: Node, reports:
     is_unreachable = master.barred == "unreachable"  # The master's own verdict (S4) needs no node's warning.
     if nodes := [node for node in others if (node, _UNREACHABLE) in reports]:
         key = "manager.unreachable" if is_unreachable or nodes == others else "manager.unreachable/some"
+        if any(one.is_switching and one.node != master.nodeid for one in mastership.work):
+            key = "manager.unreachable/stopping"
         detail = reports[nodes[0], _UNREACHABLE].fields["detail"]
         address = "a virtual IP" if mastership.more_ips else mastership.address.partition("/")[0]  # `detail` names it
         yield found(key, master.nodeid, nodes=nodes, address=address, detail=detail)

@@ -87,7 +87,7 @@ def _follows_from_switchover(finding: Finding, snapshot: Snapshot, successor: No
     if successor is None or successor.role is None or successor.status is not NodeStatus.JOINED:
         return False
     match finding.key:
-        case "master.none":
+        case "master.none" | "manager.unreachable/stopping":
             return True
         case "manager":
             return finding.node == successor.nodeid

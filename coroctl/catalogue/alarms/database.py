@@ -40,6 +40,6 @@ ROWS = (
     Row("database.replay-lags", MINOR, "queries on the replica see old data[: {detail}]",
         "look for a long query or a slow disk there; no commit is at risk, but a failover takes longer"),
     Row("database.former-data", MINOR, "a replaced copy of the database takes up disk space[: {detail}]",
-        "delete it, unless you need commits that only this copy has"),
+        "delete it, unless you need commits or files that only this copy has"),
 )
 # fmt: on

@@ -72,6 +72,8 @@ ROWS = (
         explains="failover.node-check"),
     Row("manager.unreachable", OUTAGE, _UNREACHABLE, UNREACHABLE,
         command="conf set service_probe", on=ANY_NODE),
+    Row("manager.unreachable/stopping", OUTAGE, "{node:node} is still stopping its service for a switchover",
+        "the service's journal there shows what it waits for; it is killed after service_stop_s"),
     Row("manager.unreachable/own", OUTAGE, "{node:node} is unreachable at the virtual IP", UNREACHABLE,
         command="conf set service_probe", on=ANY_NODE),
     Row("master.several", CRITICAL, "split brain: {nodes:nodes} are master at the same time",

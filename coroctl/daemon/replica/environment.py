@@ -28,6 +28,7 @@ def variables(cluster: Cluster, node: NodeId, master: ConfirmedMaster | None, co
         "REPLICA_ADDRESSES": " ".join(one.address for one in replicas),
         "REPLICA_SYNC": str(commits.sync),
         **dict.fromkeys(("MASTER", "MASTER_ID", "MASTER_ADDRESS", "MASTER_STATE", "TERM"), ""),
+        "SERVICE_STOP_S": str(cluster.listener.service_stop_s),
     }
     if master is not None and master.node in rows:
         values |= {

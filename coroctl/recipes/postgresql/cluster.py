@@ -46,6 +46,10 @@ class Cluster(NamedTuple):
     """On the master, the nodes whose data an operator has given up."""
     sources: Mapping[int, tuple[str, ...]] = {}
     """The addresses from which the replicas connect, for those that have reported them."""
+    addresses: Mapping[int, str] = {}
+    """The replicas' addresses or host names in the nodelist."""
+    stop_s: int = 0
+    """The service's time for a stop; 0 if corolistener does not tell."""
 
     @property
     def is_master(self) -> bool:
@@ -76,7 +80,9 @@ def read(instance: Instance) -> Cluster:
         nodeid, sync = int(values["NODEID"]), int(values["REPLICA_SYNC"])
         reported = dict(one.split("=") for one in values.get("SOURCES", "").split())
         sources = {node: tuple(reported[str(node)].split(",")) for node in replicas if str(node) in reported}
-        return Cluster(nodeid, replicas, sync, master, serving, is_alone, given_up, sources)
+        addresses = dict(zip(replicas, values.get("REPLICA_ADDRESSES", "").split(), strict=False))
+        stop_s = int(values.get("SERVICE_STOP_S", 0))
+        return Cluster(nodeid, replicas, sync, master, serving, is_alone, given_up, sources, addresses, stop_s)
     except (KeyError, ValueError) as error:
         raise PostgresError(f"{instance.environment} is damaged: {error!r}") from None
 

@@ -58,12 +58,25 @@ def remove(path: Path) -> None:
     sync(path.parent)
 
 
-def set_aside(data: Path) -> Path | None:
-    """Rename a data directory, unless it is empty, and return its new path. The caller syncs the parent."""
-    if not data.exists() or not any(data.iterdir()):
-        return None
+def dated(data: Path, word: str) -> Path:
+    return data.with_name(f"{data.name}.{word}-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}")
+
+
+def exchange(data: Path, new: Path) -> Path | None:
+    """Replace a data directory, and return where it is now, unless it was empty. After a crash, call `end_exchange`."""
+    if data.exists() and any(data.iterdir()):
+        data.rename(f"{data}.leaving")
+    new.rename(data)
+    aside = end_exchange(data)
+    sync(data.parent)
+    return aside
+
+
+def end_exchange(data: Path) -> Path | None:
+    """Set the former directory aside, or bring it back if nothing has taken its place."""
+    former = data.with_name(f"{data.name}.leaving")
     # A rename never replaces a folder that has files.
-    return data.rename(data.with_name(f"{data.name}.replaced-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}"))
+    return former.rename(dated(data, "replaced") if any(data.glob("*")) else data) if former.exists() else None
 
 
 def sync(path: Path) -> None:

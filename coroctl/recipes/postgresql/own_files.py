@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import shutil
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -16,7 +16,11 @@ if TYPE_CHECKING:
 
     from coroctl.recipes.postgresql.instance import Instance
 
-_FOLDERS = re.compile(r"base|global|pg_\w+")
+_FOLDERS = re.compile(
+    r"base|global|pg_(commit_ts|dynshmem|logical|multixact|notify|replslot|serial|snapshots|stat|stat_tmp|subtrans"
+    r"|tblspc|twophase|wal|xact)"
+)
+_KNOWN_VERSIONS = ("15", "16", "17", "18")
 _LOGS = ("_log", "_logs")
 _FILES = re.compile(
     r"PG_VERSION|postmaster\.(pid|opts)|(standby|recovery)\.signal|promote|logrotate|current_logfiles|backup_manifest"
@@ -27,26 +31,31 @@ _FILES = re.compile(
 def is_the_databases(path: Path) -> bool:
     """Return True if an entry of the data directory belongs to PostgreSQL or to the recipe."""
     names = _FILES if os.path.isfile(path) else _FOLDERS  # noqa: PTH113 - it must not raise PermissionError
-    return bool(names.fullmatch(path.name)) and not path.name.endswith(_LOGS)
+    return bool(names.fullmatch(path.name))
 
 
 @contextmanager
 def sheltered(instance: Instance) -> Iterator[None]:
     """Move the files out of pg_rewind's reach. The server must be down. After a crash, call `put_back`."""
     put_back(instance)
+    own, prefixes, aside = _own(instance), _prefixes(instance), files.dated(instance.data, "rewound")
+    doubtful = returning = {path.name for path in own if _is_doubtful(path, prefixes)}
     try:
-        _shelter(instance).mkdir()
-        files.sync(instance.state)
-        _move(_own(instance), _shelter(instance))
+        _move([path for path in own if path.name in doubtful], aside)
+        _move([path for path in own if path.name not in doubtful], _shelter(instance))
         yield
+        returning = {name for name in doubtful if not _gives_way(name, prefixes, instance.data)}
     finally:
         put_back(instance)
+        _move([path for path in aside.glob("*") if path.name in returning], instance.data)
+        with suppress(OSError):
+            aside.rmdir()
 
 
 def put_back(instance: Instance) -> None:
-    """Return any sheltered files to the data directory, in place of the master's."""
+    """Return the files to the data directory, in place of the master's, wherever a rewind or a copy has left them."""
+    files.end_exchange(instance.data)
     if (shelter := _shelter(instance)).exists():
-        instance.data.mkdir(exist_ok=True)
         _move(list(shelter.iterdir()), instance.data)
         shelter.rmdir()
 
@@ -54,7 +63,10 @@ def put_back(instance: Instance) -> None:
 def copy_into(instance: Instance, draft: Path) -> None:
     """Give the files to the data directory that will replace this node's. Unreadable ones stay behind."""
     put_back(instance)
+    prefixes = _prefixes(instance)
     for path in _own(instance):
+        if _is_doubtful(path, prefixes) and _gives_way(path.name, prefixes, draft):
+            continue
         if path != configuration.overrides(instance.data) or instance.is_same_database(draft):
             _copy(path, draft / path.name)
     files.sync(draft)
@@ -66,19 +78,30 @@ def _shelter(instance: Instance) -> Path:
 
 def _own(instance: Instance) -> list[Path]:
     found = instance.data.iterdir() if instance.data.exists() else ()
-    return [path for path in found if not is_the_databases(path) and not _is_an_extensions(instance, path)]
+    return [path for path in found if not is_the_databases(path)]
 
 
-def _is_an_extensions(instance: Instance, path: Path) -> bool:
-    """Only a preloaded library can replay WAL into a directory of its own."""
-    if not os.path.isdir(path) or path.name.endswith(_LOGS):  # noqa: PTH112
-        return False
-    libraries = instance.run("postgres", "-C", "shared_preload_libraries", "-D", instance.config_file.parent)
-    return any(path.name.startswith(Path(one).stem) for one in re.findall(r'[^\s,"]+', libraries))
+def _prefixes(instance: Instance) -> tuple[str, ...]:
+    """Only a preloaded library or a later PostgreSQL can replay WAL into a directory that is not known here."""
+    if not any(map(os.path.isdir, _own(instance))):
+        return ()
+    libraries = re.findall(r'[^\s,"]+', configuration.users_setting(instance, "shared_preload_libraries"))
+    names = tuple(prefix + Path(one).stem for one in libraries for prefix in ("", "pg_"))
+    return names if files.read(instance.data / "PG_VERSION").strip() in _KNOWN_VERSIONS else (*names, "pg_")
+
+
+def _is_doubtful(path: Path, prefixes: tuple[str, ...]) -> bool:
+    return path.name.startswith(prefixes) and not path.name.endswith(_LOGS) and os.path.isdir(path)  # noqa: PTH112
+
+
+def _gives_way(name: str, prefixes: tuple[str, ...], masters: Path) -> bool:
+    return name in prefixes or os.path.lexists(masters / name)
 
 
 def _move(paths: list[Path], folder: Path) -> None:
     for path in paths:
+        folder.mkdir(0o700, exist_ok=True)
+        files.sync(folder.parent)
         _remove(folder / path.name)
         path.rename(folder / path.name)
         files.sync(folder)

@@ -62,9 +62,7 @@ def copy(source: Source, postmaster: Server) -> Path | None:
         with upstream.locked(instance):
             upstream.require_term(instance, master.term)
             files.write(upstream.incomplete(instance), f"the copy from {master.name} is not complete")
-            aside = files.set_aside(instance.data)
-            draft.rename(instance.data)
-            files.sync(instance.data.parent)
+            aside = files.exchange(instance.data, draft)
             if request(instance).exists():
                 lone_commits.forget(instance)
             files.remove(request(instance))

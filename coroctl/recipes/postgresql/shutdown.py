@@ -9,7 +9,7 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import server, upstream
+from coroctl.recipes.postgresql import cluster, server, upstream
 from coroctl.recipes.postgresql.archiving import archive
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 from coroctl.words import plain
@@ -19,7 +19,8 @@ if TYPE_CHECKING:
     from coroctl.recipes.postgresql.server import Server
 
 _LOOK_S = 0.1
-_CHECKPOINTS_S, _QUICK_CHECKPOINT_S = 60.0, 0.3
+_CHECKPOINTS_S, _QUICK_CHECKPOINT_S = 30.0, 0.3
+"""`coroctl promote` waits twice as long for the whole switchover."""
 _CATCH_UP_S = 6.0
 """A standby that corolistener takes for caught up can be this far behind."""
 _GRACE_S = 1.0
@@ -47,10 +48,12 @@ def stop(instance: Instance, watch: Watch, postmaster: Server, *, is_planned: bo
 
 def _prepare(instance: Instance) -> set[int]:
     """Return the walsenders of the possible successors; none if the server does not tell."""
-    end, awaited = time.monotonic() + _CHECKPOINTS_S, set[int]()
-    with suppress(PostgresError):
+    awaited = set[int]()
+    with suppress(PostgresError, OSError):
+        share_s = (cluster.read(instance).stop_s or math.inf) / 4
+        end = time.monotonic() + min(_CHECKPOINTS_S, share_s)
         _write_buffers(instance, end)
-        awaited = _keeping_up(instance)
+        awaited = _keeping_up(instance, time.monotonic() + min(_CATCH_UP_S, share_s))
         _write_buffers(instance, end)
     return awaited
 
@@ -66,10 +69,9 @@ def _write_buffers(instance: Instance, end: float) -> None:
         before_s = took_s
 
 
-def _keeping_up(instance: Instance) -> set[int]:
+def _keeping_up(instance: Instance, end: float) -> set[int]:
     """Return the walsenders of the standbys that soon have the WAL written so far, or else that of the foremost one."""
     question = _STANDBYS.format(lsn=server.query(instance, "SELECT pg_current_wal_flush_lsn()"))
-    end = time.monotonic() + _CATCH_UP_S
     while True:
         rows = [row.split("|") for row in server.query(instance, question).splitlines()]
         current = [row for row in rows if row[1] == "t"]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import socket
 import time
 from contextlib import suppress
 from pathlib import Path
@@ -54,15 +55,22 @@ def _updated(lines: list[str], database: str, known: Cluster, *, narrow: bool) -
     edited = {line.partition(_TAG)[2] for at, line in enumerate(plain) if at not in ours and database in line.split()}
     new = []
     for node in (node for node in known.replicas if str(node) not in edited):
-        reported = [f"{one}/{128 if ':' in one else 32}" for one in known.sources.get(node, ())]
-        addresses = reported or [found[1] for found in ours.values() if found[2] == str(node)]
-        new += [f"{_line(database, address)}  {_TAG}{node}" for address in addresses]
+        former = [found[1].partition("/")[0] for found in ours.values() if found[2] == str(node)]
+        addresses = known.sources.get(node) or former or _resolved(known.addresses.get(node, ""))
+        new += [_line(database, f"{one}/{128 if ':' in one else 32}") + f"  {_TAG}{node}" for one in addresses]
     if wide:
         new.append(_line(DATABASES[database], "all", "reject"))
     first = min(replaced)
     ending = "\r" * lines[first].endswith("\r")
     rest = (line for at, line in enumerate(lines) if at > first and at not in replaced)
     return [*lines[:first], *(line + ending for line in new), *rest]
+
+
+def _resolved(host: str) -> list[str]:
+    with suppress(OSError):  # A str would need a codec, which postgres may not be able to import.
+        found = socket.getaddrinfo(os.fsencode(host) or None, None)
+        return sorted({str(one[4][0]).partition("%")[0] for one in found})
+    return []
 
 
 def _line(database: str, address: str, method: str = "scram-sha-256") -> str:
@@ -81,6 +89,7 @@ class Admission:
         self._path: Path | None = None
         self._nodes: object = None
         self._retry_at = 0.0
+        self._said = ""
 
     def follow(self, known: Cluster) -> None:
         """Apply a change of the nodes at once."""
@@ -93,11 +102,18 @@ class Admission:
         """Narrow the lines, or repair them. That can wait while the file has an edit that is not loaded yet."""
         with suppress(PostgresError, OSError):
             text = files.read(path := self._file())
-            if time.monotonic() >= self._retry_at and updated(text, known) != text and is_writable(path):
+            if time.monotonic() >= self._retry_at and updated(text, known) != text:
                 self._retry_at = time.monotonic() + _RETRY_S
-                is_proven = _is_as_reported(known, set(ask_master(_CONNECTED).split()))
-                if float(server.query(self._instance, _LOADED_AT)) >= path.stat().st_mtime:
-                    self._update(known, narrow=is_proven)
+                if not is_writable(path):
+                    why = "the file is read-only for the recipe"
+                elif float(server.query(self._instance, _LOADED_AT)) < path.stat().st_mtime:
+                    why = "the file has an edit that is not loaded"
+                else:
+                    why = _unproven(known, set(ask_master(_CONNECTED).split()))
+                    self._update(known, narrow=not why)
+                if why not in ("", self._said) and updated(text, known) != updated(text, known, narrow=False):
+                    self._said = why
+                    print(f"{path} still admits {ROLE} from all addresses: {why}", flush=True)
 
     def _file(self) -> Path:
         self._path = self._path or Path(configuration.users_setting(self._instance, "hba_file"))
@@ -111,7 +127,8 @@ class Admission:
             print(f"updated the addresses of {ROLE} in {path}", flush=True)
 
 
-def _is_as_reported(known: Cluster, connected: set[str]) -> bool:
-    """Return True if each standby is connected from an address that it has reported. Behind NAT, it is not."""
+def _unproven(known: Cluster, connected: set[str]) -> str:
+    """Return "" if each standby is connected from an address that it has reported, or else the objection."""
     standbys = (node for node in known.replicas if not known.master or node != known.master.nodeid)
-    return all(connected.intersection(known.sources.get(node, ())) for node in standbys)
+    node = next((node for node in standbys if connected.isdisjoint(known.sources.get(node, ()))), None)
+    return f"node {node} is not connected from its own address; with NAT, narrow the lines yourself" if node else ""

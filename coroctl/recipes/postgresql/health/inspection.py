@@ -64,6 +64,7 @@ SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings, ({running}) AS runnin
     ARRAY(SELECT concat(coalesce(to_jsonb(one) ->> 'file_name', 'pg_hba.conf'), ', line ', line_number, ': ', error)
         FROM pg_hba_file_rules one WHERE type IS NULL) AS hba_errors,
     ARRAY({rules}) AS rules, current_setting('hba_file') AS hba_file, current_setting('ssl')::bool AS has_tls,
+    EXISTS (SELECT FROM pg_stat_wal_receiver WHERE conninfo ~ 'channel_binding=disable') AS is_unbound,
     ARRAY(SELECT ARRAY[concat_ws(' in ', 'the role ' || rolname, 'the database ' || datname), split_part(one, '=', 2)]
         FROM pg_db_role_setting LEFT JOIN pg_roles ON pg_roles.oid = setrole
             LEFT JOIN pg_database ON pg_database.oid = setdatabase, unnest(setconfig) one
@@ -92,6 +93,7 @@ class _Facts(NamedTuple):
     rules: list[list[Any]]
     hba_file: str
     has_tls: bool
+    is_unbound: bool
     commit_modes: list[tuple[str, str]]
     """For whom ALTER ROLE or ALTER DATABASE has set synchronous_commit, and to what."""
     subscriptions: list[tuple[str, str, str]]
@@ -126,6 +128,7 @@ def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
     for former in sorted(instance.data.parent.glob(f"{instance.data.name}.replaced-*")):
         if instance.is_same_database(former):  # not what the node had before the set-up
             yield Kind.FORMER_DATA, str(former)
+    yield from ((Kind.FORMER_DATA, str(one)) for one in instance.data.parent.glob(f"{instance.data.name}.rewound-*/*"))
     if known.is_master:
         yield from _archive(instance, facts)
     elif known.master:
@@ -148,6 +151,8 @@ def _logins(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[Findi
     yield from ((Kind.LOCKED_OUT, text) for text in logins.locked_out(rules, known))
     for text in logins.unsupported(rules, known, facts.hba_file, has_tls=facts.has_tls):
         yield Kind.UNSUPPORTED, text
+    if facts.has_tls and facts.is_unbound:
+        yield Kind.UNSUPPORTED, "this standby has TLS, but streams without channel binding: check TLS on the master"
     if tls.CANNOT_BIND.search(why := logins.tls_error(instance, known, has_tls=facts.has_tls)):
         yield Kind.UNSUPPORTED, f"channel binding needs scram-sha-256, and a certificate signed by RSA or ECDSA ({why})"
     elif why:

@@ -66,9 +66,7 @@ def take(instance: Instance, term: int) -> None:
         print(f"{folder} is not adopted: {error}", flush=True)
         return
     files.write(upstream.incomplete(instance), f"the adoption of {folder} was interrupted")
-    aside = files.set_aside(instance.data)
-    restored.data.rename(instance.data)
-    files.sync(instance.data.parent)
+    aside = files.exchange(instance.data, restored.data)
     files.remove(upstream.incomplete(instance))
     print(f"adopted {folder}; the former data is in {aside}", flush=True)
 
