@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import shlex
+import shutil
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
@@ -26,9 +28,13 @@ def start(nodes, *lines):
     return start_all(nodes)
 
 
-def write(master, megabytes):
+def filler(megabytes):
     step = "pg_logical_emit_message(false, 'filler', 'x'), pg_switch_wal()"
-    master.sql(f"SELECT {step} FROM generate_series(1, {megabytes})")  # noqa: S608
+    return f"SELECT {step} FROM generate_series(1, {megabytes})"  # noqa: S608
+
+
+def write(master, megabytes):
+    master.sql(filler(megabytes))
 
 
 def kept_mb(node):
@@ -38,7 +44,7 @@ def kept_mb(node):
 def wait_keeping(master, *nodes, more):
     def has_changed():
         write(master, 1)
-        return all((kept_mb(node) > USUAL_MB) == more for node in (master, *nodes))
+        return all((kept_mb(node) > USUAL_MB) == more for node in nodes)
 
     until(has_changed, WAIT_S, "wal_keep_size to change", every_s=2)
 
@@ -63,6 +69,16 @@ def spread_checkpoint(master, megabytes):
     assert int(master.sql("SELECT checkpoint_lsn - redo_lsn FROM pg_control_checkpoint()")) > (megabytes - 1) << 20
 
 
+def wrap(node, tool, *, before="", after=""):
+    """Let the node's next unit run shell commands around one of PostgreSQL's tools."""
+    (programs := node.folder / "bin").mkdir()
+    for program in set(PROGRAMS.iterdir()) - {PROGRAMS / tool}:
+        (programs / program.name).symlink_to(program)
+    (programs / tool).write_text(f'#!/bin/sh -e\n{before}\n{PROGRAMS / tool} "$@"\n{after}\n')
+    (programs / tool).chmod(0o755)
+    node.settings.write_text(node.instance._replace(programs=programs).as_json())
+
+
 def fail_over(old, new, term):
     """The row 0 is on the former master only."""
     new.wait_following(old, term - 1)
@@ -81,7 +97,7 @@ def test_the_default_limit_shrinks_as_the_disk_fills(usable, limit):
 @slow
 def test_wal_is_kept_for_a_stalled_standby_and_an_absent_one_until_they_follow(fresh):
     old, new, late = start(fresh, "wal_sender_timeout = 0", "wal_receiver_timeout = 0")
-    wait_keeping(old, new, more=False)
+    wait_keeping(old, old, new, more=False)
     stopped = (old.unit.pid, int(late.sql("SELECT pid FROM pg_stat_wal_receiver")))  # Only the slot can help.
     try:
         for pid in stopped:
@@ -94,7 +110,7 @@ def test_wal_is_kept_for_a_stalled_standby_and_an_absent_one_until_they_follow(f
     late.wait_following(old, 1)
 
     late.stop()
-    wait_keeping(old, new, more=True)
+    wait_keeping(old, old, new, more=True)
     assert new.findings() == old.findings() == {}
     write(old, 30)
     old.sql("CHECKPOINT")
@@ -107,7 +123,7 @@ def test_wal_is_kept_for_a_stalled_standby_and_an_absent_one_until_they_follow(f
     assert "could not create replication slot" not in late.log()
 
     new.learn(new, 2, replicas="2 3")
-    wait_keeping(new, more=False)
+    wait_keeping(new, new, more=False)
     new.sql("CHECKPOINT")
     assert len(wal.segments(new.instance)) < 30
 
@@ -119,7 +135,7 @@ def test_wal_is_kept_for_a_stalled_standby_and_an_absent_one_until_they_follow(f
 
 @slow
 def test_a_rewind_reaches_back_over_a_spread_checkpoint_and_a_restart_without_any_slot(fresh):
-    old, new = start(fresh[:2], "max_replication_slots = 0")
+    old, new = start(fresh[:2], "max_replication_slots = 0", "max_slot_wal_keep_size = 1000TB")
     spread_checkpoint(old, 30)
     old.insert(2)
     new.position(2)
@@ -131,23 +147,29 @@ def test_a_rewind_reaches_back_over_a_spread_checkpoint_and_a_restart_without_an
         new.promote(2)
         write(new, 10)
         new.sql("CHECKPOINT")
+    assert kept_mb(new) << 20 < shutil.disk_usage(new.folder).total
     old.wait_following(new, 2)
     old.must_have(1, 2)
     assert old.set_aside() == []
 
 
 @slow
-def test_beyond_the_limit_the_data_is_not_overwritten_and_only_one_copy_is_set_aside(fresh):
+def test_beyond_the_limit_the_data_is_not_overwritten_and_a_copy_that_never_streamed_is_dropped(fresh):
     old, new = start(fresh[:2], "wal_sender_timeout = 0", "wal_receiver_timeout = 0")
     new.configure("max_slot_wal_keep_size = 12MB")
     spread_checkpoint(old, 30)
     fail_over(old, new, 2)
     new.sql("CHECKPOINT")
+    outrun = shlex.join(map(str, new.psql(f"{filler(20)}; CHECKPOINT")))
+    wrap(old, "pg_basebackup", after=f"if mkdir {old.folder}/once; then {outrun}; fi")
     old.wait_following(new, 2)
+    assert old.log().count("the copy is complete") == 2
     assert "a rewind is not possible: the master no longer has the WAL from" in old.log()
     (former,) = old.set_aside()
     assert not list(former.glob("backup_label*"))
 
+    reload(old, f"max_slot_wal_keep_size = {USUAL_MB}MB")
+    wait_keeping(new, old, more=False)  # By then its service has seen it stream.
     receiver = int(old.sql("SELECT pid FROM pg_stat_wal_receiver"))
     os.kill(receiver, signal.SIGSTOP)
     try:
@@ -156,7 +178,7 @@ def test_beyond_the_limit_the_data_is_not_overwritten_and_only_one_copy_is_set_a
     finally:
         os.kill(receiver, signal.SIGCONT)
     old.wait_following(new, 2)
-    assert (old.log().count("the copy is complete"), old.set_aside()) == (2, [former])
+    assert (old.log().count("the copy is complete"), len(old.set_aside())) == (3, 2)
 
 
 @slow
@@ -209,12 +231,7 @@ def test_wal_that_is_lost_during_a_rewind_is_not_waited_for(pair):
     write(new, 2)
     lost = new.sql("SELECT pg_walfile_name(pg_current_wal_lsn() - 1)")
     write(new, 2)
-    (programs := old.folder / "bin").mkdir()
-    for program in set(PROGRAMS.iterdir()) - {PROGRAMS / "pg_rewind"}:
-        (programs / program.name).symlink_to(program)
-    (programs / "pg_rewind").write_text(f'#!/bin/sh\nrm {new.instance.wal / lost}\nexec {PROGRAMS}/pg_rewind "$@"\n')
-    (programs / "pg_rewind").chmod(0o755)
-    old.settings.write_text(old.instance._replace(programs=programs).as_json())
+    wrap(old, "pg_rewind", before=f"rm {new.instance.wal / lost}")
     old.wait_following(new, 2)
     assert "a rewind is not possible: the master no longer has the WAL from" in old.log()
     old.must_have(1)

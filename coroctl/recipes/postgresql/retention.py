@@ -84,9 +84,9 @@ def _keep(instance: Instance, *, up_to_limit: bool) -> None:
     """A failure leaves the last values in force. It must not stop a promotion, or keep a standby from following."""
     try:
         least, limit, usual = (int(configuration.declared(instance, name)) for name in _SETTINGS)
-        if limit < 0:
-            disk, in_use = shutil.disk_usage(instance.wal), sum(one.st_size for one in _wal_files(instance).values())
-            limit = default_limit((disk.free + in_use) >> 20, (disk.used + disk.free) >> 20, usual)
+        disk, in_use = shutil.disk_usage(instance.wal), sum(one.st_size for one in _wal_files(instance).values())
+        half = default_limit((disk.free + in_use) >> 20, (disk.used + disk.free) >> 20, usual)
+        limit = half if limit < 0 else min(limit, 2 * half)
         kept = max(least, limit if up_to_limit else min(limit, usual))
         sizes = {"wal_keep_size": kept, "max_slot_wal_keep_size": limit, "coroctl.wal_keep_size": least}
         if configuration.adjust(instance, {name: f"{size}MB" for name, size in sizes.items()}):

@@ -78,6 +78,7 @@ class Standby:
         self._retention = retention.Retention(instance)
         self._gets_slot = False
         self._copied_from: Master | None = None
+        """The source of a new copy that has not streamed yet."""
 
     def run(self) -> None:
         while True:
@@ -128,6 +129,7 @@ class Standby:
     def _wait_streaming(self, source: Source, known: Cluster) -> float:
         self._streams = self._streams or readers.wait_streaming(source, known.sync, _CHECK_S)
         if self._streams:
+            self._copied_from = None
             retention.use_slot(self._instance, wanted=self._gets_slot)
         return _CHECK_S if self._streams else 0
 
