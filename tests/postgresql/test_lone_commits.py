@@ -49,6 +49,7 @@ def test_forgotten_commits_are_kept_until_an_operator_gives_them_up(pair):
     stale.promote(3, given_up_ids="1")
     good.wait_following(stale, 3)
     good.must_have(1)
+    assert lone_commits.read(good.instance) is None
 
 
 @slow

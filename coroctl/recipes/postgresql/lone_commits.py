@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from coroctl.recipes.postgresql.source import Source
     from coroctl.recipes.postgresql.timelines import Tip
 
-_OPEN = 2**64 - 1
+_UNBOUNDED = 2**64 - 1
 _CHECKPOINT = "SELECT checkpoint_lsn FROM pg_control_checkpoint()"
 _FLUSHED = "SELECT pg_current_wal_flush_lsn()"
 
@@ -33,7 +33,7 @@ class Record(NamedTuple):
     nodeid: int
     """The ID that the node had then. A host that is added again gets a new one."""
     term: int
-    end: int = _OPEN
+    end: int = _UNBOUNDED
 
 
 def read(instance: Instance) -> Record | None:
@@ -44,7 +44,7 @@ def read(instance: Instance) -> Record | None:
     except FileNotFoundError:
         return None
     except ValueError:
-        return Record(0, _OPEN)
+        return Record(0, _UNBOUNDED)
 
 
 def begin(instance: Instance, known: Cluster) -> None:
@@ -65,12 +65,12 @@ def review(instance: Instance) -> None:
             return
         if known.is_alone:
             _write(instance, Record(known.nodeid, known.master.term))
-        elif record and record.end == _OPEN:
+        elif record and record.end == _UNBOUNDED:
             _write(instance, Record(known.nodeid, min(record.term, known.master.term), _end(instance, known)))
 
 
 def protect(source: Source, tip: Tip, record: Record) -> None:
-    """Raise Held if the master lacks WAL that the record covers, unless an operator has given that up."""
+    """Raise Held if the master lacks WAL that the record covers. If an operator has given it up, remove the record."""
     instance, theirs = source.instance, source.describe()
     is_same = theirs.system == instance.control_data()["Database system identifier"]
     lacking = timelines.first_lacking(tip, theirs.lineage) if is_same else (0, 0)
@@ -80,6 +80,7 @@ def protect(source: Source, tip: Tip, record: Record) -> None:
     if not any(one.term > term and (one.is_restored or one.given_up & nodeids) for one in theirs.lineage):
         what = f"lacks its WAL from {timelines.format_lsn(lacking[1])} on" if is_same else "has a different database"
         raise Held(f"it committed alone in term {term}, and {source.master.name} {what}")
+    forget(instance)
 
 
 def forget(instance: Instance) -> None:
@@ -87,9 +88,10 @@ def forget(instance: Instance) -> None:
 
 
 def _end(instance: Instance, known: Cluster) -> int:
-    """Commits have become synchronous before the last checkpoint, or with the last promotion.
+    """Return a location after the last lone commit.
 
-    The flushed WAL would not do then: it can end within a record, which an ordinary failover drops.
+    Commits have become synchronous before the last checkpoint, or with the last promotion. The end of the flushed WAL
+    would not do then: it can lie within a record, which an ordinary failover drops.
     """
     opened = wal.lineage(instance, wal.known_timelines(instance)[0])[-1].begin
     return max(opened, timelines.parse_lsn(server.query(instance, _CHECKPOINT if known.sync else _FLUSHED)))

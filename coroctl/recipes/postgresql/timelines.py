@@ -159,7 +159,7 @@ def way_to_follow(tip: Tip, master: Lineage, has_wal_from: Callable[[int], bool]
         return Way.COPY, "the master's database was restored from a backup"
     if not has_wal_from(min([tip.lsn, *(one.begin for one in later)])):
         return Way.COPY, "the master no longer has the WAL that this node needs (see max_slot_wal_keep_size)"
-    if later and tip.lsn >= later[0].begin:
+    if first_lacking(tip, master):
         if later[0].master == tip.timeline.master != 0:  # A primary sends only what it has flushed.
             return Way.COPY, "a master has lost WAL that it had sent, so only this copy may have some commits"
         return Way.REWIND, f"this node has WAL beyond {format_lsn(later[0].begin)} that the master does not have"
