@@ -89,7 +89,7 @@ def fail_over(old, new, term):
     wait_checkpoint(new)
 
 
-@pytest.mark.parametrize(("usable", "limit"), [(90_000, 32_768), (20_000, 2560), (14_100, 48), (14_000, 0), (0, 0)])
+@pytest.mark.parametrize(("usable", "limit"), [(90_000, 32_768), (20_000, 5120), (9220, 48), (9120, 0), (0, 0)])
 def test_the_default_limit_shrinks_as_the_disk_fills(usable, limit):
     assert retention.default_limit(usable, 100_000, max_wal_size=4000) == limit
 
@@ -127,10 +127,15 @@ def test_wal_is_kept_for_a_stalled_standby_and_an_absent_one_until_they_follow(f
     new.sql("CHECKPOINT")
     assert len(wal.segments(new.instance)) < 30
 
+    reload(new, "max_wal_size = 1000TB")
+    write(new, 3)
+    until(lambda: kept_mb(new) == 2, WAIT_S, "the limit to shrink", every_s=0.5)
+    assert "no room to keep WAL" in new.findings()["would-not-rejoin"]
     new.configure("wal_keep_size = plenty")
     assert "wal_keep_size" in new.findings()["would-not-start"]
     new.sql("ALTER SYSTEM SET wal_keep_size = 2")
-    assert "wal_keep_size set by ALTER SYSTEM" in new.findings()["unsupported"]
+    new.sql("ALTER SYSTEM SET max_slot_wal_keep_size = -1")
+    assert new.findings()["unsupported"].count("wal_keep_size set by ALTER SYSTEM") == 2
 
 
 @slow
@@ -186,6 +191,7 @@ def test_a_timeline_without_a_checkpoint_is_rewound_on_its_master_and_on_a_stand
     old, new, ahead = nodes
     old.sql(DIRTY_BUFFERS)
     old.crash()
+    old.sources = "1=127.0.0.1 2=127.0.0.1 3=127.0.0.1"  # Its first checkpoint now waits for a standby.
     old.promote(2)
     os.kill(old.unit.pid, signal.SIGSTOP)
     new.wait_following(old, 2)

@@ -55,7 +55,7 @@ def copy(source: Source, postmaster: Server) -> Path | None:
     slot = () if source.describe().free_slots else ("--no-slot",)
     try:
         source.run("pg_basebackup", "--dbname", f"--pgdata={draft}", "--checkpoint=fast", "--no-manifest", "-w", *slot)
-        check_term(instance._replace(data=draft), master.term)
+        wal.check_term(instance._replace(data=draft), master.term)
         postmaster.stop()
         postmaster.check_alone()
         own_files.copy_into(instance, draft)
@@ -70,11 +70,6 @@ def copy(source: Source, postmaster: Server) -> Path | None:
     finally:
         shutil.rmtree(draft, ignore_errors=True)
     return aside
-
-
-def check_term(instance: Instance, term: int) -> None:
-    if (found := wal.tip(instance).term) != term:
-        raise PostgresError(f"the WAL in {instance.data} ends in term {found}, not in term {term}")
 
 
 def _require_room(instance: Instance, needed: int) -> None:

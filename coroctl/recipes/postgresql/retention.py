@@ -11,7 +11,8 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import configuration, server
+from coroctl.recipes.postgresql import configuration, server, wal
+from coroctl.recipes.postgresql.health import room
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
 if TYPE_CHECKING:
@@ -20,9 +21,8 @@ if TYPE_CHECKING:
 
     from coroctl.recipes.postgresql.cluster import Cluster
 
+ADJUSTED = frozenset({"wal_keep_size", "max_slot_wal_keep_size", "wal_receiver_create_temp_slot"})
 _SETTINGS = ("wal_keep_size", "max_slot_wal_keep_size", "max_wal_size")
-_LEFT_FREE = 0.1
-"""The share of the disk that kept WAL never takes. The warning of a full disk begins below it."""
 _IDLE_S = 60
 _CAUGHT_UP = """\
 SELECT string_agg(application_name, ' ') FROM pg_stat_replication WHERE state = 'streaming'
@@ -36,6 +36,7 @@ class Retention:
     def __init__(self, instance: Instance) -> None:
         self._instance = instance
         self._seen: object = None
+        self._next_segment: Path | None = None
         self._slots: set[Path] = set()
 
     def has_lost_standby(self) -> bool:
@@ -46,16 +47,15 @@ class Retention:
         return lost
 
     def tend(self, known: Cluster, ask_master: Callable[[str], str]) -> None:
-        """Ask again when a segment has begun, or the cluster has changed, and otherwise once a minute."""
-        written = _wal_files(self._instance)
-        newest = max(written, key=lambda name: written[name].st_mtime_ns, default="")
-        before, self._seen = self._seen, (newest, known, time.monotonic() // _IDLE_S)
-        if self._seen != before:
+        """Ask again when a segment has begun, or pg_wal or the cluster has changed, and otherwise once a minute."""
+        before, self._seen = self._seen, (known, self._instance.wal.stat().st_mtime_ns, time.monotonic() // _IDLE_S)
+        if self._seen != before or not self._next_segment or wal.has_begun(self._next_segment):
+            self._next_segment = wal.next_segment(self._instance)
             _keep(self._instance, up_to_limit=not _have_caught_up(known, ask_master))
 
 
-def hold(instance: Instance) -> None:
-    """Keep WAL up to the limit until `Retention.tend` knows better. The server may be down."""
+def keep_up_to_limit(instance: Instance) -> None:
+    """Raise wal_keep_size until `Retention.tend` knows better. The server may be down."""
     _keep(instance, up_to_limit=True)
 
 
@@ -67,7 +67,7 @@ def use_slot(instance: Instance, *, wanted: bool) -> None:
 
 def default_limit(usable: int, total: int, max_wal_size: int) -> int:
     """Return half of the room that pg_wal can spare. It changes in coarse steps, since each one costs a reload."""
-    half = max(0, usable - int(_LEFT_FREE * total) - max_wal_size) // 2
+    half = max(0, usable - (room.reserve(total << 20) >> 20) - max_wal_size) // 2
     dropped_bits = max(0, half.bit_length() - 3)
     return half >> dropped_bits << dropped_bits
 
@@ -84,7 +84,7 @@ def _keep(instance: Instance, *, up_to_limit: bool) -> None:
     """A failure leaves the last values in force. It must not stop a promotion, or keep a standby from following."""
     try:
         least, limit, usual = (int(configuration.declared(instance, name)) for name in _SETTINGS)
-        disk, in_use = shutil.disk_usage(instance.wal), sum(one.st_size for one in _wal_files(instance).values())
+        disk, in_use = shutil.disk_usage(instance.wal), _size_of_wal(instance)
         half = default_limit((disk.free + in_use) >> 20, (disk.used + disk.free) >> 20, usual)
         limit = half if limit < 0 else min(limit, 2 * half)
         kept = max(least, limit if up_to_limit else min(limit, usual))
@@ -95,10 +95,9 @@ def _keep(instance: Instance, *, up_to_limit: bool) -> None:
         print(f"wal_keep_size cannot be adjusted: {error}", flush=True)
 
 
-def _wal_files(instance: Instance) -> dict[str, os.stat_result]:
-    found = {}
+def _size_of_wal(instance: Instance) -> int:
+    total = 0
     for entry in os.scandir(instance.wal):
         with suppress(FileNotFoundError):  # a checkpoint has just removed it
-            if entry.is_file():
-                found[entry.name] = entry.stat()
-    return found
+            total += entry.stat().st_size
+    return total

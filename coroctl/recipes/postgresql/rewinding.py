@@ -7,13 +7,13 @@ from __future__ import annotations
 
 import re
 import shutil
+import subprocess
 import time
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.recipes.postgresql import (
     configuration,
     files,
-    kept_wal,
     own_files,
     readers,
     retention,
@@ -21,8 +21,7 @@ from coroctl.recipes.postgresql import (
     upstream,
     wal,
 )
-from coroctl.recipes.postgresql.instance import Instance, PostgresError
-from coroctl.recipes.postgresql.rebuild import check_term
+from coroctl.recipes.postgresql.instance import TOOL_ENVIRONMENT, Instance, PostgresError
 from coroctl.recipes.postgresql.replay import Progress
 from coroctl.recipes.postgresql.timelines import format_lsn, parse_lsn
 from coroctl.words import size
@@ -30,7 +29,7 @@ from coroctl.words import size
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from coroctl.recipes.postgresql.kept_wal import Checkpoint, KeptWal
+    from coroctl.recipes.postgresql.kept_wal import KeptWal
     from coroctl.recipes.postgresql.server import Server
     from coroctl.recipes.postgresql.source import Source
     from coroctl.recipes.postgresql.timelines import Tip
@@ -45,6 +44,15 @@ WITH RECURSIVE tree (path, is_folder) AS (SELECT '.', true UNION ALL
     FROM tree, pg_ls_dir(CASE WHEN is_folder THEN path END, true, false) name)
 SELECT count(pg_read_binary_file(path, 0, 0, true)) FROM tree WHERE NOT is_folder
 """
+_CHECKPOINT = re.compile(r"\blsn: (\S+), prev \S+ desc: CHECKPOINT_(?:ONLINE|SHUTDOWN) redo (\S+);")
+_OVERLAP = 1024
+"""More than a checkpoint record can reach into the next segment."""
+
+
+class Checkpoint(NamedTuple):
+    record: int
+    redo: int
+    """Where it began, and so where a replay begins. For a spread checkpoint, that is long before its record."""
 
 
 class CannotRewind(PostgresError):
@@ -54,15 +62,16 @@ class CannotRewind(PostgresError):
 def rewind(source: Source, postmaster: Server, tip: Tip, theirs: KeptWal) -> None:
     """Leave the server running and consistent. Raises CannotRewind, or PostgresError if the master is not available."""
     instance, master = source.instance, source.master
-    retention.hold(instance)
-    common = kept_wal.last_common_checkpoint(instance, tip, theirs)
+    retention.keep_up_to_limit(instance)
+    common = _last_common_checkpoint(instance, tip, theirs)
     if common is None:
         raise CannotRewind("this node no longer has its own WAL since the last common checkpoint")
-    _check_master(source, common)
+    _check_master(source, theirs, common)
     if not source.describe().checkpointed:  # pg_rewind reads the master's timeline from its last checkpoint.
         source.query("CHECKPOINT")
     _shut_down_at(source, postmaster, tip)
-    theirs = _check_master(source, common)
+    theirs = source.describe().kept
+    _require_wal(theirs, common.redo)
     _overwrite(source, tip, common)
     has_all = theirs._replace(names=frozenset(wal.segments(instance))).reaches_back_to(common.redo)
     postmaster.start(hot_standby=True)
@@ -72,13 +81,29 @@ def rewind(source: Source, postmaster: Server, tip: Tip, theirs: KeptWal) -> Non
     with upstream.locked(instance):
         upstream.require_term(instance, master.term)
         upstream.disconnect(instance)
-        check_term(instance, master.term)
+        wal.check_term(instance, master.term)
         files.remove(upstream.incomplete(instance))
 
 
-def _check_master(source: Source, common: Checkpoint) -> KeptWal:
-    """Return the master's WAL. Raises CannotRewind for what would show only once the data is overwritten."""
-    folder, theirs = source.instance.wal, source.describe().kept
+def _last_common_checkpoint(instance: Instance, tip: Tip, theirs: KeptWal) -> Checkpoint | None:
+    """Search this node's WAL backwards from where the master has left it. Return None if a segment is missing."""
+    size, fork = theirs.segment_size, theirs.lineage[len(tip.lineage)].begin
+    for begin in reversed(range(0, fork, size)):
+        timeline = max(one.number for one in tip.lineage if one.begin < begin + size)
+        if not (instance.wal / wal.segment_name(timeline, begin, size)).exists():
+            break
+        span = (f"--start={format_lsn(begin)}", f"--end={format_lsn(min(fork, begin + size + _OVERLAP))}")
+        command = instance.command("pg_waldump", f"--path={instance.wal}", f"--timeline={timeline}", "-rXLOG", *span)
+        # pg_waldump fails if no record begins in the segment.
+        listing = subprocess.run(command, env=TOOL_ENVIRONMENT, capture_output=True, check=False).stdout
+        if found := _CHECKPOINT.findall(listing.decode(errors="replace")):
+            return Checkpoint(*map(parse_lsn, found[-1]))
+    return None
+
+
+def _check_master(source: Source, theirs: KeptWal, common: Checkpoint) -> None:
+    """Raise CannotRewind for what would show only once the data is overwritten."""
+    folder = source.instance.wal
     _require_wal(theirs, common.redo)
     needed = theirs.segment_size * len(theirs.names.difference(wal.segments(source.instance)))
     if needed > shutil.disk_usage(folder).free:
@@ -88,7 +113,6 @@ def _check_master(source: Source, common: Checkpoint) -> KeptWal:
     except PostgresError as error:
         source.describe()
         raise CannotRewind(f"on {source.master.name}: {error}") from None
-    return theirs
 
 
 def _require_wal(theirs: KeptWal, lsn: int) -> None:
@@ -126,8 +150,8 @@ def _is_settled(instance: Instance, tip: Tip, common: Checkpoint) -> bool:
     )
 
 
-def _settle(source: Source, tip: Tip) -> None:
-    """Run a crash recovery. Its checkpoint extends the old timeline, so the node must have no position."""
+def _run_crash_recovery(source: Source, tip: Tip) -> None:
+    """End the WAL with a checkpoint. That extends the old timeline, so the node must have no position."""
     instance = source.instance
     files.remove(instance.data / "standby.signal")
     source.watch.run(source.master, "", "postgres", "--single", *configuration.options(instance), "postgres")
@@ -138,15 +162,16 @@ def _settle(source: Source, tip: Tip) -> None:
 def _overwrite(source: Source, tip: Tip, common: Checkpoint) -> None:
     """Give up the position, and run pg_rewind. If that fails without having changed a file, the position is back."""
     instance, master = source.instance, source.master
-    intact = _change_times(instance)
+    intact = before = _change_times(instance)
     with upstream.locked(instance):
         upstream.require_term(instance, master.term)
         files.write(upstream.incomplete(instance), f"the rewind from {master.name} is not complete")
     try:
         if not _is_settled(instance, tip, common):
-            _settle(source, tip)
+            _run_crash_recovery(source, tip)
+            before = _change_times(instance)
         with own_files.sheltered(instance):
-            found = re.search(r"last common checkpoint at (\S+)", _run_pg_rewind(source))
+            found = re.search(r"last common checkpoint at (\S+)", _run_pg_rewind(source, before))
         if not found or parse_lsn(found[1]) != common.record:
             raise CannotRewind(f"pg_rewind has not gone back to the checkpoint at {format_lsn(common.record)}")
     except (PostgresError, OSError) as error:
@@ -157,10 +182,9 @@ def _overwrite(source: Source, tip: Tip, common: Checkpoint) -> None:
         raise CannotRewind(str(error)) from None
 
 
-def _run_pg_rewind(source: Source) -> str:
-    """Try again while nothing has changed: the master's reserved connections can all be in use for a moment."""
+def _run_pg_rewind(source: Source, before: dict[Path, int]) -> str:
+    """Return its output. It is tried again while no file has changed: the master may briefly have no connection."""
     arguments = ("pg_rewind", "--source-server", f"--target-pgdata={source.instance.data}", "--no-ensure-shutdown")
-    before = _change_times(source.instance)
     for _ in range(_ATTEMPTS - 1):
         try:
             return source.run(*arguments)

@@ -175,7 +175,7 @@ class Standby:
             self._tip = wal.tip(self._instance)
             wal.forget_later_timelines(self._instance, self._tip)
         configuration.write_for_standby(self._instance)
-        retention.hold(self._instance)
+        retention.keep_up_to_limit(self._instance)
         self._postmaster.start(hot_standby=True)
 
     def _follow(self, source: Source, nodeid: int) -> str:

@@ -30,13 +30,12 @@ if TYPE_CHECKING:
 
 _FIRST_UPKEEP_S, _UPKEEP_S = 0.5, 5.0
 _CHECKPOINT_ANYWAY_S = 60.0
-"""A former master of an earlier release waits for the checkpoint before its rewind, instead of asking for it."""
 
 
 def serve(
     instance: Instance, watch: Watch, postmaster: Server, known: Cluster, role: ReplicationRole, wal_archive: Archive
 ) -> None:
-    """Keep synchronous_standby_names in line with corosync.conf, and the standbys' role and the archive in order.
+    """Keep synchronous_standby_names, pg_hba.conf, the kept WAL, the standbys' role and the archive in order.
 
     A statement that fails is tried again later: that is no reason to shut the clients out.
     """
@@ -45,18 +44,19 @@ def serve(
         now = cluster.read(instance)
         return bool(now.replicas) and configuration.standby_names(now) != configuration.standby_names(known)
 
-    can_commit, complaint, pause_s = threading.Event(), "", _FIRST_UPKEEP_S
-    threading.Thread(target=_first_checkpoint, args=(instance, can_commit), daemon=True).start()
-    timeline, kept_wal = probation.Probation(instance), retention.Retention(instance)
+    checkpoint_due, complaint, pause_s = threading.Event(), "", _FIRST_UPKEEP_S
+    threading.Thread(target=_first_checkpoint, args=(instance, checkpoint_due), daemon=True).start()
+    timeline, wal_retention = probation.Probation(instance), retention.Retention(instance)
     admission = Admission(instance)
     while postmaster.is_running:
         try:
             admission.follow(latest := cluster.read(instance))
             admission.tend(latest, lambda question: server.query(instance, question))
-            kept_wal.tend(latest, lambda question: server.query(instance, question))
+            wal_retention.tend(latest, lambda question: server.query(instance, question))
             timeline.end_if_replicated(known.sync)
-            if not probation.lasts(instance):
-                can_commit.set()
+            # An earlier release reports no sources. Its rewind waits for the checkpoint, instead of asking for it.
+            if not probation.lasts(instance) or set(latest.replicas) - latest.sources.keys():
+                checkpoint_due.set()
             _enforce(instance, known)
             if not role.is_in_order():
                 role.put_in_order()
@@ -67,7 +67,7 @@ def serve(
         except (PostgresError, OSError) as error:
             if str(error) != complaint:
                 print(complaint := str(error), flush=True)
-        watch.until(lambda: not postmaster.is_running or outdated() or kept_wal.has_lost_standby(), pause_s)
+        watch.until(lambda: not postmaster.is_running or outdated() or wal_retention.has_lost_standby(), pause_s)
         pause_s = min(1.5 * pause_s, _UPKEEP_S) if probation.lasts(instance) else _UPKEEP_S
         if outdated() and (now := cluster.read(instance)).replicas:
             known = now
@@ -83,15 +83,15 @@ def configure(instance: Instance, known: Cluster) -> None:
         files.remove(rebuild.request(instance))  # It was not meant for the commits that follow.
         lone_commits.begin(instance, known)
     configuration.write_for_primary(instance, known)
-    retention.hold(instance)
+    retention.keep_up_to_limit(instance)
 
 
-def _first_checkpoint(instance: Instance, can_commit: threading.Event) -> None:
-    """Hasten the new timeline's first checkpoint, without which neither this node nor another can be rewound.
+def _first_checkpoint(instance: Instance, checkpoint_due: threading.Event) -> None:
+    """Hasten the new timeline's first checkpoint, which a rewind from this node needs.
 
     The checkpointer does not reload meanwhile, so an earlier one could keep a single copy from taking effect.
     """
-    can_commit.wait(_CHECKPOINT_ANYWAY_S)
+    checkpoint_due.wait(_CHECKPOINT_ANYWAY_S)
     while True:
         with suppress(PostgresError, OSError):
             server.query(instance, "CHECKPOINT")

@@ -51,6 +51,18 @@ def segments(instance: Instance) -> list[str]:
     return sorted(filter(is_segment, (path.name for path in instance.wal.iterdir())))
 
 
+def next_segment(instance: Instance) -> Path | None:
+    """Return the file that follows the last one with WAL in it."""
+    for name in reversed(segments(instance)):
+        if last := _written(instance.wal / name):
+            return instance.wal / segment_name(int(name[:8], 16), last.end, last.end - last.begin)
+    return None
+
+
+def has_begun(segment: Path) -> bool:
+    return _written(segment) is not None
+
+
 def history_file(instance: Instance, number: int) -> Path:
     return instance.wal / f"{number:08X}.history"
 
@@ -80,6 +92,11 @@ def tip(instance: Instance) -> Tip:
             if (lsn := _last_record(instance, run, found[-1].begin)) is not None:
                 return Tip(found, lsn)
     raise PostgresError(f"{instance.wal} has no valid WAL; `coroctl postgresql rebuild` copies the master's database")
+
+
+def check_term(instance: Instance, term: int) -> None:
+    if (found := tip(instance).term) != term:
+        raise PostgresError(f"the WAL in {instance.data} ends in term {found}, not in term {term}")
 
 
 def forget_later_timelines(instance: Instance, last: Tip) -> None:

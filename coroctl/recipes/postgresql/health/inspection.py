@@ -7,7 +7,7 @@ import os
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from coroctl.recipes.postgresql import configuration, restart_reasons, server, upstream
+from coroctl.recipes.postgresql import configuration, restart_reasons, retention, server, upstream
 from coroctl.recipes.postgresql.access import tls
 from coroctl.recipes.postgresql.archiving import archive, archive_record, probation
 from coroctl.recipes.postgresql.health import data_scan, logins, room, trial_start
@@ -76,6 +76,8 @@ SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings, ({running}) AS runnin
     ARRAY(SELECT spcname FROM pg_tablespace WHERE NOT starts_with(spcname, 'pg_') ORDER BY 1) AS tablespaces,
     pg_size_bytes(coalesce(current_setting('coroctl.wal_keep_size', true), current_setting('wal_keep_size')))
         / (pg_control_init()).bytes_per_wal_segment AS kept_segments,
+    (SELECT max(setting::bigint) << 20 < pg_size_bytes(current_setting('max_wal_size')) / 4 AND min(setting::int) >= 0
+        FROM pg_settings WHERE name IN ('wal_keep_size', 'max_slot_wal_keep_size')) AS keeps_too_little,
     EXISTS (SELECT FROM pg_roles WHERE rolname = '{role}' AND has_table_privilege(oid, 'pg_file_settings', 'SELECT'))
         AS may_compare) facts
 """
@@ -102,6 +104,7 @@ class _Facts(NamedTuple):
     slots: list[str]
     tablespaces: list[str]
     kept_segments: int
+    keeps_too_little: bool
     may_compare: bool
     """False under a master of release 0.2.0.dev0, whose role cannot read the files."""
 
@@ -140,6 +143,8 @@ def _rejoining(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[Fi
     needed = len(known.replicas) + facts.other_senders  # A copy takes two WAL senders, and each other standby one.
     if (senders := facts.settings.get("max_wal_senders", "10")).isdecimal() and int(senders) < needed:
         yield Kind.WOULD_NOT_REJOIN, f"max_wal_senders is {senders}: raise it to {needed + len(known.replicas)}"
+    if facts.keeps_too_little and facts.settings.get("max_slot_wal_keep_size", "-1") == "-1":
+        yield Kind.WOULD_NOT_REJOIN, "pg_wal has no room to keep WAL for a rewind: add space, or lower max_wal_size"
     scan = data_scan.advance(instance)
     yield from ((Kind.WOULD_NOT_REJOIN, text) for text in data_scan.obstacles(instance, scan))
     if why := room.lack_for_copy(instance, sum(scan.sizes), scan.entries):
@@ -200,8 +205,8 @@ def _unsupported(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[
         yield f"with archive_mode = always, {risk}: use on"
     for name in sorted(configuration.overridden(instance).intersection(probation.SETTINGS)) * (mode != "off"):
         yield f"with {name} set by ALTER SYSTEM, {risk}: move it to postgresql.conf"
-    if "wal_keep_size" in configuration.overridden(instance):
-        yield "with wal_keep_size set by ALTER SYSTEM, no more WAL is kept for a rewind: move it to postgresql.conf"
+    for name in sorted(configuration.overridden(instance) & retention.ADJUSTED):
+        yield f"with {name} set by ALTER SYSTEM, too much or too little WAL is kept: move it to postgresql.conf"
     if configuration.debians(instance, "pg_ctl.conf").get("pg_ctl_options"):
         yield "pg_ctl_options in pg_ctl.conf have no effect"
     for number in configuration.invalid_lines(instance, "environment"):

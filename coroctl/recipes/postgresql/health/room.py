@@ -32,14 +32,15 @@ def nearly_full(instance: Instance) -> Iterator[str]:
     """Yield what is running out on the disks of the data and of the WAL."""
     for folder in {path.stat().st_dev: path for path in (instance.wal, instance.data)}.values():
         _, used, free = shutil.disk_usage(folder)
-        if _is_low(free, used + free, _AMPLE_BYTES):
+        if free < reserve(used + free):
             yield f"{size(free)} of {size(used + free)} free for {folder}"
-        if _is_low((disk := os.statvfs(folder)).f_favail, disk.f_files, _AMPLE_INODES):
+        if (disk := os.statvfs(folder)).f_favail < reserve(disk.f_files, _AMPLE_INODES):
             yield f"{disk.f_favail} of {disk.f_files} inodes free for {folder}"
 
 
-def _is_low(free: int, total: int, ample: int) -> bool:
-    return free < total * (0.1 if free < ample else 0.02)
+def reserve(total: int, ample: int = _AMPLE_BYTES) -> int:
+    """Return the free space below which a disk is nearly full."""
+    return max(total // 50, min(total // 10, ample))
 
 
 def _may_compress(folder: Path) -> bool:
