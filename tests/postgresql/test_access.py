@@ -94,16 +94,15 @@ def test_only_the_nodes_are_admitted(pair):
     report(pair, BOTH)
     until(lambda: "reject" in rules(master).read_text(), WAIT_S, "narrow lines")
     assert master.findings() == standby.findings() == {}
-    assert "reject" not in rules(standby).read_text(), "its edit is not loaded yet"
-    reload(standby)
     until(lambda: rules(standby).read_text() == rules(master).read_text(), WAIT_S, "the same lines")
     assert (rules(master).is_symlink(), rules(master).stat().st_mode & 0o777) == (True, 0o640)
 
     rules(standby).chmod(0o440)
-    report(pair, "1=127.0.38.1 2=127.0.38.2 3=127.0.38.3", "1 2 3")
-    wait_finding(standby, "locked-out", "pg_hba.conf rejects")
+    report(pair, f"{BOTH} 3=127.0.38.3", "1 2 3")
     assert "from node 3 (127.0.38.3)" in standby.findings()["locked-out"]
     assert "read-only" in standby.findings()["unsupported"]
+    report(pair, "1=127.0.38.1 2=127.0.38.2")
+    wait_finding(standby, "locked-out", "pg_hba.conf rejects")
     report(pair, BOTH)
     until(lambda: not standby.findings(), WAIT_S, "a login")
     master.learn(master, 1, replicas="1 2 4", replica_addresses="127.0.38.1 127.0.38.2 127.0.38.4")
@@ -111,20 +110,17 @@ def test_only_the_nodes_are_admitted(pair):
 
 
 def test_nothing_is_narrowed_while_a_standby_connects_from_another_address(pair):
-    for node in pair:
-        reload(node, "log_statement = all")
-    asked = {node: node.log().count("FROM pg_conf_load_time") for node in pair}
     report(pair, "1=127.0.38.1 2=127.0.38.2")
-    for node in pair:
-
-        def has_decided(node=node):
-            return "reject" in rules(node).read_text() or node.log().count("FROM pg_conf_load_time") > asked[node] + 1
-
-        until(has_decided, WAIT_S, "a second look")
-        assert "reject" not in rules(node).read_text()
-        assert node.log().count("from all addresses: node 2 is not connected from its own address") == 1
+    why = "from all addresses: node 2 is not connected from its own address"
+    until(lambda: all(why in node.log() for node in pair), WAIT_S, "the reason")
+    assert not any("reject" in rules(node).read_text() for node in pair)
     rules(pair[1]).chmod(0o440)
     until(lambda: "from all addresses: the file is read-only" in pair[1].log(), WAIT_S, "the other reason")
+    for node in pair:
+        assert node.log().count(why) == 1
+        rules(node).chmod(0o640)
+        rules(node).write_text(rules(node).read_text().replace("  all  scram", "  127.0.0.1/32  scram"))
+    assert pair[0].findings() == pair[1].findings() == {}
 
 
 def test_tls_is_turned_on_and_off_node_by_node_but_the_master_alone_cannot_drop_it(pair):

@@ -62,6 +62,7 @@ def test_obstacles_are_named_and_harmless_files_are_not(pair):
 
 def test_files_take_turns_but_a_fault_is_shown_until_it_is_gone(instance, monkeypatch):
     monkeypatch.setattr(data_scan, "FILES_PER_TURN", 10)
+    monkeypatch.setattr(data_scan, "PAUSE_S", 0)
     name = f"base/1/{'n' * 100}"
     for path in (instance.data / name, *(instance.data / f"base/1/{number}" for number in range(30))):
         path.write_bytes(b"x" * 8192)
@@ -71,6 +72,21 @@ def test_files_take_turns_but_a_fault_is_shown_until_it_is_gone(instance, monkey
     assert {(sum(scan.sizes), *scan.faults) for scan in scans[3:]} == {(size, name)}
     (instance.data / name).unlink()
     assert not data_scan.advance(instance).faults
+
+
+def test_between_turns_only_the_top_level_is_examined(instance, monkeypatch):
+    monkeypatch.setattr(data_scan, "PAUSE_S", 3600)
+    data_scan.advance(instance)
+    os.mkfifo(instance.data / "base/pipe")
+    assert not data_scan.advance(instance).faults
+    os.mkfifo(instance.data / "pipe")
+    assert set(data_scan.advance(instance).faults) == {"pipe", "base/pipe"}
+
+
+def test_own_files_take_no_room_in_a_new_copy(instance):
+    (instance.data / "dump").touch()
+    own_files.copy_into(instance, instance.state)
+    assert (instance.state / "dump").samefile(instance.data / "dump")
 
 
 def test_a_file_that_vanishes_is_no_fault(instance, monkeypatch):
@@ -112,9 +128,9 @@ def test_room_is_what_postgres_can_use(instance):
         blocks, inodes = room.nearly_full(instance)
         assert blocks.endswith(f"B free for {instance.wal}")
         assert "of 64 inodes" in inodes
-        assert not room.lack_for_copy(instance, 8 << 20, 40)
-        assert "needs at least 12" in room.lack_for_copy(instance, 12 << 20)
-        assert "60 inodes" in room.lack_for_copy(instance, 0, 60)
+        assert not room.why_no_room(instance, 8 << 20, 40)
+        assert "needs at least 12" in room.why_no_room(instance, 12 << 20)
+        assert "60 inodes" in room.why_no_room(instance, 0, 60)
 
 
 @slow
@@ -186,6 +202,7 @@ def test_own_files_survive_a_kill_at_any_step(instance, monkeypatch, tmp_path_fa
                 (instance.data / name).write_text("the master's")
             sync(None)
     assert (instance.data / "coroctl-archive.json").read_text() == "the master's"
+    assert {len(list(folder.glob("main.coroctl/own-files/*"))) for folder in remains} == {0, 1, 2}
     for folder in remains:
         (draft := folder / "draft").mkdir()
         own_files.copy_into(instance._replace(data=folder / "main"), draft)
@@ -217,6 +234,5 @@ def test_an_interrupted_exchange_leaves_the_own_files_in_the_data_directory(inst
 
 @slow
 def test_all_that_initdb_creates_is_known(fresh):
-    assert {path.suffix for path in fresh[0].instance.data.iterdir() if not own_files.is_the_databases(path)} == {
-        ".conf"
-    }
+    unknown = (path for path in fresh[0].instance.data.iterdir() if not own_files.belongs_to_postgresql(path))
+    assert {path.suffix for path in unknown} == {".conf"}

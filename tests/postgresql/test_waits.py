@@ -34,9 +34,9 @@ def wait_for(node, question, answer):
 
 
 @contextlib.contextmanager
-def report(node, name, statements, database="postgres"):
+def report(node, name, statements):
     command = node.psql(f"{statements}; SELECT pg_sleep(1000)")
-    with client([f"dbname={database} application_name={name}" if one == "postgres" else one for one in command]):
+    with client([f"dbname=postgres application_name={name}" if one == "postgres" else one for one in command]):
         wait_for(node, REPORTS, name)
         yield
 
@@ -101,7 +101,7 @@ def test_the_checkpoints_before_a_stop_leave_time_for_the_rest(fresh, stop_s, li
     assert max(map(int, re.findall(r"SET statement_timeout = '(\d+)s'", node.log()))) <= limit_s
 
 
-def test_only_the_readers_that_hold_up_the_replay_are_ended(pair, capsys):
+def test_readers_are_ended_only_while_one_holds_up_the_replay(pair, capsys):
     master, standby = pair
     set_on(standby, "max_standby_streaming_delay", "-1")
     cursor = "BEGIN; DECLARE held CURSOR FOR SELECT * FROM numbers; FETCH held"
@@ -110,21 +110,20 @@ def test_only_the_readers_that_hold_up_the_replay_are_ended(pair, capsys):
         "relation": ("SELECT 1", "BEGIN; TABLE numbers", ["ALTER TABLE numbers ADD more int"]),
         "RecoveryConflictSnapshot": ("SELECT 1", SNAPSHOT, ["DELETE FROM numbers", "VACUUM numbers"]),
     }
-    with report(standby, "elsewhere", SNAPSHOT, "template1"):
-        for wait, (before, reading, changes) in conflicts.items():
-            master.sql(before)
-            master.insert(2)
-            standby.wait_following(master, 1)
-            with report(standby, "guilty", reading):
-                for change in changes:
-                    master.sql(change)
-                master.insert(3)
-                wait_for(standby, REPLAY_WAITS, wait)
-                with report(standby, "innocent", SNAPSHOT):
-                    readers.make_way(standby.instance, "a test waits")
-                    assert capsys.readouterr().out.count("which held up the WAL replay: a test waits") == 1
-                    until(lambda: standby.sql(REPORTS).split() == ["elsewhere", "innocent"], WAIT_S, "its end")
-            standby.sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'innocent'")
+    for wait, (before, reading, changes) in conflicts.items():
+        master.sql(before)
+        master.insert(2)
+        standby.wait_following(master, 1)
+        with report(standby, "report", reading):
+            readers.make_way(standby.instance, "a test waits")
+            assert standby.sql(REPORTS) == "report"
+            for change in changes:
+                master.sql(change)
+            master.insert(3)
+            wait_for(standby, REPLAY_WAITS, wait)
+            readers.make_way(standby.instance, "a test waits")
+            assert "holds up the replay: a test waits" in capsys.readouterr().out
+            until(lambda: not standby.sql(REPORTS), WAIT_S, "its end")
 
 
 def test_a_report_or_a_pause_ends_only_when_commits_wait_for_the_standby(nodes):
@@ -139,12 +138,17 @@ def test_a_report_or_a_pause_ends_only_when_commits_wait_for_the_standby(nodes):
         os.kill(*server.receivers(reading.instance), signal.SIGTERM)
         until(lambda: old.log().count("AND sync_state = 'quorum'") > 1, WAIT_S, "the standby's second look")
         assert reading.sql(REPORTS) == "report"
+        old.learn(old, 1, sync=0)
+        until(lambda: not old.sql("SHOW synchronous_standby_names"), WAIT_S, "commits that wait for nobody")
+        looks = old.log().count("AND sync_state = 'quorum'")
+        until(lambda: old.log().count("AND sync_state = 'quorum'") > looks + 1, WAIT_S, "two more looks")
+        assert reading.sql(REPORTS) == "report"
         old.crash()
         assert new.position(2) >= reading.position(2)
         new.promote(2)
         reading.learn(new, 2)
         new.insert(2)
-    assert "which held up the WAL replay: commits on node2 wait for this standby" in reading.log()
+    assert "holds up the replay: commits on node2 wait for this standby" in reading.log()
 
     reading.sql("SELECT pg_wal_replay_pause()")
     wait_for(reading, REPLAY_WAITS, "RecoveryPause")
@@ -158,9 +162,9 @@ def test_a_replay_advances_with_its_wal_and_not_while_it_waits_for_more(fresh):
     fresh[1].configure("update_process_title = off", "wal_retrieve_retry_interval = 10ms")
     master, standby = start_all(fresh[:2])
     progress = replay.Progress(standby.instance)
-    until(progress.still_s, WAIT_S, "a standstill")
+    until(progress.stalled_s, WAIT_S, "a standstill")
     master.sql(BURST)
     standby.wait_following(master, 1)
-    assert progress.still_s() == 0
+    assert progress.stalled_s() == 0
     master.crash()
-    until(lambda: progress.still_s() > 2, WAIT_S, "a standstill", every_s=0.1)
+    until(lambda: progress.stalled_s() > 2, WAIT_S, "a standstill", every_s=0.1)

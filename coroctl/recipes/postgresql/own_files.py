@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import configuration, files
+from coroctl.recipes.postgresql import configuration, files, server
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -28,7 +28,7 @@ _FILES = re.compile(
 )
 
 
-def is_the_databases(path: Path) -> bool:
+def belongs_to_postgresql(path: Path) -> bool:
     """Return True if an entry of the data directory belongs to PostgreSQL or to the recipe."""
     names = _FILES if os.path.isfile(path) else _FOLDERS  # noqa: PTH113 - it must not raise PermissionError
     return bool(names.fullmatch(path.name))
@@ -78,14 +78,14 @@ def _shelter(instance: Instance) -> Path:
 
 def _own(instance: Instance) -> list[Path]:
     found = instance.data.iterdir() if instance.data.exists() else ()
-    return [path for path in found if not is_the_databases(path)]
+    return [path for path in found if not belongs_to_postgresql(path)]
 
 
 def _prefixes(instance: Instance) -> tuple[str, ...]:
     """Only a preloaded library or a later PostgreSQL can replay WAL into a directory that is not known here."""
     if not any(map(os.path.isdir, _own(instance))):
         return ()
-    libraries = re.findall(r'[^\s,"]+', configuration.users_setting(instance, "shared_preload_libraries"))
+    libraries = server.items(configuration.users_setting(instance, "shared_preload_libraries"))
     names = tuple(prefix + Path(one).stem for one in libraries for prefix in ("", "pg_"))
     return names if files.read(instance.data / "PG_VERSION").strip() in _KNOWN_VERSIONS else (*names, "pg_")
 
@@ -118,13 +118,21 @@ def _copy(path: Path, new: Path) -> None:
             new.mkdir()
             for child in path.iterdir():
                 _copy(child, new / child.name)
-        else:
+        elif not _link(path, new):
             shutil.copyfile(path, new)
         if path.stat().st_uid == os.geteuid():  # PostgreSQL accepts a key with the mode 0640 only if root owns it.
             shutil.copystat(path, new)
         else:
             new.chmod(path.stat().st_mode & 0o700)
         files.sync(new)
+
+
+def _link(path: Path, new: Path) -> bool:
+    """Try to give a file of postgres a second name, which takes neither room nor time."""
+    with suppress(OSError):
+        if path.stat().st_uid == os.geteuid():
+            new.hardlink_to(path)
+    return new.exists()
 
 
 def _remove(path: Path) -> None:

@@ -9,9 +9,9 @@ import shutil
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import cluster, files, lone_commits, own_files, server, upstream, wal
+from coroctl.recipes.postgresql import cluster, files, lone_commits, own_files, upstream, wal
 from coroctl.recipes.postgresql.health import room
-from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
+from coroctl.recipes.postgresql.instance import Instance, PostgresError
 from coroctl.words import size
 
 if TYPE_CHECKING:
@@ -33,9 +33,7 @@ def preview(instance: Instance) -> str:
     master = cluster.read(instance).master
     if master is None:
         raise PostgresError("this node knows of no master, so the copy would wait for one")
-    target = f"--dbname={upstream.conninfo(instance, master)} {server.SESSION} {server.AS_WAL_SENDER}"
-    password = upstream.password(instance, master.term)
-    needed = int(instance.run("psql", target, *PSQL, given=_SIZE, password=password))
+    needed = int(upstream.query(instance, master, _SIZE))
     _require_room(instance, needed)
     free = shutil.disk_usage(instance.state).free
     space = f"needs at least {size(needed)}, and {size(free)} are free"
@@ -73,7 +71,7 @@ def copy(source: Source, postmaster: Server) -> Path | None:
 
 
 def _require_room(instance: Instance, needed: int) -> None:
-    if why := room.lack_for_copy(instance, needed):
+    if why := room.why_no_room(instance, needed):
         raise PostgresError(f"the disk is too full for a copy: {why}")
 
 

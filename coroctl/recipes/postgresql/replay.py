@@ -32,7 +32,7 @@ class Progress:
         self._seen: set[str] = set()
         self._advanced_at = time.monotonic()
 
-    def still_s(self) -> float:
+    def stalled_s(self) -> float:
         """Return for how long recovery has stood still; 0 if it has advanced since the last call."""
         now, known = time.monotonic(), len(self._seen)
         with suppress(OSError):  # A process has just ended.
@@ -43,7 +43,7 @@ class Progress:
 
     def _signs(self) -> Iterator[str]:
         for startup in server.processes(self._instance, "startup"):
-            yield from map(str, open_files(startup))
+            yield from map(str, _open_files(startup))
             yield from _DISK_WAIT.findall(Path(f"/proc/{startup}/status").read_text())
             for checkpointer in server.processes(self._instance, "checkpointer"):
                 yield from _DISK_WAIT.findall(Path(f"/proc/{checkpointer}/status").read_text())
@@ -57,7 +57,7 @@ def reported(instance: Instance, notify: Callable[[str], None]) -> Iterator[None
 
     def report() -> None:
         while not ended.wait(_LOOK_S):
-            if not progress.still_s():
+            if not progress.stalled_s():
                 notify(f"STATUS=Replaying WAL (coroctl-progress={time.monotonic():.3f})")
         notify("STATUS=")
 
@@ -70,7 +70,7 @@ def reported(instance: Instance, notify: Callable[[str], None]) -> Iterator[None
         reporter.join()
 
 
-def open_files(pid: int) -> Iterator[Path]:
+def _open_files(pid: int) -> Iterator[Path]:
     for descriptor in Path(f"/proc/{pid}/fd").iterdir():
         with suppress(FileNotFoundError):
             yield descriptor.readlink()

@@ -131,7 +131,7 @@ def _shut_down_at(source: Source, postmaster: Server, tip: Tip) -> None:
                 server.query(instance, "CHECKPOINT")
                 return True
             readers.make_way(instance, "a rewind waits for it")
-        return progress.still_s() > _AT_END_S
+        return progress.stalled_s() > _AT_END_S
 
     while not source.watch.during(source.master, has_ended, 0, every_s=0):
         time.sleep(_POLL_S)  # The end of psql would wake the watch at once.
@@ -196,7 +196,7 @@ def _run_pg_rewind(source: Source, before: dict[Path, int]) -> str:
 
 
 def _change_times(instance: Instance) -> dict[Path, int]:
-    entries = filter(own_files.is_the_databases, instance.data.iterdir())
+    entries = filter(own_files.belongs_to_postgresql, instance.data.iterdir())
     return {path: path.lstat().st_ctime_ns for entry in entries for path in (entry, *entry.rglob("*"))}
 
 
@@ -208,7 +208,7 @@ def _become_consistent(source: Source, postmaster: Server, *, streams_from: int)
         except PostgresError:  # A new copy would have to wait for the master, too.
             progress = Progress(source.instance)
             continue
-        if still_s := progress.still_s():
+        if stalled_s := progress.stalled_s():
             _require_wal(theirs, streams_from)
-        if still_s > _STUCK_S:
+        if stalled_s > _STUCK_S:
             raise CannotRewind(f"the replay of the rewound database has stood still for {_STUCK_S} s")

@@ -101,4 +101,4 @@ def _deliver_checkpoint(instance: Instance, postmaster: Server, awaited: set[int
 
 
 def _senders(instance: Instance) -> dict[int, str]:
-    return {pid: title.strip("\0 ") for pid, title in server.processes(instance).items() if ": walsender" in title}
+    return {pid: title.strip("\0 ") for pid, title in server.processes(instance, "walsender").items()}

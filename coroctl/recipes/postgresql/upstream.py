@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from coroctl.recipes.postgresql import cluster, configuration, files, server
 from coroctl.recipes.postgresql.access import tls
 from coroctl.recipes.postgresql.cluster import Master, Superseded
-from coroctl.recipes.postgresql.instance import Instance, PostgresError
+from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -92,6 +92,12 @@ def conninfo(instance: Instance, master: Master) -> str:
         f"host={master.address} port={instance.port} user={ROLE} dbname=postgres target_session_attrs=primary "
         f"tcp_user_timeout=10000 keepalives_idle=5 keepalives_interval=2 {protection}"
     )
+
+
+def query(instance: Instance, master: Master, question: str, login: str = "") -> str:
+    """Log in at the master, and return the rows. A unit uses `Source.query`, which a change of the master ends."""
+    target = f"--dbname={conninfo(instance, master)} {server.SESSION} {server.AS_WAL_SENDER} {login}"
+    return instance.run("psql", *PSQL, target, given=question, password=password(instance, master.term))
 
 
 def is_outdated(instance: Instance, master: Master) -> bool:

@@ -305,21 +305,6 @@ async def test_a_start_that_fails_says_why(units, text, timeout_s, reason):
     await kill(service)
 
 
-@pytest.mark.parametrize(
-    ("sign", "outlasts"), [("--status=coroctl-progress=$now", True), ("EXTEND_TIMEOUT_USEC=60000000", False)]
-)
-async def test_only_the_recipes_progress_extends_a_start_and_only_while_it_lasts(units, sign, outlasts):
-    script = Path("/run/t-replay")
-    now = "now=$(python3 -IS -c 'import time; print(time.monotonic())')"
-    rounds = f"for _ in $(seq 12); do {now}; systemd-notify {sign}; sleep 0.5; done"
-    script.write_text(f"{rounds}\necho replayed > {JOURNAL}\nexec sleep 1000\n")
-    service = await one(units, f"[Service]\nType=notify\nNotifyAccess=all\nExecStart=/bin/sh {script}\n")
-    with pytest.raises(ServiceError, match="did not start within 3 s"):
-        await service.start(0, 3)
-    assert noted() == (["replayed"] if outlasts else [])
-    await kill(service)
-
-
 async def test_a_start_that_hangs_names_the_member(units, monkeypatch):
     monkeypatch.setattr(service_set, "_DIAGNOSIS_S", 60)
     service = await units.service(

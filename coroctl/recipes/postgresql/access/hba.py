@@ -23,9 +23,8 @@ BEGIN = "# coroctl: replication between the nodes. Keep these lines first."
 DATABASES = {"replication": "replication", "postgres": "all"}
 """What the role logs in to, and the keyword that covers all connections of that kind."""
 _TAG = "# coroctl: node "
-_RETRY_S = 5.0
-_CONNECTED = f"SELECT string_agg(host(client_addr), ' ') FROM pg_stat_replication WHERE usename = '{ROLE}'"  # noqa: S608
-_LOADED_AT = "SELECT extract(epoch FROM pg_conf_load_time())"
+_FIRST_PAUSE_S, _LONGEST_PAUSE_S = 2.0, 60.0
+CONNECTED = f"SELECT string_agg(host(client_addr), ' ') FROM pg_stat_replication WHERE usename = '{ROLE}'"  # noqa: S608
 
 
 def set_up(text: str, user: str) -> str:
@@ -88,7 +87,7 @@ class Admission:
         self._instance = instance
         self._path: Path | None = None
         self._nodes: object = None
-        self._retry_at = 0.0
+        self._retry_at, self._pause_s = 0.0, _FIRST_PAUSE_S
         self._said = ""
 
     def follow(self, known: Cluster) -> None:
@@ -96,20 +95,18 @@ class Admission:
         with suppress(PostgresError, OSError):
             if (nodes := (known.replicas, known.sources)) != self._nodes:
                 self._update(known, narrow=False)
-                self._nodes = nodes
+                self._nodes, self._retry_at, self._pause_s = nodes, 0.0, _FIRST_PAUSE_S
 
     def tend(self, known: Cluster, ask_master: Callable[[str], str]) -> None:
-        """Narrow the lines, or repair them. That can wait while the file has an edit that is not loaded yet."""
+        """Narrow the lines, or repair them. If they must stay open to all addresses, log why."""
         with suppress(PostgresError, OSError):
             text = files.read(path := self._file())
             if time.monotonic() >= self._retry_at and updated(text, known) != text:
-                self._retry_at = time.monotonic() + _RETRY_S
-                if not is_writable(path):
-                    why = "the file is read-only for the recipe"
-                elif float(server.query(self._instance, _LOADED_AT)) < path.stat().st_mtime:
-                    why = "the file has an edit that is not loaded"
-                else:
-                    why = _unproven(known, set(ask_master(_CONNECTED).split()))
+                self._retry_at = time.monotonic() + self._pause_s
+                self._pause_s = min(1.5 * self._pause_s, _LONGEST_PAUSE_S)
+                why = "the file is read-only for the recipe"
+                if is_writable(path):
+                    why = _unproven(known, set(ask_master(CONNECTED).split()))
                     self._update(known, narrow=not why)
                 if why not in ("", self._said) and updated(text, known) != updated(text, known, narrow=False):
                     self._said = why

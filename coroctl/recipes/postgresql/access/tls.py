@@ -35,7 +35,7 @@ def authority(instance: Instance) -> Path:
 
 
 def options(instance: Instance, *, bound: bool) -> str:
-    """The files are named even if they are missing, since libpq would otherwise take those in ~/.postgresql."""
+    """Return libpq's options. They name the files even if those are missing, or libpq would look in ~/.postgresql."""
     file = authority(instance)
     mode = "verify-ca" if os.path.lexists(file) else "require" if bound else "prefer"
     trusted = f"sslrootcert='{file}' sslcrl='{file.with_suffix('.crl')}'"

@@ -1,6 +1,6 @@
 """Finds the files on which pg_rewind or pg_basebackup would fail, with this node at either end, and measures the data.
 
-Every scan examines the top level, all directories and links, and what it has objected to. The other files take turns.
+A turn examines all directories and links, what it has objected to, and as many other files as `status` has time for.
 """
 # ruff: noqa: PTH110, PTH114, PTH116 - pathlib would double the time.
 
@@ -10,6 +10,7 @@ import errno
 import json
 import os
 import stat
+import time
 from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
@@ -22,7 +23,8 @@ if TYPE_CHECKING:
 
     from coroctl.recipes.postgresql.instance import Instance
 
-FILES_PER_TURN = 2000
+FILES_PER_TURN = 4000
+PAUSE_S = 45.0
 _LONGEST_TAR_NAME = 99
 _NOT_COPIED = ("pg_dynshmem/", "pg_notify/", "pg_replslot/", "pg_serial/", "pg_snapshots/", "pg_stat_tmp/",
                "pg_subtrans/", "base/pgsql_tmp/")  # fmt: skip
@@ -35,13 +37,16 @@ class Scan(NamedTuple):
     """The bytes of relations that each turn has found."""
     entries: int = 0
     next_turn: int = 0
+    due_at: float = 0
 
 
 def advance(instance: Instance) -> Scan:
-    """Take the next turn, and return all that is known."""
+    """Return all that is known. A turn is taken early if there is a fault, known or at the top level."""
     record, last = instance.runtime / "scan", Scan()
     with suppress(ValueError, TypeError):
         last = Scan(**json.loads(files.read(record)))
+    if time.monotonic() < last.due_at and not last.faults and not any(map(_top_fault, instance.data.iterdir())):
+        return last
     faults: dict[str, str] = {}
     turn, size, count = last.next_turn, 0, 0
     for count, (name, is_ordinary, is_own) in enumerate(_walk(instance.data), start=1):
@@ -52,7 +57,8 @@ def advance(instance: Instance) -> Scan:
             if fault and len(faults) < FILES_PER_TURN:
                 faults[name] = fault
     turns = count // FILES_PER_TURN + 1
-    scan = Scan(faults, (*last.sizes[:turn], size, *last.sizes[turn + 1 : turns]), count, min(turn + 1, turns) % turns)
+    sizes = (*last.sizes[:turn], size, *last.sizes[turn + 1 : turns])
+    scan = Scan(faults, sizes, count, min(turn + 1, turns) % turns, time.monotonic() + PAUSE_S)
     files.write(record, json.dumps(scan._asdict()))
     return scan
 
@@ -67,10 +73,14 @@ def obstacles(instance: Instance, scan: Scan) -> Iterator[str]:
         yield f"{instance.data} is not on the file system of {instance.state}"
 
 
+def _top_fault(path: Path) -> str:
+    return _examine(str(path), path.name, is_own=not own_files.belongs_to_postgresql(path))[0]
+
+
 def _walk(data: Path) -> Iterator[tuple[str, bool, bool]]:
     """Yield each name, whether it is a plain file below the top level, and whether it is the node's own."""
     for path in data.iterdir():
-        is_own = not own_files.is_the_databases(path)
+        is_own = not own_files.belongs_to_postgresql(path)
         yield path.name, False, is_own
         folders = [path.name] if path.name != "pg_tblspc" else []  # Tablespaces have their own alarm.
         for folder in folders:  # pg_rewind follows links on the master.
@@ -104,7 +114,7 @@ def _examine(path: str, name: str, *, is_own: bool) -> tuple[str, int]:
 
 
 def _fault(path: str, name: str, mode: int, *, is_own: bool) -> str:
-    """A rewind does not write to the node's own files, but it moves those of the top level."""
+    """Return what is wrong. A rewind does not write to the node's own files, but it moves those of the top level."""
     is_folder, is_link = stat.S_ISDIR(mode), os.path.islink(path)
     is_moved = is_own and is_folder and not is_link and "/" not in name
     encoded = os.fsencode(name)

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from coroctl.recipes.postgresql import configuration, restart_reasons, retention, server, upstream
 from coroctl.recipes.postgresql.access import tls
 from coroctl.recipes.postgresql.archiving import archive, archive_record, probation
-from coroctl.recipes.postgresql.health import data_scan, logins, room, trial_start
-from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
+from coroctl.recipes.postgresql.health import data_scan, lasting_restarts, logins, room, trial_start
+from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -60,7 +60,7 @@ FROM pg_file_settings WHERE name IS NOT NULL AND sourcefile NOT LIKE '%/{configu
 The addresses of the recipe's role are left out: each node updates and checks its own.
 """
 _FACTS = """\
-SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings, ({running}) AS running,
+SELECT to_jsonb(facts) FROM (SELECT ({files}) AS settings, ({running}) AS running, pg_conf_load_time() AS loaded_at,
     ARRAY(SELECT concat(coalesce(to_jsonb(one) ->> 'file_name', 'pg_hba.conf'), ', line ', line_number, ': ', error)
         FROM pg_hba_file_rules one WHERE type IS NULL) AS hba_errors,
     ARRAY({rules}) AS rules, current_setting('hba_file') AS hba_file, current_setting('ssl')::bool AS has_tls,
@@ -91,6 +91,7 @@ class _Facts(NamedTuple):
     settings: dict[str, str]
     """What the files say now, and so what the next start will get."""
     running: list[Any]
+    loaded_at: str
     hba_errors: list[str]
     rules: list[list[Any]]
     hba_file: str
@@ -147,18 +148,18 @@ def _rejoining(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[Fi
         yield Kind.WOULD_NOT_REJOIN, "pg_wal has no room to keep WAL for a rewind: add space, or lower max_wal_size"
     scan = data_scan.advance(instance)
     yield from ((Kind.WOULD_NOT_REJOIN, text) for text in data_scan.obstacles(instance, scan))
-    if why := room.lack_for_copy(instance, sum(scan.sizes), scan.entries):
+    if why := room.why_no_room(instance, sum(scan.sizes), scan.entries):
         yield Kind.NO_ROOM_FOR_COPY, why
 
 
 def _logins(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[Finding]:
     rules = [logins.Rule(*row) for row in facts.rules]
-    yield from ((Kind.LOCKED_OUT, text) for text in logins.locked_out(rules, known))
+    yield from ((Kind.LOCKED_OUT, text) for text in logins.locked_out(instance, rules, known))
     for text in logins.unsupported(rules, known, facts.hba_file, has_tls=facts.has_tls):
         yield Kind.UNSUPPORTED, text
     if facts.has_tls and facts.is_unbound:
         yield Kind.UNSUPPORTED, "this standby has TLS, but streams without channel binding: check TLS on the master"
-    if tls.CANNOT_BIND.search(why := logins.tls_error(instance, known, has_tls=facts.has_tls)):
+    if tls.CANNOT_BIND.search(why := logins.tls_error(instance, known, facts.loaded_at, has_tls=facts.has_tls)):
         yield Kind.UNSUPPORTED, f"channel binding needs scram-sha-256, and a certificate signed by RSA or ECDSA ({why})"
     elif why:
         yield Kind.LOCKED_OUT, f"standbys could not verify this node: {why}"
@@ -169,6 +170,8 @@ def _due_restart(instance: Instance, facts: _Facts) -> Iterator[Finding]:
     why = restart_reasons.of_the_server(instance, restart_reasons.Running(*facts.running))
     if why and not facts.hba_errors:
         yield Kind.NEEDS_RESTART, why
+    for text in lasting_restarts.find(instance, facts.settings.get("listen_addresses", "*")):
+        yield Kind.NEEDS_RESTART, text
 
 
 def _prepared_transactions(instance: Instance) -> Iterator[Finding]:
@@ -227,13 +230,10 @@ def _archive(instance: Instance, facts: _Facts) -> Iterator[Finding]:
 
 def _beside_master(instance: Instance, facts: _Facts, master: Master, nodeid: int) -> Iterator[Finding]:
     """Log in anew, as the next start would, and compare the files."""
-    target = f"--dbname={upstream.conninfo(instance, master)} {server.SESSION} {server.AS_WAL_SENDER}"
-    if not facts.has_tls:  # This node would not insist on it.
-        target += f" {tls.options(instance, bound=False)}"
+    login = "" if facts.has_tls else tls.options(instance, bound=False)  # This node would not insist on it.
     question = _ON_THE_MASTER.format(files=_FILES, name=configuration.replica_name(nodeid)) if facts.may_compare else ""
     try:
-        password = upstream.password(instance, master.term)
-        answer = instance.run("psql", *PSQL, target, given=question, password=password)
+        answer = upstream.query(instance, master, question, login)
     except (PostgresError, OSError) as error:
         yield Kind.LOCKED_OUT, f"a new login at {master.name} fails: {str(error).rpartition(' failed: ')[2]}"
         return

@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import os
 import re
+import time
+from contextlib import suppress
 from ipaddress import ip_address, ip_network
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.recipes.postgresql import files, server, upstream
 from coroctl.recipes.postgresql.access import hba, tls
-from coroctl.recipes.postgresql.instance import PSQL, Instance, PostgresError
+from coroctl.recipes.postgresql.instance import Instance, PostgresError
 from coroctl.recipes.postgresql.upstream import ROLE
 
 if TYPE_CHECKING:
@@ -34,7 +36,7 @@ class Rule(NamedTuple):
     method: str
 
     def applies(self, database: str, source: str) -> bool:
-        """A host name or `samenet` is assumed to admit the node, and TLS to be chosen so that it is not rejected."""
+        """Return True if the rule decides this login. In doubt, as with a host name, only a rule that admits does."""
         admits = self.method != "reject"
         if {database, hba.DATABASES[database]}.isdisjoint(self.databases) or not (admits or self.kind == "host"):
             return False
@@ -43,7 +45,7 @@ class Rule(NamedTuple):
         return ip_address(source) in ip_network((self.address, int(ip_address(self.netmask)).bit_count()), strict=False)
 
 
-def locked_out(rules: list[Rule], known: Cluster) -> Iterator[str]:
+def locked_out(instance: Instance, rules: list[Rule], known: Cluster) -> Iterator[str]:
     def admits(database: str, source: str) -> bool:
         return next((rule.method != "reject" for rule in rules if rule.applies(database, source)), False)
 
@@ -51,9 +53,21 @@ def locked_out(rules: list[Rule], known: Cluster) -> Iterator[str]:
     if any(named.isdisjoint(names) for names in hba.DATABASES.items()):
         yield f"pg_hba.conf lacks the lines for {ROLE}: restore them, and reload"
         return
-    for node, sources in known.sources.items():
-        if node != known.nodeid and not any(all(admits(name, one) for name in hba.DATABASES) for one in sources):
-            yield f"pg_hba.conf does not admit {ROLE} from node {node} ({', '.join(sources)})"
+    reported = {one for sources in known.sources.values() for one in sources}
+    rejected = {one for one in reported if not all(admits(name, one) for name in hba.DATABASES)}
+    if rejected and (seen := _connected(instance, known)) and seen <= reported:  # Behind NAT, reports say nothing.
+        for node, sources in known.sources.items():
+            if node != known.nodeid and (used := seen.intersection(sources) or set(sources)) <= rejected:
+                yield f"pg_hba.conf does not admit {ROLE} from node {node} ({', '.join(sorted(used))})"
+
+
+def _connected(instance: Instance, known: Cluster) -> set[str]:
+    """Return the addresses at which the master sees its standbys. A failed login there is a finding of its own."""
+    if known.is_master or not known.master:
+        return set(server.query(instance, hba.CONNECTED).split())
+    with suppress(PostgresError):
+        return set(upstream.query(instance, known.master, hba.CONNECTED).split())
+    return set()
 
 
 def unsupported(rules: list[Rule], known: Cluster, file: str, *, has_tls: bool) -> Iterator[str]:
@@ -63,15 +77,17 @@ def unsupported(rules: list[Rule], known: Cluster, file: str, *, has_tls: bool) 
         yield f"pg_hba.conf has a hostnossl line for {ROLE}, but standbys need TLS for channel binding"
 
 
-def tls_error(instance: Instance, known: Cluster, *, has_tls: bool) -> str:
+def tls_error(instance: Instance, known: Cluster, loaded_at: str, *, has_tls: bool) -> str:
     """Log in at this node as a standby would. Return the error if the certificate or the channel binding fails."""
     if not (known.master and (has_tls or os.path.lexists(tls.authority(instance)))):
         return ""
-    login = f"target_session_attrs=any {tls.options(instance, bound=True)} {server.AS_WAL_SENDER}"
+    success, occasion = instance.runtime / "tls-login", f"{loaded_at} {time.monotonic() // 60}"
+    login = f"target_session_attrs=any {tls.options(instance, bound=True)}"
     for address in known.sources.get(known.nodeid, ()):
-        target = f"--dbname={upstream.conninfo(instance, known.master._replace(address=address))} {login}"
         try:
-            instance.run("psql", *PSQL, target, password=upstream.password(instance, known.master.term))
+            if files.read(success) != occasion:  # One success counts for a minute, or until a reload.
+                upstream.query(instance, known.master._replace(address=address), "", login)
+                files.write(success, occasion)
         except (PostgresError, OSError) as error:
             if tls.CANNOT_BIND.search(str(error)) or _UNVERIFIED.search(str(error)):
                 return str(error).split(" failed: ", 1)[-1]

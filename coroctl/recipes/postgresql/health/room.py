@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 _AMPLE_BYTES, _AMPLE_INODES = 5 << 30, 10_000
 
 
-def lack_for_copy(instance: Instance, needed: int, inodes: int = 0) -> str:
+def why_no_room(instance: Instance, needed: int, inodes: int = 0) -> str:
     """Return why a copy of so many bytes and files cannot fit beside the data, or ""."""
     disk, place = os.statvfs(instance.state), instance.data.parent
     if needed > (free := disk.f_bavail * disk.f_frsize) and not _may_compress(instance.state):

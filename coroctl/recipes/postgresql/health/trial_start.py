@@ -32,7 +32,8 @@ def _without_sockets(settings: dict[str, str]) -> str:
     return "listen_addresses has no local address"
 
 
-def _is_the_servers(path: Path) -> bool:
+def _is_kept_from_trial(path: Path) -> bool:
+    """Return True for what the trial must not write to, which includes the directory of an extension such as pg_tde."""
     return path.name in ("base", "global", "postmaster.pid") or (path.name.startswith("pg_") and path.is_dir())
 
 
@@ -40,7 +41,7 @@ def _try(instance: Instance) -> str:
     with tempfile.TemporaryDirectory(prefix="trial-", dir=instance.runtime) as name:
         folder = Path(name)
         for path in instance.data.iterdir():  # postgresql.auto.conf, and the files that settings name by relative paths
-            if not _is_the_servers(path):
+            if not _is_kept_from_trial(path):
                 (folder / path.name).symlink_to(path)
         (folder / "global").mkdir()
         shutil.copy(instance.data / "global/pg_control", folder / "global")
