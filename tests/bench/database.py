@@ -62,7 +62,7 @@ class Side(NamedTuple):
 class Fault(NamedTuple):
     name: str
     strike: Callable[[Lab, str, Side], None]
-    aim: float | None = None
+    aim: float = 1.0
 
 
 @dataclass
@@ -83,6 +83,7 @@ def _configure_ours(lab: Lab, wal_mb: int) -> None:
 
 def _configure_patroni(lab: Lab, wal_mb: int) -> None:
     """Patroni's rewind depends on wal_keep_size, so it gets enough of that. If a rewind fails, it may copy."""
+    _use_local_etcd(lab)
     backups.install_script(lab)
     first = lab.names[0]
     settings = {**backups.SETTINGS, **busy_database.settings(wal_mb), "wal_keep_size": f"{wal_mb * 5 // 4 + 512}MB"}
@@ -99,6 +100,18 @@ def _configure_patroni(lab: Lab, wal_mb: int) -> None:
         scope = backups.sql(lab, first, "SHOW cluster_name")
         lab.run(first, *_PATRONICTL, "restart", scope, f"--role={role}", "--force", timeout_s=180)
         set_ups.PATRONI.is_whole(lab)
+
+
+def _use_local_etcd(lab: Lab) -> None:
+    """Patroni would choose a member at random, and wait for it if that is on the failed node."""
+    for node in lab.plan.nodes:
+        edit = f"s/^  hosts: .*/  hosts: {node.addresses[0]}:2479\\n  use_proxies: true/"
+        lab.run(node.name, "sed", "-i", edit, "/etc/coroctl-patroni/patroni.yml")
+    replicas_first = sorted(lab.names, key=lambda name: backups.sql(lab, name, "SELECT pg_is_in_recovery()") == "f")
+    for verb, names in (("stop", replicas_first), ("start", reversed(replicas_first))):
+        for name in names:
+            lab.run(name, "systemctl", verb, "coroctl-patroni", timeout_s=180)
+    set_ups.PATRONI.is_whole(lab)
 
 
 def _prepare_patroni(lab: Lab, primary: str) -> None:
@@ -134,7 +147,7 @@ SIDES = (
     Side("coroctl", set_ups.POSTGRESQL, "postgresql/*/main", _configure_ours, _promote),
     Side("Patroni", set_ups.PATRONI, "coroctl-patroni/data", _configure_patroni, _switch_patroni, _prepare_patroni),
 )
-SWITCHOVER = Fault("switchover", lambda lab, old, side: side.switch_over(lab, old), 1.0)
+SWITCHOVER = Fault("switchover", lambda lab, old, side: side.switch_over(lab, old))
 HANG = Fault("primary hangs", lambda lab, old, _: processes.send(_server(lab, old), signal.SIGSTOP))
 FAULTS = (
     Fault("power cut", lambda lab, old, _: lab.kill(old), 0.25),
@@ -235,7 +248,16 @@ def table(rounds: int = 1, wal_mb: int = WAL_MB, only: str = "") -> list[tuple[s
         raise LabError(f"no row contains {only!r}: {'; '.join(fault.name for fault in FAULTS)}")
     _check_disk(_ROOM_PER_WAL * wal_mb + 4096)
     sides = [measure(side, faults, rounds, wal_mb) for side in SIDES]
-    return [row(fault, *([one for one in side if one.fault is fault] for side in sides)) for fault in faults]
+    rows = [row(fault, *([one for one in side if one.fault is fault] for side in sides)) for fault in faults]
+    if why := failure(*sides):
+        raise LabError("\n".join((why, *(f"| {' | '.join(one)} |" for one in (HEAD, *rows)))))
+    return rows
+
+
+def failure(ours: list[Round], theirs: list[Round]) -> str:
+    if any(one.lost for one in ours):
+        return "coroctl has LOST acknowledged rows"
+    return "a round has failed" if any(one.copied is None for one in (*ours, *theirs)) else ""
 
 
 def _check_disk(needed_mb: int) -> None:
@@ -262,9 +284,7 @@ def row(fault: Fault, *sides: list[Round]) -> tuple[str, ...]:
     """The last two cells have coroctl's results, and then Patroni's."""
     ours, theirs = ([one.downtime_s for one in side] for side in sides)
     ratio = None if None in (*ours, *theirs) else round(median(ours) / median(theirs), 2)
-    target = f"≤ {fault.aim:.2f}" if fault.aim else ""
-    if fault.aim and ratio and ratio > fault.aim:
-        target += " (**missed**)"
+    target = f"≤ {fault.aim:.2f}" + (" (**missed**)" if ratio and ratio > fault.aim else "")
     lost = "; ".join(_cell([one.lost for one in side]) for side in sides)
     copied = "; ".join(_cell([one.copied for one in side]) for side in sides)
     return (

@@ -38,6 +38,13 @@ def test_the_database_marks_a_missed_aim_and_what_a_failed_round_has_not_measure
     assert database.row(power_cut, [ours], [database.Round(power_cut, 0)])[3] == "**unknown**"
 
 
+def test_a_lost_row_or_an_incomplete_round_fails_the_benchmark():
+    good, lossy = (database.Round(database.HANG, 0, 6, lost, "none") for lost in (0, 1))
+    assert not database.failure([good], [good])
+    assert "LOST" in database.failure([good, lossy], [good])
+    assert database.failure([good], [database.Round(database.HANG, 0, 6, 0)]) == "a round has failed"
+
+
 @pytest.mark.parametrize(
     ("words", "said"), [(["failovers"], "there are contenders, "), (["--rounds", "0"], "positive")]
 )

@@ -55,7 +55,8 @@ def are_legitimate(copies: dict[str, str], failures: int) -> bool:
     One failure never justifies a copy. A second one can interrupt a rewind or a promotion, and then it does. Missing
     WAL is no excuse even then, except beside such a copy: a node that was copied has no earlier WAL for the others.
     """
-    return not copies or (failures > 1 and not all(_LACKS_WAL in reason for reason in copies.values()))
+    lack_wal = [_LACKS_WAL in reason for reason in copies.values() if reason]
+    return not copies or (failures > 1 and not (lack_wal and all(lack_wal)))
 
 
 def _is_postgres(pid: int) -> bool:

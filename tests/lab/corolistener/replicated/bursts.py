@@ -25,6 +25,8 @@ _PREPARE = """\
 SET synchronous_commit = local;
 CREATE TABLE IF NOT EXISTS ballast (filler character(1000))"""
 _STEPS = 12
+_PSQL = ("runuser", "-u", "postgres", "--", "psql", "-XqAt", "--set=ON_ERROR_STOP=1", "lab")
+_DISCONNECTED = 2
 
 
 def write(lab: Lab, master: str) -> list[int]:
@@ -33,6 +35,6 @@ def write(lab: Lab, master: str) -> list[int]:
     Return the megabytes between the redo location and the record of the checkpoints that were seen meanwhile.
     """
     commands = (f"--command={one}" for one in (_PREPARE, *[_STEP] * _STEPS))
-    done = lab.ask(master, "runuser", "-u", "postgres", "--", "psql", "-XqAt", "lab", *commands, timeout_s=180)
-    print(done.stderr if done.returncode else "", end="")
+    done = lab.ask(master, *_PSQL, *commands, timeout_s=180)
+    assert done.returncode in (0, _DISCONNECTED) or "read-only transaction" in done.stderr, done.stderr
     return list(map(int, done.stdout.split()))

@@ -75,10 +75,14 @@ def strike(database: Database, schedule: Sequence[Callable[[Database], None]], *
     """Half of the faults hit a cluster that has not yet recovered from the one before.
 
     A `busy` database gets a burst of WAL before every third fault, and after each failover, before the repair.
+    At least one of its failovers begins and ends with a healthy cluster, so that nothing excuses a restart or a copy.
     """
+    owes_failover = busy
     database.wait_all_follow()
     for number, fault in enumerate(schedule, start=1):
         print(f"{time.strftime('%X')} {number}: {fault.__name__}, master {database.master}", flush=True)
+        if owes_failover and fault is faults.power_of_the_master:
+            database.wait_all_follow()
         if busy and number % 3 == 1:
             database.burst(database.master)
         failovers = len(database.downtimes_s)
@@ -89,9 +93,9 @@ def strike(database: Database, schedule: Sequence[Callable[[Database], None]], *
             database.wait_commits()
             database.burst(database.master)
         database.repair()
-        is_first = is_ordinary_failover and not failovers  # Its copies are judged without the excuse of a second fault.
-        if number == len(schedule) or (busy and is_first) or database.random.random() < 0.5:
+        if number == len(schedule) or (owes_failover and is_ordinary_failover) or database.random.random() < 0.5:
             database.wait_all_follow()
+        owes_failover &= not is_ordinary_failover
         for name in database.hosts:  # the lab's disks are in memory
             database.lab.run(name, "sh", "-c", f"rm -rf /{DATA}.replaced-*")
     rows = database.writers.rows
@@ -169,6 +173,8 @@ def test_no_commit_is_lost_in_random_faults_and_a_backup_rolls_forward(lab: Lab,
         must_have_every_commit(database, application, database.master, backups.PORT)
     print(f"megabytes between a checkpoint's redo location and its record: {sorted(set(database.checkpoint_spans_mb))}")
     assert max(database.checkpoint_spans_mb) > bursts.KEPT_MB
+    assert database.promotions_in_place
+    assert database.single_failures
 
 
 def test_only_a_second_failure_justifies_a_copy_and_missing_wal_does_not() -> None:
@@ -176,6 +182,7 @@ def test_only_a_second_failure_justifies_a_copy_and_missing_wal_does_not() -> No
     behind = {"node3": "the master no longer has the WAL that this node needs"}
     assert not are_legitimate(interrupted, 1)
     assert not are_legitimate(behind, 2)
+    assert not are_legitimate(behind | {"node1": ""}, 2)
     assert are_legitimate(interrupted | behind, 2)
 
 
