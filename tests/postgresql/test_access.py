@@ -165,6 +165,12 @@ def test_a_copy_and_a_rewind_verify_the_named_authority(fresh):
     assert {"sslmode=verify-ca", "channel_binding=require"} <= set(receiver(new).split())
     assert old.findings() == {}
     assert "certificate verify failed" in new.findings()["locked-out"]
+    for node in pair:
+        (file := tls.authority(node.instance)).chmod(0)
+        found, why = node.findings(), f"{node.instance.user} cannot read {file}"
+        assert found.pop("would-not-rejoin") == why
+        assert found == ({} if node is old else {"locked-out": f"a new login at node1 fails: {why}"})
+        file.chmod(0o644)
     old.sql("CHECKPOINT")
     old.insert(2)
     new.position(2)

@@ -96,6 +96,7 @@ def conninfo(instance: Instance, master: Master) -> str:
 
 def query(instance: Instance, master: Master, question: str, login: str = "") -> str:
     """Log in at the master, and return the rows. A unit uses `Source.query`, which a change of the master ends."""
+    tls.check_authority(instance)
     target = f"--dbname={conninfo(instance, master)} {server.SESSION} {server.AS_WAL_SENDER} {login}"
     return instance.run("psql", *PSQL, target, given=question, password=password(instance, master.term))
 

@@ -34,6 +34,12 @@ def authority(instance: Instance) -> Path:
     return instance.secret.with_name("postgresql-ca.crt")
 
 
+def check_authority(instance: Instance) -> None:
+    """Raise PostgresError if the file is there but unreadable. libpq would give random bytes as the reason."""
+    if os.path.lexists(file := authority(instance)) and not os.access(file, os.R_OK):
+        raise PostgresError(f"{instance.user} cannot read {file}")
+
+
 def options(instance: Instance, *, bound: bool) -> str:
     """Return libpq's options. They name the files even if those are missing, or libpq would look in ~/.postgresql."""
     file = authority(instance)
@@ -44,6 +50,7 @@ def options(instance: Instance, *, bound: bool) -> str:
 
 def negotiate(instance: Instance, master: Master, ask: Callable[[str], str]) -> str:
     """Return what `ask` returns with the best options that the master allows, and keep to those from now on."""
+    check_authority(instance)
     mark = binding_mark(instance, master)
     try:
         answer = ask(options(instance, bound=True))

@@ -146,6 +146,10 @@ def _rejoining(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[Fi
         yield Kind.WOULD_NOT_REJOIN, f"max_wal_senders is {senders}: raise it to {needed + len(known.replicas)}"
     if facts.keeps_too_little and facts.settings.get("max_slot_wal_keep_size", "-1") == "-1":
         yield Kind.WOULD_NOT_REJOIN, "pg_wal has no room to keep WAL for a rewind: add space, or lower max_wal_size"
+    try:
+        tls.check_authority(instance)
+    except PostgresError as error:
+        yield Kind.WOULD_NOT_REJOIN, str(error)
     scan = data_scan.advance(instance)
     yield from ((Kind.WOULD_NOT_REJOIN, text) for text in data_scan.obstacles(instance, scan))
     if why := room.why_no_room(instance, sum(scan.sizes), scan.entries):
