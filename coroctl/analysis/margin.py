@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 _FOLLOWS: Final = (ReplicaHealth.FOLLOWING, ReplicaHealth.PRIMARY)
 CANNOT_SERVE: Final = frozenset(
     {"NOT_READY", "UNCHECKED", "BAD_UNIT", "STILL_MOUNTED", "REPLICA_ENVIRONMENT", "DRILL_FAILED"}
-    | {"WOULD_NOT_START", "UNINSPECTED", "LOCKED_OUT", "VOTE_DISK"}
+    | {"WOULD_NOT_START", "UNINSPECTED", "LOCKED_OUT", "WOULD_LOCK_OUT", "VOTE_DISK"}
 )
 """The warnings of a node that may be elected, and would probably not serve."""
 DOUBTS: Final = frozenset({"DIFFERS", "NO_TCP"})

@@ -100,6 +100,7 @@ def test_only_the_nodes_are_admitted(pair):
     rules(standby).chmod(0o440)
     report(pair, f"{BOTH} 3=127.0.38.3", "1 2 3")
     assert "from node 3 (127.0.38.3)" in standby.findings()["locked-out"]
+    assert "from node 3 (127.0.38.3)" in standby.findings()["would-lock-out"]
     assert "read-only" in standby.findings()["unsupported"]
     report(pair, "1=127.0.38.1 2=127.0.38.2")
     wait_finding(standby, "locked-out", "pg_hba.conf rejects")

@@ -48,12 +48,31 @@ def test_files_that_would_not_start_are_found_without_a_reload(pair):
     harmless = with_line(standby, "postgresql.conf", "shared_preload_libraries = pg_stat_statements")
     assert harmless == {
         "settings-differ": "shared_preload_libraries",
-        "needs-restart": "a restart changes shared_preload_libraries",
+        "needs-restart": "a restart is pending for shared_preload_libraries",
     }
     assert with_line(master, "pg_hba.conf", "hostssl all all ::1/128 md5") == {}
     (standby.folder / "pg_hba.conf").chmod(0)
     assert "cannot read" in standby.findings()["would-not-start"]
     standby.wait_following(master, 1)
+
+
+@slow
+def test_a_standby_names_the_typo_that_keeps_it_from_a_new_master(nodes):
+    old, new, standby = nodes
+    standby.configure("work_mem = invalid")
+    reloadable = standby.instance.config_file.read_text()
+    standby.configure("work_mme = 8MB")
+    old.promote(2)
+    for node in (new, standby):  # The same address needs no reload.
+        node.wait_following(old, 2)
+    old.stop()
+    new.promote(3)
+    standby.learn(new, 3)
+    line = len(reloadable.splitlines()) + 1
+    standby.wait_status(1, f"in {standby.instance.config_file}, line {line}: fix that")
+    assert "following node2" not in standby.log()
+    standby.instance.config_file.write_text(reloadable)
+    standby.wait_following(new, 3)
 
 
 @slow
@@ -80,6 +99,7 @@ def test_a_login_that_would_fail_is_found_while_the_standby_still_streams(pair):
     assert "lacks the lines" in master.findings()["locked-out"]
     master.sql("SELECT pg_reload_conf()")
     until(lambda: "no pg_hba.conf entry" in standby.findings().get("locked-out", ""), WAIT_S, "the finding")
+    assert "would-lock-out" not in standby.findings()
     master.insert(2)
 
 

@@ -111,7 +111,7 @@ ROWS = (
         " the alarm ends when the node passes"),
     Row("failover.still-mounted", LAST_SPARE, "the service's disk is not released[: {detail}]", STILL_MOUNTED),
     Row("failover.replica-not-following", LAST_SPARE, "the replica does not follow the master[: {detail}]",
-        "check the journal of the standby service, and run the replica_position program with the argument status"),
+        "check the journal of the standby service there; with PostgreSQL, also run coroctl postgresql status"),
     Row("failover.replica-no-copy", LAST_SPARE, "the node has no usable copy of the data[: {detail}]",
         "the alarm ends when the rewind or copy is done; if none is running, check the journal of the standby service"),
     Row("failover.replica-position", LAST_SPARE, "the position of the replica is unknown[: {detail}]",

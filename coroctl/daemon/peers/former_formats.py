@@ -32,7 +32,7 @@ CODES_SINCE_6 = frozenset({"OLD_RELEASE", "NOT_ACCEPTED", "GATE_CLOSED", "LONE_C
 """Earlier releases have no sentence for these, and show the text as it is."""
 WARNINGS_SINCE_6 = frozenset({
     "WAS_UNREACHABLE", "VOTE_DISK", "NO_TCP", "DIFFERS", "UNCOMPARED", "EDIT_OVERWRITTEN", "WOULD_NOT_REJOIN",
-    "LOW_SPACE", "NEEDS_RESTART", "NO_ROOM_FOR_COPY",
+    "LOW_SPACE", "NEEDS_RESTART", "NO_ROOM_FOR_COPY", "WOULD_LOCK_OUT",
 })  # fmt: skip
 """These are left out, since earlier releases take an unknown code as critical."""
 

@@ -83,7 +83,7 @@ def run_checks(
         risks_quorum=votes.quorum_at_risk(subject),
         difference=looked_up.draft.lines if plan.verb in WHOLE and not setting_checks.is_same_file(subject) else (),
         removes_this_node=plan.after.member(ctx.instance.node) is None,
-        downtime_s=looked_up.prediction.downtime_s if forecast.loses and forecast.gains else None,
+        downtime_s=_downtime_s(subject),
     )
 
 
@@ -227,12 +227,18 @@ def _address(subject: Subject) -> str:
     return f"{moves} {_when(subject)}{_downtime(subject)}"
 
 
+def _downtime_s(subject: Subject) -> float | None:
+    loses, gains = subject.forecast.loses, subject.forecast.gains
+    is_known = loses and gains and subject.warnings(gains).keys().isdisjoint(replica_checks.SLOW_START)
+    return subject.looked_up.prediction.downtime_s if is_known else None
+
+
 def _downtime(subject: Subject) -> str:
     """Describe how long clients wait. No time is assumed for the start of a database."""
     prediction, is_database = subject.looked_up.prediction, subject.ctx.files.settings.replica_sync is not None
-    if prediction.downtime_s is None or (is_database and not prediction.is_timed):
+    if (downtime_s := _downtime_s(subject)) is None or (is_database and not prediction.is_timed):
         return "; the downtime lasts until the service has started there"
-    text = f", with {roughly(prediction.downtime_s)} of downtime"
+    text = f", with {roughly(downtime_s)} of downtime"
     is_assumed = subject.facts.mastership.service and not prediction.is_timed
     return f"{text} if the service is quick (not measured yet)" if is_assumed else text
 

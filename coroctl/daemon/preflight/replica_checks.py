@@ -21,6 +21,9 @@ if TYPE_CHECKING:
     from coroctl.decision.state import StepContext
     from coroctl.model import NodeId
 
+SLOW_START = ("NEEDS_RESTART", "REPLAY_LAGS")
+"""With these findings, earlier switchovers do not tell how long a promotion takes."""
+
 
 def lag(subject: Subject) -> Iterator[Check]:
     """Check that the replica of the preferred node has caught up (R6). If not, the forecast names another master."""
@@ -46,18 +49,20 @@ def lag(subject: Subject) -> Iterator[Check]:
 
 
 def findings(subject: Subject) -> Iterator[Check]:
-    """Check that a switchover does not stop a working database for one that would not start, or cut its archive."""
+    """Check that a switchover does not stop a working database for one that would not serve, or cut its archive."""
     loses = master_of(subject.ctx)
     gains = subject.node if subject.plan.verb is ChangeKind.PROMOTE else subject.forecast.gains
     if loses is None or gains is None or gains == loses:
         return
-    for name, node, verdicts in (
-        ("database", gains, {"WOULD_NOT_START": Verdict.FAIL, "SETTINGS_DIFFER": Verdict.WARN}),
-        ("archive", loses, {"ARCHIVE_BACKLOG": Verdict.FAIL, "ARCHIVE_STALLED": Verdict.WARN}),
+    for name, node, failures, doubts in (
+        ("database", gains, ("WOULD_NOT_START", "WOULD_LOCK_OUT"), (*SLOW_START, "SETTINGS_DIFFER")),
+        ("archive", loses, ("ARCHIVE_BACKLOG",), ("ARCHIVE_STALLED",)),
+        ("rejoin", loses, (), ("WOULD_NOT_START", "WOULD_NOT_REJOIN")),
     ):
         warnings = subject.warnings(node)
-        if code := next((one for one in verdicts if one in warnings), ""):
-            yield Check(name, verdicts[code], f"{subject.label(node)}: {reported(code, warnings[code])}")
+        if codes := [code for code in (*failures, *doubts) if code in warnings]:
+            text = "; ".join(reported(code, warnings[code]) for code in codes)
+            yield Check(name, Verdict.FAIL if codes[0] in failures else Verdict.WARN, f"{subject.label(node)}: {text}")
 
 
 def _problem(subject: Subject, node: NodeId) -> tuple[str, bool]:

@@ -45,7 +45,7 @@ def of_the_server(instance: Instance, running: Running) -> str:
     if why := of_alter_system(instance):
         return why
     if running.outdated:
-        return f"a restart changes {', '.join(running.outdated)}"
+        return f"a restart is pending for {', '.join(running.outdated)}"
     if not Path(f"/proc/{pid}/exe").samefile(instance.programs / "postgres"):
         return "PostgreSQL was upgraded after the server's start"
     for host in server.items(running.listen_addresses):

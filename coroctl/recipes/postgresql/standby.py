@@ -180,6 +180,8 @@ class Standby:
 
     def _follow(self, source: Source, nodeid: int) -> str:
         """Stream from the master, after a rewind if that is needed. Return why a new copy is needed instead, or ""."""
+        if typo := upstream.why_cannot_turn_to(self._instance, source.master):
+            raise PostgresError(f"{typo}: fix that, so that PostgreSQL can follow {source.master.name}")
         tip = self._tip = self._tip or wal.tip(self._instance)
         system = self._instance.control_data()["Database system identifier"]
         theirs = source.describe()

@@ -25,6 +25,13 @@ if TYPE_CHECKING:
 
 ROLE = "coroctl_replication"
 _RECEIVER_ENDS_S = 5
+_REJECTED_FILES = """\
+SET statement_timeout = '1s'; -- A failed master's lock on a catalog lasts until this standby follows.
+SELECT split_part(current_setting('primary_conninfo'), ' ', 1),
+    concat(error, ' in ' || sourcefile, ', line ' || sourceline)
+FROM pg_file_settings WHERE error IS NOT NULL AND NOT EXISTS (SELECT FROM pg_file_settings WHERE applied) LIMIT 1
+"""
+"""After a syntax error or an unknown name, a reload applies nothing. An invalid value is merely skipped."""
 
 
 def locked(instance: Instance) -> AbstractContextManager[int]:
@@ -104,6 +111,15 @@ def query(instance: Instance, master: Master, question: str, login: str = "") ->
 def is_outdated(instance: Instance, master: Master) -> bool:
     """Return True if the walreceiver was given other options than a new connection would get."""
     return conninfo(instance, master).replace("'", "''") not in files.read(instance.runtime / "upstream.conf")
+
+
+def why_cannot_turn_to(instance: Instance, master: Master) -> str:
+    """Return the error in the settings that would keep the server from learning the master's address, or ""."""
+    if server.pid_file(instance).status == "ready":
+        with suppress(PostgresError):  # In doubt, the standby tries to follow.
+            host, _, error = server.query(instance, _REJECTED_FILES).partition("|")
+            return "" if host == f"host={master.address}" else error
+    return ""
 
 
 def connect(instance: Instance, master: Master, name: str) -> None:

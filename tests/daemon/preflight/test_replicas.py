@@ -173,6 +173,23 @@ def test_every_switchover_heeds_the_findings_of_both_databases(verb: ChangeKind,
     assert check(found, "archive")[0] is check(found, "database")[0] is Verdict.WARN
 
 
+def test_only_a_new_master_that_would_lock_out_its_standbys_is_refused() -> None:
+    found = preflight(HEALTHY, ChangeKind.PROMOTE, 2, following(0), at=3, alarms={2: [("WOULD_LOCK_OUT", "its CA")]})
+    assert "its CA" in refusal(found, ())
+    assert refusal(found, ("database",)) == ""
+    alarms = dict.fromkeys((1, 2), (("LOCKED_OUT", "the master's CA"),))
+    assert refusal(preflight(HEALTHY, ChangeKind.PROMOTE, 2, following(0), at=3, alarms=alarms), ()) == ""
+
+
+@pytest.mark.parametrize("code", ["NEEDS_RESTART", "REPLAY_LAGS"])
+def test_a_slow_promotion_has_a_warning_instead_of_a_downtime(code) -> None:
+    alarms = {1: [(code, "harmless"), ("WOULD_NOT_REJOIN", "a file")]}
+    assert preflight(HEALTHY, ChangeKind.PROMOTE, 2, following(0), at=3, alarms=alarms).downtime_s is not None
+    found = preflight(HEALTHY, ChangeKind.PROMOTE, 2, following(0), at=3, alarms={**alarms, 2: [(code, "why")]})
+    assert check(found, "database")[0] is check(found, "rejoin")[0] is Verdict.WARN
+    assert (refusal(found, ()), found.downtime_s) == ("", None)
+
+
 def test_a_node_that_would_not_start_is_no_successor() -> None:
     found = preflight(
         HEALTHY,

@@ -24,6 +24,7 @@ LASTING_S: dict[str, float] = {
     Kind.SETTINGS_DIFFER: 60,  # An operator edits one node after the other.
     Kind.NEEDS_RESTART: 60,
     Kind.LOCKED_OUT: EVERY_S,  # The master repairs the role by itself, or it is just stopping.
+    Kind.WOULD_LOCK_OUT: EVERY_S,
     Kind.UNINSPECTED: EVERY_S,  # The node, or the master, is busy for a moment.
 }
 """For how long a finding must last before it is reported."""

@@ -25,6 +25,8 @@ class Kind(StrEnum):
     WOULD_NOT_START = "would-not-start"
     UNINSPECTED = "uninspected"
     LOCKED_OUT = "locked-out"
+    WOULD_LOCK_OUT = "would-lock-out"
+    """Accompanies LOCKED_OUT on a standby if the others could not log in there. Only this bars a switchover."""
     UNSAFE_COMMITS = "unsafe-commits"
     WOULD_NOT_REJOIN = "would-not-rejoin"
     LOW_SPACE = "low-space"
@@ -126,7 +128,8 @@ def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
     elif not known.is_master:
         yield from list(_prepared_transactions(instance)) or _due_restart(instance, facts)
     yield from ((Kind.WOULD_NOT_START, error) for error in facts.hba_errors)
-    yield from _logins(instance, facts, known)
+    yield from (incoming := list(_logins(instance, facts, known)))
+    yield from ((Kind.WOULD_LOCK_OUT, why) for kind, why in incoming if kind is Kind.LOCKED_OUT and not known.is_master)
     yield from ((Kind.UNSAFE_COMMITS, text) for text in _unsafe_commits(facts, known))
     yield from ((Kind.UNSUPPORTED, text) for text in _unsupported(instance, facts, known))
     for former in sorted(instance.data.parent.glob(f"{instance.data.name}.replaced-*")):
