@@ -241,3 +241,20 @@ def test_wal_that_is_lost_during_a_rewind_is_not_waited_for(pair):
     old.wait_following(new, 2)
     assert "a rewind is not possible: the master no longer has the WAL from" in old.log()
     old.must_have(1)
+
+
+@slow
+def test_a_frozen_standby_beyond_the_limit_does_not_hold_up_the_checkpoints(fresh):
+    master, frozen = start(fresh[:2], "max_slot_wal_keep_size = 32MB", "max_wal_size = 1GB", "wal_sender_timeout = 0")
+    frozen.signal_all(signal.SIGSTOP)
+    write(master, 60)
+    sent = []
+
+    def socket_is_full():
+        write(master, 1)  # This wakes the sender, which fills what room is left.
+        sent.append(master.sql("SELECT max(sent_lsn) FROM pg_stat_replication"))
+        return sent[-3:] == sent[-1:] * 3
+
+    until(socket_is_full, WAIT_S, "the WAL sender to stall", every_s=0.5)
+    master.sql("CHECKPOINT")
+    assert master.sql("SELECT count(*) FROM pg_replication_slots WHERE active") == "0"

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import os
 import shutil
+import threading
 import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
@@ -23,7 +24,12 @@ if TYPE_CHECKING:
 
 ADJUSTED = frozenset({"wal_keep_size", "max_slot_wal_keep_size", "wal_receiver_create_temp_slot"})
 _SETTINGS = ("wal_keep_size", "max_slot_wal_keep_size", "max_wal_size")
-_IDLE_S = 60
+_IDLE_S, _STUCK_S = 60, 10
+_END_STUCK_SENDERS = """\
+SELECT pg_terminate_backend(pid) FROM pg_replication_slots JOIN pg_stat_activity ON pid = active_pid
+WHERE wait_event = 'ClientWrite'
+    AND EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'checkpointer' AND wait_event = 'ReplicationSlotDrop')
+"""
 _CAUGHT_UP = """\
 SELECT string_agg(application_name, ' ') FROM pg_stat_replication WHERE state = 'streaming'
     AND pg_current_wal_lsn() - flush_lsn < pg_size_bytes(current_setting('max_wal_size')) / 4
@@ -38,6 +44,7 @@ class Retention:
         self._seen: object = None
         self._next_segment: Path | None = None
         self._slots: set[Path] = set()
+        threading.Thread(target=_end_stuck_senders, args=(instance,), daemon=True).start()
 
     def has_lost_standby(self) -> bool:
         """Return True once if a slot has ended on this primary. That is cheap to ask, and makes `tend` due."""
@@ -70,6 +77,18 @@ def default_limit(usable: int, total: int, max_wal_size: int) -> int:
     half = max(0, usable - (room.reserve(total << 20) >> 20) - max_wal_size) // 2
     dropped_bits = max(0, half.bit_length() - 3)
     return half >> dropped_bits << dropped_bits
+
+
+def _end_stuck_senders(instance: Instance) -> None:
+    """Keep ending the WAL senders that a checkpoint waits for. The unit's main thread may be waiting for it, too.
+
+    A checkpoint signals the owner of a slot beyond the limit only once, and its error message blocks on a full socket.
+    """
+    while True:
+        time.sleep(_STUCK_S)
+        with suppress(PostgresError, OSError):
+            if any(instance.data.glob("pg_replslot/*")):
+                server.query(instance, _END_STUCK_SENDERS)
 
 
 def _have_caught_up(known: Cluster, ask_master: Callable[[str], str]) -> bool:

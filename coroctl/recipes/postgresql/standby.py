@@ -200,6 +200,7 @@ class Standby:
                 rewinding.rewind(source, self._postmaster, tip, theirs.kept)
             except rewinding.CannotRewind as error:
                 return f"a rewind is not possible: {error}"
+            retention.use_slot(self._instance, wanted=self._gets_slot)
         else:
             self._adopt_history(tip, theirs.lineage)
         self._tip = None
