@@ -53,7 +53,7 @@ def test_forgotten_commits_are_kept_until_an_operator_gives_them_up(pair):
 
 
 @slow
-def test_a_term_and_a_timeline_that_are_used_again_do_not_hide_the_commits(pair):
+def test_a_term_and_a_timeline_that_are_used_again_do_not_hide_the_commits(pair, capsys):
     good, stale = pair
     good.stop()
     stale.stop()
@@ -69,6 +69,8 @@ def test_a_term_and_a_timeline_that_are_used_again_do_not_hide_the_commits(pair)
     good.wait_status(0)
     must_be_held(good, stale, 2, 1, 2)
 
+    good.ask("rebuild", "--dry-run")
+    assert "gives up the commits that only this node has: it committed alone in term 2" in capsys.readouterr().out
     good.ask("rebuild")
     good.wait_following(stale, 2)
     assert (good.numbers(), len(good.set_aside()), lone_commits.read(good.instance)) == ([1], 1, None)

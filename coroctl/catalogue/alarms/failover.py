@@ -93,7 +93,7 @@ ROWS = (
         explains="failover.too-few-copies failover.no-successor", action="accept-single-copy",
         command="accept-single-copy", on=ANY_NODE),
     Row("manager.commits-wait/held", CRITICAL,
-        "writes are waiting: the copy on {nodes:nodes} does not follow {node:node}, so as not to lose commits",
+        "writes are waiting: {nodes:nodes} may have commits that {node:node} lacks",
         "decide which copy to keep: see Forgotten commits in coroctl help postgresql",
         explains="failover.too-few-copies failover.no-successor", on=ANY_NODE),
     Row("master.overdue", IMPAIRED, "{work}: not finished after {limit:int} s",

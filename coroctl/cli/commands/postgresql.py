@@ -186,10 +186,12 @@ def _rebuild(instance: Instance, *, dry_run: bool) -> int:
     instance.enter()
     if cluster.read(instance).is_master:
         raise PostgresError("this node is the master, and only a standby can be rebuilt")
+    if held := report.why_held(instance):
+        print(f"Warning: a rebuild gives up the commits that only this node has: {plain(held)}.")
     if dry_run:
         print(plain(rebuild.preview(instance)), "Nothing was changed.")
         return 0
-    if report.is_held(instance):
+    if held:
         upstream.return_to_masters_term(instance)
     files.write(rebuild.request(instance), "")
     print("The standby service will copy the master's database. `coroctl postgresql status` shows its state.")

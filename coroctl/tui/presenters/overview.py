@@ -213,6 +213,8 @@ def _details(node: Node, view: View, can_fail_over: bool) -> str:
 
 
 def readiness(standby: Node, snapshot: Snapshot, can_fail_over: bool) -> str:
+    if "LONE_COMMITS" in warnings_of(snapshot, standby):
+        return "data has diverged"
     if snapshot.mastership is not None and snapshot.mastership.switchover_waits_for == standby.nodeid:
         return "master once caught up"
     if not is_ready(snapshot, standby):
