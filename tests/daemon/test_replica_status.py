@@ -136,6 +136,6 @@ def test_a_held_copy_is_critical_on_other_nodes_and_no_alarm_advises_a_single_co
     assert readiness(shown.node(3), shown, can_fail_over=False) == "data has diverged"
     found = {one.code: one for one in alarms(shown, 0)}
     assert found["database.lone-commits"].severity.value == "critical"
-    assert found["database.lone-commits"].text.endswith("acknowledged commits: why")
+    assert found["database.lone-commits"].text.endswith("commits may exist only in its copy: why")
     assert found["manager.commits-wait"].todo.startswith("decide which copy to keep")
     assert not [one for one in found.values() if "accept-single-copy" in one.todo]
