@@ -12,7 +12,8 @@ from contextlib import suppress
 import pytest
 
 from coroctl.lab.host.run import until
-from coroctl.recipes.postgresql import rebuild, timelines, upstream, wal
+from coroctl.recipes.postgresql import timelines, upstream, wal
+from coroctl.recipes.postgresql.following import rebuild
 from tests.postgresql.nodes import WAIT_S, Node, as_user
 from tests.safety import SafetyViolation, must_hold
 

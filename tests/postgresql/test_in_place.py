@@ -16,9 +16,10 @@ from coroctl.daemon.service import server_handover
 from coroctl.lab.host import processes
 from coroctl.lab.host.run import until
 from coroctl.recipes import postgresql_replicated
-from coroctl.recipes.postgresql import restart_reasons, server, timelines, wal
+from coroctl.recipes.postgresql import server, timelines, wal
 from coroctl.recipes.postgresql.health import lasting_restarts
 from coroctl.recipes.postgresql.instance import Instance
+from coroctl.recipes.postgresql.promotion import restart_reasons
 from coroctl.recipes.postgresql_replicated import RECIPE
 from tests.postgresql.nodes import PROGRAMS, WAIT_S, Node
 from tests.postgresql.test_failover import FILL

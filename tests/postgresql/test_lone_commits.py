@@ -7,7 +7,8 @@ import shutil
 import pytest
 
 from coroctl.lab.host.run import until
-from coroctl.recipes.postgresql import lone_commits, rebuild, wal
+from coroctl.recipes.postgresql import lone_commits, wal
+from coroctl.recipes.postgresql.following import rebuild
 from tests.postgresql.nodes import WAIT_S, initdb
 
 pytestmark = pytest.mark.thorough

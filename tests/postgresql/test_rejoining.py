@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from coroctl.lab.host.run import until
-from coroctl.recipes.postgresql import configuration, files, own_files, upstream
+from coroctl.recipes.postgresql import configuration, files, upstream
+from coroctl.recipes.postgresql.following import own_files
 from coroctl.recipes.postgresql.health import data_scan, room
 from coroctl.recipes.postgresql.instance import Instance
 from tests.postgresql.nodes import WAIT_S, as_user

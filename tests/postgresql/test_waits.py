@@ -11,7 +11,8 @@ import pytest
 
 from coroctl.control.config_progress import SETTLE_S
 from coroctl.lab.host.run import until
-from coroctl.recipes.postgresql import readers, replay, server
+from coroctl.recipes.postgresql import replay, server
+from coroctl.recipes.postgresql.following import readers
 from tests.postgresql.nodes import PROGRAMS, WAIT_S, start_all
 from tests.postgresql.test_clients import client, sessions
 

@@ -180,7 +180,7 @@ def _confirm_archive(instance: Instance, args: argparse.Namespace) -> int:
 
 
 def _rebuild(instance: Instance, *, dry_run: bool) -> int:
-    from coroctl.recipes.postgresql import rebuild
+    from coroctl.recipes.postgresql.following import rebuild
     from coroctl.words import plain
 
     instance.enter()

@@ -2,5 +2,5 @@
 
 It implements the contract of docs/reference/replica-program.md with PostgreSQL's own tools;
 docs/internals/postgresql-rules.md has the argument. It starts on the failover path, so it imports only the standard
-library and `coroctl.errors`.
+library and a few small modules of coroctl.
 """

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from coroctl.recipes.postgresql.cluster import Cluster
-    from coroctl.recipes.postgresql.source import Source
+    from coroctl.recipes.postgresql.following.source import Source
     from coroctl.recipes.postgresql.timelines import Tip
 
 _UNBOUNDED = 2**64 - 1

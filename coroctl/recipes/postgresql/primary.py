@@ -7,28 +7,19 @@ import socket
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import (
-    cluster,
-    files,
-    in_place,
-    orphan,
-    replay,
-    shutdown,
-    timelines,
-    upkeep,
-    upstream,
-    wal,
-)
+from coroctl.recipes.postgresql import cluster, files, replay, timelines, upstream, wal
+from coroctl.recipes.postgresql.access.replication_role import ReplicationRole
 from coroctl.recipes.postgresql.archiving import archive, probation
 from coroctl.recipes.postgresql.archiving.archive import Archive
 from coroctl.recipes.postgresql.cluster import Cluster, Watch
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
-from coroctl.recipes.postgresql.replication_role import ReplicationRole
+from coroctl.recipes.postgresql.promotion import in_place, orphan
 from coroctl.recipes.postgresql.restoring import offer
 from coroctl.recipes.postgresql.server import Server
+from coroctl.recipes.postgresql.serving import shutdown, upkeep
 
 if TYPE_CHECKING:
-    from coroctl.recipes.postgresql.orphan import Orphan
+    from coroctl.recipes.postgresql.promotion.orphan import Orphan
     from coroctl.recipes.postgresql.timelines import Tip
 
 _UPKEEP_AFTER_S = 0.5

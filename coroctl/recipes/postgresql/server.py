@@ -16,7 +16,7 @@ from coroctl.recipes.postgresql.instance import PSQL, Instance, NoConnection, Po
 
 if TYPE_CHECKING:
     from coroctl.recipes.postgresql.cluster import Watch
-    from coroctl.recipes.postgresql.orphan import Orphan
+    from coroctl.recipes.postgresql.promotion.orphan import Orphan
 
 SEE_LOG = "check `journalctl -u 'coroctl-postgresql*'`"
 EXITED = f"PostgreSQL has exited: {SEE_LOG}"

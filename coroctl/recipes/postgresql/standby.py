@@ -11,15 +11,9 @@ from coroctl.recipes.postgresql import (
     cluster,
     configuration,
     files,
-    in_place,
     lone_commits,
-    orphan,
-    own_files,
-    readers,
-    rebuild,
     report,
     retention,
-    rewinding,
     server,
     timelines,
     upstream,
@@ -28,10 +22,12 @@ from coroctl.recipes.postgresql import (
 from coroctl.recipes.postgresql.access.hba import Admission
 from coroctl.recipes.postgresql.archiving import archive_record
 from coroctl.recipes.postgresql.cluster import Cluster, Master, Superseded, Watch
+from coroctl.recipes.postgresql.following import own_files, readers, rebuild, rewinding
+from coroctl.recipes.postgresql.following.source import Description, Source
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
+from coroctl.recipes.postgresql.promotion import in_place, orphan
 from coroctl.recipes.postgresql.report import Doing, Note
 from coroctl.recipes.postgresql.server import Server
-from coroctl.recipes.postgresql.source import Description, Source
 from coroctl.recipes.postgresql.timelines import Way
 
 if TYPE_CHECKING:

@@ -15,7 +15,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.recipes.postgresql import files, own_files
+from coroctl.recipes.postgresql import files
+from coroctl.recipes.postgresql.following import own_files
 from coroctl.words import plain
 
 if TYPE_CHECKING:

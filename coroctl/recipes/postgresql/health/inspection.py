@@ -7,11 +7,12 @@ import os
 from enum import StrEnum
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from coroctl.recipes.postgresql import configuration, restart_reasons, retention, server, upstream
+from coroctl.recipes.postgresql import configuration, retention, server, upstream
 from coroctl.recipes.postgresql.access import tls
 from coroctl.recipes.postgresql.archiving import archive, archive_record, probation
 from coroctl.recipes.postgresql.health import data_scan, lasting_restarts, logins, room, trial_start
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
+from coroctl.recipes.postgresql.promotion import restart_reasons
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

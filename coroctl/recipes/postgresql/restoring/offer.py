@@ -8,8 +8,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import configuration, files, own_files, server, timelines, upstream, wal
+from coroctl.recipes.postgresql import configuration, files, server, timelines, upstream, wal
 from coroctl.recipes.postgresql.archiving import archive_record
+from coroctl.recipes.postgresql.following import own_files
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
 if TYPE_CHECKING:

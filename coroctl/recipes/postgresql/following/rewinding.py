@@ -11,16 +11,8 @@ import subprocess
 import time
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.recipes.postgresql import (
-    configuration,
-    files,
-    own_files,
-    readers,
-    retention,
-    server,
-    upstream,
-    wal,
-)
+from coroctl.recipes.postgresql import configuration, files, retention, server, upstream, wal
+from coroctl.recipes.postgresql.following import own_files, readers
 from coroctl.recipes.postgresql.instance import TOOL_ENVIRONMENT, Instance, PostgresError
 from coroctl.recipes.postgresql.replay import Progress
 from coroctl.recipes.postgresql.timelines import format_lsn, parse_lsn
@@ -29,9 +21,9 @@ from coroctl.words import size
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from coroctl.recipes.postgresql.following.source import Source
     from coroctl.recipes.postgresql.kept_wal import KeptWal
     from coroctl.recipes.postgresql.server import Server
-    from coroctl.recipes.postgresql.source import Source
     from coroctl.recipes.postgresql.timelines import Tip
 
 _POLL_S, _PAUSE_S = 0.1, 1.0

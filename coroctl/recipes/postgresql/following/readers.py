@@ -11,7 +11,7 @@ from coroctl.recipes.postgresql.instance import Instance, PostgresError
 from coroctl.words import plain
 
 if TYPE_CHECKING:
-    from coroctl.recipes.postgresql.source import Source
+    from coroctl.recipes.postgresql.following.source import Source
 
 _LOOK_S = 0.4
 _COMMITS_WAIT = """\

@@ -14,10 +14,11 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from coroctl import process_tree
-from coroctl.recipes.postgresql import cluster, configuration, files, orphan, restart_reasons, server, wal
+from coroctl.recipes.postgresql import cluster, configuration, files, server, wal
 from coroctl.recipes.postgresql.archiving import probation
 from coroctl.recipes.postgresql.health import trial_start
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
+from coroctl.recipes.postgresql.promotion import orphan, restart_reasons
 from coroctl.recipes.postgresql.restoring import offer
 from coroctl.recipes.postgresql.server import POLL_S
 from coroctl.words import plain
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from coroctl.recipes.postgresql.cluster import Cluster, Watch
-    from coroctl.recipes.postgresql.orphan import Orphan
+    from coroctl.recipes.postgresql.promotion.orphan import Orphan
     from coroctl.recipes.postgresql.server import Server
     from coroctl.recipes.postgresql.timelines import Tip
 

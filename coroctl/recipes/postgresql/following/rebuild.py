@@ -9,7 +9,8 @@ import shutil
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import cluster, files, lone_commits, own_files, upstream, wal
+from coroctl.recipes.postgresql import cluster, files, lone_commits, upstream, wal
+from coroctl.recipes.postgresql.following import own_files
 from coroctl.recipes.postgresql.health import room
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 from coroctl.words import size
@@ -17,8 +18,8 @@ from coroctl.words import size
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from coroctl.recipes.postgresql.following.source import Source
     from coroctl.recipes.postgresql.server import Server
-    from coroctl.recipes.postgresql.source import Source
 
 _SIZE = "SELECT sum(pg_database_size(oid)) FROM pg_database"
 

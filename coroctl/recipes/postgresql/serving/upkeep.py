@@ -7,25 +7,16 @@ import time
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from coroctl.recipes.postgresql import (
-    cluster,
-    configuration,
-    files,
-    lone_commits,
-    rebuild,
-    retention,
-    server,
-    upstream,
-    wal,
-)
+from coroctl.recipes.postgresql import cluster, configuration, files, lone_commits, retention, server, upstream, wal
 from coroctl.recipes.postgresql.access.hba import Admission
 from coroctl.recipes.postgresql.archiving import probation
+from coroctl.recipes.postgresql.following import rebuild
 from coroctl.recipes.postgresql.instance import Instance, PostgresError
 
 if TYPE_CHECKING:
+    from coroctl.recipes.postgresql.access.replication_role import ReplicationRole
     from coroctl.recipes.postgresql.archiving.archive import Archive
     from coroctl.recipes.postgresql.cluster import Cluster, Watch
-    from coroctl.recipes.postgresql.replication_role import ReplicationRole
     from coroctl.recipes.postgresql.server import Server
 
 _FIRST_UPKEEP_S, _UPKEEP_S = 0.5, 5.0

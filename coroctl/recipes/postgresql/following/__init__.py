@@ -1,0 +1,1 @@
+"""Brings a standby's data onto the master's timeline."""

@@ -1,0 +1,1 @@
+"""Passes the standby's running server to the service, which promotes it."""

@@ -1,0 +1,1 @@
+"""The primary's life after its promotion."""
