@@ -44,3 +44,10 @@ def test_the_daemon_has_no_import_cycle() -> None:
     ours = graph.find_descendants("coroctl.daemon")
     imports = {module: graph.find_modules_directly_imported_by(module) & ours for module in ours}
     assert set(TopologicalSorter(imports).static_order()) == ours
+
+
+def test_the_database_position_does_not_load_the_daemons_client() -> None:
+    """Every node runs this command while a failover waits."""
+    loaded = modules_after("postgresql", "--settings", "/missing", "position", "1")
+    assert "coroctl.recipes.postgresql.report" in loaded
+    assert not {name for name in loaded if name.startswith(("coroctl.control", "coroctl.sources", "asyncio"))}

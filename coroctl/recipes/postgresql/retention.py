@@ -66,10 +66,9 @@ def keep_up_to_limit(instance: Instance) -> None:
     _keep(instance, up_to_limit=True)
 
 
-def use_slot(instance: Instance, *, wanted: bool) -> None:
-    """Let the walreceiver have a temporary slot on the master, or none. It reconnects at once if that is a change."""
-    if configuration.adjust(instance, {"wal_receiver_create_temp_slot": "on" if wanted else "off"}):
-        server.reload(instance)
+def use_slot(instance: Instance, *, wanted: bool) -> bool:
+    """Give the walreceiver a temporary slot on the master from the next reload, or none. Return True for a change."""
+    return configuration.adjust(instance, {"wal_receiver_create_temp_slot": "on" if wanted else "off"})
 
 
 def default_limit(usable: int, total: int, max_wal_size: int) -> int:

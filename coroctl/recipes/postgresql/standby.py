@@ -126,7 +126,8 @@ class Standby:
         self._streams = self._streams or readers.wait_streaming(source, known.sync, _CHECK_S)
         if self._streams:
             self._copied_from = None
-            retention.use_slot(self._instance, wanted=self._gets_slot)
+            if retention.use_slot(self._instance, wanted=self._gets_slot):
+                server.reload(self._instance)
         return _CHECK_S if self._streams else 0
 
     def _protect_lone_commits(self, source: Source) -> None:

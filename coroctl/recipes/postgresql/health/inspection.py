@@ -230,7 +230,7 @@ def _archive(instance: Instance, facts: _Facts) -> Iterator[Finding]:
             yield Kind.ARCHIVE_GAP, record.gap
         waiting = archive.waiting(instance)
         if len(waiting) > max(facts.kept_segments, _USUAL_BACKLOG):
-            yield Kind.ARCHIVE_BACKLOG, f"{len(waiting)} files are waiting, more than a standby keeps (wal_keep_size)"
+            yield Kind.ARCHIVE_BACKLOG, f"{len(waiting)} files are waiting, more than your wal_keep_size"
         elif waiting and archive.longest_wait_s(instance) > _ARCHIVED_WITHIN_S:
             why = ", because a new primary archives only once it can commit" if probation.lasts(instance) else ""
             yield Kind.ARCHIVE_STALLED, f"{waiting[0]} has been waiting for more than {_ARCHIVED_WITHIN_S} s{why}"
