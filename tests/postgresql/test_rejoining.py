@@ -233,6 +233,13 @@ def test_an_interrupted_exchange_leaves_the_own_files_in_the_data_directory(inst
     assert (instance.data / "server.key").read_text() == "own"
 
 
+def test_directories_that_are_set_aside_within_a_second_get_names_of_their_own(tmp_path):
+    for number in range(4):
+        (tmp_path / "new" / str(number)).mkdir(parents=True)
+        files.exchange(tmp_path / "main", tmp_path / "new")
+    assert [path.name for path in sorted(tmp_path.glob("main.replaced-*/*"))] == ["0", "1", "2"]
+
+
 @slow
 def test_all_that_initdb_creates_is_known(fresh):
     unknown = (path for path in fresh[0].instance.data.iterdir() if not own_files.belongs_to_postgresql(path))

@@ -7,6 +7,7 @@ import os
 import shutil
 import time
 from contextlib import contextmanager, suppress
+from itertools import count
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -59,7 +60,9 @@ def remove(path: Path) -> None:
 
 
 def dated(data: Path, word: str) -> Path:
-    return data.with_name(f"{data.name}.{word}-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}")
+    """Return an unused name beside the data directory, with the present time or the next second that is free."""
+    stamps = (time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(second)) for second in count(time.time()))
+    return next(path for stamp in stamps if not (path := data.with_name(f"{data.name}.{word}-{stamp}")).exists())
 
 
 def exchange(data: Path, new: Path) -> Path | None:
