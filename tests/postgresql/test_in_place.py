@@ -208,9 +208,10 @@ def test_a_server_that_differs_from_a_new_one_is_restarted(single):
 
 
 @slow
-def test_the_running_server_is_kept_if_a_new_one_would_not_start(single):
+@pytest.mark.parametrize("mistake", ["shared_preload_libraries = absent", "unix_socket_directories = '/missing'"])
+def test_the_running_server_is_kept_if_a_new_one_would_not_start(single, mistake):
     before = stand_by(single)
-    single.configure("shared_preload_libraries = absent")
+    single.configure(mistake)
     single.promote(2)
     assert pid(single) == before
 

@@ -131,6 +131,8 @@ def test_wal_is_kept_for_a_stalled_standby_and_an_absent_one_until_they_follow(f
     write(new, 3)
     until(lambda: kept_mb(new) == 2, WAIT_S, "the limit to shrink", every_s=0.5)
     assert "no room to keep WAL" in new.findings()["would-not-rejoin"]
+    new.configure("max_slot_wal_keep_size = 1000TB")
+    assert "no room to keep WAL" in new.findings()["would-not-rejoin"]
     new.configure("wal_keep_size = plenty")
     assert "wal_keep_size" in new.findings()["would-not-start"]
     new.sql("ALTER SYSTEM SET wal_keep_size = 2")

@@ -72,6 +72,8 @@ def test_a_term_and_a_timeline_that_are_used_again_do_not_hide_the_commits(pair,
 
     good.ask("rebuild", "--dry-run")
     assert "gives up the commits that only this node has: it committed alone in term 2" in capsys.readouterr().out
+    rebuild.request(good.instance).touch()  # as after a request that was made while no master was known
+    good.wait_status(1, "already answered for term 3")
     good.ask("rebuild")
     good.wait_following(stale, 2)
     assert (good.numbers(), len(good.set_aside()), lone_commits.read(good.instance)) == ([1], 1, None)

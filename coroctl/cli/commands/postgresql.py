@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coroctl.cli import target
-from coroctl.recipes.postgresql import cluster, files, report, upstream
+from coroctl.recipes.postgresql import cluster, files, lone_commits, report, upstream
 from coroctl.recipes.postgresql.instance import SETTINGS, Instance, PostgresError
 
 if TYPE_CHECKING:
@@ -191,7 +191,7 @@ def _rebuild(instance: Instance, *, dry_run: bool) -> int:
     if dry_run:
         print(plain(rebuild.preview(instance)), "Nothing was changed.")
         return 0
-    if held:
+    if lone_commits.read(instance):  # While an earlier request waits, the node does not say that it is held.
         upstream.return_to_masters_term(instance)
     files.write(rebuild.request(instance), "")
     print("The standby service will copy the master's database. `coroctl postgresql status` shows its state.")

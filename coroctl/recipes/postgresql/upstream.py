@@ -80,6 +80,7 @@ def return_to_masters_term(instance: Instance) -> None:
     """Lower a limit from terms that the cluster has forgotten.
 
     No election rests on it: corolistener stops naming a master before it asks for a position in a later term.
+    After a restart of corolistener, that holds because the former master's lease has ended.
     """
     with locked(instance):
         if (master := cluster.read(instance).master) and master.term < term_limit(instance):

@@ -7,6 +7,7 @@ import re
 import socket
 import time
 from contextlib import suppress
+from functools import lru_cache
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -66,6 +67,12 @@ def _updated(lines: list[str], database: str, known: Cluster, *, narrow: bool) -
 
 
 def _resolved(host: str) -> list[str]:
+    """Look a name up at most once a minute, since a name server that does not answer holds up the unit."""
+    return _look_up(host, time.monotonic() // 60)
+
+
+@lru_cache
+def _look_up(host: str, _minute: float) -> list[str]:
     with suppress(OSError):  # A str would need a codec, which postgres may not be able to import.
         found = socket.getaddrinfo(os.fsencode(host) or None, None)
         return sorted({str(one[4][0]).partition("%")[0] for one in found})

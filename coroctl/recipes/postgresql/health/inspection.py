@@ -144,11 +144,19 @@ def inspect(instance: Instance, known: Cluster) -> Iterator[Finding]:
     yield from _rejoining(instance, facts, known)
 
 
+def _has_chosen_a_small_limit(instance: Instance) -> bool:
+    try:
+        limit = int(configuration.declared(instance, "max_slot_wal_keep_size"))
+        return 0 <= limit < int(configuration.declared(instance, "max_wal_size")) / 4
+    except PostgresError:  # An error in the settings is a finding of its own.
+        return False
+
+
 def _rejoining(instance: Instance, facts: _Facts, known: Cluster) -> Iterator[Finding]:
     needed = len(known.replicas) + facts.other_senders  # A copy takes two WAL senders, and each other standby one.
     if (senders := facts.settings.get("max_wal_senders", "10")).isdecimal() and int(senders) < needed:
         yield Kind.WOULD_NOT_REJOIN, f"max_wal_senders is {senders}: raise it to {needed + len(known.replicas)}"
-    if facts.keeps_too_little and facts.settings.get("max_slot_wal_keep_size", "-1") == "-1":
+    if facts.keeps_too_little and not _has_chosen_a_small_limit(instance):
         yield Kind.WOULD_NOT_REJOIN, "pg_wal has no room to keep WAL for a rewind: add space, or lower max_wal_size"
     try:
         tls.check_authority(instance)

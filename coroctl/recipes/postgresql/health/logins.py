@@ -57,7 +57,8 @@ def locked_out(instance: Instance, rules: list[Rule], known: Cluster) -> Iterato
     rejected = {one for one in reported if not all(admits(name, one) for name in hba.DATABASES)}
     if rejected and (seen := _connected(instance, known)) and seen <= reported:  # Behind NAT, reports say nothing.
         for node, sources in known.sources.items():
-            if node != known.nodeid and (used := seen.intersection(sources) or set(sources)) <= rejected:
+            proven = seen.intersection(sources) if known.is_master else set()  # The route to a standby may differ.
+            if node != known.nodeid and (used := proven or set(sources)) <= rejected:
                 yield f"pg_hba.conf does not admit {ROLE} from node {node} ({', '.join(sorted(used))})"
 
 

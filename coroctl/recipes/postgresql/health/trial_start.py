@@ -17,9 +17,13 @@ from coroctl.recipes.postgresql import configuration, server
 from coroctl.recipes.postgresql.instance import TOOL_ENVIRONMENT, Instance
 
 
-def objection(instance: Instance, settings: dict[str, str]) -> str:
+def objection(instance: Instance, settings: dict[str, str] | None = None) -> str:
     """Return why the start would fail, or "". A failure is tried again: pg_control may have been read half written."""
-    return (_try(instance) and _try(instance)) or _without_sockets(settings)
+    return (_try(instance) and _try(instance)) or _without_sockets(settings or _socket_settings(instance))
+
+
+def _socket_settings(instance: Instance) -> dict[str, str]:
+    return {name: configuration.declared(instance, name) for name in ("unix_socket_directories", "listen_addresses")}
 
 
 def _without_sockets(settings: dict[str, str]) -> str:

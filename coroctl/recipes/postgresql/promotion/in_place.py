@@ -109,7 +109,7 @@ def _configure(instance: Instance, known: Cluster) -> None:
     server.reload(instance)
     running = restart_reasons.ask(instance)
     if why := restart_reasons.of_the_server(instance, running):
-        if restart_reasons.of_alter_system(instance) or not (objection := trial_start.objection(instance, {})):
+        if restart_reasons.of_alter_system(instance) or not (objection := trial_start.objection(instance)):
             raise MustRestart(why)
         print(f"{why}, but a new server would not start: {plain(objection)}", flush=True)
     if running.standby_names != configuration.standby_names(known):
