@@ -55,6 +55,10 @@ class Cluster(NamedTuple):
     def is_master(self) -> bool:
         return self.master is not None and self.master.nodeid == self.nodeid
 
+    @property
+    def standbys(self) -> list[int]:
+        return [nodeid for nodeid in self.replicas if not self.master or nodeid != self.master.nodeid]
+
 
 class Terminated(BaseException):
     """SIGTERM or SIGINT has arrived."""

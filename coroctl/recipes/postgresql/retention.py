@@ -93,8 +93,7 @@ def _end_stuck_senders(instance: Instance) -> None:
 def _have_caught_up(known: Cluster, ask_master: Callable[[str], str]) -> bool:
     with suppress(PostgresError, OSError):
         if known.master:
-            others = {configuration.replica_name(nodeid) for nodeid in known.replicas if nodeid != known.master.nodeid}
-            return others <= set(ask_master(_CAUGHT_UP).split())
+            return set(map(configuration.replica_name, known.standbys)) <= set(ask_master(_CAUGHT_UP).split())
     return False
 
 

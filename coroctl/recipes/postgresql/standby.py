@@ -109,7 +109,7 @@ class Standby:
             return _CHECK_S
         source = Source(self._instance, self._watch, master)
         if master == self._following and not requested and server.receivers(self._instance):
-            self._fetch_archive_record(source, known.nodeid)
+            self._refresh_from_master(source, known.nodeid)
             self._admission.tend(known, source.query)
             self._retention.tend(known, source.query)
             return self._wait_streaming(source, known)
@@ -138,8 +138,11 @@ class Standby:
             self._tip = self._tip or wal.tip(self._instance)
             lone_commits.protect(source, self._tip, record)
 
-    def _fetch_archive_record(self, source: Source, nodeid: int) -> None:
-        """A master can begin to archive only with a restart, and so on a new timeline."""
+    def _refresh_from_master(self, source: Source, nodeid: int) -> None:
+        """Now and then, fetch the record of the archive, and take up better TLS options.
+
+        A master can begin to archive only with a restart, and so on a new timeline.
+        """
         before, self._newest_timeline = self._newest_timeline, wal.known_timelines(self._instance)[0]
         is_new = before != self._newest_timeline
         if is_new or time.monotonic() >= self._fetch_at:

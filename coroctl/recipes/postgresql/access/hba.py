@@ -133,6 +133,5 @@ class Admission:
 
 def _unproven(known: Cluster, connected: set[str]) -> str:
     """Return "" if each standby is connected from an address that it has reported, or else the objection."""
-    standbys = (node for node in known.replicas if not known.master or node != known.master.nodeid)
-    node = next((node for node in standbys if connected.isdisjoint(known.sources.get(node, ()))), None)
+    node = next((node for node in known.standbys if connected.isdisjoint(known.sources.get(node, ()))), None)
     return f"node {node} is not connected from its own address; with NAT, narrow the lines yourself" if node else ""

@@ -48,7 +48,7 @@ class Checkpoint(NamedTuple):
 
 
 class CannotRewind(PostgresError):
-    """A new copy is needed."""
+    """The data cannot be rewound, so the node needs a new copy."""
 
 
 def rewind(source: Source, postmaster: Server, tip: Tip, theirs: KeptWal) -> None:
@@ -103,7 +103,7 @@ def _check_master(source: Source, theirs: KeptWal, common: Checkpoint) -> None:
     try:
         source.query(_OPEN_ALL_FILES)
     except PostgresError as error:
-        source.describe()
+        source.describe()  # This raises if the master is gone, which is no reason for a copy.
         raise CannotRewind(f"on {source.master.name}: {error}") from None
 
 
@@ -130,7 +130,7 @@ def _shut_down_at(source: Source, postmaster: Server, tip: Tip) -> None:
     postmaster.stop()
 
 
-def _is_settled(instance: Instance, tip: Tip, common: Checkpoint) -> bool:
+def _is_fit_for_pg_rewind(instance: Instance, tip: Tip, common: Checkpoint) -> bool:
     """Return True if the data files have all that precedes the checkpoint, and pg_rewind would read all later WAL."""
     control = instance.control_data()
     # Before PostgreSQL 16, pg_rewind takes the last checkpoint's timeline for the current one.
@@ -159,7 +159,7 @@ def _overwrite(source: Source, tip: Tip, common: Checkpoint) -> None:
         upstream.require_term(instance, master.term)
         files.write(upstream.incomplete(instance), f"the rewind from {master.name} is not complete")
     try:
-        if not _is_settled(instance, tip, common):
+        if not _is_fit_for_pg_rewind(instance, tip, common):
             _run_crash_recovery(source, tip)
             before = _change_times(instance)
         with own_files.sheltered(instance):
@@ -170,7 +170,7 @@ def _overwrite(source: Source, tip: Tip, common: Checkpoint) -> None:
         if _change_times(instance) == intact:
             with upstream.locked(instance):
                 files.remove(upstream.incomplete(instance))
-        source.describe()
+        source.describe()  # This raises if the master is gone, which is no reason for a copy.
         raise CannotRewind(str(error)) from None
 
 

@@ -39,7 +39,7 @@ class Database:
         self.failures = 0
         """Since all copies last followed."""
         self.single_failures = self.promotions_in_place = 0
-        """How many were judged."""
+        """These count the cases that were checked, so that a run without any does not pass."""
         self.copies: list[str] = []
         self.checkpoint_spans_mb: list[int] = []
         self._baseline: Baseline | None = None
