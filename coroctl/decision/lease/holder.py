@@ -157,7 +157,7 @@ def fail_claim(ctx: StepContext) -> None:
 def stop_counting(ctx: StepContext) -> None:
     """Stop renewing this lease for good, whatever still arrives."""
     ctx.claim = ctx.claim._replace(lease_state=LeaseState.RELEASING, sent_at=0)
-    ctx.dead_man = DeadMan(ctx.dead_man.ticket)
+    ctx.dead_man = DeadMan()
     ctx.operations = ctx.operations._replace(change=None)
     over(ctx, Alarm.TAKEOVER, Alarm.NOT_ENDED, Alarm.NOT_ACCEPTED)
     if ctx.instance.mutation_flags.release_after_storing:

@@ -15,7 +15,7 @@ from coroctl.decision.lease_types import LeaseState, Reason
 from coroctl.decision.log import alarm, alarm_each_time, log, over
 from coroctl.decision.replicas import lag, marks
 from coroctl.decision.settings import SECOND
-from coroctl.decision.state import RoleChange
+from coroctl.decision.state import DeadMan, RoleChange
 
 if TYPE_CHECKING:
     from coroctl.decision.state import StepContext
@@ -126,7 +126,7 @@ def finish(ctx: StepContext) -> None:
         return
     restoring = tuple(one for one in role_change.cleaning if one[0] is Step.RESTORE_DEAD_MAN)
     ctx.role_change = RoleChange(failures=role_change.failures, failed_at=role_change.failed_at, cleaning=restoring)
-    ctx.dead_man = ctx.dead_man._replace(until=0, refused_since=0)
+    ctx.dead_man = DeadMan()
     over(ctx, Alarm.NOT_ENDED)
     if role_change.has_resources:
         has_address = ctx.files.settings.address or role_change.had_address
