@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.decision.vms.types import Seen
 from coroctl.model import NodeId
 from coroctl.sim.clock import MS, SECOND
 from tests.simulator.health import (
@@ -64,7 +65,7 @@ def steps(cluster: Cluster) -> Iterator[int]:
         if candidates(cluster) and not may_await_lost_copy(cluster):
             cluster.checker.serves()
         return
-    if (yield from until(lambda: is_calm(cluster), SETTLES_US, CALM_US)):
+    if (yield from settles(cluster)) or (start_missing_vms(cluster) and (yield from settles(cluster))):
         yield from lose_master(cluster)
     elif candidates(cluster):
         cluster.checker.violations += cluster.checker.unsettled()
@@ -75,6 +76,26 @@ def repair(cluster: Cluster) -> Iterator[int]:
     cluster.note(NodeId(0), "-- everything is repaired")
     cluster.repair()
     yield from until(lambda: is_up(cluster), UP_US)
+
+
+def settles(cluster: Cluster) -> Generator[int, None, bool]:
+    return until(lambda: is_calm(cluster), SETTLES_US, CALM_US)
+
+
+def start_missing_vms(cluster: Cluster) -> bool:
+    """Follow the owners' warnings about VMs that an operator has migrated away (M8 a). Return whether there was one."""
+    missing = [
+        (one.vm_core.hypervisor, name)
+        for one in cluster.sim_nodes.values()
+        if one.vm_core.state is not None
+        for name in one.vm_core.state.local.missing
+        if name in cluster.checker.vms.migrated_by_hand
+    ]
+    for hypervisor, name in missing:
+        cluster.note(NodeId(0), f"-- an operator starts {name} with virsh")
+        vm = hypervisor.all[name]
+        hypervisor.put(vm._replace(domain=vm.domain._replace(seen=Seen.RUNNING, left=False)))
+    return bool(missing)
 
 
 def is_stuck(cluster: Cluster) -> Generator[int, None, bool]:

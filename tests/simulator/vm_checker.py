@@ -53,6 +53,7 @@ class VmChecker:
         """By place: managed VMs that run on a suspended node, and since when that is known."""
         self.ran_until: dict[str, int] = {}
         """When each VM was last seen to stop or pause, on any node."""
+        self.migrated_by_hand: set[str] = set()
         self.edits: dict[str, str] = {}
         """The newest definition of each VM that an operator has edited."""
 
