@@ -112,6 +112,8 @@ def interrupt(database, step, unit, number):
     if (step, unit, number) == ("promoting", "corolistener", "KILL"):  # A restarted daemon may let the start go on.
         lab.ask(name, "kill", "-CONT", startup)
     lab.run(name, "rm", "--force", "/run/gate")
+    if unit != SERVICE:  # As in `second_failure_during_the_promotion`, it may open a timeline that no standby sees.
+        database.failures += 2
     database.wait_all_follow()
     for host in database.hosts:
         assert set(units(lab, host).values()) == {SERVICE if host == database.master else STANDBY}
