@@ -10,7 +10,7 @@ from tests.lab.visitor import Visitor
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 variant = pytest.mark.long(piece="variants")
-COUNT = "iifname eth0 ip saddr {} ip daddr {} tcp dport 1500 tcp flags syn counter"
+COUNT = "iifname eth0 ip saddr {} ct original ip daddr {} tcp dport 1500 tcp flags syn counter"
 
 
 @pytest.fixture(scope="module")
