@@ -78,7 +78,7 @@ def test_status_names_what_can_be_touched_from_outside(three_nodes: Lab) -> None
     three_nodes.kill("node3")
     answer = coroctl("lab", "status", "--name", three_nodes.plan.name, "--json")
     status = json.loads(answer.stdout)
-    assert list(status) == ["name", "cloud_ip", "extra_ips", "networks", "nodes"]
+    assert list(status) == ["name", "cloud_ip", "extra_ips", "networks", "nodes", "outsiders"]
     [network] = status["networks"]
     assert (Path("/sys/class/net") / network["bridge"] / "bridge").is_dir()
     assert status["cloud_ip"].rpartition(".")[0] == network["subnet"].rpartition(".")[0]
