@@ -93,6 +93,15 @@ def exists(path: Path) -> bool:
     return os.access(path, os.F_OK)
 
 
+def is_missing_since(path: Path, moment: float) -> bool:
+    """Return True if the path is missing from a directory that has not changed since. Links and mounts leave doubt."""
+    there = next(one for one in (path, *path.parents) if os.path.lexists(one))
+    with suppress(OSError):
+        is_plain = there != path and str(there) == os.path.realpath(there)
+        return is_plain and there.stat().st_ctime < moment and any(there.iterdir())  # It may be a bare mount point.
+    return False
+
+
 def text_of(path: Path, most: int = 256 * 1024) -> str:
     """Return the beginning of a regular file; nothing if it cannot be read."""
     with suppress(OSError):

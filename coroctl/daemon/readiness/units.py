@@ -8,6 +8,7 @@ import pwd
 import re
 import shutil
 import stat
+import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -196,7 +197,10 @@ class Start:
                 is_needed = is_input(path, command.arguments) or (
                     path.is_relative_to("/etc") and path.suffix not in (".pem", ".crt", ".key")
                 )
-                yield from (self._need_input if is_needed else self._need)("the file", path, _no_input, account)
+                if is_needed:
+                    yield from self._need_input("the file", path, _no_input, account)
+                elif not _has_started_without(unit, path):
+                    yield from self._need("the file", path, _no_input, account)
             elif use is Use.WRITE and not self._has_run:
                 yield from self._need("the file", path, files.no_output, account)
         script = relative_script(command.program, command.arguments)
@@ -244,6 +248,14 @@ def _has_blanks(path: Path, command: Command) -> bool:
     """Return True if the path is only the first word of one that exists."""
     rest = " ".join(command.arguments).partition(f"{path} ")[2].split()[:4]
     return any(files.exists(Path(" ".join((str(path), *rest[: count + 1])))) for count in range(len(rest)))
+
+
+def _has_started_without(unit: Unit, path: Path) -> bool:
+    """Return True if the unit is running, although the path was already missing when it started."""
+    began_us = int(unit.InactiveExitTimestampMonotonic or 0)
+    if not unit.running or not began_us:
+        return False
+    return files.is_missing_since(path, time.time() - time.monotonic() + began_us / 1e6)
 
 
 def _no_input(path: Path, account: Account) -> str:

@@ -1,5 +1,6 @@
 """What a start would lack, on real files. tests/lab/corolistener/services/test_readiness.py asks a real systemd."""
 
+import time
 from pathlib import Path
 
 import pytest
@@ -141,3 +142,22 @@ def test_a_tagged_disk_is_missing_only_if_it_would_have_a_link(monkeypatch, pres
     monkeypatch.setattr("coroctl.daemon.readiness.files.exists", lambda path: str(path) in present)
     unit = Unit("none.mount", "loaded", What="UUID=none", Where="/none")
     assert len(list(Start({unit.Id: unit}, [unit.Id], []).lacks())) == count
+
+
+@pytest.mark.parametrize(
+    ("argument", "state", "after_change_s", "is_reported"),
+    [
+        ("--directory @/none", "active", 600, False),
+        ("--directory @/none/below", "active", 600, False),
+        ("--directory @/none", "active", -5, True),
+        ("--directory @/none", "failed", 600, True),
+        ("--directory @/unmounted/none", "active", 600, True),
+        ("--directory @/current/none", "active", 600, True),
+        ("--config @/none.conf", "active", 600, True),
+    ],
+)
+def test_a_path_without_which_the_unit_has_started(lacks, tmp_path, argument, state, after_change_s, is_reported):
+    (tmp_path / "unmounted").mkdir()
+    (tmp_path / "current").symlink_to(tmp_path)
+    began = str(int((time.monotonic() + after_change_s) * 1e6))
+    assert bool(lacks(f"/bin/cat {argument}", ActiveState=state, InactiveExitTimestampMonotonic=began)) == is_reported
