@@ -93,12 +93,11 @@ def exists(path: Path) -> bool:
     return os.access(path, os.F_OK)
 
 
-def is_missing_since(path: Path, moment: float) -> bool:
-    """Return True if the path is missing from a directory that has not changed since. Links and mounts leave doubt."""
+def is_plainly_missing(path: Path) -> bool:
+    """Return True if it is missing, but neither behind a link nor in an empty directory, which may be a mount point."""
     there = next(one for one in (path, *path.parents) if os.path.lexists(one))
     with suppress(OSError):
-        is_plain = there != path and str(there) == os.path.realpath(there)
-        return is_plain and there.stat().st_ctime < moment and any(there.iterdir())  # It may be a bare mount point.
+        return there != path and str(there) == os.path.realpath(there) and any(there.iterdir())
     return False
 
 

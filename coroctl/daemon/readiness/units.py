@@ -251,11 +251,17 @@ def _has_blanks(path: Path, command: Command) -> bool:
 
 
 def _has_started_without(unit: Unit, path: Path) -> bool:
-    """Return True if the unit is running, although the path was already missing when it started."""
+    """Return True if the running unit was started with these settings, and a directory was already missing then.
+
+    Timestamps can mislead after a step of the clock, so this does not cover files, such as certificates.
+    """
     began_us = int(unit.InactiveExitTimestampMonotonic or 0)
-    if not unit.running or not began_us:
+    if not unit.running or not began_us or path.suffix or not files.is_plainly_missing(path):
         return False
-    return files.is_missing_since(path, time.time() - time.monotonic() + began_us / 1e6)
+    environment = (file for file, _ in unit_settings.environment_files(unit))
+    sources = (*path.parents, *unit_settings.own_files(unit), *environment)
+    began = time.time() - time.monotonic() + began_us / 1e6
+    return all(one.stat().st_ctime < began for one in sources if files.exists(one))
 
 
 def _no_input(path: Path, account: Account) -> str:

@@ -2,6 +2,7 @@
 
 import time
 from pathlib import Path
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -153,6 +154,7 @@ def test_a_tagged_disk_is_missing_only_if_it_would_have_a_link(monkeypatch, pres
         ("--directory @/none", "failed", 600, True),
         ("--directory @/unmounted/none", "active", 600, True),
         ("--directory @/current/none", "active", 600, True),
+        ("--cert @/none.pem", "active", 600, True),
         ("--config @/none.conf", "active", 600, True),
     ],
 )
@@ -161,3 +163,13 @@ def test_a_path_without_which_the_unit_has_started(lacks, tmp_path, argument, st
     (tmp_path / "current").symlink_to(tmp_path)
     began = str(int((time.monotonic() + after_change_s) * 1e6))
     assert bool(lacks(f"/bin/cat {argument}", ActiveState=state, InactiveExitTimestampMonotonic=began)) == is_reported
+
+
+def test_a_unit_that_was_edited_after_its_start_proves_nothing(lacks, tmp_path):
+    (drop_in := tmp_path / "edit.conf").touch()
+    began = str(int((time.monotonic() + 600) * 1e6))
+    running = {"ActiveState": "active", "InactiveExitTimestampMonotonic": began, "DropInPaths": "@/edit.conf"}
+    assert not lacks("/bin/cat --directory @/none", **running)
+    stat, later = Path.stat, Mock(st_ctime=time.time() + 900, st_mode=0)
+    with patch.object(Path, "stat", lambda path, **how: later if path == drop_in else stat(path, **how)):
+        assert lacks("/bin/cat --directory @/none", **running)
