@@ -331,9 +331,11 @@ def test_a_half_done_set_up_goes_on_with_its_stored_steps(set_up, hosts, monkeyp
     tried = []
     monkeypatch.setattr("coroctl.setup.hosts.ports.insist_open", lambda *_: tried.append("".join(hosts[0].changes)))
     assert init(*(set_up / "options").read_text().split()) == 0
-    assert ["systemctl" in before for before in tried] == [False]
+    # A record with phases has tried the ports already, and repeats the swap until the standbys have joined.
+    swap = [step for step in steps if step.get("phase") == "swap"]
+    assert ["systemctl" in before for before in tried] == ([] if swap else [False])
     sent = [shlex.split(command)[8] for command in hosts[0].changes if command.startswith("[ -e")]
-    assert sent == [action["command"] for action in steps[-1]["actions"]]
+    assert sent == [action["command"] for step in (*swap, steps[-1]) for action in step["actions"]]
 
 
 def test_undo_takes_the_stored_way_back(set_up, hosts):
