@@ -88,9 +88,9 @@ def switch_over(cluster: Cluster, target: Hypervisor, name: str) -> None:
         target.drop(name)
         return
     vm = source.all[name]
-    cluster.checker.vms.migrated_by_hand.add(name)
     source.put(vm._replace(domain=vm.domain._replace(seen=Seen.OFF, left=True, migrated=False)))
     target.put(vm._replace(domain=vm.domain._replace(migrated=True)))
+    cluster.checker.vms.migrated_by_hand.add(name)
 
 
 def migration_fails(cluster: Cluster, fault: Fault) -> None:

@@ -54,6 +54,7 @@ class VmChecker:
         self.ran_until: dict[str, int] = {}
         """When each VM was last seen to stop or pause, on any node."""
         self.migrated_by_hand: set[str] = set()
+        """These VMs have not been started or resumed since an operator migrated them."""
         self.edits: dict[str, str] = {}
         """The newest definition of each VM that an operator has edited."""
 
@@ -61,6 +62,7 @@ class VmChecker:
 
     def runs(self, sim_node: Node, name: str, copied_at: int) -> None:
         """Check P2 when a VM begins to run or goes on, and M6: copied memory is too old if the VM has run since."""
+        self.migrated_by_hand.discard(name)
         if copied_at and self.ran_until.get(name, 0) > copied_at:
             late = (self.ran_until[name] - copied_at) // MS
             self.checker.violated("M6", f"{name} goes on on {sim_node.node} with a memory that is {late} ms too old")

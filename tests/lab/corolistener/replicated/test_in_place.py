@@ -114,7 +114,9 @@ def interrupt(database, step, unit, number):
     lab.run(name, "rm", "--force", "/run/gate")
     if unit != SERVICE:  # As in `second_failure_during_the_promotion`, it may open a timeline that no standby sees.
         database.failures += 2
+    database.copies.clear()
     database.wait_all_follow()
+    assert all(one.startswith(f"{name}:") and "not in the master's history" in one for one in database.copies)
     for host in database.hosts:
         assert set(units(lab, host).values()) == {SERVICE if host == database.master else STANDBY}
     print(unit, number, database.master, [line for line in journal(lab, name).splitlines() if "for term" in line])
