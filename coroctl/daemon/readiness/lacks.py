@@ -1,7 +1,8 @@
 """Says what a host lacks for a given corosync.conf. Callers ask `lacks`, and keep no list of their own.
 
-The answer holds whether or not the service runs on the host, and whoever has started it. Nothing is changed, and none
-of the operator's programs is run, except to ask a fence agent for its metadata.
+The answer holds whoever has started the service. It is the same for a stopped one, except for the conditions and
+directories that a running unit has shown to be no obstacle. Nothing is changed, and none of the operator's programs is
+run, except to ask a fence agent for its metadata.
 """
 
 from __future__ import annotations

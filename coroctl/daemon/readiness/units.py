@@ -253,7 +253,7 @@ def _has_blanks(path: Path, command: Command) -> bool:
 def _has_started_without(unit: Unit, path: Path) -> bool:
     """Return True if the running unit was started with these settings, and a directory was already missing then.
 
-    Timestamps can mislead after a step of the clock, so this does not cover files, such as certificates.
+    Timestamps can mislead after a step of the clock, so this excludes names with a suffix, such as certificates.
     """
     began_us = int(unit.InactiveExitTimestampMonotonic or 0)
     if not unit.running or not began_us or path.suffix or not files.is_plainly_missing(path):
