@@ -7,8 +7,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.decision.config.rollout import accepted
 from coroctl.decision.lease_types import PASSING, LeaseState
+from coroctl.decision.replicas.comparison import has_newest_data
 from coroctl.model import NodeId
+from coroctl.sim.world.operators import surveyed
 
 if TYPE_CHECKING:
     from coroctl.decision.lease_types import Identity, Weights
@@ -167,6 +170,26 @@ def lacks_its_file(cluster: Cluster) -> bool:
         return False
     awaited = (one.state for one in strays(cluster) if one.node in holder.state.replica.waits_for)
     return any(state is not None and state.disk.wanted.decided.replication is None for state in awaited)
+
+
+def waits_unlike_protocol_4(cluster: Cluster) -> bool:
+    """Return whether a holder with protocol 4 waits only for nodes with hand-edited files to accept the entry of R12.
+
+    The real release proposes no such entry. A simulated one runs today's rules, but protocol 4 drops the replication
+    settings, so members need the file to accept the entry.
+    """
+    holder = cluster.holder()
+    if holder is None or holder.state is None or holder.wire.protocol != 4:
+        return False
+    ctx, change = surveyed(holder), holder.state.operations.change
+    if change is None or change.proposal is None or change.unaware is not None:
+        return False
+    entry, decided = change.proposal.entry, ctx.decided
+    changes_more = (entry.identity, entry.votes, entry.fenced) != (decided.identity, decided.votes, decided.fenced)
+    if change.why or changes_more or entry.replication is None or not has_newest_data(ctx):
+        return False
+    missing = {node for node, one in cluster.sim_nodes.items() if one.powered} - accepted(ctx, entry)
+    return bool(missing) and missing <= {one.node for one in strays(cluster)}
 
 
 def may_await_lost_copy(cluster: Cluster) -> bool:
