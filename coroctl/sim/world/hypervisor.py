@@ -63,7 +63,7 @@ class SimHypervisor:
         """Return all VMs and the free memory, as the driver reports them."""
         used = sum(vm.memory_mib for vm in self.all.values() if vm.domain.seen in LIVE)
         domains = tuple(vm.domain._replace(definition=vm.xml) for _, vm in sorted(self.all.items()))
-        return Hypervisor(domains, TOTAL_MIB - used)
+        return Hypervisor(domains, max(TOTAL_MIB - used, 0))
 
     def put(self, vm: SimVm) -> None:
         """Define a VM or change its state."""
