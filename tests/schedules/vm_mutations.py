@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 DIRECTED = {
     "follow_only_the_holder": "machines-rule-follow-the-holder",
     "acknowledged_by_all": "machines-rule-acknowledged",
+    "acknowledged_in_one_history": "machines-lost-grant",
     "settled_before_start": "machines-rule-settled",
     "heard_the_epoch": "machines-rule-heard",
     "noted_before_paused": "machines-killed-while-pausing",

@@ -91,6 +91,11 @@ def opening(on: Position, epoch: int, resumed_by: int = 0) -> Operation:
     return Operation(Position(epoch, incarnation * INCARNATION_STEP + 1), Opened(on))
 
 
+def same_opening(first: Position, second: Position) -> bool:
+    """I5: return True if both positions follow the same opening, so that the lower is in the history of the higher."""
+    return first.epoch == second.epoch and first.seq // INCARNATION_STEP == second.seq // INCARNATION_STEP
+
+
 def apply(inventory: Inventory, operation: Operation) -> Inventory:
     """Return the inventory after an operation. A change of a missing VM is ignored, the same way on every node."""
     after = changed(inventory, operation, operation.change)

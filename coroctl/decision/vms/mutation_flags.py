@@ -14,6 +14,8 @@ class MutationFlags(NamedTuple):
     """I3: a replica takes operations only from the holder of the newest lease, and only without a gap."""
     acknowledged_by_all: bool = True
     """I4: the answer is ok only when every replica that is heard has stored the operation."""
+    acknowledged_in_one_history: bool = True
+    """I5: a node accepts what the holder has acknowledged only while its inventory follows the holder's opening."""
     heard_the_epoch: bool = True
     """M1: a node starts or resumes nothing before it has heard the holder's inventory in this
     incarnation, with quorum."""

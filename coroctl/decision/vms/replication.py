@@ -16,7 +16,7 @@ from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import MS, SECOND
 from coroctl.decision.vms.actions import Alarm, LogEvent, PullFrom, StoreOperations, StoreWhole
 from coroctl.decision.vms.events import Batch
-from coroctl.decision.vms.inventory import apply, follows, next_position, opening
+from coroctl.decision.vms.inventory import apply, follows, next_position, opening, same_opening
 from coroctl.decision.vms.types import LOST, NOTHING, Operation, Position
 
 if TYPE_CHECKING:
@@ -177,7 +177,7 @@ def wanted(ctx: VmStepContext) -> NodeId:
 
 
 def follow(ctx: VmStepContext) -> None:
-    """Pull what is missing; and note what the holder had made when it was first heard (M1)."""
+    """Pull what is missing; note what the holder had made when it was first heard (M1), and what is acknowledged."""
     source = wanted(ctx)
     if source != NOBODY:
         pull(ctx, source)
@@ -185,9 +185,14 @@ def follow(ctx: VmStepContext) -> None:
         ctx.replica = ctx.replica._replace(floor=None)
         return
     leader = leader_status(ctx)
-    if leader is not None:
-        floor = leader.head if ctx.replica.floor is None else ctx.replica.floor
-        ctx.replica = ctx.replica._replace(floor=floor, acknowledged=max(leader.acknowledged, ctx.replica.acknowledged))
+    if leader is None:
+        return
+    if ctx.replica.floor is None:
+        ctx.replica = ctx.replica._replace(floor=leader.head)
+    # I5: any other inventory may hold a grant that the holder never had, at a position below the acknowledged one.
+    is_in_history = same_opening(ctx.inventory.position, leader.head)
+    if is_in_history or not ctx.instance.mutation_flags.acknowledged_in_one_history:
+        ctx.replica = ctx.replica._replace(acknowledged=max(leader.acknowledged, ctx.replica.acknowledged))
 
 
 def leader_status(ctx: VmStepContext) -> VmStatus | None:
@@ -307,7 +312,8 @@ def settle(ctx: VmStepContext) -> None:
                 positions.append(fact.vm_status.position)
                 ctx.wake_at(fact.heard_until + 1)
     reached = min((*positions, ctx.inventory.position)) if positions else NOTHING
-    if reached.epoch == ctx.master.opened and reached > ctx.replica.acknowledged:
+    # I5: a replica from before this opening may lack operations that have a lower position than its own.
+    if same_opening(reached, ctx.inventory.position) and reached > ctx.replica.acknowledged:
         ctx.replica = ctx.replica._replace(acknowledged=reached)
 
 

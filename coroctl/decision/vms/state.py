@@ -60,7 +60,7 @@ class Replica(NamedTuple):
     """M1: the newest operation that the holder had made when this node first heard it mutually since this node started,
     or was last below quorum or suspended; None: not heard yet."""
     acknowledged: Position = NOTHING
-    """Every replica that the holder heard has stored the operations up to this position (I4)."""
+    """Every replica that the holder heard has stored the operations of `inventory` up to this position (I4, I5)."""
 
 
 class Waiting(NamedTuple):
