@@ -31,12 +31,12 @@ from coroctl.decision.vms import actions as vms
 from coroctl.decision.vms.types import WaitsFor
 from coroctl.model import NodeId, Role
 from tests.catalogue.test_reasons import VALUES
+from tests.compat import RECORDINGS, RELEASES
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
 PACKAGE = Path(coroctl.__file__).parent
-RELEASES = Path(__file__).parents[1] / "compat/releases"
 NAMES = {NodeId(number): f"node{number}" for number in (1, 2, 3)}
 RECORDED = [row for table in (IN_HISTORY, ONLY_IN_LOG) for rows in table.values() for row in rows]
 
@@ -124,12 +124,12 @@ def stored(release: str) -> list[tuple[NodeId, dict[str, Any]]]:
     return [
         (node, json.loads(line.removeprefix("event ")))
         for node, name in NAMES.items()
-        for line in gzip.decompress((RELEASES / release / f"{name}.facts.gz").read_bytes()).decode().splitlines()
+        for line in gzip.decompress((RECORDINGS / release / f"{name}.facts.gz").read_bytes()).decode().splitlines()
         if line.startswith("event ")
     ]
 
 
-@pytest.mark.parametrize("release", ["8f3fd1bf", "ace2a5d7", "75a06356", "cfa4e69a"])
+@pytest.mark.parametrize("release", RELEASES)
 def test_every_event_of_a_former_release_has_its_row_and_its_fields(release: str) -> None:
     for _, one in stored(release):
         details = upgraded(one["event"], one["level"], one["details"], one["actor"] or "", one["origin"] or "")

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from coroctl.lab.lifecycle import Wanted
-from tests.compat import RELEASES, ROLLING
+from tests.compat import RELEASES, WITHOUT_COMMON_PROTOCOL
 from tests.lab.corolistener.operations.test_upgrade import PROGRAM, begin_with, install, installed, unpack
 from tests.lab.recipes.page import wait_check
 
@@ -24,7 +24,7 @@ def wanted():
     return Wanted(token_ms=5000, lease_ms=4000)
 
 
-@pytest.fixture(autouse=True, params=[release for release in RELEASES if release not in ROLLING])
+@pytest.fixture(autouse=True, params=WITHOUT_COMMON_PROTOCOL)
 def _old(request, cluster, tmp_path):
     if request.param == RELEASES[0]:
         for name in cluster.lab.names:
