@@ -2,7 +2,17 @@
 
 from __future__ import annotations
 
+import io
 import sys
+
+
+def escape_unencodable() -> None:
+    """Make stdout escape the characters that its encoding lacks instead of raising an error, as stderr always does.
+
+    A program calls this once, at its start. JSON is not affected, because `json.dumps` writes only ASCII.
+    """
+    if isinstance(sys.stdout, io.TextIOWrapper) and not sys.stdout.closed:
+        sys.stdout.reconfigure(errors="backslashreplace")
 
 
 def folded(line: str) -> str:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, TextIO
 
 from coroctl.cli.node_list import EXIT_ERROR
 from coroctl.errors import CoroctlError, ModuleMissing
+from coroctl.terminal import escape_unencodable
 from coroctl.words import plain
 
 if TYPE_CHECKING:
@@ -18,6 +19,7 @@ def exit_code_of(program: str, command: Callable[[], int]) -> int:
     """Run a command, and write the rest of its output. Errors outside this program get no traceback."""
     try:
         try:
+            escape_unencodable()
             return command()
         finally:
             _flush(sys.stdout)

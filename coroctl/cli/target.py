@@ -108,10 +108,8 @@ class Target:
 
         Control characters are printed as text, unless the output is a file that must be `exact`.
         """
-        from coroctl.cli.text import escape_unencodable
         from coroctl.sources.remote.node_command import NodeCommand
 
-        escape_unencodable()
         with NodeCommand(self.first_host(), self.words, follow=follow) as command:
             if exact:
                 sys.stdout.buffer.writelines(command.output())

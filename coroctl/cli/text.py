@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import io
-import sys
 from collections.abc import Sequence
 
 
@@ -30,9 +28,3 @@ def latency(microseconds: int | None) -> str:
 def optional(value: int | None) -> str:
     """Return the number, or ``-`` for None."""
     return "-" if value is None else str(value)
-
-
-def escape_unencodable() -> None:
-    """Make `print` escape the characters that the output's encoding lacks, instead of raising an error."""
-    if isinstance(sys.stdout, io.TextIOWrapper):
-        sys.stdout.reconfigure(errors="backslashreplace")

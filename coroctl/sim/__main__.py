@@ -8,9 +8,12 @@ from __future__ import annotations
 from importlib import import_module
 from importlib.util import find_spec
 
+from coroctl.terminal import escape_unencodable
+
 
 def main() -> int:
     """Run the command line's subcommand, and return its exit code."""
+    escape_unencodable()
     home = "coroctl.sim.bundled" if find_spec("coroctl.sim.bundled") else "tests"
     try:
         command = import_module(f"{home}.schedules.command")

@@ -17,7 +17,6 @@ from coroctl.analysis.history.lines.cleaning import Cleaner, batches
 from coroctl.analysis.history.lines.explain import Explanation, explain
 from coroctl.analysis.history.lines.tally import MOST_ERRORS, SHOWN_OF_BURST, Group, Tally
 from coroctl.catalogue.manual import Article, articles_about, codes_like
-from coroctl.cli.text import escape_unencodable
 from coroctl.errors import CoroctlError
 from coroctl.words import plain
 from coroctl_widgets.logfile.decoding import lines_of
@@ -45,7 +44,6 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Print the explanation of each line that is known. Returns 1 if none is. Raises CoroctlError for bad input."""
-    escape_unencodable()
     if args.line is None and sys.stdin is not None and sys.stdin.isatty():
         print("Paste log lines, and end with Ctrl-D. To look up a code: coroctl explain CODE", file=sys.stderr)
     path = _path(args.line)

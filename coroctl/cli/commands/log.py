@@ -15,7 +15,6 @@ from itertools import chain
 from typing import TYPE_CHECKING
 
 from coroctl.cli import target
-from coroctl.cli.text import escape_unencodable
 from coroctl.control.operations import find_node
 from coroctl.model import Node, NodeId, Snapshot
 from coroctl.sources.corolistener.client import Client, Json
@@ -65,7 +64,6 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Print the log. Returns 1 if another node does not send its log. Raises LogUnreadable if it cannot be read."""
-    escape_unencodable()
     chosen = args.grep is not None or args.since is not None
     last = args.n if args.n is not None else None if chosen else LAST
     if (cluster := target.of(args)).hosts and (args.file or JOURNAL) in NAMES:

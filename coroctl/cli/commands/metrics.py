@@ -7,7 +7,9 @@ work. Its `ring_errors` is always 0 with knet, because it does not understand co
 from __future__ import annotations
 
 import argparse
+import io
 import os
+import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
@@ -53,6 +55,10 @@ def run(args: argparse.Namespace) -> int:
     elif args.listen is not None:
         serve(args.listen, cluster)
     else:
+        if isinstance(sys.stdout, io.TextIOWrapper):
+            sys.stdout.reconfigure(
+                encoding="utf-8"
+            )  # Prometheus accepts neither another encoding nor Python's escapes.
         print(current(cluster), end="")
     return 0
 

@@ -14,7 +14,6 @@ from pathlib import Path
 from coroctl.cli import target
 from coroctl.cli.report.parts import Contents, file_name
 from coroctl.cli.report.redaction import HIDDEN
-from coroctl.cli.text import escape_unencodable
 from coroctl.errors import CoroctlError
 from coroctl.words import moment, plain
 from coroctl_widgets.logfile import times
@@ -45,7 +44,6 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Write the archive, and print its path. Parts that cannot be read are named on stderr, and in the archive."""
-    escape_unencodable()
     if args.output and os.path.lexists(args.output):
         raise CoroctlError(plain(f"{args.output} exists; name a new file"))
     if target.of(args).hosts:

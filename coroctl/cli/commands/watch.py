@@ -31,7 +31,6 @@ from coroctl.analysis.history.snapshot_diff import ALARMS, changes
 from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
 from coroctl.cli import target
-from coroctl.cli.text import escape_unencodable
 from coroctl.daemon.programs.hooks import Hook, Hooks, objection, programs
 from coroctl.errors import CoroctlError
 from coroctl.words import moment, plain
@@ -86,7 +85,6 @@ def _url(text: str) -> str:
 
 def run(args: argparse.Namespace) -> int:
     """Report until the process is stopped. Raises CoroctlError if a program may not be run."""
-    escape_unencodable()
     program = args.exec and args.exec.absolute()  # programs run in the folder /
     if program is not None:
         found = programs(program)

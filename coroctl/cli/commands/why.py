@@ -18,7 +18,6 @@ from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import Past
 from coroctl.cli import target
 from coroctl.cli.account import COLLECT, Account, account_of, as_json, as_markdown, as_text
-from coroctl.cli.text import escape_unencodable
 from coroctl.errors import CoroctlError
 from coroctl.sources.history import files, zones
 from coroctl.words import listed, plain
@@ -51,7 +50,6 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     """Print the answer. Raises CoroctlError if there is nothing to read, or the node is unknown."""
-    escape_unencodable()
     account = _narrowed(_of_files(args), args) if args.logs else _of_cluster(args)
     if args.json:
         print(json.dumps(as_json(account), indent=2))

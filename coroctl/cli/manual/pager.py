@@ -8,8 +8,6 @@ import signal
 import subprocess
 import sys
 
-from coroctl.cli.text import escape_unencodable
-
 _CANNOT_RUN = (126, 127)
 """The shell's exit codes for a program that is not executable, or not there."""
 
@@ -24,7 +22,6 @@ def show(text: str) -> None:
     """Show the text in the pager, and wait until that is closed. Print it if there is none."""
     command = _command()
     if not command or _page(command, text) in _CANNOT_RUN:
-        escape_unencodable()
         print(text, end="", flush=True)
 
 

@@ -169,4 +169,5 @@ async def call_program(program: Path, details: Mapping[str, str], description: s
 
 def _printable(value: str) -> str:
     """Replace unprintable characters, so that the value is one line, as in the log."""
-    return "".join(letter if letter.isprintable() else " " for letter in value)[:MOST_TEXT]
+    line = "".join(letter if letter.isprintable() else " " for letter in value)[:MOST_TEXT]
+    return os.fsdecode(line.encode())  # The program's locale is UTF-8, even if that of `coroctl watch` is not.
