@@ -22,6 +22,7 @@ from coroctl.daemon.status.vms import inventory_json, summary_json
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.vms.events import DomainRead
 from coroctl.decision.vms.facts import facts_of
+from coroctl.decision.vms.master.other_copies import nodes_to_ask
 from coroctl.demo.simulated import MASTERSHIP, numbered
 from coroctl.model import Trouble
 from coroctl.sim.clock import MS, SECOND
@@ -148,7 +149,12 @@ class Served:
         if there is None:
             return Lookup(None, "no answer")
         found = there.hypervisor.all.get(name)
-        return Lookup(DomainRead(0, found.domain, found.xml, found.memory_mib)) if found else Lookup(None, "not there")
+        known = self.known()
+        if found is None or known is None:
+            return Lookup(None, "not there")
+        others = nodes_to_ask(known.facts, self.sim_node.node, node)
+        elsewhere = self.sim_node.vm_core.search(others, found.domain.uuid)
+        return Lookup(DomainRead(0, found.domain, found.xml, found.memory_mib, elsewhere=elsewhere))
 
     def vms(self) -> dict[str, Any]:
         """As clients get it."""

@@ -84,7 +84,7 @@ def test_a_definition_that_was_here_before_the_grant_is_removed_and_not_stored()
     one.feed(Tick())
     one.feed(Hypervisor((Domain("a", UUID, Seen.OFF, definition="old"),), one.free_mib))
     (removal,) = one.of(Command)
-    assert (removal.command, one.of(ReadDomain)) == (VmCommand.DESTROY, [])
+    assert (removal.command, one.of(ReadDomain)) == (VmCommand.UNDEFINE, [])
     one.feed(Hypervisor((), one.free_mib))
     one.feed(Done(removal.number))
     assert commands(one) == [VmCommand.DEFINE]

@@ -24,13 +24,15 @@ if TYPE_CHECKING:
 def define_vms(cluster: Cluster, fault: Fault) -> None:
     """Define VMs on a node and start them, as an operator does. They are not managed yet.
 
+    ``a:off`` only defines the VM, and ``a:paused`` leaves it paused.
     Without names, define anew the VMs that run there: the operator edits them.
     """
     here = cluster.sim_nodes[NodeId(fault.node)].vm_core.hypervisor
     if not fault.extra:
         here.edit_all()
-    for name in fault.extra:
-        here.put(sim_vm(str(name), Seen.RUNNING))
+    for word in fault.extra:
+        name, _, state = str(word).partition(":")
+        here.put(sim_vm(name, Seen(state) if state else Seen.RUNNING))
 
 
 def vm_gone(cluster: Cluster, fault: Fault) -> None:

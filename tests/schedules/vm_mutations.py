@@ -32,6 +32,8 @@ DIRECTED = {
     "definition_follows": "machines-edited-and-moved",
     "left_is_not_started": "machines-migrated-to-a-stopped-daemon",
     "stray_is_paused": "machines-migrated-and-cut-off",
+    "adoption_asks_other_nodes": "machines-adopted-paused-beside-a-silent-host",
+    "dormant_copy_is_spared": "machines-adopted-beside-a-silent-host",
     "status_after_off": "fence-lies-about-a-frozen-node",
     "signs_through_others": "watchdog-cut-off-in-two-steps",
     "watchdog_from_last_sign": "watchdog-cut-off-in-two-steps",

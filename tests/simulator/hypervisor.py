@@ -110,6 +110,8 @@ class Hypervisor(SimHypervisor):
     def execute(self, action: Command) -> str:
         if action.command in self.broken:
             return "broken"
+        if action.command is VmCommand.DESTROY and self.is_live(action.vm.name):
+            self.sim_node.cluster.checker.vms.kills(self.sim_node, action.vm.name)
         return super().execute(action)
 
     def apply(self, action: Command, known: SimVm | None) -> None:

@@ -1,4 +1,4 @@
-"""Checks the promises about VMs after every step: P2, P3 for changes of the inventory, I3, M4, M6 and M7.
+"""Checks the promises about VMs after every step: P2, P3 for changes of the inventory, I3, M4, M6, M7 and M9.
 
 P3 is checked by the chain of operations: each names the one that it was made on. So whatever was answered ok must be
 found by walking back from wherever a later epoch is opened, and from the last operation in the end.
@@ -57,12 +57,20 @@ class VmChecker:
         """These VMs have not been started or resumed since an operator migrated them."""
         self.edits: dict[str, str] = {}
         """The newest definition of each VM that an operator has edited."""
+        self.managed: set[str] = set()
+        """Every VM that a master has ever had in its inventory."""
+        self.only_copy: dict[str, NodeId] = {}
+        """The node on which a VM ran before its adoption, until that node owns it or the VM runs on another."""
 
     # P2
 
     def runs(self, sim_node: Node, name: str, copied_at: int) -> None:
         """Check P2 when a VM begins to run or goes on, and M6: copied memory is too old if the VM has run since."""
         self.migrated_by_hand.discard(name)
+        if name not in self.managed:
+            self.only_copy[name] = sim_node.node
+        elif self.only_copy.get(name) != sim_node.node:
+            self.only_copy.pop(name, None)
         if copied_at and self.ran_until.get(name, 0) > copied_at:
             late = (self.ran_until[name] - copied_at) // MS
             self.checker.violated("M6", f"{name} goes on on {sim_node.node} with a memory that is {late} ms too old")
@@ -117,6 +125,20 @@ class VmChecker:
             if move.position == operation.position and self.edits.get(move.name) != inventory.vms[move.name].xml:
                 self.edits.pop(move.name, None)
 
+    # M9
+
+    def kills(self, sim_node: Node, name: str) -> None:
+        """M9: a daemon ends no process that ran before the VM's adoption, unless another copy has run since."""
+        if self.only_copy.get(name) == sim_node.node:
+            self.checker.violated("M9", f"{sim_node.node} destroys {name}, of which no other copy has run")
+
+    def manages(self, inventory: Inventory) -> None:
+        """Record a master's inventory. What becomes of an owner's copy is not up to M9."""
+        self.managed.update(inventory.vms)
+        for name, vm in inventory.vms.items():
+            if self.only_copy.get(name) == vm.node and (vm.seen is Seen.RUNNING or vm.wanted is Wanted.RUNNING):
+                del self.only_copy[name]
+
     # I3
 
     def follows(self, sim_node: Node, former: Position, inventory: Inventory) -> None:
@@ -137,6 +159,7 @@ class VmChecker:
         self.follows(sim_node, former, after.replica.inventory)
         if not after.master.opened:
             return
+        self.manages(after.replica.inventory)
         fresh = [one for one in after.replica.tail if one.position > former and one.position.epoch == position.epoch]
         for operation in fresh:
             change = operation.change

@@ -59,9 +59,10 @@ REACHED: dict[VmCommand, frozenset[State]] = {
     VmCommand.PAUSE: frozenset({State.PAUSED, State.OFF, State.CRASHED}),
     VmCommand.RESUME: frozenset({State.RUNNING}),
     VmCommand.DESTROY: frozenset(),
+    VmCommand.UNDEFINE: frozenset(),
     VmCommand.MIGRATE: frozenset({State.OFF}),
 }
-"""The states that prove that a command was carried out if its answer is missing; DEFINE and DESTROY are given again."""
+"""The states that prove that a command was carried out if its answer is missing; one without any is given again."""
 STUCK = {
     (State.PAUSED, "ioerror"): "it is paused after an I/O error; repair its storage, then: virsh resume",
     (State.PAUSED, "watchdog"): "it was paused by its watchdog, and is not restarted",
@@ -250,10 +251,7 @@ class NodeHypervisor:
             case VmCommand.DEFINE:
                 await self._define(vm)
             case VmCommand.STOP:
-                await self._store.make_persistent(name)
-                await hypervisor.stop(name, STOP_GRACE_S)
-                if await self._settled(name) is not State.OFF:
-                    raise HypervisorError(f"stop {name}: a start of it was under way, and has succeeded")
+                await self._stop(name)
             case VmCommand.PAUSE:
                 if name in self._migrating:
                     self._migrating[name] = False
@@ -262,11 +260,9 @@ class NodeHypervisor:
             case VmCommand.RESUME:
                 await self._resume(vm)
             case VmCommand.DESTROY:
-                with contextlib.suppress(HypervisorError):  # nothing may keep a VM running that another node owns
-                    await self._store.make_persistent(name)
-                await hypervisor.destroy(name)
-                await self._store.remove(vm)
-                self._watch.forget(name)
+                await self._destroy(vm)
+            case VmCommand.UNDEFINE:
+                await self._undefine(vm)
             case VmCommand.MIGRATE:
                 await self._migrate(vm)
             case _:
@@ -275,6 +271,26 @@ class NodeHypervisor:
     async def _define(self, vm: ManagedVm) -> None:
         await self._store.install(vm)
         await self._driver.autostart_off(vm.name)
+
+    async def _stop(self, name: str) -> None:
+        await self._store.make_persistent(name)
+        await self._driver.stop(name, STOP_GRACE_S)
+        if await self._settled(name) is not State.OFF:
+            raise HypervisorError(f"stop {name}: a start of it was under way, and has succeeded")
+
+    async def _destroy(self, vm: ManagedVm) -> None:
+        with contextlib.suppress(HypervisorError):  # nothing may keep a VM running that another node owns
+            await self._store.make_persistent(vm.name)
+        await self._driver.destroy(vm.name)
+        await self._store.remove(vm)
+        self._watch.forget(vm.name)
+
+    async def _undefine(self, vm: ManagedVm) -> None:
+        """Remove a VM that is off. If it is started even after this look, it runs on as a transient VM."""
+        if await self._settled(vm.name) is not State.OFF:
+            raise HypervisorError(f"undefine {vm.name}: it has been started meanwhile")
+        await self._store.remove(vm)
+        self._watch.forget(vm.name)
 
     async def _resume(self, vm: ManagedVm) -> None:
         while not self._migrating.get(vm.name, True):  # at its end, the aborted migration pauses the VM again

@@ -160,6 +160,15 @@ def unpacked_domain(data: bytes) -> DomainRead:
     return DomainRead(0, Domain(name, uuid, seen), xml, memory_mib)
 
 
+def packed_state(seen: Seen) -> bytes:
+    return zlib.compress(json.dumps([seen.value]).encode(), LEVEL)
+
+
+def unpacked_state(data: bytes) -> Seen:
+    (seen,) = read_exact(tuple[Seen], parse(_inflated(data)))
+    return seen
+
+
 def packed_texts(texts: tuple[str, ...]) -> bytes:
     return zlib.compress(json.dumps(texts).encode(), LEVEL)
 

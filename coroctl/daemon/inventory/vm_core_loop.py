@@ -12,7 +12,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.daemon.clock import WakeTimer, now_us
-from coroctl.daemon.inventory import json_rows
+from coroctl.daemon.inventory import copy_search, json_rows
 from coroctl.daemon.peers.encryption import DATA_MAX
 from coroctl.daemon.preflight.inputs import Known, Lookup
 from coroctl.daemon.status.vms import Cache, inventory_json, summary_json
@@ -22,6 +22,7 @@ from coroctl.decision.config import closed_ports
 from coroctl.decision.operator_requests import COLD, ChangeKind, Request
 from coroctl.decision.vms import actions, core, events
 from coroctl.decision.vms.facts import concerned, differs, facts_of
+from coroctl.decision.vms.master.other_copies import nodes_to_ask, state_of
 from coroctl.decision.vms.node.watchdog import may_feed
 from coroctl.decision.vms.replication import serve
 from coroctl.errors import CoroctlError
@@ -40,6 +41,7 @@ if TYPE_CHECKING:
     from coroctl.decision.state import State
     from coroctl.decision.vms.actions import Action
     from coroctl.decision.vms.state import VmState
+    from coroctl.decision.vms.types import Domain, Seen
 
 READ_S = 10.0
 LOOK_S = 3.0
@@ -158,9 +160,24 @@ class VmCoreLoop:
         known = self.known()
         others = {other: fact.vm_status for other, fact in known.facts.nodes.items() if fact.heard} if known else {}
         asked = sorted({self._node, *(other for other, status in others.items() if status.free_mib >= 0)})
-        answers = await asyncio.gather(*(self._ask_for_warnings(other, node, name) for other in asked))
+        searched = nodes_to_ask(known.facts, self._node, node) if known else ()
+        answers, elsewhere = await asyncio.gather(
+            asyncio.gather(*(self._ask_for_warnings(other, node, name) for other in asked)),
+            self._search(searched, found.domain),
+        )
         warnings = tuple((other, text) for other, texts in zip(asked, answers, strict=True) for text in texts)
-        return Lookup(found._replace(warnings=warnings))
+        return Lookup(found._replace(warnings=warnings, elsewhere=elsewhere))
+
+    async def _search(self, nodes: tuple[NodeId, ...], domain: Domain) -> tuple[tuple[NodeId, Seen], ...]:
+        """Return the state of a VM's UUID on each of these nodes, within LOOK_S. Never raises."""
+        peers = [node for node in nodes if node != self._node]
+        states = await copy_search.ask(self._adapters.peers, peers, domain, LOOK_S)
+        if self._node in nodes:
+            states[self._node] = self._state_here(domain.uuid)
+        return tuple(sorted(states.items()))
+
+    def _state_here(self, uuid: str) -> Seen:
+        return state_of(self.state.local.domains if self.state is not None else None, uuid)
 
     async def _ask_for_warnings(self, asked: NodeId, node: NodeId, name: str) -> tuple[str, ...]:
         """Return the warnings of node `asked` about a VM of `node`. Never raises."""
@@ -206,11 +223,14 @@ class VmCoreLoop:
     async def answer(self, question: Question) -> Flow:
         """Answer another node that asks for missing operations, or for a VM of this node's hypervisor.
 
-        libvirt allows no slash in a name. ``2/web`` asks for this node's warnings about the VM ``web`` of node 2.
+        libvirt allows no slash in a name. ``2/web`` asks for this node's warnings about the VM ``web`` of node 2,
+        and ``uuid/UUID`` for the state of the VM with that UUID.
         """
         node, slash, name = question.vm.partition("/")
         if slash and node.isdecimal():
             data = json_rows.packed_texts(await self._warnings(NodeId(int(node)), name))
+        elif question.vm.startswith(copy_search.BY_UUID):
+            data = json_rows.packed_state(self._state_here(name))
         elif self.state is None or question.position is None:
             data = json_rows.packed_domain(await self._read(question.vm))
         else:
@@ -281,7 +301,8 @@ class VmCoreLoop:
         except (CoroctlError, OSError, TimeoutError) as error:
             self.post_event(events.Failed(action.number, str(error) or "it did not answer in time"))
         else:
-            self.post_event(found._replace(number=action.number))
+            elsewhere = await self._search(action.others, found.domain)
+            self.post_event(found._replace(number=action.number, elsewhere=elsewhere))
 
     async def _definition(self, node: NodeId, name: str) -> events.DomainRead:
         if node == self._node:

@@ -19,6 +19,7 @@ from coroctl.decision.lease.former_holders import waited_for
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.operator_requests import COLD
 from coroctl.decision.settings import SECOND
+from coroctl.decision.vms.master import other_copies
 from coroctl.decision.vms.master.requests import CLOSED, misfit
 from coroctl.decision.vms.node.live_migration import may_be_live
 from coroctl.decision.vms.node.strays import MISSING
@@ -132,6 +133,30 @@ def _adoptable(subject: Subject) -> Iterator[Check]:
         yield safe("managed", "", text)
     else:
         yield safe("managed", f"it is managed, {_where(subject, vm)}: its definition is read again", "")
+
+
+def _copies(subject: Subject) -> Iterator[Check]:
+    """Check that no other node has a process of the VM, by the master's own rules (M9 a)."""
+    found = subject.looked_up.vm.found
+    if found is None or subject.known is None or not other_copies.matter(subject.vm):
+        return
+    name = subject.name
+    copies = other_copies.of(subject.known.facts, subject.node, found)
+    unknown = (
+        f"{name} may be running on {', '.join(map(subject.label, copies.silent))}, where libvirt could not be asked"
+    )
+    if copies.processes:
+        places = " and ".join(f"{seen.value} on {subject.label(node)}" for node, seen in copies.processes)
+        yield safe("copies", "", f"{name} is {places}: adopt it on the node that runs it, and stop any other copy")
+    elif not copies.silent:
+        yield safe("copies", f"no other node runs {name}", "")
+    elif copies.needs_every_answer:
+        yield safe("copies", "", f"{unknown}; a paused VM is adopted only if every host answers")
+    elif found.domain.seen is Seen.OFF:
+        text = f"{unknown}; such a copy is left running until you start this one, except by release 0.2.0 and earlier"
+        yield Check("copies", Verdict.WARN, text, safety=True)
+    else:
+        yield Check("copies", Verdict.WARN, f"{unknown}; such a second copy would be destroyed", safety=True)
 
 
 def _target(subject: Subject) -> Iterator[Check]:
@@ -352,7 +377,7 @@ def _count(number: int, does: str, do: str, none: str = "") -> str:
 EffectFinder = Callable[["Subject"], "Iterator[Effect]"]
 SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _inventory, view)
 VERBS: Mapping[ChangeKind, tuple[tuple[Finder, ...], EffectFinder]] = {
-    ChangeKind.VM_ADOPT: ((*SAFETY, _adoptable), _adopt),
+    ChangeKind.VM_ADOPT: ((*SAFETY, _adoptable, _copies), _adopt),
     ChangeKind.VM_FORGET: ((*SAFETY, _managed), _forget),
     ChangeKind.VM_MOVE: ((*SAFETY, _managed, _target, _owner, _elsewhere), _move),
     ChangeKind.CONFIRM_DEAD: ((*SAFETY, _dead, _recovery), _confirm),

@@ -135,7 +135,8 @@ def notices(
             for it in found
         ]
 
-    return _kept(cache, f"notices {most}", (others, own, master.unplaced, local.missing, local.warnings), rows)
+    basis = (others, own, master.unplaced, local.missing, local.spared, local.warnings)
+    return _kept(cache, f"notices {most}", basis, rows)
 
 
 def alarms(vm_state: VmState) -> list[dict[str, Any]]:

@@ -62,6 +62,8 @@ class ReadDomain(NamedTuple):
     number: int
     node: NodeId
     name: str
+    others: tuple[NodeId, ...] = ()
+    """M9 (a): these nodes are then asked for the state of the VM's UUID. The reading succeeds without their answers."""
 
 
 class VmCommand(Enum):
@@ -78,6 +80,8 @@ class VmCommand(Enum):
     """Done: no pause of the VM is under way either."""
     DESTROY = "destroy"
     """Destroy and undefine the VM: another node owns it. What the inventory lacks of it is kept in a file."""
+    UNDEFINE = "undefine"
+    """As DESTROY, but fail if the VM has a process (M9 c)."""
     MIGRATE = "migrate"
     """Copy the running VM to the hypervisor of the node that is to get it, where it stays paused (M6). Done: the VM is
     off here because of that. A PAUSE may be given meanwhile: it aborts the migration."""

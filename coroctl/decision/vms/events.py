@@ -9,7 +9,7 @@ if TYPE_CHECKING:
     from coroctl.decision.operator_requests import ChangeKind
     from coroctl.decision.vms.facts import Facts
     from coroctl.decision.vms.inventory import Inventory
-    from coroctl.decision.vms.types import Domain, Notice, Operation
+    from coroctl.decision.vms.types import Domain, Notice, Operation, Seen
     from coroctl.model import NodeId
 
 
@@ -114,6 +114,8 @@ class DomainRead(NamedTuple):
     memory_mib: int
     warnings: tuple[tuple[NodeId, str], ...] = ()
     """For a preflight: what would make a move or a recovery of the VM fail, and the node that says so."""
+    elsewhere: tuple[tuple[NodeId, Seen], ...] = ()
+    """For an adoption: the state of that UUID on each other node that was asked; OFF if it is not defined there."""
 
 
 class StepAsked(NamedTuple):

@@ -37,6 +37,10 @@ class MutationFlags(NamedTuple):
     """M8 (a): an owner does not start a VM that was migrated away without a request."""
     stray_is_paused: bool = True
     """M8 (b): a VM that was migrated here without a request is paused until it is granted."""
+    adoption_asks_other_nodes: bool = True
+    """M9 (a): a VM is not adopted while another node has a process of it."""
+    dormant_copy_is_spared: bool = True
+    """M9 (b, c): no process of a VM is destroyed while the inventory knows of no other copy that runs."""
     pause_below_quorum: bool = True
     """M4: below quorum, or suspended, a node pauses its managed VMs."""
     noted_before_paused: bool = True

@@ -177,6 +177,8 @@ class LocalVms(NamedTuple):
     """Own VMs that were migrated away without a request, and when that was noticed (M8)."""
     missing: tuple[str, ...] = ()
     """Those of them that no node has taken over in time."""
+    spared: tuple[str, ...] = ()
+    """Dormant VMs that have a process here, although this node does not own them (M9 b)."""
     remembered: RememberedVms = RememberedVms()
     stored: RememberedVms = RememberedVms()
     """The names as they are stored."""

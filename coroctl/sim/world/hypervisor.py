@@ -24,6 +24,7 @@ DURATIONS = {
     VmCommand.PAUSE: 10 * MS,
     VmCommand.RESUME: 10 * MS,
     VmCommand.DESTROY: 200 * MS,
+    VmCommand.UNDEFINE: 200 * MS,
 }
 BECOMES = {
     VmCommand.START: Seen.RUNNING,
@@ -101,7 +102,9 @@ class SimHypervisor:
         command, known = action.command, self.all.get(action.vm.name)
         if known is None and command in (VmCommand.PAUSE, VmCommand.RESUME):
             return "no such machine"
-        if command is VmCommand.DESTROY:
+        if command is VmCommand.UNDEFINE and known is not None and known.domain.seen in LIVE:
+            return "it has been started meanwhile"
+        if command in (VmCommand.DESTROY, VmCommand.UNDEFINE):
             self.drop(action.vm.name)
         elif command is VmCommand.DEFINE:
             self.put(known or defined(action.vm))

@@ -12,7 +12,9 @@ from coroctl.decision.events import Done, Failed, Silenced, VmCoreAnswered, VmSt
 from coroctl.decision.vms import actions, core, events
 from coroctl.decision.vms.facts import concerned, differs, facts_of
 from coroctl.decision.vms.inventory import EMPTY, Inventory, apply
+from coroctl.decision.vms.master.other_copies import state_of
 from coroctl.decision.vms.replication import serve
+from coroctl.decision.vms.types import Seen
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.hypervisor import SimHypervisor
 
@@ -244,7 +246,18 @@ class SimVmCore:
         if found is None:
             self.deliver_to(incarnation, events.Failed(action.number, "no such machine there"))
         else:
-            self.deliver_to(incarnation, events.DomainRead(action.number, found.domain, found.xml, found.memory_mib))
+            read = events.DomainRead(action.number, found.domain, found.xml, found.memory_mib)
+            self.deliver_to(incarnation, read._replace(elsewhere=self.search(action.others, found.domain.uuid)))
+
+    def search(self, nodes: tuple[NodeId, ...], uuid: str) -> tuple[tuple[NodeId, Seen], ...]:
+        """Return the state of a UUID on each of these nodes, as its daemon would answer."""
+        return tuple((node, self.state_on(node, uuid)) for node in nodes)
+
+    def state_on(self, node: NodeId, uuid: str) -> Seen:
+        there = self.reached(node)
+        if there is None or there.state is None:
+            return Seen.UNKNOWN
+        return state_of(there.state.local.domains, uuid)
 
     def fail(self, incarnation: int, number: int) -> None:
         """Report, after a second, that the other node did not answer."""

@@ -123,6 +123,17 @@ async def test_nothing_is_asked_of_libvirt_before_there_may_be_machines(vm1: Man
         assert await ordered(side, received, VmCommand.DESTROY, vm1) == Done(7)
 
 
+async def test_undefine_removes_only_a_vm_that_is_off(vm1: ManagedVm) -> None:
+    async with connected() as (side, received):
+        side.begin()
+        assert await ordered(side, received, VmCommand.START, vm1) == Done(7)
+        assert isinstance(await ordered(side, received, VmCommand.UNDEFINE, vm1), Failed)
+        assert received.seen("vm1") is Seen.RUNNING
+        assert await ordered(side, received, VmCommand.STOP, vm1) == Done(7)
+        assert await ordered(side, received, VmCommand.UNDEFINE, vm1) == Done(7)
+        assert received.seen("vm1") is None
+
+
 async def test_an_order_is_carried_out_and_shown_before_its_end(vm1: ManagedVm) -> None:
     async with connected() as (side, received):
         side.begin()

@@ -14,7 +14,7 @@ from coroctl.decision.operator_requests import ChangeKind, Verdict
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import Alarm, Answer, LogEvent, ReadDomain, StepDone, StepFailed
-from coroctl.decision.vms.master import dead_nodes
+from coroctl.decision.vms.master import dead_nodes, other_copies
 from coroctl.decision.vms.node import live_migration, local_vms, reports, watchdog
 from coroctl.decision.vms.state import AdoptionRead, Waiting
 from coroctl.decision.vms.types import (
@@ -156,7 +156,7 @@ def vm_status_of(ctx: VmStepContext, node: NodeId) -> VmStatus | None:
 
 
 def adopt(ctx: VmStepContext, request: VmRequest, known: ManagedVm | None) -> None:
-    """Ask the node that has the VM for its definition."""
+    """Ask the node that has the VM for its definition, and the other nodes whether they have a process of it."""
     if known is not None and known.node not in (request.node, NOBODY):
         refuse(ctx, request, f"a VM of that name is managed, and node {known.node} has it")
     elif vm_status_of(ctx, request.node) is None:
@@ -164,7 +164,8 @@ def adopt(ctx: VmStepContext, request: VmRequest, known: ManagedVm | None) -> No
     else:
         number = ctx.number()
         ctx.master = ctx.master._replace(reading=(*ctx.master.reading, AdoptionRead(number, request)))
-        ctx.do(ReadDomain(number, request.node, request.name))
+        others = other_copies.nodes_to_ask(ctx.facts, ctx.instance.node, request.node)
+        ctx.do(ReadDomain(number, request.node, request.name, others))
 
 
 def read(ctx: VmStepContext, event: DomainRead) -> None:
@@ -178,12 +179,21 @@ def read(ctx: VmStepContext, event: DomainRead) -> None:
         refuse(ctx, request, "the master has changed")
     elif known is not None and (known.uuid != domain.uuid or known.node != request.node):
         refuse(ctx, request, "a different VM of that name is already managed")
+    elif why := endangered(ctx, request.node, known, event):
+        refuse(ctx, request, why)
     else:
         wanted = Wanted.OFF if domain.seen is Seen.OFF else Wanted.RUNNING
         fresh = ManagedVm(domain.name, domain.uuid, event.xml, request.node, wanted, domain.seen, request.node)
         vm = (known or fresh)._replace(xml=event.xml, memory_mib=event.memory_mib, wanted=wanted)
         wait(ctx, request, replication.make(ctx, Adopted(vm), request.actor))
         ctx.log(LogEvent.ADOPTED, request.name, request.node)
+
+
+def endangered(ctx: VmStepContext, node: NodeId, known: ManagedVm | None, found: DomainRead) -> str:
+    """M9 (a): return why an adoption on that node could cost a guest on another one; empty if it could not."""
+    if not other_copies.matter(known) or not ctx.instance.mutation_flags.adoption_asks_other_nodes:
+        return ""
+    return other_copies.objection(other_copies.of(ctx.facts, node, found))
 
 
 def read_failed(ctx: VmStepContext, number: int, why: str) -> None:

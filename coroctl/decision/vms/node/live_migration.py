@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms.actions import LogEvent
-from coroctl.decision.vms.node import definitions, strays
+from coroctl.decision.vms.node import definitions, dormant, strays
 from coroctl.decision.vms.state import OutgoingMigration
 from coroctl.decision.vms.types import NOTHING, Domain, ManagedVm, Seen, shortened
 
@@ -129,6 +129,8 @@ def is_leftover(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> boo
     """
     if domain is None or domain.seen not in (Seen.PAUSED, Seen.OFF) or vm.name in ctx.local.remembered.paused:
         return False
+    if domain.seen is Seen.PAUSED and not domain.arriving and dormant.is_protected(ctx, vm):
+        return False  # M9 (b): it may be the only copy. It stays paused, like one that an operator has paused.
     return vm.seen_on != ctx.instance.node
 
 

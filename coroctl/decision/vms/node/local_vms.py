@@ -1,6 +1,7 @@
 """This node's own VMs: when they are started and resumed (M1), destroyed (M3), paused (M4), and given up (M2 a).
 
-`live_migration` has the rules for VMs that are moved live (M6), and `strays` for those that virsh has moved (M8).
+`live_migration` has the rules for VMs that are moved live (M6), `strays` for those that virsh has moved (M8), and
+`dormant` for those whose processes are never destroyed (M9).
 
 Why a later incarnation of this node, which does not remember that a VM was given up, does not start it again: it starts
 nothing before it has caught up with a holder that has heard of it (replication.told_by_leader). What the holder has
@@ -15,7 +16,7 @@ from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import Alarm, Command, LogEvent, VmCommand
-from coroctl.decision.vms.node import definitions, live_migration, strays
+from coroctl.decision.vms.node import definitions, dormant, live_migration, strays
 from coroctl.decision.vms.node.remembered import forget_paused, store_remembered
 from coroctl.decision.vms.state import Released
 from coroctl.decision.vms.types import (
@@ -48,6 +49,7 @@ ENDED = {
     VmCommand.PAUSE: LogEvent.PAUSED,
     VmCommand.RESUME: LogEvent.RESUMED,
     VmCommand.DESTROY: LogEvent.DESTROYED,
+    VmCommand.UNDEFINE: LogEvent.DESTROYED,
     VmCommand.MIGRATE: LogEvent.MIGRATED,
 }
 
@@ -66,6 +68,7 @@ def act(ctx: VmStepContext) -> None:
         elif not ctx.instance.mutation_flags.heard_the_epoch or replication.caught_up(ctx):
             strays.watch(ctx)
             live_migration.expect(ctx)
+            note_spared(ctx)
             destroy_foreign(ctx)
             for vm in owned(ctx):
                 start_or_resume(ctx, vm)
@@ -162,7 +165,7 @@ def running(ctx: VmStepContext) -> list[ManagedVm]:
 # M3
 
 
-def foreign(ctx: VmStepContext) -> list[ManagedVm]:
+def not_owned(ctx: VmStepContext) -> list[ManagedVm]:
     """Return managed VMs that are here and not this node's own, except copies that wait for their grant."""
     found = []
     for domain in (ctx.local.domains or {}).values():
@@ -172,6 +175,33 @@ def foreign(ctx: VmStepContext) -> list[ManagedVm]:
         if not live_migration.is_expected(ctx, vm, domain) and not strays.waits(ctx, domain):
             found.append(vm)
     return found
+
+
+def foreign(ctx: VmStepContext) -> list[ManagedVm]:
+    """Return the VMs that must leave this node before it acts by the inventory."""
+    return [vm for vm in not_owned(ctx) if not is_spared(ctx, vm)]
+
+
+def spared(ctx: VmStepContext) -> tuple[str, ...]:
+    """Return the names of the VMs whose processes stay here, although this node does not own them."""
+    return tuple(sorted(vm.name for vm in not_owned(ctx) if is_spared(ctx, vm)))
+
+
+def is_spared(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """M9 (b): return True if the process of another node's VM may be its only one. M8 completes a known stray."""
+    return dormant.is_protected(ctx, vm) and not is_off(ctx, vm) and not strays.is_kept(ctx, vm.name)
+
+
+def note_spared(ctx: VmStepContext) -> None:
+    """Record the spared VMs, for their warnings."""
+    names = spared(ctx)
+    if names != ctx.local.spared:
+        ctx.local = ctx.local._replace(spared=names)
+
+
+def removal(ctx: VmStepContext, vm: ManagedVm) -> VmCommand:
+    """Return the command that removes a VM from this node. M9 (c): an operator may be starting a dormant one."""
+    return VmCommand.UNDEFINE if dormant.is_protected(ctx, vm) else VmCommand.DESTROY
 
 
 def arriving(ctx: VmStepContext, vm: ManagedVm) -> bool:
@@ -192,7 +222,7 @@ def destroy_foreign(ctx: VmStepContext) -> None:
             if ctx.instance.mutation_flags.stray_is_paused:
                 give_command(ctx, VmCommand.PAUSE, vm)
         elif not arriving(ctx, vm) or not ctx.instance.mutation_flags.arriving_is_left:
-            give_command(ctx, VmCommand.DESTROY, vm)
+            give_command(ctx, removal(ctx, vm), vm)
 
 
 def obeys(ctx: VmStepContext) -> Position:
@@ -232,7 +262,7 @@ def keep_running(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> No
     if live_migration.is_leftover(ctx, vm, domain):
         if not arriving(ctx, vm):
             goes_on = seen is Seen.PAUSED and live_migration.arrived(ctx, vm)
-            give_command(ctx, VmCommand.RESUME if goes_on else VmCommand.DESTROY, vm)
+            give_command(ctx, VmCommand.RESUME if goes_on else removal(ctx, vm), vm)
     elif live_migration.is_stuck(vm, domain):
         give_command(ctx, VmCommand.RESUME, vm)
     elif seen in LIVE and vm.name in ctx.local.remembered.paused and not arriving(ctx, vm):

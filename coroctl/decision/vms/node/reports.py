@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.vms.node import definitions, live_migration, strays
-from coroctl.decision.vms.node.local_vms import LIVE, domain_of, owned
+from coroctl.decision.vms.node import definitions, dormant, live_migration, strays
+from coroctl.decision.vms.node.local_vms import LIVE, domain_of, owned, spared
 from coroctl.decision.vms.types import (
     NOTICES_MAX,
     REPORTS_MAX,
@@ -54,7 +54,9 @@ def notices(master: MasterState, local: LocalVms) -> list[Notice]:
     """Return this node's notices about VMs, the worst first."""
     waiting = sorted((name, one) for name, one in master.unplaced.items() if one.why)
     unplaced = (Notice(name, one.why, unplaced=True, retry_s=one.retry_s) for name, one in waiting)
-    return [*unplaced, *(Notice(name, strays.MISSING) for name in local.missing), *local.warnings]
+    missing = (Notice(name, strays.MISSING) for name in local.missing)
+    unowned = (Notice(name, dormant.SPARED) for name in local.spared)
+    return [*unplaced, *missing, *unowned, *local.warnings]
 
 
 def first_notices(ctx: VmStepContext, room: int) -> tuple[Notice, ...]:
@@ -75,7 +77,8 @@ def processes(ctx: VmStepContext) -> int:
     """Return the number of managed VMs that have a process here; -1 if the hypervisor cannot be asked."""
     if ctx.local.domains is None:
         return UNKNOWN_COUNT
-    known = ctx.inventory.vms
+    # M9 (b): no other node is given a spared copy's VM to run, so the watchdog need not reset this one for it.
+    known = ctx.inventory.vms.keys() - spared(ctx)
     names = ctx.local.remembered.managed
     return sum(
         1

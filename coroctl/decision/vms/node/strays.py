@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
+from coroctl.decision.vms.node import dormant
 from coroctl.decision.vms.state import Stray
 from coroctl.decision.vms.types import NOTHING, Domain, ManagedVm, Report, Seen
 
@@ -67,6 +68,8 @@ def may_run_elsewhere(ctx: VmStepContext, vm: ManagedVm) -> bool:
 
 def stray_of(ctx: VmStepContext, vm: ManagedVm, domain: Domain) -> Stray | None:
     """M8 (b): return what is known of another node's VM that is here; None if it is no stray."""
+    if vm.name not in ctx.local.strays and dormant.is_protected(ctx, vm):
+        return None  # M9 (b): it may have come before the adoption, and then no report "left" would end its pause.
     known = ctx.local.strays.get(vm.name, Stray(vm.node, ctx.now))
     if not domain.migrated and not (vm.name in ctx.local.strays and is_paused(domain)):
         return None

@@ -1,0 +1,48 @@
+"""Asks other daemons whether their hypervisors have a process of a VM that is to be adopted (M9 a). Decides nothing."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from coroctl.daemon.inventory import json_rows
+from coroctl.decision.vms.types import Seen
+from coroctl.errors import CoroctlError
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from coroctl.daemon.peers.tcp_client import PullClient
+    from coroctl.decision.vms.types import Domain
+    from coroctl.model import NodeId
+
+BY_UUID = "uuid/"
+"""Precedes the UUID in a question about a VM. No name can begin so, because libvirt allows no slash in one."""
+
+
+async def ask(peers: PullClient, nodes: Sequence[NodeId], domain: Domain, within_s: float) -> dict[NodeId, Seen]:
+    """Return the state of the VM's UUID on each node; UNKNOWN for one that does not say in time. Never raises."""
+    states = await asyncio.gather(*(_state_on(peers, node, domain, within_s) for node in nodes))
+    return dict(zip(nodes, states, strict=True))
+
+
+async def _state_on(peers: PullClient, node: NodeId, domain: Domain, within_s: float) -> Seen:
+    try:
+        async with asyncio.timeout(within_s):
+            return await _by_uuid(peers, node, domain)
+    except (CoroctlError, OSError, TimeoutError):
+        return Seen.UNKNOWN
+
+
+async def _by_uuid(peers: PullClient, node: NodeId, domain: Domain) -> Seen:
+    try:
+        return json_rows.unpacked_state(await peers.vm_definition(node, BY_UUID + domain.uuid))
+    except CoroctlError:
+        return await _by_name(peers, node, domain)
+
+
+async def _by_name(peers: PullClient, node: NodeId, domain: Domain) -> Seen:
+    """Ask as release 0.2.0 and earlier understand it. They hang up if they have no such VM, as on any other error."""
+    namesake = json_rows.unpacked_domain(await peers.vm_definition(node, domain.name)).domain
+    # A different VM of that name says nothing of this one, which may run there under another name.
+    return namesake.seen if namesake.uuid == domain.uuid else Seen.UNKNOWN

@@ -1,0 +1,33 @@
+"""Dormant VMs (M9 b): those that are not meant to run, and that their owner does not report as running.
+
+A process of such a VM on another node may be the only copy of a guest, which an adoption has overlooked.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from coroctl.decision.vms.types import NOTHING, Seen, Wanted
+
+if TYPE_CHECKING:
+    from coroctl.decision.vms.state import VmStepContext
+    from coroctl.decision.vms.types import ManagedVm
+
+SPARED = (
+    "it is running or paused here, but this node does not own it; do not start it elsewhere;"
+    " to manage this copy, run coroctl vm forget, and then coroctl vm adopt on this node"
+)
+
+
+def is_dormant(vm: ManagedVm) -> bool:
+    """Return True if the inventory knows of no copy that runs, or that corolistener would start or resume."""
+    # PAUSED and UNKNOWN prove no other copy: libvirt shows a start that is about to fail as paused.
+    has_run = vm.seen in (Seen.RUNNING, Seen.LEFT)
+    # M6 (b) needs a target that has removed every earlier copy.
+    migrates = vm.live > NOTHING
+    return vm.wanted is Wanted.OFF and not has_run and not migrates
+
+
+def is_protected(ctx: VmStepContext, vm: ManagedVm) -> bool:
+    """Return True if no process of the VM may be destroyed."""
+    return is_dormant(vm) and ctx.instance.mutation_flags.dormant_copy_is_spared
