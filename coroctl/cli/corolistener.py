@@ -100,15 +100,16 @@ def _check(conf: Path) -> int:
 def _try(args: argparse.Namespace) -> int:
     from coroctl.conf.settable import key_named
     from coroctl.daemon.node_config import insist_sound, own_node, read
-    from coroctl.daemon.readiness.trial import obstacles
+    from coroctl.daemon.readiness.trial import try_host
 
     loaded, without = read(args.config), list(map(key_named, args.without))
     insist_sound(loaded.data, str(args.config))
     if not loaded.cluster.listener.present:
         raise CoroctlError(f"{args.config}: there is no corolistener section")
-    reasons = obstacles(loaded.cluster, own_node(loaded, args.config), forced=args.force, without=without)
-    _complain(tuple(reasons))
-    return EXIT_ERROR if reasons else 0
+    outcome = try_host(loaded.cluster, own_node(loaded, args.config), forced=args.force, without=without)
+    # The obstacles come last, because a set-up over ssh quotes only the end of a failed command's output.
+    _complain((*(f"warning: {text}" for text in outcome.warnings), *outcome.obstacles))
+    return EXIT_ERROR if outcome.obstacles else 0
 
 
 def _run(conf: Path, *, wait: bool) -> int:

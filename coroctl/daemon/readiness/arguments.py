@@ -32,10 +32,16 @@ _ACCESS_TOOLS = frozenset({"chown", "chgrp", "chmod", "chcon", "chattr", "setfac
 
 class Use(Enum):
     RUN = auto()
+    REQUIRE = auto()
+    """The command certainly fails without it."""
     READ = auto()
+    """This is a guess from the path's name, place or option, and so is WRITE."""
     WRITE = auto()
     OTHER = auto()
     """The command may create it."""
+
+
+INPUTS = frozenset({Use.REQUIRE, Use.READ})
 
 
 def named(program: str, arguments: Sequence[str]) -> Iterator[tuple[Path, Use]]:
@@ -89,8 +95,14 @@ def relative_script(program: str, arguments: Sequence[str]) -> str:
     name = Path(program).name
     if name in ("env", "nohup") and arguments:
         return relative_script(arguments[0], arguments[1:])
+    script = _script(name, arguments)
+    return script if _SCRIPT.fullmatch(script) and not script.startswith("/") else ""
+
+
+def _script(program: str, arguments: Sequence[str]) -> str:
+    """Return the word that follows an interpreter's plain flags; nothing for any other program."""
     first = next((word for word in arguments if not _PLAIN_FLAG.fullmatch(word)), "")
-    return first if _INTERPRETER.fullmatch(name) and _SCRIPT.fullmatch(first) and not first.startswith("/") else ""
+    return first if _INTERPRETER.fullmatch(program) else ""
 
 
 def is_input(path: Path, arguments: Sequence[str]) -> bool:
@@ -104,10 +116,12 @@ def is_input(path: Path, arguments: Sequence[str]) -> bool:
 
 def _use(program: str, option: str, path: str, arguments: Sequence[str]) -> Use:
     if program == "test" and len(arguments) == 2 and option in ("-e", "-f", "-d", "-r", "-s", "-x"):
-        return Use.READ
+        return Use.REQUIRE
     if _FILE_TOOL.fullmatch(program) or re.fullmatch(r"--?(o|out|output|dest)", option):
         return Use.OTHER
     if _WRITTEN.fullmatch(path):
         return Use.WRITE
     is_script = not option and (_SHELL.fullmatch(program) or program.startswith(("python", "perl")))
-    return Use.READ if is_script or _READ.fullmatch(path) or _READ_OPTION.fullmatch(option) else Use.OTHER
+    if is_script or _READ.fullmatch(path) or _READ_OPTION.fullmatch(option):
+        return Use.REQUIRE if path == _script(program, arguments) else Use.READ
+    return Use.OTHER

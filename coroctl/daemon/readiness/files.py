@@ -93,14 +93,6 @@ def exists(path: Path) -> bool:
     return os.access(path, os.F_OK)
 
 
-def is_plainly_missing(path: Path) -> bool:
-    """Return True if it is missing, but neither behind a link nor in an empty directory, which may be a mount point."""
-    there = next(one for one in (path, *path.parents) if os.path.lexists(one))
-    with suppress(OSError):
-        return there != path and str(there) == os.path.realpath(there) and any(there.iterdir())
-    return False
-
-
 def text_of(path: Path, most: int = 256 * 1024) -> str:
     """Return the beginning of a regular file; nothing if it cannot be read."""
     with suppress(OSError):

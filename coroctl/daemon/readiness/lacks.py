@@ -1,8 +1,8 @@
 """Says what a host lacks for a given corosync.conf. Callers ask `lacks`, and keep no list of their own.
 
-The answer holds whoever has started the service. It is the same for a stopped one, except for the conditions and
-directories that a running unit has shown to be no obstacle. Nothing is changed, and none of the operator's programs is
-run, except to ask a fence agent for its metadata.
+The answer holds whoever has started the service. It is the same for a stopped one, except for the conditions that a
+running unit has met. Nothing is changed, and none of the operator's programs is run, except to ask a fence agent for
+its metadata.
 """
 
 from __future__ import annotations
@@ -94,5 +94,5 @@ class _Survey:
             problems = unit_checks.standby_problems(members, self._service)
         yield from (Lack(text, _WEIGHTS.get(fault, Weight.WARNING), fault, has_alarm=True) for fault, text in problems)
         if self._is_local:
-            yield from map(Lack, Start(self._units(members), members.startable, members.listed).lacks())
+            yield from Start(self._units(members), members.startable, members.listed).lacks()
             yield from host.of_room() if key == "service" else ()

@@ -26,6 +26,7 @@ class Weight(Enum):
     CERTAIN = "the host cannot serve"
     LIKELY = "the finding is a heuristic or a risk, which --force accepts"
     UNKNOWN = "the check has no result"
+    GUESS = "the service may not need the path, or may create it"
     WARNING = "the host can serve nevertheless"
     NOTE = "it may be intended"
 

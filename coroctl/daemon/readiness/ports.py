@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.conf.cluster import unit_names
 from coroctl.daemon.readiness import files, unit_settings
-from coroctl.daemon.readiness.arguments import Use, named
+from coroctl.daemon.readiness.arguments import INPUTS, named
 from coroctl.daemon.readiness.needs import Lack
 from coroctl.daemon.service import drop_ins, listeners
 from coroctl.daemon.service.systemctl import Unit, names
@@ -51,7 +51,7 @@ def _in_use(config: MasterConfig, service: Members, units: Collection[Unit]) -> 
 def _names_address(config: MasterConfig, units: Collection[Unit]) -> bool:
     """Return True if the service's configuration has a virtual IP, so that it may listen at that address alone."""
     for unit, command in ((member, line) for member in units for line in unit_settings.commands(member)):
-        paths = [path for path, use in named(command.program, command.arguments) if use is Use.READ]
+        paths = [path for path, use in named(command.program, command.arguments) if use in INPUTS]
         for name in {Path(command.program).name, Path(unit.Id).stem.partition("@")[0]}:
             paths += islice(Path("/etc", name).rglob("*"), _FILES_MAX)
         if any(ip in text for text in (*command.arguments, *map(files.text_of, paths)) for ip in config.addresses):

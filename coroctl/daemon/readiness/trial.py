@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from coroctl.model import NodeId, VirtualIp
 
 PORTS_S = 1.0
+_WARNS = (Weight.GUESS, Weight.NOTE)
 _RESTARTS = "so the service would be restarted, and then fail over"
 _ALSO_AFTER = {
     "service": ("manager_conf",),
@@ -39,10 +40,16 @@ _ALSO_AFTER = {
 """A key is tried again when one of these changes."""
 
 
-def obstacles(cluster: Cluster, node: NodeId, *, forced: bool = False, without: Collection[str] = ()) -> list[str]:
-    """Return why this host could not begin to serve with the file, apart from the keys `without`. This blocks."""
+class Outcome(NamedTuple):
+    obstacles: tuple[str, ...] = ()
+    """These are the reasons why the host could not begin to serve."""
+    warnings: tuple[str, ...] = ()
+
+
+def try_host(cluster: Cluster, node: NodeId, *, forced: bool = False, without: Collection[str] = ()) -> Outcome:
+    """Check whether this host could begin to serve with the file, apart from the keys `without`. This blocks."""
     if (needs := needs_of(cluster, node)) is None:
-        return []
+        return Outcome()
     keys = [key for key in KEYS if key not in without and not (key == PORTS and "service" in without)]
     findings = lacks(needs, keys)
     failures = asyncio.run(_failures(needs.config, {*keys} - {lack.key for lack in findings}, serves=False))
@@ -50,7 +57,10 @@ def obstacles(cluster: Cluster, node: NodeId, *, forced: bool = False, without: 
     findings += [Lack(text, Weight.CERTAIN if may_serve else Weight.LIKELY) for text in failures]
     doubts = () if forced else (lack for lack in findings if lack.weight in (Weight.LIKELY, Weight.UNKNOWN))
     certain = (lack.text for lack in findings if lack.weight is Weight.CERTAIN)
-    return [*certain, *(f"{lack.text} (--force accepts this)" for lack in doubts)]
+    return Outcome(
+        obstacles=(*certain, *(f"{lack.text} (--force accepts this)" for lack in doubts)),
+        warnings=tuple(lack.text for lack in findings if lack.weight is Weight.GUESS),
+    )
 
 
 class Change(NamedTuple):
@@ -92,7 +102,7 @@ async def findings(change: Change) -> tuple[Check, ...]:
 
 
 def as_checks(new: Collection[Lack]) -> tuple[Check, ...]:
-    return tuple(Check(HOSTS, Verdict.WARN if lack.weight is Weight.NOTE else Verdict.FAIL, lack.text) for lack in new)
+    return tuple(Check(HOSTS, Verdict.WARN if lack.weight in _WARNS else Verdict.FAIL, lack.text) for lack in new)
 
 
 def _introduced(change: Change) -> list[Lack]:

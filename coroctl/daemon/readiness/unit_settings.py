@@ -66,12 +66,6 @@ def commands(unit: Unit) -> Iterator[Command]:
             yield Command(program, filled.split()[1:], "ignore-failure" in flags and not is_server, is_privileged)
 
 
-def own_files(unit: Unit) -> list[Path]:
-    """Return the unit file and its drop-ins, except for corolistener's."""
-    own = [name for name in systemctl.names(unit.DropInPaths) if "/50-corolistener" not in name]
-    return [Path(name) for name in (unit.FragmentPath, *own)]
-
-
 def assignments(unit: Unit) -> list[tuple[str, str]]:
     """Return the assignments in the unit's files, for what systemctl cannot print. Rare specifiers stay."""
     stem = unit.Id.rpartition(".")[0]
@@ -79,7 +73,8 @@ def assignments(unit: Unit) -> list[tuple[str, str]]:
     plain = re.sub(r"\\x([0-9a-f]{2})", lambda code: chr(int(code[1], 16)), instance.replace("-", "/"))
     known = {"n": unit.Id, "N": stem, "p": prefix, "i": instance, "I": plain, "H": socket.gethostname()}
     known |= {"t": "/run", "S": "/var/lib", "E": "/etc", "L": "/var/log"}
-    text = "\n".join(map(text_of, own_files(unit))).replace("\\\n", " ")
+    drop_ins = [name for name in systemctl.names(unit.DropInPaths) if "/50-corolistener" not in name]
+    text = "\n".join(text_of(Path(name)) for name in (unit.FragmentPath, *drop_ins)).replace("\\\n", " ")
     return _ASSIGNMENT.findall(re.sub(r"%(.)", lambda letter: known.get(letter[1], letter[0]), text))
 
 

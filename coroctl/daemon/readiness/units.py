@@ -8,13 +8,13 @@ import pwd
 import re
 import shutil
 import stat
-import time
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.readiness import conditions, files, unit_settings
-from coroctl.daemon.readiness.arguments import Use, is_input, named, prepared, relative_script
+from coroctl.daemon.readiness.arguments import INPUTS, Use, is_input, named, prepared, relative_script
 from coroctl.daemon.readiness.files import ROOT, Account
+from coroctl.daemon.readiness.needs import Lack, Weight
 from coroctl.daemon.readiness.unit_settings import words
 from coroctl.daemon.service import guard, mounts
 from coroctl.daemon.service.systemctl import Unit, names
@@ -49,27 +49,27 @@ class Start:
         self._has_run = False
         """Whether a command would have run by now, which may create anything."""
 
-    def lacks(self) -> Iterator[str]:
+    def lacks(self) -> Iterator[Lack]:
         """Yield each finding with its remedy."""
         for name in self._members:
             yield from self._visit(name)
 
-    def _visit(self, name: str) -> Iterator[str]:
+    def _visit(self, name: str) -> Iterator[Lack]:
         unit = self._units.get(name)
         if unit is None or unit.Id in self._seen or (unit.ActiveState == "active" and name not in self._members):
             return
         self._seen.add(unit.Id)
         title = name if name in self._members else f"the required unit {name}"
         if unit.LoadState != "loaded":
-            yield f"{title} {_REMEDIES.get(unit.LoadState, 'cannot be loaded: see systemctl status')}"
+            yield Lack(f"{title} {_REMEDIES.get(unit.LoadState, 'cannot be loaded: see systemctl status')}")
             return
         if unit.NeedDaemonReload == "yes":
-            yield f"{title} was changed or deleted on disk: review it, then systemctl daemon-reload"
+            yield Lack(f"{title} was changed or deleted on disk: review it, then systemctl daemon-reload")
         if unit.ActiveState == "failed" and name not in self._members:
-            yield f"{title} has failed: repair it, then systemctl reset-failed"
+            yield Lack(f"{title} has failed: repair it, then systemctl reset-failed")
         for other in unit.required:
             yield from self._visit(other)
-        yield from (f"{name}: {text}" for text in self._of_unit(unit))
+        yield from (lack._replace(text=f"{name}: {lack.text}") for lack in self._of_unit(unit))
 
     def _comes_later(self, path: Path) -> bool:
         """Return True if the path may appear, or become usable."""
@@ -83,16 +83,16 @@ class Start:
         is_lock = path.name.startswith(".lock.vmmgr.")
         return is_lock or (self._has_run and not str(path).startswith(_INSTALLED) and not files.exists(path))
 
-    def _need(self, what: str, path: Path, test: Callable[..., str], *how: object) -> Iterator[str]:
+    def _need(self, what: str, path: Path, test: Callable[..., str], *how: object) -> Iterator[Lack]:
         if _is_plain(path) and not self._comes_later(path) and (why := test(path, *how)):
-            yield f"{what} {path} {why}"
+            yield Lack(f"{what} {path} {why}")
 
-    def _need_input(self, what: str, path: Path, test: Callable[..., str], *how: object) -> Iterator[str]:
+    def _need_input(self, what: str, path: Path, test: Callable[..., str], *how: object) -> Iterator[Lack]:
         """Like `_need`, for a path that a new directory or new permissions do not provide."""
         if _is_plain(path) and not self._may_appear(path):
             why = files.unusable(path) if _is_below(path, self._prepared) else test(path, *how)
             if why:
-                yield f"{what} {path} {why}"
+                yield Lack(f"{what} {path} {why}")
 
     def _note_directories(self, paths: Sequence[Path]) -> None:
         self._directories += paths
@@ -111,7 +111,7 @@ class Start:
             self._made += self._fillable
             self._has_run = True
 
-    def _of_unit(self, unit: Unit) -> Iterator[str]:
+    def _of_unit(self, unit: Unit) -> Iterator[Lack]:
         written = unit_settings.assignments(unit)
         if unit.running:  # Its own files, such as a PID file, may now contradict the conditions that it has met.
             written = [(key, value) for key, value in written if not key.startswith(("Condition", "Assert"))]
@@ -119,34 +119,34 @@ class Start:
         if skipped and unit.Id not in self._listed:  # That is no failure to the unit that requires it.
             return
         for setting in (*skipped, *conditions.unmet("Assert", written, self._comes_later)):
-            yield f"{setting} is not met: meet or remove it"
+            yield Lack(f"{setting} is not met: meet or remove it")
         if unit.RefuseManualStart == "yes" and unit.Id in self._listed:
-            yield "RefuseManualStart=yes forbids its start: remove that setting"
+            yield Lack("RefuseManualStart=yes forbids its start: remove that setting")
         for name in names(unit.Requisite):
             if name in self._units and name not in self._members and self._units[name].ActiveState != "active":
-                yield f"its requisite {name} is not running: start it"
+                yield Lack(f"its requisite {name} is not running: start it")
         if unit.Id.endswith(".mount"):
             yield from self._of_mount(unit)
         elif unit.Id.endswith(".service"):
             yield from self._of_service(unit, written)
 
-    def _of_mount(self, unit: Unit) -> Iterator[str]:
+    def _of_mount(self, unit: Unit) -> Iterator[Lack]:
         disk = mounts.source(unit.What)
         if disk != Path(unit.What) and not files.exists(disk):
             yield from self._need("the disk", disk, _no_link)
         elif not unit.What.startswith("//"):
             yield from self._need("the disk", disk, _no_disk, unit.Options.split(","))
         if unit.Type in _NEED_HELPERS and not shutil.which(f"mount.{unit.Type}", path=_PATH):
-            yield f"mount.{unit.Type} is missing: install it"
+            yield Lack(f"mount.{unit.Type} is missing: install it")
         where = Path(unit.Where)
         if where.is_symlink() or (where.is_file() and "bind" not in unit.Options):
-            yield f"the mount point {where} is not a directory: replace it with one"
+            yield Lack(f"the mount point {where} is not a directory: replace it with one")
 
-    def _of_service(self, unit: Unit, written: Sequence[tuple[str, str]]) -> Iterator[str]:
+    def _of_service(self, unit: Unit, written: Sequence[tuple[str, str]]) -> Iterator[Lack]:
         try:
             account = _account(unit, self._units.values())
         except LookupError as error:
-            yield f"{error} does not exist: create it"
+            yield Lack(f"{error} does not exist: create it")
             return
         yield from self._of_systemd(unit, written, account)
         if unit.RootDirectory or unit.RootImage:  # All other paths are inside it.
@@ -164,7 +164,7 @@ class Start:
                 yield from self._of_command(unit, command, ROOT if command.is_privileged else account)
             self._note_command(command)
 
-    def _of_systemd(self, unit: Unit, written: Sequence[tuple[str, str]], account: Account) -> Iterator[str]:
+    def _of_systemd(self, unit: Unit, written: Sequence[tuple[str, str]], account: Account) -> Iterator[Lack]:
         """Yield what systemd itself would fail to read or create."""
         for path, is_optional in unit_settings.environment_files(unit):
             if not is_optional:
@@ -188,34 +188,40 @@ class Start:
             yield from self._need("the path", Path(source), files.unusable)
             self._made += map(Path, rest[:1])
 
-    def _of_command(self, unit: Unit, command: Command, account: Account) -> Iterator[str]:
+    def _of_command(self, unit: Unit, command: Command, account: Account) -> Iterator[Lack]:
         yield from self._of_program("the program", command.program, unit, account)
         for path, use in named(command.program, command.arguments):
             if use is Use.RUN:
                 yield from self._of_program("the program", str(path), unit, account)
-            elif use is Use.READ and not _has_blanks(path, command):
-                is_needed = is_input(path, command.arguments) or (
-                    path.is_relative_to("/etc") and path.suffix not in (".pem", ".crt", ".key")
+            elif use is Use.REQUIRE:
+                yield from self._of_argument(path, use, command, account)
+            else:  # The server may create the path or do without it, so a finding must not stop a set-up.
+                yield from (
+                    lack._replace(weight=Weight.GUESS) for lack in self._of_argument(path, use, command, account)
                 )
-                if is_needed:
-                    yield from self._need_input("the file", path, _no_input, account)
-                elif not _has_started_without(unit, path):
-                    yield from self._need("the file", path, _no_input, account)
-            elif use is Use.WRITE and not self._has_run:
-                yield from self._need("the file", path, files.no_output, account)
         script = relative_script(command.program, command.arguments)
         # An earlier command may build it without naming it, and a shell also looks in PATH.
         folders = unit_settings.environment(unit).get("PATH", _PATH).split(":") if script.endswith(".sh") else []
         if script and not self._has_run and not any(files.exists(Path(one, script)) for one in folders):
             yield from self._need_input("the file", Path(unit.WorkingDirectory, script), _no_input, account)
 
-    def _of_program(self, what: str, name: str, unit: Unit, account: Account) -> Iterator[str]:
+    def _of_argument(self, path: Path, use: Use, command: Command, account: Account) -> Iterator[Lack]:
+        if use in INPUTS and not _has_blanks(path, command):
+            is_needed = is_input(path, command.arguments) or (
+                path.is_relative_to("/etc") and path.suffix not in (".pem", ".crt", ".key")
+            )
+            need = self._need_input if is_needed else self._need
+            yield from need("the file", path, _no_input, account)
+        elif use is Use.WRITE and not self._has_run:
+            yield from self._need("the file", path, files.no_output, account)
+
+    def _of_program(self, what: str, name: str, unit: Unit, account: Account) -> Iterator[Lack]:
         folders = [one for one in f"{unit.ExecSearchPath}:{_PATH}".replace(" ", ":").split(":") if one]
         folders += filter(None, unit_settings.environment(unit).get("PATH", "").split(":"))
         found = name if "/" in name else shutil.which(name, path=":".join(folders))
         if found is None:
             if not any(Path(folder).is_relative_to(top) for folder in folders for top in self._mounted):
-                yield f"{what} {name} is missing: install it"
+                yield Lack(f"{what} {name} is missing: install it")
             return
         yield from self._need_input(what, Path(found), files.no_program, account)
         if what == "the program" and not self._may_appear(Path(found)):
@@ -248,20 +254,6 @@ def _has_blanks(path: Path, command: Command) -> bool:
     """Return True if the path is only the first word of one that exists."""
     rest = " ".join(command.arguments).partition(f"{path} ")[2].split()[:4]
     return any(files.exists(Path(" ".join((str(path), *rest[: count + 1])))) for count in range(len(rest)))
-
-
-def _has_started_without(unit: Unit, path: Path) -> bool:
-    """Return True if the running unit was started with these settings, and a directory was already missing then.
-
-    Timestamps can mislead after a step of the clock, so this excludes names with a suffix, such as certificates.
-    """
-    began_us = int(unit.InactiveExitTimestampMonotonic or 0)
-    if not unit.running or not began_us or path.suffix or not files.is_plainly_missing(path):
-        return False
-    environment = (file for file, _ in unit_settings.environment_files(unit))
-    sources = (*path.parents, *unit_settings.own_files(unit), *environment)
-    began = time.time() - time.monotonic() + began_us / 1e6
-    return all(one.stat().st_ctime < began for one in sources if files.exists(one))
 
 
 def _no_input(path: Path, account: Account) -> str:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.conf.files import DEFAULT_FILE, STATE
 from coroctl.daemon.fencing.fence_conf import parse_fences
-from coroctl.daemon.readiness.arguments import Use, named
+from coroctl.daemon.readiness.arguments import INPUTS, Use, named
 from coroctl.setup.hosts import checks as of_init
 from coroctl.setup.hosts import postgresql
 from coroctl.setup.hosts.survey import obstacles, other_software
@@ -89,7 +89,7 @@ def of_scripts(source: Facts, host: Facts, given: Equipment) -> Iterator[str]:
 
 def _lacking(source: Facts, host: Facts, program: str, *arguments: str) -> list[str]:
     """Return the program, and the scripts and other files among its arguments, as far as the host lacks them."""
-    files = (str(path) for path, use in named(program, arguments) if use in {Use.RUN, Use.READ})
+    files = (str(path) for path, use in named(program, arguments) if use in {Use.RUN, *INPUTS})
     lacking = [one for one in files if source.has_file(one) and not host.has_file(one)]
     return lacking if host.has(program) else [program, *lacking]
 

@@ -1,11 +1,10 @@
 """What a start would lack, on real files. tests/lab/corolistener/services/test_readiness.py asks a real systemd."""
 
-import time
 from pathlib import Path
-from unittest.mock import Mock, patch
 
 import pytest
 
+from coroctl.daemon.readiness.needs import Weight
 from coroctl.daemon.readiness.units import Start
 from coroctl.daemon.service import mounts
 from coroctl.daemon.service.systemctl import Unit
@@ -33,7 +32,7 @@ def lacks(tmp_path):
             Unit("masked.service", "masked"),
         )
         found = Start({one.Id: one for one in units}, ["disk.mount", "a.service"], ["a.service"]).lacks()
-        return [one.replace(str(tmp_path), "@") for one in found]
+        return [lack._replace(text=lack.text.replace(str(tmp_path), "@")) for lack in found]
 
     return find
 
@@ -49,9 +48,6 @@ def lacks(tmp_path):
         ({"start": "@/by-env"}, "interpreter nothing is missing"),
         ({"start": "/bin/sh -c exec @/none"}, "@/none is missing"),
         ({"start": "/bin/sh -c [ -e /other ] || exit 1; exec @/none $OPTIONS 2>&1"}, "@/none is missing"),
-        ({"start": "/bin/cat $FILE", "Environment": "FILE=@/a.conf"}, "@/a.conf is missing"),
-        ({"start": "/bin/cat --log=@/logs/a.log"}, "@/logs is missing"),
-        ({"start": "/bin/cat /etc/none", "ExecStartPreEx": command("/bin/ls")}, "/etc/none is missing"),
         ({"start": "@/empty", "User": "nobody", "text": "PermissionsStartOnly=yes"}, "nobody may not enter"),
         ({"User": "no-user"}, "the user no-user"),
         ({"SupplementaryGroups": "no-group"}, "the group no-group"),
@@ -63,11 +59,11 @@ def lacks(tmp_path):
         ({"text": "ConditionPathExists=!@"}, "is not met"),
         ({"text": "StandardOutput=append:@/logs/out"}, "@/logs is missing"),
         ({"start": "/opt/none/run", "ExecStartPreEx": command("/bin/chown -R x /opt/none")}, "run is missing"),
-        ({"start": "/bin/cat /etc/none/a", "ExecStartPreEx": command("/bin/mkdir -p /etc/none")}, "a is missing"),
         ({"start": "@/d/run", "ExecStartPreEx": command("/bin/install -d -m 755 -o x @/d")}, "run is missing"),
         ({"start": "/var/lib/none/run", "StateDirectory": "none"}, "run is missing"),
         ({"start": "/bin/sh /var/lib/none/run", "StateDirectory": "none"}, "run is missing"),
-        ({"start": "/bin/cat --config=/var/lib/none/a.conf", "StateDirectory": "none"}, "a.conf is missing"),
+        ({"start": "/bin/env /bin/sh -u @/app.sh"}, "@/app.sh is missing"),
+        ({"ExecStartPreEx": command("/usr/bin/test -f @/a.conf")}, "@/a.conf is missing"),
         ({"start": "python3 -u app.py", "WorkingDirectory": "@"}, "@/app.py is missing"),
         ({"start": "/bin/env sh ./app.sh", "WorkingDirectory": "@"}, "@/app.sh is missing"),
         ({"User": "65534", "WorkingDirectory": "@"}, "nobody may not enter"),
@@ -79,7 +75,27 @@ def lacks(tmp_path):
 )
 def test_a_missing_need_is_named(lacks, unit, words):
     (finding,) = lacks(**unit)
-    assert words in finding
+    assert words in finding.text
+    assert finding.weight is Weight.LIKELY
+
+
+@pytest.mark.parametrize(
+    ("unit", "words"),
+    [
+        ({"start": "/bin/cat $FILE", "Environment": "FILE=@/a.conf"}, "@/a.conf is missing"),
+        ({"start": "/bin/cat --log=@/logs/a.log"}, "@/logs is missing"),
+        ({"start": "/bin/cat /etc/none", "ExecStartPreEx": command("/bin/ls")}, "/etc/none is missing"),
+        ({"start": "/bin/cat /etc/none/a", "ExecStartPreEx": command("/bin/mkdir -p /etc/none")}, "a is missing"),
+        ({"start": "/bin/cat --config=/var/lib/none/a.conf", "StateDirectory": "none"}, "a.conf is missing"),
+        ({"start": "/bin/cat --webroot=@/war"}, "@/war is missing"),
+        ({"start": "/bin/env /bin/sh @/empty --cert @/a.pem"}, "@/a.pem is missing"),
+        ({"start": "python3 -m http.server --directory @/none"}, "@/none is missing"),
+    ],
+)
+def test_a_path_whose_use_is_guessed_is_only_a_warning(lacks, unit, words):
+    (finding,) = lacks(**unit)
+    assert words in finding.text
+    assert finding.weight is Weight.GUESS
 
 
 @pytest.mark.parametrize(
@@ -143,33 +159,3 @@ def test_a_tagged_disk_is_missing_only_if_it_would_have_a_link(monkeypatch, pres
     monkeypatch.setattr("coroctl.daemon.readiness.files.exists", lambda path: str(path) in present)
     unit = Unit("none.mount", "loaded", What="UUID=none", Where="/none")
     assert len(list(Start({unit.Id: unit}, [unit.Id], []).lacks())) == count
-
-
-@pytest.mark.parametrize(
-    ("argument", "state", "after_change_s", "is_reported"),
-    [
-        ("--directory @/none", "active", 600, False),
-        ("--directory @/none/below", "active", 600, False),
-        ("--directory @/none", "active", -5, True),
-        ("--directory @/none", "failed", 600, True),
-        ("--directory @/unmounted/none", "active", 600, True),
-        ("--directory @/current/none", "active", 600, True),
-        ("--cert @/none.pem", "active", 600, True),
-        ("--config @/none.conf", "active", 600, True),
-    ],
-)
-def test_a_path_without_which_the_unit_has_started(lacks, tmp_path, argument, state, after_change_s, is_reported):
-    (tmp_path / "unmounted").mkdir()
-    (tmp_path / "current").symlink_to(tmp_path)
-    began = str(int((time.monotonic() + after_change_s) * 1e6))
-    assert bool(lacks(f"/bin/cat {argument}", ActiveState=state, InactiveExitTimestampMonotonic=began)) == is_reported
-
-
-def test_a_unit_that_was_edited_after_its_start_proves_nothing(lacks, tmp_path):
-    (drop_in := tmp_path / "edit.conf").touch()
-    began = str(int((time.monotonic() + 600) * 1e6))
-    running = {"ActiveState": "active", "InactiveExitTimestampMonotonic": began, "DropInPaths": "@/edit.conf"}
-    assert not lacks("/bin/cat --directory @/none", **running)
-    stat, later = Path.stat, Mock(st_ctime=time.time() + 900, st_mode=0)
-    with patch.object(Path, "stat", lambda path, **how: later if path == drop_in else stat(path, **how)):
-        assert lacks("/bin/cat --directory @/none", **running)

@@ -32,6 +32,7 @@ FILES = {
     "t-good.service": f"{SLEEP}PrivateTmp=yes\n",
     "t-user.service": f"{SLEEP}User=no-such-user\n",
     "t-program.service": "[Service]\nExecStart=/usr/bin/no-such-program\n",
+    "t-guess.service": "[Service]\nExecStart=/bin/cat --webroot=/var/cache/none/war\n",
     "t-web.service": "[Unit]\nConditionPathExists=!/run/t-web\n[Service]\nRuntimeDirectory=t-web\n"
     f"ExecStart={sys.executable} -IS -m http.server 1599\n",
     "coroctl-lab.target.wants/t-web.service": Path("../t-web.service"),
@@ -127,7 +128,15 @@ def test_a_lack_bars_neither_another_change_nor_its_repair_nor_a_witness(keys):
     assert against(needs(**keys), needs(**keys, manager_conf="/etc/passwd", cloud_mask=24)) == []
     assert against(needs(**keys), needs()) == []
     witness = parsed(conf(**keys).replace(b"prio: 100", b"prio: 0\nwitness: on"))
-    assert trial.obstacles(witness.cluster, NODE) == []
+    assert trial.try_host(witness.cluster, NODE) == trial.Outcome()
+
+
+def test_a_guess_about_a_path_is_reported_and_stops_nothing(command):
+    keys = {"service": "t-guess.service"}
+    (lack,) = lacks(needs(**keys))
+    assert command("--try-config", **keys) == (0, f"corolistener: warning: {lack.text}\n")
+    assert against(needs(), needs(**keys)) == []
+    assert asyncio.run(watch.unmet(needs(**keys))) == [lack.text]
 
 
 def test_a_service_that_runs_and_is_enabled_is_only_in_the_way_of_another(command):
