@@ -6,7 +6,8 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from coroctl.lab import lifecycle
-from coroctl.lab.lifecycle import check_host, down, gc, plans
+from coroctl.lab.host.requirements import check_host
+from coroctl.lab.lifecycle import down, gc, plans
 from coroctl.lab.plan import Owner, Plan
 
 __all__ = ["Wanted", "check_host", "down", "gc", "plans", "up"]

@@ -10,7 +10,6 @@ import contextlib
 import fcntl
 import os
 import re
-import shutil
 import signal
 import sys
 from collections.abc import Iterator
@@ -27,21 +26,12 @@ from coroctl.interpreter import command
 from coroctl.lab import conditions, corosync_conf, disk, node, power_loss, ssh, ufw
 from coroctl.lab.fencing import fencing
 from coroctl.lab.host import network, processes
+from coroctl.lab.host.requirements import check_host
 from coroctl.lab.host.run import attempt, run, until
 from coroctl.lab.plan import MAX_LABS, ROOT, WITNESS, NodePlan, Owner, Plan, load, make_plan, save
 from coroctl.lab.services import backups, catalog, recipe_set_up, shared_disk
 from coroctl.lab.services.set_up import set_up
 from coroctl.lab.vms import vms as lab_vms
-
-PROGRAMS = {
-    "corosync": "corosync",
-    "systemd-nspawn": "systemd-container",
-    "ip": "iproute2",
-    "nft": "nftables",
-    "setpriv": "util-linux",
-    "sysctl": "procps",
-}
-"""The programs that the lab runs, and the Debian package of each."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,17 +77,6 @@ class Wanted:
     """Whether the nodes have ext4, ufw, and a router with a client behind it. Implies `lose_unsynced`."""
     storage: str = ""
     """A folder of the caller's, for data that must not be in memory: a node has its NODE/NAME as /var/lib/NAME."""
-
-
-def check_host() -> None:
-    """Raise LabError unless this user can run a lab on this host."""
-    if os.geteuid() != 0:
-        raise LabError("a lab needs root: it creates bridges and boots containers (sudo coroctl lab ...)")
-    missing = {program: package for program, package in PROGRAMS.items() if shutil.which(program) is None}
-    if missing:
-        raise LabError(
-            f"{', '.join(missing)} not found: apt-get install --no-install-recommends {' '.join(missing.values())}"
-        )
 
 
 def up(wanted: Wanted, *, owner: Owner | None = None, timeout_s: float | None = None) -> Plan:

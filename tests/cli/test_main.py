@@ -119,6 +119,6 @@ def test_help_fits_a_terminal_and_its_examples_are_valid() -> None:
 def test_the_real_demo_leaves_the_terminal_query_to_its_console(monkeypatch: pytest.MonkeyPatch) -> None:
     """The replies to a second query would be echoed, and show up after the console has ended."""
     monkeypatch.setattr(demo, "suit_the_line", lambda: pytest.fail("the terminal was queried"))
-    monkeypatch.setattr(demo.lifecycle, "check_host", lambda: None)
+    monkeypatch.setattr(demo.requirements, "check_host", lambda: None)
     monkeypatch.setattr(demo, "_real", lambda _seconds: 7)
     assert main(["demo"]) == 7

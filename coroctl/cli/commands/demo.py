@@ -1,6 +1,6 @@
 """``coroctl demo``: start a real three-node cluster on this host, for the user to watch and to break.
 
-Without root or systemd-nspawn it prints the reason and shows a simulated cluster instead.
+Where no lab can run, it shows a simulated cluster instead, and says why.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.errors import CoroctlError, LabError
 from coroctl.lab import lifecycle, node
+from coroctl.lab.host import requirements
 from coroctl.lab.host.processes import this_process
 from coroctl.lab.lifecycle import end_on_signals
 from coroctl.tui.terminal.tty import is_terminal, suit_the_line
@@ -38,17 +39,18 @@ def run(args: argparse.Namespace) -> int:
     """Show the cluster until the user leaves; then remove everything."""
     if args.all:
         return _simulated_wall()
-    if not args.simulated:
-        try:
-            lifecycle.check_host()
-        except LabError as error:
-            print(f"coroctl: {error}\nShowing a simulated cluster instead.", file=sys.stderr)
-        else:
-            return _real(args.seconds)
-    return _simulated()
+    if args.simulated:
+        return _simulated()
+    try:
+        requirements.check_host()
+    except requirements.UnfitHost as error:
+        print(f"coroctl: {error}\nShowing a simulated cluster instead.", file=sys.stderr)
+        return _simulated(why=error.reason)
+    return _real(args.seconds)
 
 
-def _simulated() -> int:
+def _simulated(why: str = "") -> int:
+    """``why`` says why there is no real cluster. The console shows it, since it hides what was printed before."""
     suit_the_line()  # not for the real demo: its console asks the terminal itself, and would echo these answers
 
     from tempfile import NamedTemporaryFile
@@ -66,7 +68,9 @@ def _simulated() -> int:
     liked = user_config.load(user_config.path())
     settings = profile(liked)
     hint = "config.toml sets read_only" if liked.read_only else f"{settings.keys.get('promote', 'P')} promotes a node"
-    notices = ("simulated cluster: nothing can break", "faults are injected until you act", hint)
+    notices = ["simulated cluster: nothing can break", "faults are injected until you act", hint]
+    if why:
+        notices.append(f"no real cluster: {why}")  # A small terminal shows only the last one.
     with NamedTemporaryFile("w", buffering=1, prefix=LOG, suffix=".log") as log:
         console = Console(SimulatedCluster(log), notices, profile=settings, read_only=liked.read_only)
         console.run()
@@ -97,7 +101,10 @@ def _simulated_wall() -> int:
 def _real(seconds: float | None) -> int:
     end_on_signals()
     print("Booting three containers with corosync and corolistener on this host ...", file=sys.stderr, flush=True)
-    plan = lifecycle.up(lifecycle.Wanted(name=NAME, token_ms=1000, listener=True), owner=this_process())
+    try:
+        plan = lifecycle.up(lifecycle.Wanted(name=NAME, token_ms=1000, listener=True), owner=this_process())
+    except LabError as error:
+        raise LabError(f"{error}\n`coroctl demo --simulated` shows a simulated cluster instead.") from None
     try:
         if is_terminal():
             notices = (word for hint in hints(plan) for word in ("--notice", hint))

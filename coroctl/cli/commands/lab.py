@@ -14,7 +14,7 @@ from coroctl.errors import LabError
 from coroctl.lab import conditions, lifecycle, node, ssh
 from coroctl.lab.corosync_conf import TRANSPORTS
 from coroctl.lab.fencing import fencing
-from coroctl.lab.host import network
+from coroctl.lab.host import network, requirements
 from coroctl.lab.lifecycle import end_on_signals
 from coroctl.lab.plan import NodePlan, Plan, load
 from coroctl.lab.services import catalog
@@ -37,7 +37,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    lifecycle.check_host()
+    requirements.check_root()
     end_on_signals()
     code: int | None = args.verb(args)
     return code or 0
