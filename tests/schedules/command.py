@@ -112,7 +112,7 @@ def stays(args: argparse.Namespace) -> int:
 
 def play(args: argparse.Namespace) -> int:
     """Play a scenario, and print its log."""
-    violations, log = scenario.play(scenario.parse(args.file.read_text(), str(args.file)))
+    violations, log = scenario.play(scenario.parse(args.file.read_text("utf-8"), str(args.file)))
     print("\n".join(log))
     return 1 if violations else 0
 
