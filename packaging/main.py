@@ -3,8 +3,13 @@
 import sys
 from zipimport import zipimporter
 
+_OLD_PYTHON = """\
+coroctl needs Python 3.11 or newer, and this is %d.%d. Either
+  - install a newer Python beside it (such as the package python3.11), and run: python3.11 %s
+  - or run coroctl --host NODE on a workstation; the node then needs no Python."""
+
 if sys.version_info < (3, 11):  # noqa: UP036
-    sys.exit("coroctl needs Python 3.11 or newer, and this is %d.%d" % sys.version_info[:2])  # noqa: UP031
+    sys.exit(_OLD_PYTHON % (sys.version_info[0], sys.version_info[1], sys.argv[0]))
 
 
 def _get_filename(self, name):  # noqa: ANN001, ANN202 - Python 2 has no annotations

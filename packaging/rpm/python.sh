@@ -9,5 +9,7 @@ choose_python() {
             return
         fi
     done
-    echo "coroctl: Python 3.11 or newer with the module cryptography is required, but was not found in /usr/bin" >&2
+    echo "coroctl: Python 3.11 or newer with the module cryptography is required, but was not found in /usr/bin. Either
+  - install a newer Python beside the system's (such as the packages python3.11 and python3.11-cryptography)
+  - or, if you need only the console, run coroctl --host NODE on a workstation; the node then needs no Python." >&2
 }

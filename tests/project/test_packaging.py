@@ -166,6 +166,13 @@ def test_one_file_is_the_console(wheel: zipfile.ZipFile, tmp_path: Path) -> None
     assert told.stderr.count(f"# trying {file}/coroctl/changes.py\n") == 1  # Python alone reads each module twice
 
 
+def test_an_old_python_is_told_both_ways_forward() -> None:
+    as_old = "import runpy, sys; sys.version_info = (3, 9, 18); runpy.run_path('packaging/main.py')"
+    refused = subprocess.run([sys.executable, "-c", as_old], cwd=TOP, capture_output=True, text=True, check=False)
+    assert refused.returncode == 1
+    assert all(words in refused.stderr for words in ("this is 3.9", "install a newer Python", "coroctl --host"))
+
+
 def test_wheel_has_both_commands(wheel: zipfile.ZipFile) -> None:
     [entry_points] = [name for name in wheel.namelist() if name.endswith("entry_points.txt")]
     text = wheel.read(entry_points).decode()
