@@ -14,7 +14,9 @@ WHEELS ?=
 PURGE ?=
 # How long `make soak` draws random schedules.
 MINUTES ?= 5
-# When .ci/run began, in seconds since 1970. With it, `make soak` stops in time (CONTRIBUTING.md).
+# CLUSTERS=required: `make test` fails where no real cluster can start, instead of skipping those tests.
+CLUSTERS ?= optional
+# When .ci/run began, in seconds since 1970. With it, `make soak` stops in time (docs/internals/testing.md).
 CI_BEGAN ?=
 # The pieces that `make long` runs; all by default.
 PIECE ?=
@@ -25,14 +27,22 @@ COUNT ?= 10
 IF_AGAIN = $(if $(filter-out 0 no,$(AGAIN)),--again)
 RUNNER = $(SUDO) env PATH="$$PATH:/usr/sbin:/sbin" $(if $(CI),CI=$(CI)) $(BIN)/python -m tests.runner
 # Many tests wait for something: two at a time for each core.
-QUICK_TESTS = $(BIN)/pytest -n $$((2 * $$(nproc))) -m "not lab and not slow and not thorough"
+QUICK_TESTS = $(BIN)/pytest -n $$((2 * $$(nproc))) -m "not lab and not thorough and not slow"
+# make --dry-run would execute a line that names $(MAKE) itself, and with it sudo and apt.
+TWO_AT_ONCE = $(MAKE) --no-print-directory -j2
+LINT_LOG = build/lint.log
 # Tests start Python hundreds of times: without its cache each start compiles everything anew.
 export PYTHONDONTWRITEBYTECODE :=
+# $(call TRY_ROOT,GROUPS) installs those groups of packages if it can, and sets $sudo to "sudo" if that is needed and works.
+TRY_ROOT = sudo=; \
+	if [ -n "$(SUDO)" ] && command -v sudo >/dev/null && sudo true; then sudo=sudo; fi; \
+	if [ "$$(id -u)" -ne 0 ] && [ -z "$$sudo" ]; then echo "Going on without root."; \
+	else $$sudo scripts/debian-packages $(1) || echo "Going on without those packages."; fi;
 # Says at the end how long a target took.
 TIMED = begun=$$(date +%s); trap 'echo "make $@: $$(($$(date +%s) - begun)) s"' EXIT;
 
 .DEFAULT_GOAL := help
-.PHONY: help venv libvirt demo install uninstall deb packages test test-run test-lint check lint compiled unit coverage docs bench soak long test-stats screenshots recording clean packages-lab packages-bench packages-screenshots packages-test packages-soak packages-long packages-building
+.PHONY: help venv libvirt demo install uninstall deb packages test test-run test-lint check lint compiled unit coverage docs bench soak long test-stats screenshots recording clean packages-lab packages-bench packages-screenshots packages-soak packages-long packages-building
 
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -40,7 +50,10 @@ help: ## show this list
 venv: $(BIN)/coroctl ## .venv with coroctl and everything the tests need
 
 $(BIN)/coroctl: pyproject.toml
-	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "coroctl needs Python 3.11 or newer (PYTHON=...)" >&2; exit 1; }
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { printf '%s\n' \
+		"coroctl needs Python 3.11 or newer, and $(PYTHON) is $$($(PYTHON) --version 2>&1). Either" \
+		"  - install a newer Python beside it (such as the package python3.11), and repeat this with PYTHON=python3.11" \
+		"  - or, if you need only the console, run coroctl --host NODE on a workstation; the node then needs no Python." >&2; exit 1; }
 	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || scripts/debian-packages venv
 	@echo "Creating $(VENV) and installing coroctl with its development tools into it"
 	$(PYTHON) -m venv $(VENV)
@@ -50,7 +63,8 @@ $(BIN)/coroctl: pyproject.toml
 	@touch $@
 
 # For the tests of virtual machines. There is no wheel of libvirt-python: pip builds it.
-libvirt: packages-test $(BIN)/coroctl
+libvirt: $(BIN)/coroctl
+	@scripts/debian-packages libvirt
 	@$(BIN)/python -c 'import libvirt' 2>/dev/null || $(BIN)/python -m pip install --quiet --disable-pip-version-check 'libvirt-python>=9.0'
 
 packages-lab:
@@ -62,9 +76,6 @@ packages-bench:
 packages-screenshots:
 	@scripts/debian-packages lab screenshots ssh pacemaker
 
-packages-test:
-	@scripts/debian-packages lab test machines ssh
-
 packages-building:
 	@scripts/debian-packages building
 
@@ -74,9 +85,8 @@ packages-soak:
 packages-long:
 	@scripts/debian-packages lab test machines monitoring ssh building venv upgrade debian13 guests
 
-demo: venv ## a real three-node cluster on this machine, in the live console
-	@scripts/debian-packages lab || echo "Going on without them." >&2
-	@if [ "$$(id -u)" -eq 0 ] || sudo -v; then $(SUDO) $(BIN)/coroctl demo; else $(BIN)/coroctl demo; fi
+demo: venv ## the console on a real three-node cluster, or on a simulated one where none can start
+	@$(call TRY_ROOT,lab) $$sudo $(BIN)/coroctl demo
 
 install: ## coroctl and corolistener on this machine: PREFIX=/opt/coroctl, PYTHON=python3, WHEELS=DIR to stay offline
 	@scripts/debian-packages install || echo "Going on without them." >&2
@@ -92,8 +102,8 @@ deb: ## dist/: only the .deb, without development tools
 packages: packages-building venv ## dist/: .deb, .rpm, coroctl.pyz (one file for a strange node), wheel and sdist
 	@scripts/package
 
-check: venv ## lint, types, import contracts and the tests that need no cluster, within minutes
-	@$(TIMED) $(MAKE) --no-print-directory -j2 lint unit
+check: venv ## lint, types, import contracts and the quick tests, without sudo
+	@$(TIMED) $(TWO_AT_ONCE) lint unit
 
 lint: venv
 	$(BIN)/ruff check .
@@ -104,7 +114,8 @@ lint: venv
 # Python keeps the compiled tests. Without this, each of the parallel processes would compile all of them for itself.
 # The run that follows reports a file that cannot be collected.
 compiled: venv
-	@$(BIN)/pytest --collect-only -q -m "not lab and not slow" -p no:cacheprovider >/dev/null || true
+	@echo "Compiling the tests"
+	@$(BIN)/pytest --collect-only -q -p no:cacheprovider >/dev/null || true
 
 unit: compiled
 	$(QUICK_TESTS) $(PYTEST_ARGS)
@@ -112,19 +123,22 @@ unit: compiled
 coverage: compiled ## the lines and branches that the tests of make check never reach; details in build/coverage/
 	@$(TIMED) $(QUICK_TESTS) --cov --cov-report=term --cov-report=html:build/coverage $(PYTEST_ARGS)
 
-test: packages-test venv libvirt ## for every commit: a quarter of an hour of checks and tests, real clusters included (root)
-	@$(TIMED) $(MAKE) --no-print-directory -j2 test-run test-lint
+test: venv ## for every commit: make check, and the main job on real clusters where they can start
+	@$(TIMED) $(call TRY_ROOT,lab ssh) $(TWO_AT_ONCE) test-run test-lint SUDO=$$sudo || \
+		{ [ ! -e $(LINT_LOG) ] || cat $(LINT_LOG); exit 1; }
 
 test-run: compiled
-	$(RUNNER) test -- $(PYTEST_ARGS)
+	@$(RUNNER) test --clusters $(CLUSTERS) -- $(PYTEST_ARGS)
 
+# The log is left only after a failure, and is then printed at the end, where it is seen.
 test-lint:
-	nice -n 19 $(MAKE) --no-print-directory lint
+	@mkdir -p $(dir $(LINT_LOG))
+	@nice $(MAKE) --no-print-directory lint >$(LINT_LOG) 2>&1 && rm $(LINT_LOG) && echo "lint and types: passed"
 
 bench: packages-bench venv ## measure; the figures of docs/reference/numbers.md come from here. BENCH=contenders: only that part
 	$(SUDO) $(BIN)/python -m tests.bench $(BENCH)
 
-soak: packages-soak venv libvirt ## what CI runs after make test: an hour of random schedules and real clusters (root)
+soak: packages-soak venv libvirt ## what CI runs after make test: thorough tests, random schedules and real clusters (root)
 	@$(TIMED) $(RUNNER) soak --minutes $(MINUTES) $(IF_AGAIN) $(if $(CI_BEGAN),--ci $(CI_BEGAN)) -- $(PYTEST_ARGS)
 
 long: packages-long venv libvirt ## before a release: hours of tests (root). PIECE=seeds: only that piece; PIECE=--help lists them

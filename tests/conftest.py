@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests import needs
 from tests.runner.tiers import PIECES
 
 if TYPE_CHECKING:
@@ -40,7 +41,7 @@ WITHOUT_CLOCK = ("conf", "decision", "sim")
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    """A test of the long tier is also slow, so that ``-m "not slow"`` selects the tests of `make test`."""
+    """A test of the long tier is also slow, so that ``-m "not slow"`` leaves it out."""
     if long := item.get_closest_marker("long"):
         pieces = [piece.name for piece in PIECES]
         if long.kwargs.get("piece") not in pieces:
@@ -49,7 +50,7 @@ def pytest_itemcollected(item: pytest.Item) -> None:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Run those first: in `make test` the others would wait for a processor while the clusters keep it busy."""
+    """Run those first: the others would wait for a processor while the clusters keep it busy."""
     items.sort(key=lambda item: item.path.relative_to(Path(__file__).parent).parts[0] not in WITHOUT_CLOCK)
 
 
@@ -57,6 +58,15 @@ def pytest_collection_finish() -> None:
     """Collect garbage less often: with thousands of tests in memory it takes an eighth of all processor time."""
     gc.freeze()
     gc.set_threshold(20_000, 20, 20)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Skip a test whose markers ask for something that this machine lacks, before its fixtures run."""
+    if item.get_closest_marker("lab") or item.get_closest_marker("privileged"):
+        needs.require_privileges()
+    for marker in item.iter_markers("needs"):
+        needs.require(*marker.args)
 
 
 @pytest.hookimpl(tryfirst=True)

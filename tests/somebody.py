@@ -12,7 +12,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
 NOBODY = 65534
-as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only files of root will do")
+as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can own root's files or become another user")
+"""For what root can do in any container. Mounts, namespaces and control groups need the marker ``privileged``."""
 
 
 def start_as(uid: int, groups: Sequence[int], run: Callable[[], int]) -> int:

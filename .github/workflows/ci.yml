@@ -1,4 +1,4 @@
-# Runs the commands of the README. See "GitHub Actions" in CONTRIBUTING.md.
+# Runs the commands of the README. See "GitHub Actions" in docs/internals/testing.md.
 name: CI
 
 on:
@@ -70,6 +70,8 @@ jobs:
       - name: Let git trust the checkout
         run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
       - run: make test
+        env:
+          CLUSTERS: required
       - run: make soak
         if: github.event_name != 'pull_request'
       - uses: actions/upload-artifact@v6

@@ -222,6 +222,7 @@ def refusals(state, command, args, *, cold):
     return [f"{one.name}: {one.reason}" for one in changes.preflight(operation._replace(force=force)).failing(force)]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", STATES)
 def test_advice_is_accepted_in_the_state_in_which_it_is_given(name, monkeypatch, tmp_path):
     build, expected = STATES[name]

@@ -72,14 +72,18 @@ def compare(scenarios, monkeypatch):
 
 
 PARTS = 5
+each_part = pytest.mark.parametrize(
+    "part", [0, *(pytest.param(part, marks=pytest.mark.long(piece="repetitions")) for part in range(1, PARTS))]
+)
 
 
+@pytest.mark.thorough
 def test_in_some_scenarios(monkeypatch):
     assert compare(names()[::50], monkeypatch) >= {State.SERVING, State.AT_RISK, State.DOWN}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("part", range(PARTS))
+@each_part
 def test_in_all_scenarios(part, monkeypatch):
     assert compare(names()[part::PARTS], monkeypatch) >= {State.SERVING, State.AT_RISK, State.DOWN}
 
@@ -110,11 +114,12 @@ def forecasts_of_green(scenarios):
     return count
 
 
+@pytest.mark.thorough
 def test_in_some_scenarios_green_survives_each_failure():
     assert forecasts_of_green(names()[::50]) > 10
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("part", range(PARTS))
+@each_part
 def test_in_all_scenarios_green_survives_each_failure(part):
     assert forecasts_of_green(names()[part::PARTS]) > 100

@@ -51,7 +51,7 @@ def test_good_file_is_quiet_on_its_own_node() -> None:
 
 
 def marked(number: int) -> tuple[pytest.MarkDecorator, ...]:
-    """Each kind takes a second or two: one in sixteen is for make test, the others for the long tier."""
+    """Each kind takes a second or two: one in sixteen is for the soak, the others for the long tier."""
     return (pytest.mark.long(piece="repetitions"),) if number % 16 else ()
 
 

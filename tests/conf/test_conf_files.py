@@ -12,6 +12,7 @@ import pytest
 from coroctl.conf.files import SIZE_MAX, load, load_document
 from coroctl.errors import ConfigError
 from tests.conf.samples import GOOD
+from tests.somebody import as_root
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -76,7 +77,7 @@ def test_no_path_at_all() -> None:
         load("a\0b")
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can become somebody else")
+@as_root
 def test_unreadable(public: Path) -> None:
     path = public / "secret.conf"
     path.write_bytes(GOOD)

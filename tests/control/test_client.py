@@ -22,7 +22,7 @@ from coroctl.sources.corolistener import client as dialogue
 from coroctl.sources.corolistener import client as module
 from coroctl.sources.corolistener.client import Client, Denied, NoDaemon, Outcome, ProtocolError, Rejected, Silent
 from tests.daemon.control.control_sockets import DEADLINE_S, Daemon, serving
-from tests.somebody import NOBODY, code_of, start_as
+from tests.somebody import NOBODY, as_root, code_of, start_as
 from tests.virtual_time import Patient
 
 if TYPE_CHECKING:
@@ -222,7 +222,7 @@ async def as_nobody(daemon: Daemon, what: str) -> str:
     return output.decode().strip()
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="becomes somebody else")
+@as_root
 async def test_rights_of_a_user_without_groups(public: Path) -> None:
     async with serving(public) as daemon:
         assert await as_nobody(daemon, "look") == "corolistener answers root and members of group coroctl only"
@@ -230,7 +230,7 @@ async def test_rights_of_a_user_without_groups(public: Path) -> None:
         assert daemon.refused == []  # nobody can know of it
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="becomes somebody else")
+@as_root
 async def test_a_refusal_is_told_to_the_daemon_by_who_may_look(public: Path) -> None:
     async with serving(public) as daemon:
         (daemon.folder / "status.sock").chmod(0o666)
@@ -240,7 +240,7 @@ async def test_a_refusal_is_told_to_the_daemon_by_who_may_look(public: Path) -> 
         assert daemon.asked.empty()
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="becomes somebody else")
+@as_root
 async def test_who_may_change_may_look(public: Path) -> None:
     async with serving(public) as daemon:
         (daemon.folder / "control.sock").chmod(0o666)
@@ -366,7 +366,7 @@ def test_an_endless_line(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
         client.snapshot()
 
 
-@pytest.mark.skipif(os.getuid() != 0, reason="becomes somebody else")
+@as_root
 def test_denied_names_the_group(public: Path) -> None:
     with socket.socket(socket.AF_UNIX) as listener:
         listener.bind(str(public / "status.sock"))

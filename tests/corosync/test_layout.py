@@ -19,6 +19,8 @@ if TYPE_CHECKING:
     from enum import IntEnum, IntFlag
     from pathlib import Path
 
+pytestmark = pytest.mark.thorough
+
 LIBRARIES = ("corotypes", "cmap", "quorum", "votequorum", "cfg", "cpg")
 HEADERS = ("stdio.h", "stddef.h", "sys/uio.h", *(f"corosync/{name}.h" for name in LIBRARIES))
 PACKAGES = "gcc libcorosync-common-dev libcmap-dev libcpg-dev libquorum-dev libvotequorum-dev libcfg-dev"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import json
-import os
 import socket
 from typing import TYPE_CHECKING
 
@@ -22,13 +21,14 @@ from coroctl.daemon.startup_checks import StartRefused, check, check_within_leas
 from coroctl.daemon.state.runtime_file import NO_FACTS, RunFile
 from coroctl.decision.lease_types import RuntimeState
 from tests.conf.samples import GOOD, with_keys
+from tests.somebody import as_root
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from coroctl.daemon.startup_checks import Ready
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a key file is root's")
+pytestmark = as_root
 
 DEADLINE_S = 100
 LEASE_US = 60_000_000

@@ -5,6 +5,8 @@ import pytest
 from coroctl.sim.clock import SECOND
 from tests.schedules.scenario import build, parse, play
 
+pytestmark = pytest.mark.thorough
+
 PRIORITIES = {3: "40,30,20", 4: "40,30,20,10"}
 CASES = {
     "two against two": (4, ["by-hand 2 1 prio=2:31", "copy 4 2"], 2),

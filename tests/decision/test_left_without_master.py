@@ -14,6 +14,8 @@ from coroctl.sim.clock import SECOND
 from tests.decision.build import ME, SETTINGS, THREE, TWO, Node, advertised
 from tests.schedules.scenario import build, parse, play
 
+pytestmark = pytest.mark.thorough
+
 FOUR = NodeId(4)
 
 SERVES = {

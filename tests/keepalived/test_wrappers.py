@@ -8,8 +8,7 @@ import pytest
 from coroctl.setup.keepalived.translation import wrappers
 from coroctl.setup.keepalived.translation.wrappers import Command
 from tests.keepalived.samples import instance, translated
-
-as_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can change the user")
+from tests.somebody import as_root
 
 
 def ran(script, **variables):

@@ -5,7 +5,7 @@ import pytest
 from coroctl.lab.host import network
 from coroctl.lab.lifecycle import Wanted
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="variants"), pytest.mark.timeout(300)]
 
 
 def test_a_third_node_knows_a_link_for_as_long_as_one_end_reports_it(make_lab):

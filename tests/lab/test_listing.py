@@ -12,7 +12,7 @@ from tests.lab.quickly import quickly
 if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 
 def rows_of(lab: Lab, name: str) -> tuple[int, dict[str, str], str]:

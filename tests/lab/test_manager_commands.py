@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
+VARIANT = pytest.mark.long(piece="variants")
 NODE = NodeId(3)
 
 
@@ -34,7 +35,11 @@ def lab() -> Iterator[Lab]:
         lifecycle.down(name)
 
 
-@pytest.mark.parametrize("shells", [("pcs",), ("crm",), ()], ids=["pcs", "crmsh", "plain"])
+@pytest.mark.parametrize(
+    "shells",
+    [("pcs",), pytest.param(("crm",), marks=VARIANT), pytest.param((), marks=VARIANT)],
+    ids=["pcs", "crmsh", "plain"],
+)
 def test_each_command_has_its_effect(lab: Lab, shells: tuple[str, ...]) -> None:
     def manager() -> Manager:
         found = from_json(json.loads(lab.run("node1", "coroctl", "status", "--json"))).manager

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 FILES = sorted(file for file in (TOP / "tests/on_node").rglob("test_*.py") if file.parent.name != "machines")
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 
 @pytest.mark.timeout(600)

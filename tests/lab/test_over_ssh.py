@@ -176,6 +176,7 @@ def test_usable_over_a_slow_line(line: Line, size: tuple[int, int]) -> None:
         assert count / 60 * 8 < KBIT * 1000 / 4, f"{what}: more than a quarter of the line while nobody does anything"
 
 
+@pytest.mark.long(piece="variants")
 def test_a_log_and_a_failover_over_a_slow_line(line: Line) -> None:
     terminal = line.terminal
     terminal.press(line.command, "Enter")

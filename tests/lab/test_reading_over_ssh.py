@@ -15,6 +15,7 @@ from coroctl.sources.remote.feed import RemoteFeed
 from tests.sources.remote.fake_ssh import availability, until
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
+VARIANT = pytest.mark.long(piece="variants")
 
 WATCHER = """
 import sys
@@ -34,7 +35,8 @@ def all_answer(answers):
 
 
 @pytest.mark.parametrize(
-    ("wanted", "source"), [(Wanted(bare=True), Source.COMMANDS), (Wanted(ssh=True), Source.COROSYNC)]
+    ("wanted", "source"),
+    [(Wanted(bare=True), Source.COMMANDS), pytest.param(Wanted(ssh=True), Source.COROSYNC, marks=VARIANT)],
 )
 def test_faults_are_shown_and_nothing_is_left_on_the_nodes(make_lab, wanted, source):
     lab = make_lab(wanted)

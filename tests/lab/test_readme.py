@@ -60,6 +60,7 @@ def test_the_demo_shows_a_failover_and_leaves_nothing():
         os.close(console.master)
 
 
+@pytest.mark.thorough
 def test_the_common_commands_work_on_a_node_and_check_from_outside(make_lab, tmp_path):
     listed = {command.partition(" [")[0] for command in re.findall(r"(?m)^\| `(coroctl[^`]*)`", README)}
     assert listed - set(TYPED) == {"coroctl", "coroctl log --all-nodes -f"}

@@ -16,7 +16,8 @@ from tests.lab.corolistener.operations.test_upgrade import GIT_ENVIRONMENT, PROG
 
 FORMER_RELEASE = "ace2a5d7"
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.lab, pytest.mark.thorough, pytest.mark.timeout(300)]
+VARIANT = pytest.mark.long(piece="variants")
 
 
 @contextmanager
@@ -69,7 +70,7 @@ def test_nodes_without_coroctl_or_python(make_lab):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("log", ["journal", "corosync"])
+@pytest.mark.parametrize("log", ["journal", pytest.param("corosync", marks=VARIANT)])
 def test_a_followed_log_continues_after_a_lost_connection(make_lab, log):
     lab = make_lab(Wanted(bare=True))
 
@@ -131,7 +132,7 @@ def test_a_change_through_the_former_release(make_lab, tmp_path):
     assert typed(lab, "--host", through, "vms")[0] == 0
 
 
-@pytest.mark.slow
+@VARIANT
 def test_from_a_node_and_from_a_computer_without_corosync_or_root(make_lab):
     lab = make_lab(Wanted(ssh=True))
     views = json.loads(lab.run("node3", "coroctl", "status", "--ssh", "--json"))["views"]

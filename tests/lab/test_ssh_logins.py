@@ -77,6 +77,7 @@ def test_nodes_behind_the_first_are_read_with_verified_host_keys_and_a_passphras
     assert lab.plan.nodes[1].addresses[0] in known.read_text()
 
 
+@pytest.mark.long(piece="variants")
 def test_passwords_are_asked_for_before_the_console_opens_and_again_on_a_key(lab, tmp_path):
     (tmp_path / "key").unlink()
     script = 'echo "root:$0" | chpasswd -c SHA512; echo PermitRootLogin yes >/etc/ssh/sshd_config.d/root.conf'

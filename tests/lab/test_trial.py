@@ -41,6 +41,7 @@ pytestmark = [
     pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed"),
     pytest.mark.skipif(shutil.which("tc") is None, reason="tc (iproute2) is not installed"),
 ]
+VARIANT = pytest.mark.long(piece="variants")
 
 
 class OperatorConsole:
@@ -267,6 +268,7 @@ def test_the_morning_after(console: OperatorConsole, later_s: int) -> None:
     console.quit()
 
 
+@VARIANT
 def test_a_shell_on_another_node(console: OperatorConsole) -> None:
     lab = console.lab
     lab.run(AT, "sh", "-c", "mkdir -p -m 700 /root/.ssh; ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519")
@@ -343,6 +345,7 @@ def test_read_only(console: OperatorConsole) -> None:
     console.quit()
 
 
+@VARIANT
 def test_who_is_outside_the_groups(console: OperatorConsole) -> None:
     """Sees the nodes of corosync.conf, and what to do in order to see more; a change is refused."""
     console.lab.run(AT, "useradd", "--create-home", "jo")
@@ -360,6 +363,7 @@ def adopt(lab: Lab, name: str, node: str) -> None:
     assert adopted.returncode == 0, adopted.stdout + adopted.stderr
 
 
+@VARIANT
 @pytest.mark.parametrize("console", [{"vms": 3, "fencing": "agent"}], indirect=True, ids=["3"])
 def test_a_paused_vm_is_not_forgotten(console: OperatorConsole) -> None:
     adopt(console.lab, "vm2", "node2")

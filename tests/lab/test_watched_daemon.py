@@ -20,7 +20,7 @@ from tests.lab.quickly import quickly
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 PYTHON = "/opt/coroctl/bin/python"
 MEMBER, STRANGER = "lookson", "stranger"

@@ -16,7 +16,8 @@ from coroctl.daemon.event_log.event_log import SYNC_S
 from coroctl.lab import ssh
 from coroctl.lab.lifecycle import Wanted
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
+VARIANT = pytest.mark.long(piece="variants")
 
 
 def test_a_node_without_corolistener_reads_its_journal(three_nodes):
@@ -33,7 +34,7 @@ def test_a_node_without_corolistener_reads_its_journal(three_nodes):
 
 @pytest.mark.slow
 @pytest.mark.timeout(240)
-@pytest.mark.parametrize("listening", [False, True])
+@pytest.mark.parametrize("listening", [pytest.param(False, marks=VARIANT), True])
 def test_a_power_failure_is_explained_by_every_route(make_lab, tmp_path, listening):
     lab = make_lab(Wanted(ssh=True, listener=listening))
 
@@ -85,7 +86,7 @@ def test_a_power_failure_is_explained_by_every_route(make_lab, tmp_path, listeni
     assert over_ssh["incidents"][0]["cause"]["code"] == from_files["incidents"][0]["cause"]["code"]
 
 
-@pytest.mark.slow
+@VARIANT
 @pytest.mark.timeout(600)
 def test_power_cuts_that_lose_the_ends_of_the_logs_are_told_apart(make_lab):
     lab = make_lab(Wanted(listener=True, lease_ms=2000, lose_unsynced=True))

@@ -57,6 +57,7 @@ def test_the_commands_and_the_console_read_a_cluster(make_lab, monkeypatch):
         terminal.tmux("kill-server")
 
 
+@pytest.mark.long(piece="variants")
 def test_a_compressed_log_is_read_and_waited_for(tmp_path):
     (file := tmp_path / "log.gz").write_bytes(gzip.compress(b"one line\n"))
     program = """

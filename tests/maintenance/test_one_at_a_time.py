@@ -18,6 +18,8 @@ from coroctl.typed_json import JsonError
 from tests.maintenance.stepped import Stepped
 from tests.maintenance.test_procedure import BEGIN, COLD, END, interrupt_at, perform, ran, rolling
 
+pytestmark = pytest.mark.thorough
+
 
 @pytest.fixture
 def cluster():

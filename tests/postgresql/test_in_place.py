@@ -250,7 +250,7 @@ def test_an_address_that_the_standby_could_not_bind_is_served_after_the_promotio
 
 
 @slow
-@pytest.mark.skipif(os.geteuid() != 0, reason="only root can move a process")
+@pytest.mark.privileged
 def test_one_process_outside_the_services_group_prevents_a_promotion_in_place(single):
     before, group = stand_by(single), f"coroctl-test-{os.getpid()}"
     stray = single.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'")

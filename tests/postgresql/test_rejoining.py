@@ -18,7 +18,6 @@ from coroctl.recipes.postgresql.instance import Instance
 from tests.postgresql.nodes import WAIT_S, as_user
 
 slow = pytest.mark.slow
-as_root = pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
 
 
 def shell(folder, script):
@@ -119,7 +118,7 @@ def small_disk(folder):
 
 
 @slow
-@as_root
+@pytest.mark.privileged
 def test_room_is_what_postgres_can_use(instance):
     with small_disk(instance.wal), small_disk(instance.state):
         assert not list(room.nearly_full(instance))

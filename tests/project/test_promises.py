@@ -1,7 +1,8 @@
-"""Each promise of the README has a test on a real cluster that `make test` runs."""
+"""Each promise of the README, and each guarantee of lease.md, has a test on a real cluster that CI always reaches."""
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -34,6 +35,20 @@ PROMISES = {
     "Follow the merged logs of all nodes": "test_following_the_logs_of_all_nodes_through_a_restart",
     "first shows its effects": "test_a_dry_run_changes_nothing_and_a_lost_terminal_stops_nothing",
 }
+GUARANTEES = {
+    "P1": "test_the_master_is_isolated_silently",
+    "P1b": "test_nothing_of_a_frozen_master_outlives_its_lease",
+    "P1c": "test_no_row_is_lost_in_a_promotion_a_power_cut_and_a_network_cut",
+    "P2": "test_a_node_that_only_seems_dead_is_switched_off_first[frozen]",
+    "P3": "test_the_master_dies_in_the_middle_of_a_change[stored by a majority, power]",
+    "P4": "test_everybody_suspended_and_back",
+    "P5": "test_the_master_loses_its_power",
+    "P6": "test_the_daemon_is_frozen_for_less_than_a_lease",
+    "P7": "test_events_are_those_of_the_log",
+    "P8": "test_the_state_survives_a_power_cut_of_all_nodes",
+    "P9": "test_no_commit_is_lost_with_a_lagging_successor_or_a_primary_that_runs_on",
+}
+MAIN_JOB = (PROMISES["One command turns Debian hosts"], PROMISES["make demo"])
 
 
 def test_the_readme_makes_them():
@@ -41,10 +56,19 @@ def test_the_readme_makes_them():
     assert [promise for promise in PROMISES if promise not in readme] == []
 
 
-@pytest.mark.thorough
-def test_make_test_runs_their_tests(monkeypatch):
-    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
-    lane = tiers.TEST.lanes[0]
+def test_every_guarantee_is_listed():
+    assert re.findall(r"(?m)^\| \*\*(P\w+)\*\*", (TOP / "docs/internals/lease.md").read_text()) == list(GUARANTEES)
+
+
+def lab_tests_of(stage):
+    [lane] = [lane for lane in stage if lane.marks.startswith("lab ")]
     words = ["-p", "pytest_timeout", "-p", "no:cacheprovider", "--collect-only", "-q", "-m", lane.marks]
     listed = subprocess.check_output([sys.executable, "-m", "pytest", *words, lane.folder], cwd=TOP, text=True)
-    assert set(PROMISES.values()) - {line.rpartition("::")[2] for line in listed.splitlines()} == set()
+    return {line.rpartition("::")[2] for line in listed.splitlines()}
+
+
+@pytest.mark.thorough
+def test_make_test_runs_the_main_job_and_the_soak_begins_with_the_rest(monkeypatch):
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    assert set(MAIN_JOB) - lab_tests_of(tiers.TEST.stages[0]) == set()
+    assert {*PROMISES.values(), *GUARANTEES.values()} - lab_tests_of(tiers.SOAK.stages[0]) == set(MAIN_JOB)

@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 from tests import violation_exit
+from tests.runner.tiers import QUICK
 from tests.safety import must_hold
 
 TOP = Path(__file__).parents[2]
-QUICK = "not lab and not slow and not thorough"
 
 
 def interpreter(version: str, folder: Path) -> str:

@@ -6,9 +6,11 @@ import argparse
 import math
 import os
 import signal
+import subprocess
 import sys
 
 from coroctl.lab.lifecycle import end_on_signals
+from tests.needs import why_no_lab
 from tests.runner import statistics, tiers
 from tests.runner.ledger import FOLDER, Ledger
 from tests.runner.session import Deadlines, Session
@@ -16,9 +18,15 @@ from tests.runner.session import Deadlines, Session
 
 def parser() -> argparse.ArgumentParser:
     made = argparse.ArgumentParser(prog="python -m tests.runner", epilog="Options after -- go to pytest.")
-    made.set_defaults(ci=None, again=False)
+    made.set_defaults(ci=None, again=False, clusters="required")
     verbs = made.add_subparsers(dest="verb", required=True)
-    verbs.add_parser("test", help="the tests for every commit")
+    test = verbs.add_parser("test", help="the tests for every commit")
+    test.add_argument(
+        "--clusters",
+        choices=("optional", "required"),
+        default="optional",
+        help="whether the run fails where no real cluster can start",
+    )
     soak = verbs.add_parser("soak", help="new random schedules, and each property that needs a real cluster")
     soak.add_argument("--minutes", type=minutes, default=5, help="for how long random schedules are drawn")
     soak.add_argument("--ci", type=float, metavar="BEGAN", help="stop in time for a CI run that began at that moment")
@@ -69,10 +77,25 @@ def main(words: list[str]) -> int:
     if args.verb == "soak":
         os.environ["COROCTL_SOAK_MINUTES"] = str(args.minutes)
     tier = tier_of(args)
-    session = Session(tiers.TOP, tier._replace(resumes=False) if args.again else tier, options)
+    if args.again:
+        tier = tier._replace(resumes=False)
     if {"--collect-only", "--co"} & set(options):
-        return 0 if session.collect() else 1
+        return 0 if Session(tiers.TOP, tier, options).collect() else 1
+    if reason := why_no_lab():
+        if args.clusters == "required":
+            print(f"{tier.name}: real clusters are required, but {reason}", file=sys.stderr)
+            return 1
+        print(f"Tests that need a real cluster or its privileges will be skipped, because {reason}", flush=True)
+        tier = tier.without_labs()
+    session = Session(tiers.TOP, tier, options)
     return 0 if session.run(Deadlines() if args.ci is None else Deadlines.of_ci(args.ci)) else 1
+
+
+def hand_back() -> None:
+    """Give what a run under sudo has written to the user, whose next run may have no sudo."""
+    written = [folder for folder in (tiers.TOP / FOLDER, tiers.TOP / ".hypothesis") if folder.exists()]
+    if written and os.geteuid() == 0 and "SUDO_UID" in os.environ:
+        subprocess.run(["chown", "--recursive", f"--reference={tiers.TOP}", *written], check=False)
 
 
 if __name__ == "__main__":
@@ -83,3 +106,5 @@ if __name__ == "__main__":
     except KeyboardInterrupt:
         print("\nInterrupted. `make soak` and `make long` resume where they were stopped.", file=sys.stderr)
         sys.exit(130)
+    finally:
+        hand_back()

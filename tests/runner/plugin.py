@@ -63,8 +63,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 def _guessed_seconds(item: pytest.Item) -> float:
     """A fresh clone has no record. Tests are commonly given ten times as long as they take."""
+    return _limit_s(item, default_s=300) / 10
+
+
+def _limit_s(item: pytest.Item, default_s: float) -> float:
     limit = item.get_closest_marker("timeout")
-    return (limit.args[0] if limit and limit.args else 300) / 10
+    return limit.args[0] if limit and limit.args else default_s
 
 
 def pytest_collectreport(report: pytest.CollectReport) -> None:
@@ -80,7 +84,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
         left_out=session.config.stash.get(_LEFT_OUT, []),
         # Alone, such a test may draw other examples, and pass although it has found a fault.
         unrepeatable=[item.nodeid for item in session.items if item.get_closest_marker("hypothesis")],
-        skipped_files=[report.nodeid for report in _uncollected if report.skipped],
+        skipped_files={report.nodeid: _why_skipped(report) for report in _uncollected if report.skipped},
         errors=[f"{report.nodeid}\n{report.longreprtext}" for report in _uncollected if report.failed],
     )
 
@@ -88,7 +92,8 @@ def pytest_collection_finish(session: pytest.Session) -> None:
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
     """If the test is interrupted, let its own fixtures judge what they have seen: pytest would not report that."""
-    _write(item.config, step="began", test=item.nodeid)
+    limit_s = _limit_s(item, default_s=item.config.getoption("timeout"))
+    _write(item.config, step="began", test=item.nodeid, limit_s=limit_s)
     try:
         return (yield)
     except KeyboardInterrupt:
@@ -130,10 +135,18 @@ def _outcome(reports: list[pytest.TestReport]) -> Outcome:
 
 def _text(reports: list[pytest.TestReport]) -> str:
     """Return why the test has not passed. For a failure, add what it and its fixtures printed, each section once."""
-    reasons = [one.longreprtext for one in reports if not one.passed]
-    failed = _outcome(reports) is Outcome.FAILED
-    sections = dict(section for one in reports for section in one.sections) if failed else {}
+    if _outcome(reports) is not Outcome.FAILED:
+        return next((_why_skipped(report) for report in reports if report.skipped), "")
+    reasons = [report.longreprtext for report in reports if not report.passed]
+    sections = dict(section for report in reports for section in report.sections)
     return "\n".join([*reasons, *(f"-------- {title}\n{text}" for title, text in sections.items())])
+
+
+def _why_skipped(report: pytest.TestReport | pytest.CollectReport) -> str:
+    if hasattr(report, "wasxfail"):
+        return f"expected to fail: {report.wasxfail}"
+    _file, _line, reason = report.longrepr
+    return reason.removeprefix("Skipped").removeprefix(": ") or "no reason is given"
 
 
 def _write_outcome(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import math
 import os
 import signal
 import subprocess
@@ -26,8 +27,8 @@ if TYPE_CHECKING:
 
     from tests.runner.tiers import Lane
 
-_QUIET_S = 60
-"""After so long without a line, the tests that are running are named."""
+_OVERDUE = 1 / 3
+"""A test is overdue when it has used this share of its time limit. Most need less than a tenth."""
 _STOP_S = 60
 
 
@@ -39,12 +40,14 @@ class Run:
     """The tests that pytest has selected, without those that are left out."""
     left_out: list[str] = field(default_factory=list)
     unrepeatable: list[str] = field(default_factory=list)
-    skipped_files: list[str] = field(default_factory=list)
+    skipped_files: dict[str, str] = field(default_factory=dict)
+    """The files that pytest has skipped as a whole, each with the reason."""
     running: dict[str, float] = field(default_factory=dict)
     """The tests that have begun and not ended, and for how many seconds they have run."""
     outcomes: dict[str, Outcome] = field(default_factory=dict)
     seconds: dict[str, float] = field(default_factory=dict)
     reports: dict[str, str] = field(default_factory=dict)
+    """Why a test has failed or was skipped."""
     lasted_s: float = 0
     stopped: bool = False
     trouble: str = ""
@@ -110,7 +113,14 @@ class Follower:
         self._keep = keep
         self._rest = b""
         self._beginnings: dict[str, float] = {}
-        self._began = self._spoke = time.monotonic()
+        self._overdue_after_s: dict[str, float] = {}
+        """For each running test that has not been named as overdue yet."""
+        self._began = time.monotonic()
+
+    @property
+    def progress(self) -> str:
+        counts = f"{len(self.run.outcomes)}/{len(self.run.tests)}" if self.run.tests else "collecting"
+        return f"{self._lane.name} {counts}"
 
     def ends_within(self, seconds: float) -> bool:
         if self.process.returncode is None:
@@ -130,9 +140,10 @@ class Follower:
             self._keep(self.run, list(dict.fromkeys(judged)))
         now = time.monotonic()
         self.run.running = {test: now - began for test, began in self._beginnings.items()}
-        if now - self._spoke > _QUIET_S:
-            for test, seconds in self.run.running.items():
-                self._say("running", seconds, test)
+        for test, seconds in self.run.running.items():
+            if seconds > self._overdue_after_s.get(test, math.inf):
+                del self._overdue_after_s[test]
+                self._say("overdue", seconds, test)
 
     def stop(self) -> None:
         """Unless pytest has ended, interrupt it as Ctrl-C does. Remove the labs that its processes have left."""
@@ -152,14 +163,14 @@ class Follower:
     def _take(self, step: dict[str, Any]) -> None:
         run = self.run
         if step["step"] == "collected":
-            if not run.tests and step["tests"]:  # each of pytest's processes reports the same
-                print(f"{self._lane.name}: {len(step['tests'])} to run", flush=True)
-                self._spoke = time.monotonic()
-            run.tests, run.left_out = step["tests"], step["left_out"]
-            run.unrepeatable, run.skipped_files = step["unrepeatable"], step["skipped_files"]
+            run.tests = step["tests"]
+            run.left_out = step["left_out"]
+            run.unrepeatable = step["unrepeatable"]
+            run.skipped_files = step["skipped_files"]
             run.trouble = "\n".join(f"cannot collect {error}" for error in step["errors"])
         elif step["step"] == "began":
             self._beginnings[step["test"]] = time.monotonic()
+            self._overdue_after_s[step["test"]] = step["limit_s"] * _OVERDUE
         else:
             if step["ended"]:
                 self._beginnings.pop(step["test"], None)
@@ -175,6 +186,5 @@ class Follower:
             self._say(outcome.upper() if outcome in BAD else outcome, seconds, test)
 
     def _say(self, what: str, seconds: float, test: str) -> None:
-        self._spoke = time.monotonic()
         count = f"{len(self.run.outcomes)}/{len(self.run.tests)}"
         print(f"{count:>9} {what:<8} {seconds:4.0f} s  {test}", flush=True)

@@ -26,6 +26,8 @@ if TYPE_CHECKING:
     from tests.runner.tiers import Lane, Tier
 
 _LOOK_S = 0.2
+_PROGRESS_S = 30
+"""Seconds between two lines of progress."""
 _PERSISTENT = 3
 """When this many tests have failed twice, something is broken, and no further test is repeated."""
 
@@ -44,8 +46,14 @@ class Session:
     """One run of a tier. ``options`` are further arguments for pytest."""
 
     def __init__(self, top: Path, tier: Tier, options: Sequence[str], clock: Callable[[], float] = time.time) -> None:
-        self._top, self._tier, self._options, self._clock = top, tier, options, clock
+        self._top = top
+        self._tier = tier
+        self._options = options
+        self._clock = clock
         self._began = time.time()
+        """Identifies the run in the ledger."""
+        self._started = clock()
+        self._progress_due_s: float = _PROGRESS_S
         self._ledger = Ledger(top / FOLDER)
         self._checkout = Checkout(top)
         self._inputs = self._checkout.inputs()
@@ -110,8 +118,17 @@ class Session:
             self._persistent += run.outcomes[test] in BAD
 
     def _follow(self, followers: list[Follower], deadline: float) -> None:
-        while followers and not self._must_stop(deadline):
-            followers = [follower for follower in followers if not _has_ended_after_a_look(follower)]
+        running = followers
+        while running and not self._must_stop(deadline):
+            running = [follower for follower in running if not _has_ended_after_a_look(follower)]
+            self._show_progress(followers)
+
+    def _show_progress(self, followers: list[Follower]) -> None:
+        elapsed_s = self._clock() - self._started
+        if elapsed_s >= self._progress_due_s:
+            self._progress_due_s = (elapsed_s // _PROGRESS_S + 1) * _PROGRESS_S
+            counts = ", ".join(follower.progress for follower in followers)
+            print(f"{elapsed_s / 60:5.1f} min  {counts}", flush=True)
 
     def _must_stop(self, deadline: float) -> bool:
         """A violation ends the run at once: nothing else matters until its cause is known."""

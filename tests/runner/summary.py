@@ -1,13 +1,16 @@
-"""What the runner prints at the end: the reports of failures, the counts of each lane, and the verdict."""
+"""What the runner prints at the end: the reports of failures, the counts of each lane, skips, and the verdict."""
 
 from __future__ import annotations
 
 from collections import Counter
 from typing import TYPE_CHECKING
 
+from coroctl.words import plural
 from tests.runner.ledger import BAD, GOOD, Outcome, file_of
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from tests.runner.ledger import Ledger
     from tests.runner.pytest_run import Run
     from tests.runner.tiers import Lane, Tier
@@ -16,7 +19,6 @@ _LABELS = {
     Outcome.VIOLATED: "SAFETY VIOLATION",
     Outcome.FAILED: "FAILED",
     Outcome.UNSTEADY: "unsteady",
-    Outcome.SKIPPED: "skipped",
 }
 
 
@@ -27,7 +29,7 @@ def sum_up(tier: Tier, runs: dict[Lane, Run], earlier: dict[str, Outcome], ledge
             print(f"======== {test}\n{run.reports[test]}")
     print()
     for lane in tier.lanes:
-        lines = _lines(runs[lane], earlier) if lane in runs else ["not reached"]
+        lines = _lines(lane, runs[lane], earlier) if lane in runs else ["not reached"]
         print(f"{lane.name}: " + "\n  ".join(lines))
     outcomes: dict[str, Outcome] = {}
     for run in runs.values():
@@ -37,9 +39,11 @@ def sum_up(tier: Tier, runs: dict[Lane, Run], earlier: dict[str, Outcome], ledge
     for test, report in ledger.violations().items():
         if test in outcomes:
             print(f"When the cause of the violation is fixed, remove {report}")
+    for line in _skipped(runs.values()):
+        print(line)
     counts = Counter(outcomes.values())
     passed, failed = sum(counts[outcome] for outcome in GOOD), sum(counts[outcome] for outcome in BAD)
-    errors = sum(bool(_trouble(run)) for run in runs.values())
+    errors = sum(bool(_trouble(lane, run)) for lane, run in runs.items())
     verdict = f"{passed} passed, {failed} failed, {counts[Outcome.SKIPPED]} skipped"
     verdict += f", {errors} errors" if errors else ""
     verdict += f"; of those that passed, {counts[Outcome.UNSTEADY]} unsteady" if counts[Outcome.UNSTEADY] else ""
@@ -47,9 +51,19 @@ def sum_up(tier: Tier, runs: dict[Lane, Run], earlier: dict[str, Outcome], ledge
     return passed > 0 and not failed and not errors
 
 
-def _trouble(run: Run) -> str:
+def _skipped(runs: Collection[Run]) -> list[str]:
+    """Return a line for each reason to skip tests, the commonest first, and one for each file that was skipped."""
+    reasons = Counter(run.reports[test] for run in runs for test in run.those(Outcome.SKIPPED))
+    files = {file: reason for run in runs for file, reason in run.skipped_files.items()}
+    return [
+        *(f"skipped {plural(count, 'test')}: {reason}" for reason, count in reasons.most_common()),
+        *(f"skipped {file}: {reason}" for file, reason in files.items()),
+    ]
+
+
+def _trouble(lane: Lane, run: Run) -> str:
     only_skipped = set(run.outcomes.values()) == {Outcome.SKIPPED} and not run.left_out and not run.stopped
-    return run.trouble or ("all tests were skipped" if only_skipped else "")
+    return run.trouble or ("all tests were skipped" if only_skipped and not lane.may_skip_all else "")
 
 
 def _cause(report: str) -> str:
@@ -57,8 +71,8 @@ def _cause(report: str) -> str:
     return next((line[1:].strip()[:300] for line in report.splitlines() if line.startswith("E ")), "no error is named")
 
 
-def _lines(run: Run, earlier: dict[str, Outcome]) -> list[str]:
-    """Return a line with the counts of a lane, and one for each test that has not simply passed."""
+def _lines(lane: Lane, run: Run, earlier: dict[str, Outcome]) -> list[str]:
+    """Return a line with the counts of a lane, and one for each test that has failed or was not reached."""
     violated_before = [test for test in run.left_out if earlier[test] is Outcome.VIOLATED]
     counts = {
         "passed": len(run.those(Outcome.PASSED)),
@@ -73,8 +87,7 @@ def _lines(run: Run, earlier: dict[str, Outcome]) -> list[str]:
         f"{counted}; {'stopped after ' if run.stopped else ''}{run.lasted_s / 60:.1f} min",
         *(f"{_LABELS[Outcome.VIOLATED]} in an earlier run: {test}" for test in violated_before),
         *(f"{label}: {test}" for outcome, label in _LABELS.items() for test in run.those(outcome)),
-        *(f"skipped: {file}" for file in run.skipped_files),
         *(f"stopped after {seconds:.0f} s: {test}" for test, seconds in run.running.items() if run.stopped),
         *(f"not reached: {file}" for file in dict.fromkeys(map(file_of, run.unreached))),
-        *filter(None, [_trouble(run)]),
+        *filter(None, [_trouble(lane, run)]),
     ]

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests import violation_exit
-from tests.runner import statistics
+from tests.runner import pytest_run, statistics
 from tests.runner.ledger import FOLDER, Ledger
 from tests.runner.session import Deadlines, Session
 from tests.runner.tiers import TOP, Lane, Tier
@@ -215,10 +215,55 @@ def test_a_counterexample_of_hypothesis_is_final(project):
     assert (green, project.ran()) == (False, ["it"])
 
 
-def test_a_skipped_file_is_named(project):
-    green, printed = project.run(one="def test_it(): pass", two="pytest.importorskip('nothing_of_that_name')")
+def test_the_run_ends_by_saying_what_it_has_skipped_and_why(project):
+    tests = """
+        def test_it(): pass
+        @pytest.mark.parametrize("n", range(2))
+        def test_mounts(n): pytest.skip("it needs root")
+        @pytest.mark.skipif(True, reason="spin is not installed")
+        def test_model(): pass
+    """
+    green, printed = project.run(one=tests, two="pytest.importorskip('nothing_of_that_name', reason='no module')")
     assert green
-    assert "skipped: tests/test_two.py" in printed
+    assert printed.splitlines()[-4:] == [
+        "skipped 2 tests: it needs root",
+        "skipped 1 test: spin is not installed",
+        "skipped tests/test_two.py: no module",
+        "soak: 1 passed, 0 failed, 3 skipped",
+    ]
+
+
+def test_without_labs_their_lane_may_be_skipped_as_a_whole(project):
+    (project.top / "tests/lab").mkdir()
+    (project.top / "tests/lab/test_real.py").write_text(f"{HEAD}def test_it(): pytest.skip('no lab')")
+    tier = Tier("soak", ((ALL._replace(name="clusters", folder="tests/lab"), ALL),))
+    assert not project.run(tier.stages, resumes=False, one="def test_it(): pass")[0]
+    assert project.run(tier.without_labs().stages, resumes=False)[0]
+
+
+def test_progress_is_shown_and_only_an_overdue_test_is_named(project, monkeypatch):
+    """The second test ends when the runner has named it."""
+    monkeypatch.setattr(pytest_run, "_OVERDUE", 1e-3)
+    say = pytest_run.Follower._say
+
+    def say_and_release(*arguments):
+        say(*arguments)
+        (project.top / "named").touch()
+
+    monkeypatch.setattr(pytest_run.Follower, "_say", say_and_release)
+    tests = """
+        @pytest.mark.timeout(1e6)
+        def test_quick(): pass
+        @pytest.mark.timeout(100)
+        def test_late():
+            runs("late")
+            while not os.path.exists("named"):
+                os.sched_yield()
+    """
+    green, printed = project.run(((ALL._replace(quiet=True),),), lambda: 30 * len(project.ran()), one=tests)
+    assert green
+    assert re.search(r"(?m)^  0\.5 min  all [012]/2$|^  0\.5 min  all collecting$", printed)
+    assert re.findall(r"(\w+) +\d+ s  (.*)", printed) == [("overdue", "tests/test_one.py::test_late")]
 
 
 def test_ctrl_c_keeps_the_passes_and_blames_no_test(project, capsys):

@@ -10,6 +10,8 @@ TOP = Path(__file__).parents[2]
 LABS = 3
 """More labs at once distort every result on two cores."""
 CORES = len(os.sched_getaffinity(0))
+QUICK = "not lab and not thorough and not slow"
+"""Selects the tests of `make check`."""
 _LAB = "tests/lab"
 
 
@@ -34,6 +36,8 @@ class Lane(NamedTuple):
     """At most this many tests are handed to a process at once, unless they go by file."""
     nearest_first: bool = False
     """Whether the files that are nearest to the latest changes lead the queue."""
+    may_skip_all: bool = False
+    """Otherwise it is an error if all its tests are skipped."""
 
 
 class Tier(NamedTuple):
@@ -47,23 +51,53 @@ class Tier(NamedTuple):
     def lanes(self) -> list[Lane]:
         return [lane for stage in self.stages for lane in stage]
 
+    def without_labs(self) -> Tier:
+        """Return the tier for a host where no lab can run, so that the tests on real clusters are skipped."""
+
+        def excused(lane: Lane) -> Lane:
+            return lane._replace(processes=1, may_skip_all=True) if lane.folder == _LAB else lane
+
+        return self._replace(stages=tuple(tuple(map(excused, stage)) for stage in self.stages))
+
 
 def _piece(name: str, about: str, processes: int = LABS, *, by_file: bool = True) -> Lane:
     return Lane(name, about, f"long(piece='{name}')", processes, by_file, timeout_s=1800)
 
 
-_PROMISES = Lane("clusters", "the README's promises on real clusters", "lab and not slow", folder=_LAB, timeout_s=300)
+_MAIN_JOB = Lane(
+    "clusters",
+    "init --hosts, a failover and the console, on real clusters",
+    "lab and not thorough and not slow",
+    processes=2,
+    folder=_LAB,
+    timeout_s=300,
+    quiet=True,
+)
 # Real clusters mostly wait, so these tests run on what they leave of the processor. With nice 19 they would hit time
 # limits of the code under test.
-_OTHERS = Lane(
-    "others",
-    "the tests without a cluster",
-    "not lab and not slow",
+_QUICK = Lane(
+    "quick",
+    "the quick tests, which need no cluster",
+    QUICK,
     processes=2 * CORES,
     by_file=False,
+    timeout_s=300,
     nice=10,
     quiet=True,
     chunk=100,
+)
+_PROMISES = Lane(
+    "promises",
+    "the README's promises and the guarantees, on real clusters",
+    "lab and thorough and not slow",
+    folder=_LAB,
+)
+_THOROUGH = _QUICK._replace(
+    name="thorough",
+    about="the thorough tests without a cluster",
+    marks="not lab and thorough and not slow",
+    timeout_s=900,
+    chunk=10,
 )
 _SCHEDULES = Lane(
     "schedules",
@@ -74,12 +108,17 @@ _SCHEDULES = Lane(
     quiet=True,
 )
 _PROPERTIES = Lane(
-    "clusters", "each property that needs a real cluster", "lab and slow and not long", folder=_LAB, nearest_first=True
+    "clusters",
+    "the other properties that need a real cluster",
+    "lab and slow and not long",
+    folder=_LAB,
+    nearest_first=True,
 )
 
 # Many of its tests check the documents and the other tests, so no earlier pass can stand for them.
-TEST = Tier("test", ((_PROMISES, _OTHERS),), resumes=False)
-SOAK = Tier("soak", ((_SCHEDULES,), (_PROPERTIES,)))
+TEST = Tier("test", ((_MAIN_JOB, _QUICK),), resumes=False)
+# CI may run out of time in the last stage, but never in the first.
+SOAK = Tier("soak", ((_PROMISES, _THOROUGH), (_SCHEDULES,), (_PROPERTIES,)))
 PIECES = (
     _piece("searches", "the exhaustive searches, and the mutations", CORES, by_file=False),
     _piece("seeds", "thousands of schedules with fixed seeds", CORES, by_file=False),

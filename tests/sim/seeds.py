@@ -1,4 +1,4 @@
-"""Divides the seeds of random schedules between `make test` and the long tier."""
+"""Divides the seeds of random schedules between the soak and the long tier."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ BATCH = 50
 
 
 def quick(seed, *more):
-    """Return the parameter for the one seed that `make test` runs. `more`: the test's further parameters."""
+    """Return the parameter for the one seed that `make soak` runs. `more`: the test's further parameters."""
     return pytest.param(range(seed, seed + 1), *more, marks=pytest.mark.thorough, id=str(seed))
 
 

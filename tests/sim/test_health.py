@@ -13,6 +13,8 @@ from tests.simulator import Cluster
 from tests.simulator.fault_types import Fault, Kind
 from tests.simulator.health import are_minority, candidates, leave_broken, master_of, waits_unlike_protocol_4
 
+pytestmark = pytest.mark.thorough
+
 ONE, TWO, THREE, FOUR = (NodeId(number) for number in range(1, 5))
 
 

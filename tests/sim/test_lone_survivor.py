@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
+
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.settings import Member
 from coroctl.sim.clock import SECOND
 from tests.schedules.scenario import build, parse
+
+pytestmark = pytest.mark.thorough
 
 ALONE = "cluster nodes=3 lease=1000\n6 off 1 for=34\n6 off 2 for=34\n11 serve-alone 3\n"
 

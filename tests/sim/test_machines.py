@@ -62,6 +62,7 @@ def test_a_schedule_that_once_broke_a_promise(seed: int, _what: str) -> None:
     assert not schedule.run(draw_with_vms(seed))[0].violations
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("rule", DIRECTED)
 def test_a_missing_rule_is_noticed_by_its_scenario(rule: str) -> None:
     found = by_scenario(rule, FOLDER)

@@ -12,6 +12,7 @@ from tests.sim.scenarios import FOLDER
 UNDIRECTED = [rule for rule in MutationFlags._fields if rule not in DIRECTED]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("rule", DIRECTED)
 def test_a_missing_rule_is_noticed_by_its_scenario(rule: str) -> None:
     assert by_scenario(rule, FOLDER)

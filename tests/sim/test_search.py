@@ -57,7 +57,7 @@ def test_a_few_rounds_break_nothing(count: int, places: int) -> None:
 @pytest.mark.long(piece="searches")
 @pytest.mark.parametrize("rule", ["promise_outlasts_lease", "candidate_keeps_own_promise", "majority"])
 def test_rounds_find_what_no_order_of_few_events_shows(rule: str) -> None:
-    """In `make test`, test_mutations runs the same searches."""
+    """In `make soak`, test_mutations runs the same searches."""
     found = rounds.search(QUICK, without(rule))
     assert found.broken.startswith("P1"), found
 

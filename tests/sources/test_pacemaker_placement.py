@@ -16,7 +16,10 @@ from tests.forecast.test_ok_to_stop import cluster
 from tests.sources.pacemaker_cib import PATH, Cib, device, location, primitive
 from tests.sources.test_pacemaker_scheduler import DB, ON_N1, WEB, told
 
-pytestmark = pytest.mark.skipif(not shutil.which("crm_simulate", path=PATH), reason="needs Pacemaker's tools")
+pytestmark = [
+    pytest.mark.skipif(not shutil.which("crm_simulate", path=PATH), reason="needs Pacemaker's tools"),
+    pytest.mark.thorough,
+]
 
 RULE = '<rsc_location id="l" rsc="web"><rule id="r1" {}><expression id="e" attribute="pingd" {}/></rule></rsc_location>'
 NEEDS_GATEWAY = RULE.format('score="-INFINITY"', 'operation="lt" value="1"')

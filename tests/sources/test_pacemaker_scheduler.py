@@ -16,7 +16,10 @@ from tests.alarms.build import NOW
 from tests.forecast.test_ok_to_stop import YES, asked, cluster
 from tests.sources.pacemaker_cib import PATH, STARTED, Cib, clone, device, location, pairs, primitive
 
-pytestmark = pytest.mark.skipif(not shutil.which("crm_simulate", path=PATH), reason="needs Pacemaker's tools")
+pytestmark = [
+    pytest.mark.skipif(not shutil.which("crm_simulate", path=PATH), reason="needs Pacemaker's tools"),
+    pytest.mark.thorough,
+]
 
 DB = clone("db", "promotable=true")
 WEB, ON_N1 = primitive("web"), location("web", "n1", "100")

@@ -48,6 +48,7 @@ async def opened(stand, key, words, *, read_only=False):
         yield pilot
 
 
+@pytest.mark.thorough
 async def test_keys_that_were_meant_for_other_effects_confirm_nothing(stand):
     async with opened(stand, "P", "To confirm") as pilot:
         await pilot.press(*"node2")

@@ -63,18 +63,20 @@ class OnATerminal:
         """The line discipline, without the speeds that a pty does not have."""
         return [*termios.tcgetattr(self.slave)[:4]]
 
+    def close(self) -> None:
+        self.process.kill()
+        self.process.wait(DEADLINE_S)
+        os.close(self.slave)
+        if self.master >= 0:
+            os.close(self.master)
+
 
 @pytest.fixture
 def console() -> Iterator[OnATerminal]:
     running = OnATerminal()
     running.until(b"online")
     yield running
-    if running.process.poll() is None:
-        running.process.kill()
-    running.process.wait(DEADLINE_S)
-    os.close(running.slave)
-    if running.master >= 0:
-        os.close(running.master)
+    running.close()
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGTERM, 143), (signal.SIGHUP, 129)])

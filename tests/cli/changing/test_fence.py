@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import re
 from typing import TYPE_CHECKING
 
@@ -13,11 +12,12 @@ from coroctl.model import Availability, Node, NodeId, NodeStatus
 from coroctl.sources import query
 from coroctl.sources.config.snapshot import from_file
 from tests.alarms.build import ONE, changed
+from tests.somebody import as_root
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="fence_conf is root's")
+pytestmark = as_root
 
 CONF = """\
 totem {{

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import os
 import subprocess
 from types import SimpleNamespace
 from typing import TYPE_CHECKING
@@ -16,11 +15,12 @@ from coroctl.daemon.node_config import parsed
 from coroctl.daemon.peers import cluster_keys
 from coroctl.daemon.peers.cluster_keys import load_keys, parse_keys
 from tests.conf.samples import GOOD
+from tests.somebody import as_root
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a key file is root's")
+pytestmark = as_root
 
 Printed = pytest.CaptureFixture[str]
 

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import os
-
 import pytest
 
 from coroctl.conf.virtual_ips import usable
@@ -12,7 +10,7 @@ from coroctl.setup.hosts import ports, taken_address
 from coroctl.setup.hosts.survey import Facts
 from coroctl.sources.remote.transport.route import Route
 
-pytestmark = [pytest.mark.thorough, pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces need root")]
+pytestmark = [pytest.mark.thorough, pytest.mark.privileged]
 
 CONF = b"totem {\ninterface {\nlinknumber: 1\nmcastport: 6000\n}\n}\ncorolistener {\nport: 421\n}\n"
 STATEFUL = "ct state established,related accept; meta l4proto ipv6-icmp accept"

@@ -11,7 +11,6 @@ from coroctl.daemon.comparison import packets, ports
 from coroctl.daemon.comparison.measure import Setup
 from coroctl.model import VirtualIp
 from tests.daemon.vip.namespaces import DEVICE, FAR, cable, in_namespace, ip
-from tests.somebody import as_root
 
 V4, V6 = BOTH = VirtualIp("10.9.0.9", 32, DEVICE), VirtualIp("2001:db8::9", 128, DEVICE)
 USUAL = "policy drop; ct state established,related accept; ip protocol icmp accept; udp dport 80 accept;"
@@ -32,7 +31,7 @@ async def tried(port=80):
         return [await ports.is_open(ask, 2, ports.Target(one, port)) for one in BOTH]
 
 
-@as_root
+@pytest.mark.privileged
 @pytest.mark.thorough
 @pytest.mark.parametrize(
     ("hook", "rules", "blocked"),
@@ -68,7 +67,7 @@ async def test_a_listener_is_open_and_nothing_is_known_of_another_port_or_withou
     assert await ports.is_open(ask, 2, ports.Target(V4, 80)) is None
 
 
-@as_root
+@pytest.mark.privileged
 @pytest.mark.parametrize("nat", ["redirect to 8080", "dnat ip to 127.0.0.5:8080"])
 def test_a_redirected_port_is_open_until_its_target_is_rejected(nat):
     async def run():

@@ -348,7 +348,7 @@ async def test_the_sockets_of_a_successor_are_left_alone(tmp_path: Path) -> None
         await still_serves(successor)
 
 
-@pytest.mark.skipif(os.getuid() != 0, reason="becomes somebody else")
+@as_root
 async def test_who_is_not_in_the_group_cannot_connect(public: Path) -> None:
     async with serving(public) as daemon:
         for name in ("status.sock", "control.sock"):

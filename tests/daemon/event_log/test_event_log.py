@@ -20,7 +20,7 @@ from coroctl.daemon.event_log.entries import StoredEvent, line
 from coroctl.daemon.event_log.event_log import TAIL, EventLog, Sink
 from coroctl.daemon.event_log.log_file import LogFile
 from tests.daemon.event_log.event_logs import event_log_in, lines_in, row, rows_in
-from tests.daemon.state.disk import SmallDisk, needs_root, small_disk
+from tests.daemon.state.disk import SmallDisk, small_disk
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -110,7 +110,6 @@ def test_a_place_that_fails_loses_the_oldest_and_says_how_many() -> None:
     assert not sink.failing
 
 
-@needs_root
 @pytest.mark.parametrize("log_too", [False, True], ids=["database", "both"])
 def test_a_full_disk_is_said_and_what_waited_is_written_later(
     small_disk: SmallDisk, tmp_path: Path, log_too: bool
@@ -169,7 +168,6 @@ def events_inside(disk: SmallDisk) -> list[tuple[int, str]]:
     return [(int(text.split()[0]), text.split()[1]) for text in shown.splitlines()]
 
 
-@needs_root
 async def test_a_hanging_disk_holds_up_neither_the_loop_nor_the_end(small_disk: SmallDisk) -> None:
     log = LogFile(small_disk.path / "log")
     log.append(["x"])

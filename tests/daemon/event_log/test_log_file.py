@@ -11,7 +11,6 @@ from coroctl.daemon.event_log.entries import line
 from coroctl.daemon.event_log.event_log import EventLog
 from coroctl.daemon.event_log.log_file import LogFile, echo
 from tests.daemon.event_log.event_logs import event_log_in, named, row, rows_in
-from tests.daemon.state.disk import needs_root
 from tests.somebody import as_root
 
 if TYPE_CHECKING:
@@ -43,7 +42,7 @@ def test_half_a_line_of_a_killed_life_stays_alone(tmp_path: Path) -> None:
     assert (tmp_path / "log").read_text() == "one\nhal\ntwo\nthree\n"
 
 
-@needs_root
+@as_root
 def test_the_group_may_read_the_log(tmp_path: Path) -> None:
     log = LogFile(tmp_path / "log", group="daemon")
     log.append(["one"])

@@ -31,6 +31,7 @@ from coroctl.daemon.hypervisor.interface import (
 from coroctl.daemon.hypervisor.libvirt_driver import Libvirt
 from coroctl.daemon.hypervisor.libvirt_session import Session
 from coroctl.lab.host.run import until
+from tests.daemon.hypervisor.optional_libvirt import libvirt, needs_libvirt
 from tests.on_node.machines import qemu_processes
 
 if TYPE_CHECKING:
@@ -38,7 +39,7 @@ if TYPE_CHECKING:
 
     from coroctl.daemon.hypervisor.interface import HypervisorEvent
 
-libvirt = pytest.importorskip("libvirt", reason="libvirt-python is not installed (scripts/debian-packages libvirt)")
+pytestmark = [pytest.mark.thorough, needs_libvirt]
 
 URI = "test:///default"
 XML = "<domain type='test'><name>{}</name><memory unit='MiB'>32</memory><os><type>hvm</type></os></domain>"

@@ -23,13 +23,14 @@ from coroctl.decision.vms.actions import Command, VmCommand
 from coroctl.decision.vms.events import Done, Event, Failed, Hypervisor, HypervisorGone, Inspected
 from coroctl.decision.vms.types import Domain, ManagedVm, Seen
 from coroctl.model import NodeId
+from tests.daemon.hypervisor.optional_libvirt import libvirt, needs_libvirt
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 
     from coroctl.daemon.status.event_details import Value
 
-libvirt = pytest.importorskip("libvirt", reason="libvirt-python is not installed (scripts/debian-packages libvirt)")
+pytestmark = [pytest.mark.thorough, needs_libvirt]
 
 URI = "test:///default"
 UUID = "00000000-0000-0000-0000-000000000001"
@@ -286,16 +287,16 @@ async def test_networks_pools_and_secrets_are_looked_up(monkeypatch: pytest.Monk
 @pytest.mark.parametrize(
     ("state", "warning"),
     [
-        ([libvirt.VIR_DOMAIN_PAUSED, libvirt.VIR_DOMAIN_PAUSED_IOERROR], "after an I/O error"),
-        ([libvirt.VIR_DOMAIN_PAUSED, libvirt.VIR_DOMAIN_PAUSED_WATCHDOG], "by its watchdog"),
-        ([libvirt.VIR_DOMAIN_PAUSED, libvirt.VIR_DOMAIN_PAUSED_CRASHED], "has crashed"),
-        ([libvirt.VIR_DOMAIN_CRASHED, libvirt.VIR_DOMAIN_CRASHED_PANICKED], "has crashed"),
+        (["VIR_DOMAIN_PAUSED", "VIR_DOMAIN_PAUSED_IOERROR"], "after an I/O error"),
+        (["VIR_DOMAIN_PAUSED", "VIR_DOMAIN_PAUSED_WATCHDOG"], "by its watchdog"),
+        (["VIR_DOMAIN_PAUSED", "VIR_DOMAIN_PAUSED_CRASHED"], "has crashed"),
+        (["VIR_DOMAIN_CRASHED", "VIR_DOMAIN_CRASHED_PANICKED"], "has crashed"),
     ],
 )
 async def test_a_guest_that_needs_an_operator_is_a_warning(
-    state: list[int], warning: str, monkeypatch: pytest.MonkeyPatch
+    state: list[str], warning: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(libvirt.virDomain, "state", lambda _: state)
+    monkeypatch.setattr(libvirt.virDomain, "state", lambda _: [getattr(libvirt, name) for name in state])
     async with connected() as (side, received):
         side.manages(frozenset({"test"}))
         side.begin()
@@ -390,20 +391,20 @@ async def test_a_suspended_guest_is_woken_up_to_be_paused(vm1: ManagedVm, monkey
 @pytest.mark.parametrize(
     ("job", "waits"),
     [
-        ({"type": libvirt.VIR_DOMAIN_JOB_UNBOUNDED, "operation": libvirt.VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT}, True),
-        ({"type": libvirt.VIR_DOMAIN_JOB_UNBOUNDED, "operation": libvirt.VIR_DOMAIN_JOB_OPERATION_BACKUP}, False),
-        (libvirt.VIR_ERR_OPERATION_TIMEOUT, True),
-        (libvirt.VIR_ERR_OPERATION_UNSUPPORTED, True),
-        (libvirt.VIR_ERR_OPERATION_INVALID, False),
+        ("VIR_DOMAIN_JOB_OPERATION_MIGRATION_OUT", True),
+        ("VIR_DOMAIN_JOB_OPERATION_BACKUP", False),
+        ("VIR_ERR_OPERATION_TIMEOUT", True),
+        ("VIR_ERR_OPERATION_UNSUPPORTED", True),
+        ("VIR_ERR_OPERATION_INVALID", False),
     ],
 )
-def test_only_a_definite_answer_settles_a_vm(job: object, waits: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_only_a_definite_answer_settles_a_vm(job: str, waits: bool, monkeypatch: pytest.MonkeyPatch) -> None:
     def job_stats(_: object) -> object:
-        if isinstance(job, int):
+        if job.startswith("VIR_ERR_"):
             error = libvirt.libvirtError("")
-            error.err = (job, 0, "", 0)
+            error.err = (getattr(libvirt, job), 0, "", 0)
             raise error
-        return job
+        return {"type": libvirt.VIR_DOMAIN_JOB_UNBOUNDED, "operation": getattr(libvirt, job)}
 
     monkeypatch.setattr(libvirt.virDomain, "jobStats", job_stats)
     session = libvirt_session.Session(URI, lambda _: None, lambda _: None)

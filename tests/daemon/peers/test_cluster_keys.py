@@ -19,7 +19,8 @@ from coroctl.daemon.peers.cluster_keys import (
     make_key,
     write_new,
 )
-from tests.daemon.state.disk import SmallDisk, needs_root, small_disk
+from tests.daemon.state.disk import SmallDisk, small_disk
+from tests.somebody import as_root
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -28,8 +29,6 @@ __all__ = ["small_disk"]
 
 ONE = "coroctl-key-1:" + "a1" * 32
 TWO = "coroctl-key-1:" + "b2" * 32
-
-as_root = pytest.mark.skipif(os.geteuid() != 0, reason="a key file is root's")
 
 
 def written(folder: Path, content: bytes | str, mode: int = 0o600) -> Path:
@@ -180,7 +179,6 @@ def test_no_other_file_is_replaced_or_judged_by_its_owner(tmp_path: Path) -> Non
         load_keys(path)
 
 
-@needs_root
 def test_a_full_disk_keeps_the_key_that_was_there_and_nothing_else(small_disk: SmallDisk) -> None:
     path = small_disk.path / "authkey"
     key = write_new(path)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import socket
 import subprocess
 import sys
@@ -498,7 +497,7 @@ async def test_an_address_that_is_taken_is_tried_again() -> None:
     one.transport.close()
 
 
-@pytest.mark.skipif(os.geteuid() != 0, reason="makes a network namespace")
+@pytest.mark.privileged
 def test_addresses_that_come_and_go_under_the_sockets() -> None:
     probe = ["unshare", "--net", sys.executable, "-m", "tests.daemon.peers.datagrams_probe"]
     ended = subprocess.run(probe, capture_output=True, text=True, check=False, timeout=100)

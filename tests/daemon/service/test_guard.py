@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="control groups and namespaces are root's")
+pytestmark = pytest.mark.privileged
 
 SLICE = f"t{os.getpid()}.slice"
 DAEMON = f"t{os.getpid()}-daemon.service"

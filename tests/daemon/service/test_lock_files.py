@@ -25,13 +25,13 @@ from coroctl.daemon.service.lock_files import (
     remove_locks,
     single_instance,
 )
-from tests.daemon.state.disk import needs_root
+from tests.somebody import as_root
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
 NOBODY = 65534
-pytestmark = needs_root
+pytestmark = as_root
 
 
 @pytest.fixture

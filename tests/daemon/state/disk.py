@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.needs import require, require_privileges
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
-
-needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount, or become somebody else")
 
 FIFREEZE = 0xC0045877
 FITHAW = 0xC0045878
@@ -95,7 +95,9 @@ class SmallDisk:
 
 @pytest.fixture
 def small_disk(tmp_path: Path) -> Iterator[SmallDisk]:
-    """One for a test."""
+    """One for a test, which is skipped where it cannot be mounted."""
+    require_privileges()
+    require("mkfs.ext4")
     folder = tmp_path / "disk"
     folder.mkdir()
     disk = SmallDisk.blank(folder)

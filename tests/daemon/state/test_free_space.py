@@ -10,7 +10,7 @@ import pytest
 
 from coroctl.daemon.state.free_space import is_full
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a mount needs root")
+pytestmark = pytest.mark.privileged
 
 
 @pytest.fixture

@@ -20,10 +20,9 @@ from coroctl.daemon.state import spare_files
 from coroctl.daemon.state.runtime_file import RunFile, read_run
 from coroctl.daemon.worker_thread import Tasks
 from coroctl.decision.lease_types import Reason
-from tests.daemon.state.disk import needs_root
 from tests.daemon.state.test_runtime_file import FACTS, RUN
 
-pytestmark = needs_root
+pytestmark = pytest.mark.privileged
 
 HOLD = 'mount -t tmpfs -o "$1" tmpfs "$2" && echo mounted && read end'
 READER = """

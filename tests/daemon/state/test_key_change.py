@@ -15,8 +15,9 @@ from coroctl.daemon.state import key_change
 from coroctl.daemon.state.state_file import StateFile, load
 from coroctl.errors import CoroctlError
 from tests.daemon.state.test_state_file import NODE, RECORD
+from tests.somebody import as_root
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="a key file is root's")
+pytestmark = as_root
 
 
 @pytest.fixture

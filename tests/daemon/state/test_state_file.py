@@ -34,7 +34,7 @@ from coroctl.decision.lease_types import (
 )
 from coroctl.decision.replicas.types import Replication
 from coroctl.model import NodeId, Stale
-from tests.daemon.state.disk import SmallDisk, needs_root, small_disk
+from tests.daemon.state.disk import SmallDisk, small_disk
 from tests.safety import must_hold
 
 if TYPE_CHECKING:
@@ -238,7 +238,6 @@ async def test_a_missing_directory_is_a_reason(tmp_path: Path) -> None:
     await store.close()
 
 
-@needs_root
 async def test_a_vote_needs_no_free_space(small_disk: SmallDisk) -> None:
     events: asyncio.Queue[Stored | StoreFailed] = asyncio.Queue()
     path = small_disk.path / "state.json"
@@ -261,7 +260,6 @@ async def test_a_vote_needs_no_free_space(small_disk: SmallDisk) -> None:
     await store.close()
 
 
-@needs_root
 async def test_a_full_disk_on_which_there_is_no_state_file_yet(small_disk: SmallDisk) -> None:
     events: asyncio.Queue[Stored | StoreFailed] = asyncio.Queue()
     path = small_disk.path / "state.json"
@@ -295,7 +293,6 @@ async def until(holds: Callable[[], bool]) -> None:
             await asyncio.sleep(0)
 
 
-@needs_root
 async def test_a_hanging_disk_holds_up_neither_the_loop_nor_the_end(small_disk: SmallDisk) -> None:
     events: asyncio.Queue[Stored | StoreFailed] = asyncio.Queue()
     store = StateWriter(small_disk.path / "state.json", NODE, events.put_nowait)
@@ -310,7 +307,6 @@ async def test_a_hanging_disk_holds_up_neither_the_loop_nor_the_end(small_disk: 
     assert load(small_disk.path / "state.json", NODE).record == RECORD._replace(counter=13)
 
 
-@needs_root
 def test_what_is_stored_survives_a_power_cut(
     small_disk: SmallDisk, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

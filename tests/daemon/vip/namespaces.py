@@ -61,9 +61,9 @@ def unshare_network() -> None:
 
 
 def in_namespace(test: Callable[[], Coroutine[Any, Any, None]]) -> Callable[[], None]:
-    """A coroutine as a test in a namespace of its own; skipped without root."""
+    """A coroutine as a test in a namespace of its own; skipped where that is not allowed."""
 
-    @pytest.mark.skipif(os.geteuid() != 0, reason="a network namespace takes root")
+    @pytest.mark.privileged
     def run() -> None:
         report, theirs = os.pipe()
         child = os.fork()

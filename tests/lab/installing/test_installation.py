@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from tests.lab.fixtures import MakeLab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 TOP = Path(__file__).parents[3]
 DAEMON, GUARD, MANAGER = "corolistener.service", "corolistener-guard.service", "vmmgr.service"

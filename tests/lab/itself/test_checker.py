@@ -1,6 +1,6 @@
 """The checker flags every violation that is played to it, and nothing else. The nodes run no corolistener here.
 
-`make test` keeps the tests of a second address, lease and service, since most safety results of a lab rest on them.
+CI runs the tests of a second address, lease and service, since most safety results of a lab rest on them.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
     from tests.lab.lab import Lab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 of_the_lab = pytest.mark.long(piece="lab")
 
 DEAD_MAN = """\

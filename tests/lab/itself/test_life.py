@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from tests.lab.fixtures import MakeLab
     from tests.lab.lab import Lab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 of_the_lab = pytest.mark.long(piece="lab")
 
 COROCTL = (sys.executable, "-m", "coroctl")

@@ -147,18 +147,8 @@ FAULTS = (
 )
 
 
-IN_THE_SOAK = (
-    "unit-left-masked",
-    "ipv6-disabled-by-hardening",
-    "shared-disk-renamed",
-    "pg-hba-lacks-the-clients",
-    "backend-has-moved",
-    "image-store-read-only",
-    "bridge-lost-at-a-reboot",
-    "qemu-lacks-a-library",
-)
-"""Each of the others is found in the same way as one of these, or as a fault in services/test_readiness.py or
-services/test_tried_needs.py, or does no harm."""
+IN_THE_SOAK = ("unit-left-masked", "ipv6-disabled-by-hardening")
+"""The other set-ups each need a costly lab. services/test_readiness.py has further faults for the soak."""
 LONG = pytest.mark.long(piece="repetitions")
 
 

@@ -12,7 +12,7 @@ from coroctl.lab.plan import gateway_of
 from tests.lab.recipes.page import wait_check
 from tests.lab.visitor import Visitor
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="variants"), pytest.mark.timeout(900)]
 
 NODES = ("node1", "node2", "node3")
 HOOK = "/etc/corolistener/hooks.d/50-on"

@@ -21,5 +21,6 @@ def test_a_fault_has_its_expected_outcome(pair: Pair, fault: faults.Fault) -> No
     trial.try_fault(pair, fault)
 
 
+@faults.LONG
 def test_without_a_fault_the_drill_and_the_failover_work(pair: Pair) -> None:
     trial.try_no_fault(pair)

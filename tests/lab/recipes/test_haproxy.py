@@ -14,6 +14,7 @@ from tests.lab.corolistener.cluster import CONF
 from tests.lab.recipes import page
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
+VARIANT = pytest.mark.long(piece="variants")
 
 
 @pytest.fixture
@@ -69,6 +70,7 @@ def test_with_haproxy_dead_on_the_master_and_the_next_node_the_third_serves_with
     until(is_explained, 30, "why to name the takeover by node3", every_s=1)
 
 
+@VARIANT
 def test_a_master_that_hangs_stays_until_another_node_passes(lab):
     for name in ("node2", "node1"):
         lab.run(name, "systemctl", "stop", "haproxy")
@@ -85,6 +87,7 @@ def test_a_master_that_hangs_stays_until_another_node_passes(lab):
     assert list(lab.roles("node1").values()) == ["S", "M", "S"]
 
 
+@VARIANT
 def test_a_reload_or_a_crash_moves_nothing_and_a_rebooted_node_passes_again(lab):
     wait_answer(lab, "node1")
     wait_barred(lab, None, None, None)

@@ -61,6 +61,7 @@ def test_the_page_leads_to_a_cluster_without_alarms(lab):
     assert (refused.returncode, "node_check" in refused.stdout + refused.stderr) == (4, True)
 
 
+@pytest.mark.long(piece="variants")
 def test_the_virtual_ip_follows_a_switchover(lab):
     _, following, third = wait_roles(lab)
     lab.run(third, *PATRONICTL, "switchover", "--candidate", following, "--force", timeout_s=90)

@@ -100,6 +100,7 @@ def test_a_dropped_table_is_restored_on_all_nodes_and_survives_a_failover(lab: L
     page.wait_check(lab, "node1", 0)
 
 
+@pytest.mark.long(piece="variants")
 def test_a_cluster_that_has_lost_every_copy_is_set_up_from_the_backup(lab: Lab) -> None:
     backup, _, stop, recover = blocks()[5:]
     wait_archived(lab, "node2")

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
+VARIANT = pytest.mark.long(piece="variants")
 
 RECIPE = "postgresql-replicated"
 SECRET = "/etc/corolistener/postgresql.secret"  # noqa: S105 - a path
@@ -79,6 +80,7 @@ def test_the_primary_is_in_the_service_and_debians_units_start_no_server(lab: La
     page.wait_check(lab, "node1", 0)
 
 
+@VARIANT
 def test_a_replica_that_cannot_follow_is_an_alarm(lab: Lab) -> None:
     lab.run("node3", "sh", "-ec", f"cp {SECRET} /root/secret; printf '%064d' 0 > {SECRET}; systemctl restart {STANDBY}")
     page.wait_check(lab, "node1", 1, "node3", "password authentication failed")
@@ -86,6 +88,7 @@ def test_a_replica_that_cannot_follow_is_an_alarm(lab: Lab) -> None:
     page.wait_check(lab, "node1", 0)
 
 
+@VARIANT
 def test_a_standby_whose_files_would_not_start_is_an_alarm_and_is_not_promoted(lab: Lab) -> None:
     lab.run("node2", "sh", "-ec", "cd /etc/postgresql/*/main; echo shared_preload_libraries = absent > conf.d/a.conf")
     page.wait_check(lab, "node1", 1, "AT RISK", "node2", "would not start", "absent")

@@ -36,7 +36,7 @@ def places(lab):
 @pytest.mark.parametrize(
     ("nodes", "vm_count"),
     [
-        pytest.param(3, 2, id="three-nodes"),
+        pytest.param(3, 2, id="three-nodes", marks=pytest.mark.long(piece="variants")),
         pytest.param(5, 6, id="five-nodes", marks=pytest.mark.long(piece="repetitions")),
     ],
 )

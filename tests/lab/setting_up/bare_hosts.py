@@ -35,7 +35,7 @@ STEP_S = 900
 QUICK_MARKS = [
     pytest.mark.lab,
     pytest.mark.timeout(1800),
-    pytest.mark.skipif(not Path("/usr/sbin/sshd").exists(), reason="openssh-server is not installed"),
+    pytest.mark.needs("sshd", "ssh", "apt-get"),
 ]
 MARKS = [*QUICK_MARKS, pytest.mark.slow]
 

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.checker.checker import Checker
 from tests.lab.setting_up.bare_hosts import MARKS, BareHosts, bare_hosts
 from tests.safety import must_hold
 
 pytestmark = MARKS
+VARIANT = pytest.mark.long(piece="variants")
 
 HOSTS = ("--hosts", "node1,node2,node3")
 HOOK = "/etc/corolistener/hooks.d/10-note"
@@ -51,6 +54,7 @@ def test_init_is_killed_at_each_step_and_the_cluster_survives_a_power_cut() -> N
         assert state == "inactive\n"
 
 
+@VARIANT
 def test_undo_restores_configuration_and_units() -> None:
     """Packages stay after an undo, so the hosts have them from the start. Their units begin in different states."""
     with bare_hosts() as lab:
@@ -70,6 +74,7 @@ def test_undo_restores_configuration_and_units() -> None:
         lab.until(lambda: lab.shell(_STATE) == before, 60, "the same state after a power cut")
 
 
+@VARIANT
 def test_a_dead_host_is_replaced_and_a_living_one_is_removed() -> None:
     with bare_hosts(4) as lab:
         lab.install_nginx("node1", "node2", "node3")

@@ -76,6 +76,7 @@ def test_no_row_is_lost_by_power_cuts_a_reinstalled_host_or_growing_from_one_nod
             check_rows(client, writer)
 
 
+@pytest.mark.long(piece="variants")
 def test_a_running_standby_is_removed_and_added_again(make_lab: MakeLab) -> None:
     lab = make_lab(Wanted(listener=True, ssh=True, service="postgresql-replicated", lease_ms=3000))
     page.wait_check(lab, "node2", 0)

@@ -74,7 +74,8 @@ def test_flushed_rules_are_an_alarm_only_while_they_cannot_be_restored(cluster):
     cluster.forget_failures()
 
 
-@pytest.mark.parametrize("remedy", ["restart", pytest.param("drill", marks=pytest.mark.long(piece="variants"))])
+@pytest.mark.long(piece="variants")
+@pytest.mark.parametrize("remedy", ["restart", "drill"])
 def test_a_failed_start_on_a_standby_is_a_warning_that_its_advice_clears(cluster, remedy):
     master = cluster.settle()
     other, marks = cluster.best(without=master), cluster.marks()

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 LONG = pytest.mark.long(piece="repetitions")
 TAKEOVER_MS = 2500
@@ -86,8 +86,8 @@ def test_two_of_three_do_not_hear_each_other(cluster: Cluster) -> None:
     cluster.finish()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seconds", [15, pytest.param(60, marks=LONG)])
+@LONG
+@pytest.mark.parametrize("seconds", [15, 60])
 @pytest.mark.parametrize(("deaf", "mute"), [("master", "successor"), ("successor", "master"), ("successor", "third")])
 def test_one_does_not_hear_another(cluster: Cluster, deaf: str, mute: str, seconds: float) -> None:
     master = cluster.settle()

@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
+VARIANT = pytest.mark.long(piece="variants")
 
 FOLDER = "/var/lib/corolistener"
 TAKEOVER_MS = 2500
@@ -55,6 +56,7 @@ def change_attribute(cluster: Cluster, name: str, attribute: str, file: str = ST
     subprocess.run(["chattr", attribute, f"/proc/{cluster.lab.init_pid(name)}/root{file}"], check=True)
 
 
+@VARIANT
 def test_a_disk_that_takes_nothing_is_an_alarm_before_anybody_needs_it(cluster: Cluster, standby: str) -> None:
     master, marks = cluster.settle(), cluster.marks()
     change_attribute(cluster, standby, "+i")
@@ -65,6 +67,7 @@ def test_a_disk_that_takes_nothing_is_an_alarm_before_anybody_needs_it(cluster: 
     cluster.finish(silence_ms=200, answered=(master,))
 
 
+@VARIANT
 def test_a_corosync_that_systemd_gave_up_on_is_started_when_the_file_can_be_stored(cluster: Cluster) -> None:
     lab, master = cluster.lab, cluster.settle()
     late, limit = cluster.best(without=master), "/run/systemd/system/corosync.service.d"

@@ -97,6 +97,7 @@ def test_a_service_that_only_the_master_runs(make_lab, tmp_path):
         until(lambda name=name: served(name) == [(True, at), never], 60, f"{name} to know who has served")
 
 
+@pytest.mark.long(piece="variants")
 def test_haproxy(make_lab, tmp_path):
     lab = make_lab(Wanted(listener=True, service="haproxy", networks=2, lease_ms=3000))
     name = compare(lab, tmp_path, "stop", lambda name: lab.run(name, "systemctl", "stop", "haproxy"), checked_s=CHECK_S)

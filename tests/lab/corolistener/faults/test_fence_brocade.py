@@ -48,6 +48,7 @@ def test_a_closed_port_frees_the_shared_disk_and_its_node_waits_to_be_resumed(cl
     cluster.finish(answered=(master, following))
 
 
+@pytest.mark.long(piece="variants")
 def test_with_takeover_waits_the_port_stays_open_and_the_failover_waits(cluster):
     cluster.edit(lambda text: text.replace("fencing: agent", "fencing: agent\n    takeover_waits: fence"))
     lab, master = cluster.lab, cluster.settle()

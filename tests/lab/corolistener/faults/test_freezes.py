@@ -13,7 +13,7 @@ from tests.checker.recorder import now_us
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 LONG = pytest.mark.long(piece="repetitions")
 SHORT_S = 5
@@ -38,7 +38,7 @@ def freeze(cluster: Cluster, what: str, seconds: float) -> str:
     return cluster.settle()
 
 
-@pytest.mark.parametrize("seconds", [SHORT_S, pytest.param(16, marks=pytest.mark.slow), pytest.param(60, marks=LONG)])
+@pytest.mark.parametrize("seconds", [SHORT_S, pytest.param(16, marks=LONG), pytest.param(60, marks=LONG)])
 def test_corosync_is_frozen(cluster: Cluster, seconds: float) -> None:
     freeze(cluster, "corosync", seconds)
     cluster.finish()
@@ -72,8 +72,8 @@ def test_the_whole_node_is_frozen(cluster: Cluster) -> None:
     cluster.finish(silence_ms=TAKEOVER_MS, answered=(master, following))
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("seconds", [16, pytest.param(60, marks=LONG)])
+@LONG
+@pytest.mark.parametrize("seconds", [16, 60])
 def test_the_whole_node_is_frozen_for_longer(cluster: Cluster, seconds: float) -> None:
     freeze(cluster, "all", seconds)
     cluster.finish()
@@ -83,7 +83,6 @@ def test_the_whole_node_is_frozen_for_longer(cluster: Cluster, seconds: float) -
 @pytest.mark.parametrize(
     ("what", "rounds"),
     [
-        ("corolistener", 3),
         ("all", 2),
         pytest.param("corolistener", 30, marks=[LONG, pytest.mark.timeout(1800)]),
         pytest.param("all", 20, marks=[LONG, pytest.mark.timeout(1800)]),

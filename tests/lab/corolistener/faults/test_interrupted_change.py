@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from tests.checker.register import Change
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 
 @pytest.fixture(scope="module")
@@ -51,12 +51,13 @@ POWER, DAEMON = "power", "daemon"
 RISE = 1000
 """A new master raises its own priority by 1: a value of this test is no other one's."""
 LONG = pytest.mark.long(piece="repetitions")
+IN_THE_SOAK = (("stored by a majority", POWER), ("committed", DAEMON))
+"""One case before the decision, and one after it."""
 CASES = [
-    pytest.param(step, dies, id=f"{step}, {dies}", marks=() if dies == POWER or step == "committed" else LONG)
+    pytest.param(step, dies, id=f"{step}, {dies}", marks=() if (step, dies) in IN_THE_SOAK else LONG)
     for step in STEPS
     for dies in (DAEMON, POWER)
 ]
-"""The soak cuts the power at each step, and kills the daemon at one."""
 
 
 @pytest.mark.parametrize(("step", "dies"), CASES)

@@ -17,7 +17,7 @@ from tests.lab.corolistener.cluster import LEASE_S
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 RESTART_MS = 200
 ALL_RESTART_MS = 1000

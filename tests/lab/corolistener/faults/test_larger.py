@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 
-@pytest.fixture(scope="module", params=[4, 5])
+@pytest.fixture(scope="module", params=[4, pytest.param(5, marks=pytest.mark.long(piece="variants"))])
 def wanted(request: pytest.FixtureRequest) -> Wanted:
     return Wanted(token_ms=1000, nodes=request.param)
 

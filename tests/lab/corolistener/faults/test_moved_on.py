@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
+VARIANT = pytest.mark.long(piece="variants")
 
 SERVES_S = 15
 WATCHED_S = 5
@@ -66,6 +67,7 @@ def test_the_new_master_dies_before_the_old_one_is_back(cluster: Cluster) -> Non
     cluster.finish()
 
 
+@VARIANT
 @pytest.mark.parametrize("nodes", [6])
 def test_a_node_comes_back_after_half_of_the_cluster_was_removed(cluster: Cluster) -> None:
     """It knows only the list of all six."""
@@ -93,6 +95,7 @@ def test_a_node_comes_back_after_half_of_the_cluster_was_removed(cluster: Cluste
     cluster.finish(silence_ms=200, answered=(master,))
 
 
+@VARIANT
 @pytest.mark.parametrize("nodes", [5])
 def test_new_nodes_that_get_the_file_first_elect_nobody(cluster: Cluster) -> None:
     """Two nodes become five. The new ones are a majority by the new file, which the two old ones do not have yet."""
@@ -128,6 +131,7 @@ def remove(cluster: Cluster, name: str) -> None:
     cluster.lab.until(removed, 120, f"{name} to be removed")
 
 
+@VARIANT
 @pytest.mark.parametrize("nodes", [4])
 def test_a_vote_moves_while_the_masters_corosync_hangs(cluster: Cluster) -> None:
     """Then a cut: one half is a majority by the votes that the master has loaded, the other one by the new votes."""
@@ -149,6 +153,7 @@ def test_a_vote_moves_while_the_masters_corosync_hangs(cluster: Cluster) -> None
     cluster.finish()
 
 
+@VARIANT
 @pytest.mark.parametrize("nodes", [3])
 def test_a_file_edited_everywhere_counts_though_its_version_was_not_raised(cluster: Cluster) -> None:
     """One node gets three votes of five. Without that, the two others would be a majority."""

@@ -12,7 +12,7 @@ from tests.checker import proof
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 TAKEOVER_MS = 2500
 

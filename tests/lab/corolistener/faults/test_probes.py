@@ -75,6 +75,7 @@ def test_a_filtered_master_hands_over_and_a_drill_ends_its_alarm(cluster, master
     cluster.wait_output(following, "OK", "coroctl", "check")
 
 
+@pytest.mark.long(piece="variants")
 def test_a_master_that_serves_a_client_stays_without_pings_and_probes(cluster, master):
     marks, nodes = cluster.marks(), ", ".join(others(cluster, master))
     with Visitor(cluster.lab) as visitor:

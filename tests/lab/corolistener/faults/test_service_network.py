@@ -64,6 +64,7 @@ def test_nothing_moves_if_no_node_reaches_another(cluster):
     cluster.finish(answered=(master,))
 
 
+@pytest.mark.long(piece="variants")
 def test_a_firewall_at_one_address_is_an_alarm_and_moves_nothing(cluster):
     master, following = settled(cluster)
     rule = f"type filter hook input priority 0; ip daddr {cluster.checker.ips[-1]} tcp dport 1500 drop;"

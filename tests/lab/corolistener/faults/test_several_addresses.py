@@ -14,7 +14,7 @@ from coroctl.lab.lifecycle import Wanted
 from coroctl.lab.plan import ipv6_of
 from tests.lab.corolistener.faults import test_cuts, test_freezes, test_kills, test_power
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 SEVERAL = Wanted(token_ms=1000, networks=2, extra_ips=("ipv4@eth1", "ipv6"))
 FAULTS = {
@@ -31,8 +31,8 @@ FAULTS = {
     "heard by nobody": partial(test_cuts.test_one_way, inward=False),
     "each pair cut": test_cuts.test_two_of_three_do_not_hear_each_other,
 }
-IN_THE_SOAK = ("master powered off", "daemon frozen 5 s", "isolated")
-"""One for each way in which the addresses leave a master: with the node, by the guard, and by the daemon."""
+IN_THE_SOAK = ("isolated",)
+"""Here the daemon blocks the addresses. In test_all_addresses_leave_a_frozen_node, the kernel does."""
 LONG = pytest.mark.long(piece="repetitions")
 
 
@@ -54,7 +54,7 @@ def test_no_address_overlaps(cluster, fault):
     cluster.checker.wait_answer(cluster.settle())
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="variants")
 def test_all_addresses_leave_a_master_whose_ipv6_is_disabled(cluster):
     master, marks = cluster.settle(), cluster.marks()
     following = cluster.best(without=master)

@@ -9,7 +9,7 @@ import pytest
 from tests.lab.corolistener.faults import test_kills
 from tests.lab.corolistener.faults.test_several_addresses import SEVERAL
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="variants")]
 
 
 @pytest.fixture(scope="module")
@@ -22,6 +22,5 @@ def test_the_masters_daemon_is_killed(cluster):
     test_kills.test_the_masters_daemon_is_killed(cluster)
 
 
-@pytest.mark.long(piece="repetitions")
 def test_the_daemon_is_frozen_for_less_than_a_lease(cluster):
     test_kills.test_the_daemon_is_frozen_for_less_than_a_lease(cluster)

@@ -12,7 +12,7 @@ from tests.lab.corolistener.faults.test_power import power_off
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="variants")]
 
 TAKEOVER_MS = 1200
 

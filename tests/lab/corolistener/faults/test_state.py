@@ -17,7 +17,8 @@ if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
     from tests.lab.lab import Lab
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow]
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
+VARIANT = pytest.mark.long(piece="variants")
 
 HOUR = 3600
 YEAR = 365 * 24 * HOUR
@@ -80,7 +81,7 @@ def damaged(cluster: Cluster, name: str, script: str) -> None:
     [
         pytest.param(f"truncate -s -20 {STATE}", marks=pytest.mark.long(piece="repetitions")),
         f"for at in 40 {SLOT + 40}; do printf X | dd of={STATE} bs=1 seek=$at conv=notrunc status=none; done",
-        f"rm {STATE}",
+        pytest.param(f"rm {STATE}", marks=VARIANT),
     ],
     ids=["truncated", "one byte of each document changed", "missing"],
 )

@@ -14,6 +14,7 @@ from tests.lab.corolistener.cluster import CONF, STATE
 from tests.safety import must_hold
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
+VARIANT = pytest.mark.long(piece="variants")
 
 UNITS = "/etc/systemd/system"
 FILL = """
@@ -49,7 +50,7 @@ def wanted():
     return Wanted(token_ms=1000, lease_ms=2000)
 
 
-@pytest.mark.parametrize("fault", ["cut off", "frozen"])
+@pytest.mark.parametrize("fault", ["cut off", pytest.param("frozen", marks=VARIANT)])
 def test_a_slow_master_that_loses_its_lease_cleans_up(cluster, fault):
     lab, master = cluster.lab, cluster.settle()
     following, service = cluster.best(without=master), cluster.main_pid(master, "vmmgr")
@@ -66,6 +67,7 @@ def test_a_slow_master_that_loses_its_lease_cleans_up(cluster, fault):
         cluster.shell(master, f"rm /usr/sbin/systemctl {UNITS}/vmmgr.service.d/clean.conf; systemctl daemon-reload")
 
 
+@VARIANT
 def test_a_full_run_stops_neither_the_master_nor_a_failover(cluster):
     master, marks = cluster.settle(), cluster.marks()
     following, service = cluster.best(without=master), cluster.main_pid(master, "vmmgr")
@@ -85,6 +87,7 @@ def test_a_full_run_stops_neither_the_master_nor_a_failover(cluster):
             cluster.shell(name, "systemctl stop filler; rm /run/filler; mount -o remount,size=20% /run")
 
 
+@VARIANT
 def test_a_master_with_one_cpu_keeps_its_lease_while_corosync_spins(cluster):
     master, cpu = cluster.settle(), max(os.sched_getaffinity(0))
     cluster.wait_hold_offs()
@@ -118,6 +121,7 @@ def test_a_corosync_that_exits_with_0_is_started_again(cluster):
     until(lambda: cluster.main_pid(name, "corosync") not in (0, before), 60, "corosync to run again")
 
 
+@VARIANT
 def test_a_returning_node_gets_a_file_that_was_installed_by_hand_from_the_only_other_node(cluster):
     lab, master = cluster.lab, cluster.settle()
     stays = cluster.best(without=master)

@@ -10,7 +10,8 @@ from coroctl.lab.installation import PYTHON
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.cluster import CONF
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
+VARIANT = pytest.mark.long(piece="variants")
 
 MOUNT = "[Mount]\nWhat=tmpfs\nWhere=/srv/data\nType=tmpfs\n"
 SLOW_SYSTEMCTL = """
@@ -89,7 +90,7 @@ def test_the_loop_starts_no_process_and_touches_no_disk(cluster):
     assert " /var/" not in lab.run(name, "cat", f"/proc/{pid}/maps")
 
 
-@pytest.mark.slow
+@VARIANT
 def test_a_program_that_is_slow_to_read_costs_no_lease(cluster):
     master, leases = cluster.settle(), cluster.leases()
     cluster.lab.run(master, PYTHON, "-c", SLOW_SYSTEMCTL, timeout_s=100)
@@ -98,7 +99,7 @@ def test_a_program_that_is_slow_to_read_costs_no_lease(cluster):
     cluster.finish(answered=(master,))
 
 
-@pytest.mark.slow
+@VARIANT
 def test_a_flood_costs_no_priority_and_lets_a_change_through(cluster):
     master, marks = cluster.settle(), cluster.marks()
     flood = 'for uid in 0 $(seq 2001 2005); do $0 -c "$1" $uid & done'

@@ -14,7 +14,7 @@ from tests.lab.corolistener.changes import change_took_s, settled_master
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 HAND_OVER_MS = 5000
 LATER_S = 1.5
@@ -61,7 +61,7 @@ def test_the_uplink_of_the_master_loses_carrier(cluster: Cluster) -> None:
     cluster.finish(silence_ms=HAND_OVER_MS, answered=(master, following))
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="variants")
 def test_the_device_of_the_master_vanishes(cluster: Cluster) -> None:
     master = cluster.settle()
     following = cluster.best(without=master)

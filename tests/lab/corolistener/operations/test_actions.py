@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 HAND_OVER_MS = 100
 CONF = "/etc/corosync/corosync.conf"

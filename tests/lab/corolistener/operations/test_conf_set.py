@@ -22,6 +22,7 @@ from tests.lab.corolistener.operations.test_upgrade import install, unpack
 from tests.lab.recipes.page import wait_check
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
+VARIANT = pytest.mark.long(piece="variants")
 ANSIBLE_PAGE = Path(__file__).parents[4] / "docs/guide/ansible.md"
 WANTED = "/root/wanted.conf"
 
@@ -71,6 +72,7 @@ def test_addresses_are_added_without_a_switchover_and_leave_a_frozen_master(clus
     cluster.finish(answered=(master, following))
 
 
+@VARIANT
 def test_an_added_address_is_probed_before_the_role_moves(cluster):
     master, ips = cluster.settle(), written(cluster.lab.plan.virtual_ips)
     added, leases = f"{cluster.ip.rpartition('.')[0]}.178", cluster.leases()
@@ -85,6 +87,7 @@ def test_an_added_address_is_probed_before_the_role_moves(cluster):
     assert cluster.leases() == leases
 
 
+@VARIANT
 def test_what_would_fail_on_a_host_is_refused(cluster):
     ips, spare = written(cluster.lab.plan.virtual_ips), f"{cluster.ip.rpartition('.')[0]}.177"
     before = cluster.shell("node1", f"cat {CONF}")
@@ -113,6 +116,7 @@ def test_what_would_fail_on_a_host_is_refused(cluster):
     assert cluster.shell("node1", f"cat {CONF}") == before
 
 
+@VARIANT
 def test_a_forced_address_that_the_master_cannot_add_is_a_failure_that_restore_undoes(cluster):
     master, ips = cluster.settle(), written(cluster.lab.plan.virtual_ips)
     number = json.loads(conf(cluster, "history", "--json"))["entries"][-1]["number"]
@@ -216,6 +220,7 @@ def test_the_guides_playbook_reports_only_real_changes(cluster, tmp_path):
     conf(cluster, "set", "node_check", "--default", "--yes")
 
 
+@VARIANT
 def test_a_first_service_is_an_alarm_until_a_master_has_started_it(cluster):
     lab, first = cluster.lab, cluster.settle()
     second = cluster.best(without=first)

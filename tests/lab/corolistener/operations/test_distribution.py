@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
+VARIANT = pytest.mark.long(piece="variants")
 
 CATCHES_UP_S = 10
 KEY = "/etc/corolistener/authkey"
@@ -129,7 +130,7 @@ def current(cluster: Cluster, name: str) -> int | None:
     ("script", "alarm"),
     [
         ("s/config_version: .*/config_version: 900/; s/prio: .*/prio: 900000/", "what=minority"),
-        ("s/replication: on/replication: off/", "what=conflict"),
+        pytest.param("s/replication: on/replication: off/", "what=conflict", marks=VARIANT),
     ],
     ids=["a forged higher version", "the same version with other content"],
 )
@@ -159,6 +160,7 @@ def test_a_file_of_one_node_alone_is_an_alarm_until_it_adopts_the_clusters(
     cluster.finish(silence_ms=200, answered=(master,))
 
 
+@VARIANT
 def test_an_overwritten_edit_is_a_warning_until_its_copy_is_removed(cluster: Cluster, files: Files) -> None:
     lab, master = cluster.lab, cluster.settle()
     standby = cluster.best(without=master)
@@ -196,6 +198,7 @@ def test_an_overwritten_edit_is_a_warning_until_its_copy_is_removed(cluster: Clu
     cluster.finish()
 
 
+@VARIANT
 def test_a_change_by_hand_is_an_alarm_until_a_majority_has_loaded_it(cluster: Cluster, files: Files) -> None:
     master = cluster.settle()
     second = cluster.best(without=master)
@@ -247,6 +250,7 @@ def test_a_former_file_becomes_the_next_version(cluster: Cluster, files: Files) 
     cluster.finish()
 
 
+@VARIANT
 def test_a_node_is_not_added_while_a_member_does_not_answer(cluster: Cluster, files: Files) -> None:
     """A cut in the middle: refused, in no file, and forgotten by who had stored it. Without the cut it is added."""
     master = cluster.settle()
@@ -330,6 +334,7 @@ def test_the_key_is_exchanged_on_all_nodes(cluster: Cluster) -> None:
     cluster.finish(silence_ms=200, answered=(master,))
 
 
+@VARIANT
 def test_a_node_with_another_key_says_so_and_the_others_do_too(cluster: Cluster) -> None:
     master, lab = cluster.settle(), cluster.lab
     slave = cluster.best(without=master)

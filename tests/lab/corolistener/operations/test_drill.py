@@ -20,6 +20,7 @@ from tests.lab.corolistener.operations.test_upgrade import install, unpack
 from tests.lab.recipes.page import wait_check
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
+VARIANT = pytest.mark.long(piece="variants")
 
 CHECK = "/usr/local/sbin/drill-check"
 
@@ -64,7 +65,7 @@ def configure(cluster, key, value):
     wait_accepted(cluster)
 
 
-@pytest.mark.parametrize("failback", ["on", "off"])
+@pytest.mark.parametrize("failback", [pytest.param("on", marks=VARIANT), "off"])
 def test_each_standby_serves_in_turn(cluster, failback):
     configure(cluster, "failback", failback)
     assert cluster.lab.snapshot("node1")["configuration"]["failback"] is (failback == "on")
@@ -95,6 +96,7 @@ def test_a_firewall_fails_the_drill_and_check_warns_until_one_passes(cluster):
     wait_check(lab, "node1", 0)
 
 
+@VARIANT
 def test_a_service_that_does_not_start_fails_the_drill(cluster):
     folder = "/run/systemd/system/vmmgr.service.d"
     broken = f"mkdir -p {folder}; printf '[Service]\\nExecStartPre=/bin/false\\n' > {folder}/broken.conf"
@@ -106,6 +108,7 @@ def test_a_service_that_does_not_start_fails_the_drill(cluster):
     cluster.forget_failures()
 
 
+@VARIANT
 def test_a_service_check_that_never_passes_fails_the_drill(cluster):
     for name in cluster.lab.names:
         cluster.shell(name, f"printf '#!/bin/sh\\ntest {name} != node2\\n' > {CHECK}; chmod 755 {CHECK}")
@@ -117,6 +120,7 @@ def test_a_service_check_that_never_passes_fails_the_drill(cluster):
     cluster.lab.run("node1", "coroctl", "node", "drilled", "node2")
 
 
+@VARIANT
 def test_the_manuals_units_work_and_a_stop_puts_the_service_back(cluster):
     page = (Path(__file__).parents[4] / "docs/guide/readiness.md").read_text()
     for path, unit in re.findall(r"(/etc/systemd/\S+):\n((?:\n|    .*\n)+)", page):
@@ -135,7 +139,11 @@ def over_ssh(cluster, *words, **streams):
 
 @pytest.mark.parametrize(
     "number",
-    [signal.SIGINT, pytest.param(signal.SIGTERM, marks=pytest.mark.long(piece="repetitions")), signal.SIGHUP],
+    [
+        pytest.param(signal.SIGINT, marks=VARIANT),
+        pytest.param(signal.SIGTERM, marks=VARIANT),
+        signal.SIGHUP,
+    ],
     ids=lambda one: one.name,
 )
 def test_a_signal_to_a_drill_over_ssh_puts_the_service_back(cluster, number):
@@ -151,6 +159,7 @@ def test_a_signal_to_a_drill_over_ssh_puts_the_service_back(cluster, number):
     assert cluster.checker.report().answered == ("node1", "node2", "node1")
 
 
+@VARIANT
 def test_a_console_whose_terminal_hangs_up_puts_the_service_back(cluster):
     outer, inner = os.openpty()
     with over_ssh(cluster, stdin=inner, stdout=inner, stderr=inner) as console:

@@ -11,7 +11,7 @@ from coroctl.lab.lifecycle import Wanted
 from tests.lab.recipes.page import wait_check
 from tests.lab.visitor import Visitor
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="variants"), pytest.mark.timeout(600)]
 
 
 @pytest.fixture(scope="module")

@@ -87,6 +87,7 @@ def test_with_a_former_release_a_run_over_ssh_keeps_its_claim_until_it_is_killed
     assert json.loads(coroctl(cluster, "node1", "node", "claim").stdout) == {"rival": None, "majority": True}
 
 
+@pytest.mark.long(piece="variants")
 def test_with_failback_the_advised_switchover_puts_a_new_address_into_use(cluster):
     def advice():
         alarms = json.loads(coroctl(cluster, "node1", "status", "--json").stdout)["alarms"]

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
+VARIANT = pytest.mark.long(piece="variants")
 
 FORWARDING = "3"
 """Of a bridge's port."""
@@ -67,7 +68,7 @@ def manager_with(cluster: Cluster, name: str, *lines: str) -> None:
     "fault",
     [
         ("ExecStart=", "ExecStart=/bin/false"),
-        ("ExecStartPre=/bin/sleep 600",),
+        pytest.param(("ExecStartPre=/bin/sleep 600",), marks=VARIANT),
     ],
     ids=["fails", "hangs"],
 )
@@ -88,6 +89,7 @@ def test_a_manager_that_does_not_start(cluster: Cluster, fault: tuple[str, ...])
     cluster.finish()
 
 
+@VARIANT
 def test_a_manager_that_does_not_answer_on_its_port(cluster: Cluster) -> None:
     master = cluster.settle()
     second = cluster.best(without=master)
@@ -135,9 +137,7 @@ def flooded_systemd(lab: Lab, name: str) -> Iterator[None]:
         lab.run(name, "bash", "-c", f"kill -KILL -- -{session}")
 
 
-HOLD_UP = pytest.mark.parametrize(
-    "hold_up", [stopped_systemd, pytest.param(flooded_systemd, marks=pytest.mark.long(piece="repetitions"))]
-)
+HOLD_UP = pytest.mark.parametrize("hold_up", [stopped_systemd, flooded_systemd])
 
 
 def wait_until_all_warn(cluster: Cluster, name: str, *, warn: bool = True) -> None:
@@ -161,6 +161,7 @@ def test_a_node_whose_systemd_hangs_as_it_is_elected_hands_the_role_on(cluster: 
     cluster.finish()
 
 
+@VARIANT
 @HOLD_UP
 def test_a_node_whose_systemd_hangs_delays_no_change_and_no_failover(cluster: Cluster, hold_up: HoldUp) -> None:
     master, lab = settled_master(cluster), cluster.lab
@@ -181,6 +182,7 @@ def test_a_node_whose_systemd_hangs_delays_no_change_and_no_failover(cluster: Cl
     cluster.finish(answered=(master, third))
 
 
+@VARIANT
 @HOLD_UP
 def test_a_master_whose_systemd_hangs_goes_on_serving_and_makes_changes(cluster: Cluster, hold_up: HoldUp) -> None:
     master, lab = settled_master(cluster), cluster.lab
@@ -197,6 +199,7 @@ def test_a_master_whose_systemd_hangs_goes_on_serving_and_makes_changes(cluster:
     cluster.finish(answered=(master,))
 
 
+@VARIANT
 def test_a_node_without_its_guard_is_passed_over_and_every_node_says_so(cluster: Cluster) -> None:
     master, lab = cluster.settle(), cluster.lab
     second = cluster.best(without=master)
@@ -219,6 +222,7 @@ def test_a_node_without_its_guard_is_passed_over_and_every_node_says_so(cluster:
     cluster.wait_eligible(second)
 
 
+@VARIANT
 def test_a_mask_below_32_needs_no_setting_of_the_host(cluster: Cluster) -> None:
     """The daemon sets promote_secondaries itself, although its sandbox cannot write to /proc/sys."""
     master, files = settled_master(cluster), Files(cluster)

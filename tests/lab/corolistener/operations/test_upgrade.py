@@ -24,7 +24,7 @@ from tests.lab.corolistener.cluster import LEASE_S, Cluster
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.lab, pytest.mark.thorough, pytest.mark.timeout(600)]
 
 PROGRAM = Path(coroctl.__file__).parent
 GIT_ENVIRONMENT = dict(os.environ)

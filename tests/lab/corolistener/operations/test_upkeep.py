@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
+VARIANT = pytest.mark.long(piece="variants")
 
 HAND_OVER_MS = 400
 DEAD_MAN_BACK_MS = 200
@@ -68,6 +69,7 @@ def test_a_rolling_restart(cluster: Cluster) -> None:
     cluster.finish(silence_ms=HAND_OVER_MS)
 
 
+@VARIANT
 def test_the_masters_daemon_stops_right_after_a_slaves(cluster: Cluster) -> None:
     """The slave may not vote yet, so the successor needs the vote of the one that stops."""
     master = cluster.settle()
@@ -100,7 +102,7 @@ def without_dead_man(cluster: Cluster, name: str) -> tuple[Interval, ...]:
     return tuple(each for each in levels(changes, report.window.end_us) if each.end_us > report.window.start_us)
 
 
-@pytest.mark.parametrize("on_master", [True, False], ids=["master", "slave"])
+@pytest.mark.parametrize("on_master", [True, pytest.param(False, marks=VARIANT)], ids=["master", "slave"])
 def test_the_ruleset_is_flushed(cluster: Cluster, *, on_master: bool) -> None:
     master = cluster.settle()
     name = master if on_master else cluster.best(without=master)
@@ -148,6 +150,7 @@ def test_the_address_is_removed_by_somebody_else(cluster: Cluster) -> None:
     assert cluster.leases() == leases
 
 
+@VARIANT
 def test_an_ordinary_users_connections_hold_no_change_up(cluster: Cluster) -> None:
     master = settled_master(cluster)
     user_at = cluster.best(without=master)
@@ -159,6 +162,7 @@ def test_an_ordinary_users_connections_hold_no_change_up(cluster: Cluster) -> No
     cluster.finish(silence_ms=FLOODED_MS, answered=(master,))
 
 
+@VARIANT
 def test_an_ordinary_users_connections_to_corosync_hold_no_change_up(cluster: Cluster) -> None:
     master = settled_master(cluster)
     undisturbed = change_took_s(cluster, master)
@@ -172,6 +176,7 @@ def test_an_ordinary_users_connections_to_corosync_hold_no_change_up(cluster: Cl
     cluster.finish(answered=(master,))
 
 
+@VARIANT
 def test_a_change_does_not_wait_for_a_node_whose_corosync_is_stopped(cluster: Cluster) -> None:
     master, lab = settled_master(cluster), cluster.lab
     prio, last = min((prio, name) for name, prio in cluster.priorities().items())
@@ -187,6 +192,7 @@ def test_a_change_does_not_wait_for_a_node_whose_corosync_is_stopped(cluster: Cl
     cluster.finish(answered=(master,))
 
 
+@VARIANT
 def test_only_root_can_take_a_stopped_daemons_port_and_then_every_node_warns(cluster: Cluster) -> None:
     master, lab = settled_master(cluster), cluster.lab
     slave = cluster.best(without=master)
@@ -232,6 +238,7 @@ def flooded(cluster: Cluster, name: str, target: str) -> Iterator[None]:
         cluster.checker.prove(f"{len(cluster.lab.run(name, *sockets).splitlines())} connections of nobody")
 
 
+@VARIANT
 def test_a_service_check_that_is_added_counts_on_the_master_that_serves(cluster: Cluster) -> None:
     master, lab = settled_master(cluster), cluster.lab
     cluster.shell(master, r"printf '#!/bin/sh\ntouch /run/checked\n' > /etc/check && chmod 755 /etc/check")

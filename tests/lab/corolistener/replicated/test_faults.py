@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
     from tests.lab.lab import Lab
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 LONG = [pytest.mark.long(piece="repetitions"), pytest.mark.timeout(3600)]
 ONCE = [pytest.mark.slow, pytest.mark.timeout(1500)]
@@ -134,7 +134,7 @@ def test_no_commit_is_lost_with_a_lagging_successor_or_a_primary_that_runs_on(la
     ("lab", "kinds", "count"),
     [
         pytest.param(False, faults.ONCE_ON_THREE_NODES, len(faults.ONCE_ON_THREE_NODES), marks=ONCE, id="three-nodes"),
-        pytest.param(True, faults.ONCE_ON_TWO_HOSTS, len(faults.ONCE_ON_TWO_HOSTS), marks=ONCE, id="two-hosts"),
+        pytest.param(True, faults.ONCE_ON_TWO_HOSTS, len(faults.ONCE_ON_TWO_HOSTS), marks=LONG, id="two-hosts"),
         pytest.param(False, faults.ON_THREE_NODES, 30, marks=LONG, id="30-on-three-nodes"),
         pytest.param(True, faults.ON_TWO_HOSTS, 20, marks=LONG, id="20-on-two-hosts"),
     ],

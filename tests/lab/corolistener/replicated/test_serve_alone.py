@@ -13,7 +13,7 @@ from tests.lab.corolistener.replicated.writers import Writers
 from tests.lab.corolistener.survivor import WAIT_S, alarms, bring_back, once_accepted, replace
 from tests.safety import must_hold
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="variants"), pytest.mark.timeout(1200)]
 
 
 def wait_synchronous(lab, name):

@@ -17,7 +17,8 @@ from tests.lab.corolistener.replicated.test_faults import must_be_safe
 from tests.lab.corolistener.replicated.writers import Writers
 from tests.safety import must_hold
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.lab, pytest.mark.thorough, pytest.mark.timeout(1200)]
+VARIANT = pytest.mark.long(piece="variants")
 
 LEASE_MS = int(os.environ.get("COROCTL_LEASE_MS", LEASE_S * 1000))
 TWO_HOSTS = {"listener": True, "witness": True, "lease_ms": LEASE_MS, "lose_unsynced": True}
@@ -89,7 +90,7 @@ def test_the_other_host_has_every_commit_after_the_master_loses_power(make_lab):
     must_be_safe(lab, writers, second)
 
 
-@pytest.mark.slow
+@VARIANT
 def test_the_master_is_rebooted_as_the_manual_says(make_lab):
     lab = make_lab(Wanted(**TWO_HOSTS, service="postgresql-replicated"))
     with Client(lab.plan) as client, Writers(lab, client) as writers:
@@ -118,7 +119,7 @@ def test_the_master_is_rebooted_as_the_manual_says(make_lab):
     must_be_safe(lab, writers, second)
 
 
-@pytest.mark.slow
+@VARIANT
 def test_a_drill_under_load_loses_no_commit(make_lab):
     lab = make_lab(Wanted(**TWO_HOSTS, service="postgresql-replicated"))
     with Client(lab.plan) as client, Writers(lab, client) as writers:
@@ -175,7 +176,7 @@ def test_writes_wait_and_a_stale_host_is_barred(make_lab):
     must_be_safe(lab, writers, first)
 
 
-@pytest.mark.slow
+@VARIANT
 def test_with_single_copy_after_s_writes_resume_without_an_operator(make_lab):
     lab = make_lab(Wanted(**TWO_HOSTS, service="postgresql-replicated"))
     with Client(lab.plan) as client, Writers(lab, client) as writers:
@@ -202,7 +203,7 @@ def test_with_single_copy_after_s_writes_resume_without_an_operator(make_lab):
     must_be_safe(lab, writers, first)
 
 
-@pytest.mark.slow
+@VARIANT
 def test_vms_are_recovered_on_the_other_host_and_the_witness_is_not_fenced(make_lab):
     lab = make_lab(Wanted(**TWO_HOSTS, vms=2, adopt=True, fencing="agent"))
     master, standby = wait_healthy(lab)
@@ -216,7 +217,7 @@ def test_vms_are_recovered_on_the_other_host_and_the_witness_is_not_fenced(make_
     assert "witness" not in (lab.plan.folder / "power/log").read_text()
 
 
-@pytest.mark.slow
+@VARIANT
 def test_the_witness_knows_that_a_shared_disk_needs_fencing(make_lab):
     lab = make_lab(Wanted(**TWO_HOSTS, service="postgresql"))
     wait_for(lab, lambda found: found["mastership"]["master"] and not found["alarms"], "a master, and no alarm")

@@ -50,6 +50,7 @@ def wait_alarm(cluster, name, *sources):
     until(is_shown, 60, f"the alarm about {sources}", every_s=1)
 
 
+@pytest.mark.long(piece="variants")
 def test_processes_that_are_left_behind_are_an_alarm_until_the_program_is_mended(cluster, set_keys):
     master, names = cluster.settle(), cluster.lab.names
     other = next(name for name in names if name != master)

@@ -69,8 +69,10 @@ def initialise(lab: Lab, service: Service) -> None:
 @pytest.mark.parametrize(
     ("name", "rounds"),
     [
-        ("mariadb", 1),
-        *(pytest.param(name, 1, marks=pytest.mark.long(piece="variants")) for name in ("postgresql", "container")),
+        *(
+            pytest.param(name, 1, marks=pytest.mark.long(piece="variants"))
+            for name in ("mariadb", "postgresql", "container")
+        ),
         *(
             pytest.param(name, 5, marks=pytest.mark.long(piece="repetitions"))
             for name in ("mariadb", "postgresql", "container")

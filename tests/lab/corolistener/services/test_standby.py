@@ -12,7 +12,8 @@ from tests.lab.corolistener.cluster import CONF
 from tests.lab.recipes.page import wait_check
 from tests.safety import must_hold
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
+VARIANT = pytest.mark.long(piece="variants")
 
 # Each unit notes its start and its end. The service notes whether the virtual IP was there before it.
 UNITS = """
@@ -113,7 +114,7 @@ def test_a_failure_is_a_warning_and_is_retried(cluster):
     wait_check(cluster.lab, "node1", 0, "SERVING")
 
 
-@pytest.mark.slow
+@VARIANT
 def test_a_stop_that_hangs_is_killed(cluster):
     cluster.shell("node3", "touch /run/hangs")
     promote(cluster, "node3")
@@ -122,7 +123,7 @@ def test_a_stop_that_hangs_is_killed(cluster):
     cluster.shell("node3", "rm /run/hangs")
 
 
-@pytest.mark.slow
+@VARIANT
 def test_it_comes_back_after_a_failed_promotion(cluster):
     following = cluster.best(without="node1")
     cluster.shell(following, "mv /etc/coroctl-lab/vmmgr.py /root/; : > /run/order")
@@ -132,7 +133,7 @@ def test_it_comes_back_after_a_failed_promotion(cluster):
     cluster.shell(following, "mv /root/vmmgr.py /etc/coroctl-lab/; systemctl restart corolistener")
 
 
-@pytest.mark.slow
+@VARIANT
 def test_on_a_suspended_node_it_runs_until_somebody_stops_it(cluster):
     master = cluster.settle()
     cluster.lab.run(master, "coroctl", "suspend", master, "--yes", timeout_s=90)
@@ -149,7 +150,7 @@ def test_on_a_suspended_node_it_runs_until_somebody_stops_it(cluster):
     wait_standbys(cluster, cluster.settle())
 
 
-@pytest.mark.slow
+@VARIANT
 def test_a_program_as_node_check_moves_the_service(cluster):
     master = cluster.settle()
     following = cluster.best(without=master)

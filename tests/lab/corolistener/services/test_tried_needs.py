@@ -8,7 +8,7 @@ from coroctl.lab.lifecycle import Wanted
 from tests.lab.readiness.pair import within
 from tests.lab.recipes.page import wait_check
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="variants"), pytest.mark.timeout(600)]
 
 FILTERED = "port 1500 is filtered, while it is open on the master"
 FILL = """cd /var/lib; fallocate -l 8G full; for i in 1 2 3; do cat /dev/zero >> rest; sync -f .; done

@@ -10,7 +10,7 @@ from tests.lab.corolistener.cluster import CONF, PORT
 from tests.lab.recipes.page import wait_check
 from tests.safety import must_hold
 
-pytestmark = pytest.mark.lab
+pytestmark = [pytest.mark.lab, pytest.mark.thorough]
 
 UNITS = """
 cd /etc/systemd/system
@@ -100,7 +100,7 @@ def test_a_stopped_guard_comes_back_kills_the_service_and_lets_it_clean_up(clust
     cluster.order_of(cluster.finish(answered=(master, following)), master, following)
 
 
-@pytest.mark.slow
+@pytest.mark.long(piece="variants")
 def test_a_port_closed_to_the_nodes_and_an_address_conflict_show_on_every_node_and_move_nothing(cluster):
     master, leases = cluster.settle(), cluster.leases()
     slave = cluster.best(without=master)

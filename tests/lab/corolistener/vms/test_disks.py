@@ -25,7 +25,8 @@ if TYPE_CHECKING:
 
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.lab, pytest.mark.thorough, pytest.mark.timeout(400)]
+VARIANT = pytest.mark.long(piece="variants")
 
 SECTOR = 512
 STATE_FILES = "/var/lib/libvirt/qemu/nvram/vm1_VARS.fd /var/lib/libvirt/swtpm/*/tpm2/tpm2-00.permall"
@@ -164,7 +165,7 @@ def test_a_snapshot_a_second_disk_nvram_and_tpm_survive_moves_and_a_power_cut(vm
     vm_cluster.finish(("vm1",), victim)
 
 
-@pytest.mark.slow
+@VARIANT
 def test_a_transient_vm_survives_a_live_move(vm_cluster: VmCluster) -> None:
     vm = Vm(vm_cluster, "vm2")
     to = vm.other_node()
@@ -177,7 +178,14 @@ def test_a_transient_vm_survives_a_live_move(vm_cluster: VmCluster) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("options", ["--live", "--live --p2p --persistent --undefinesource", "--persistent"])
+@pytest.mark.parametrize(
+    "options",
+    [
+        "--live",
+        pytest.param("--live --p2p --persistent --undefinesource", marks=VARIANT),
+        pytest.param("--persistent", marks=VARIANT),
+    ],
+)
 def test_a_vm_that_virsh_migrates_goes_on_and_gets_a_new_owner(vm_cluster: VmCluster, options: str) -> None:
     vm, lab, cluster = Vm(vm_cluster, "vm2"), vm_cluster.lab, vm_cluster.cluster
     source, to, marks = vm.node(), vm.other_node(), cluster.marks()
@@ -193,7 +201,7 @@ def test_a_vm_that_virsh_migrates_goes_on_and_gets_a_new_owner(vm_cluster: VmClu
     vm_cluster.finish(("vm2",), source)
 
 
-@pytest.mark.slow
+@VARIANT
 def test_a_vm_that_virsh_migrates_to_a_stopped_daemon_is_not_started_again(vm_cluster: VmCluster) -> None:
     vm, lab, cluster = Vm(vm_cluster, "vm2"), vm_cluster.lab, vm_cluster.cluster
     source, to = vm.node(), vm.other_node(cluster.wait_master())
@@ -209,7 +217,7 @@ def test_a_vm_that_virsh_migrates_to_a_stopped_daemon_is_not_started_again(vm_cl
     vm_cluster.finish(("vm2",), source)
 
 
-@pytest.mark.slow
+@VARIANT
 def test_a_refused_migration_says_so_and_is_no_failure_of_the_vm(vm_cluster: VmCluster) -> None:
     vm, lab = Vm(vm_cluster, "vm2"), vm_cluster.lab
     source, to, marks = vm.node(), vm.other_node(), vm_cluster.cluster.marks()
@@ -223,7 +231,7 @@ def test_a_refused_migration_says_so_and_is_no_failure_of_the_vm(vm_cluster: VmC
     assert vm.node() == source
 
 
-@pytest.mark.slow
+@VARIANT
 def test_checkpoints_and_snapshots_of_other_disks_survive_moves(vm_cluster: VmCluster) -> None:
     vm = Vm(vm_cluster, "vm3")
     vm.shell(
@@ -258,7 +266,7 @@ def test_a_block_commit_and_an_edit_are_kept(vm_cluster: VmCluster) -> None:
     must_hold(vm.shell("virsh desc vm2").strip() == "edited", "the move has lost an edit of the definition")
 
 
-@pytest.mark.slow
+@VARIANT
 def test_a_disk_that_other_nodes_lack_is_a_warning_and_a_failed_move_keeps_the_snapshots(vm_cluster: VmCluster) -> None:
     vm, lab = Vm(vm_cluster, "vm3"), vm_cluster.lab
     here, there, local = vm.node(), vm.other_node(), "/var/lib/libvirt/local.img"
@@ -277,7 +285,7 @@ def test_a_disk_that_other_nodes_lack_is_a_warning_and_a_failed_move_keeps_the_s
     lab.until(lambda: not alarms(vm_cluster, here), 60, "the warnings to end")
 
 
-@pytest.mark.slow
+@VARIANT
 def test_an_edit_that_the_inventory_never_got_is_kept_in_a_file(vm_cluster: VmCluster) -> None:
     vm, lab = Vm(vm_cluster, "vm2"), vm_cluster.lab
     victim, marks = vm.node(), vm_cluster.cluster.marks()
@@ -292,7 +300,7 @@ def test_an_edit_that_the_inventory_never_got_is_kept_in_a_file(vm_cluster: VmCl
     assert "too late" in lab.run(victim, "tar", "-xOf", line.partition("file=")[2].split()[0], "domain.xml")
 
 
-@pytest.mark.slow
+@VARIANT
 def test_a_vm_that_is_off_is_defined_on_the_node_that_it_moves_to(vm_cluster: VmCluster) -> None:
     lab = vm_cluster.lab
     source, target = lab.names[:2]
@@ -313,8 +321,8 @@ def locked(image: Path) -> Iterator[None]:
         yield
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("lock_s", [15, pytest.param(40, marks=pytest.mark.long(piece="repetitions"))])
+@VARIANT
+@pytest.mark.parametrize("lock_s", [15, 40])
 def test_a_disk_lock_that_outlives_its_node_delays_the_recovery_and_no_more(vm_cluster: VmCluster, lock_s: int) -> None:
     vm, lab = Vm(vm_cluster, "vm3"), vm_cluster.lab
     victim, witness, image = vm.node(), vm.other_node(), vm.disks()["hda"]

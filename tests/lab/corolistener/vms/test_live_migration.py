@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(400)]
+VARIANT = pytest.mark.long(piece="variants")
 
 MOVED_S = 60
 PAUSED_S = 10
@@ -182,6 +183,7 @@ def test_a_machine_moves_live(vm_cluster: VmCluster) -> None:
     assert silent_ms(vm_cluster, one) < SILENT_MS
 
 
+@VARIANT
 def test_a_machine_moves_live_to_a_node_whose_first_link_is_dead(vm_cluster: VmCluster) -> None:
     one = case(vm_cluster)
     vm_cluster.cluster.unplug(one.target, 0)
@@ -231,6 +233,7 @@ def test_the_master_dies_while_a_machine_is_copied(vm_cluster: VmCluster) -> Non
     start(vm_cluster, dead)
 
 
+@VARIANT
 def test_the_target_is_switched_off_while_a_machine_is_copied(vm_cluster: VmCluster) -> None:
     """It stays, is never silent, and the operator is told why."""
     cluster, one = vm_cluster.cluster, case(vm_cluster)
@@ -251,6 +254,7 @@ def test_the_target_is_switched_off_while_a_machine_is_copied(vm_cluster: VmClus
     cluster.finish()
 
 
+@VARIANT
 def test_a_restart_of_libvirtd_ends_a_migration_whose_target_has_died_before_its_first_answer(
     vm_cluster: VmCluster,
 ) -> None:
@@ -292,6 +296,7 @@ def test_the_owner_is_switched_off_while_its_machine_is_copied(vm_cluster: VmClu
     vm_cluster.finish((one.name,), one.source)
 
 
+@VARIANT
 @pytest.mark.parametrize("end", ["source", "target"])
 def test_a_daemon_is_killed_while_a_machine_is_copied(vm_cluster: VmCluster, end: str) -> None:
     """libvirtd copies on: what the hypervisors show counts.
@@ -331,7 +336,8 @@ def test_the_owner_loses_quorum_while_its_machine_is_copied(vm_cluster: VmCluste
     finish_moved(vm_cluster, one)
 
 
-@pytest.mark.parametrize("end", ["source", pytest.param("target", marks=pytest.mark.long(piece="repetitions"))])
+@VARIANT
+@pytest.mark.parametrize("end", ["source", "target"])
 def test_libvirtd_is_killed_while_a_machine_is_copied(vm_cluster: VmCluster, end: str) -> None:
     """The copying ends, and the machine stays, where it runs."""
     cluster, one = vm_cluster.cluster, case(vm_cluster)

@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.lab, pytest.mark.thorough, pytest.mark.timeout(400)]
+VARIANT = pytest.mark.long(piece="variants")
 
 LONG = pytest.mark.long(piece="repetitions")
 QEMU = "/usr/bin/qemu-system-x86_64"
@@ -78,6 +79,7 @@ def test_a_node_that_only_seems_dead_is_switched_off_first(vm_cluster: VmCluster
     vm_cluster.finish(names, victim)
 
 
+@VARIANT
 def test_a_node_thaws_before_its_agent_has_an_answer(vm_cluster: VmCluster) -> None:
     """The agent hangs; what was frozen goes on, and its machines stay where they are."""
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
@@ -92,7 +94,8 @@ def test_a_node_thaws_before_its_agent_has_an_answer(vm_cluster: VmCluster) -> N
     cluster.finish()
 
 
-@pytest.mark.parametrize("mode", [pytest.param(Mode.FAIL, marks=LONG), pytest.param(Mode.HANG, marks=LONG), Mode.DEAF])
+@VARIANT
+@pytest.mark.parametrize("mode", [Mode.FAIL, Mode.HANG, Mode.DEAF])
 def test_an_agent_that_has_not_switched_it_off_recovers_nothing(vm_cluster: VmCluster, mode: Mode) -> None:
     """Until it does."""
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
@@ -161,6 +164,7 @@ def test_a_stopped_daemon_recovers_nothing(vm_cluster: VmCluster) -> None:
     cluster.finish()
 
 
+@VARIANT
 def test_a_machine_that_starts_nowhere_is_an_alarm_until_it_does(vm_cluster: VmCluster) -> None:
     cluster, (victim, names), marks = vm_cluster.cluster, vm_cluster.victim(), vm_cluster.cluster.marks()
     others = [name for name in cluster.lab.names if name != victim]

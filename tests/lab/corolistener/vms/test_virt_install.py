@@ -16,7 +16,7 @@ from tests.safety import must_hold
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.lab, pytest.mark.long(piece="variants"), pytest.mark.timeout(600)]
 
 FIRST = "node2"
 DESCRIPTIONS = "/usr/share/qemu/firmware"
