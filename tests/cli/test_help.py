@@ -9,12 +9,13 @@ import subprocess
 import sys
 from collections import Counter
 from contextlib import suppress
+from functools import cache
 
 import pytest
 from markdown_it import MarkdownIt
 
 from coroctl.cli.main import commands, main
-from coroctl.cli.manual import pages
+from coroctl.cli.manual import pages, search
 from coroctl.cli.manual.layout import render
 from coroctl.cli.manual.search import matching_headings
 
@@ -35,6 +36,13 @@ TABLE = """\
 | `a.b` | wait until the node is back, and then run `coroctl resume NODE` |
 | `c` | nothing |
 """
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _headings_are_parsed_once():
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(search, "_headings", cache(search._headings))
+        yield
 
 
 def shown(capsys, *words):

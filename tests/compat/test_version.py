@@ -39,6 +39,7 @@ def test_for_dpkg(former):
     assert subprocess.run(command, check=False).returncode == 0
 
 
+@pytest.mark.thorough
 @pytest.mark.skipif(not shutil.which("rpm"), reason="rpm is not installed")
 def test_for_rpm(former):
     macro = f'%{{lua: print(rpm.vercmp("{packaged(__version__)}", "{packaged(former)}"))}}'

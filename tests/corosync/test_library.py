@@ -90,6 +90,7 @@ def test_importing_the_bindings_loads_no_library() -> None:
     assert done.stdout.split() == ["[]", "False", "False"]
 
 
+@pytest.mark.needs("corosync")
 @pytest.mark.parametrize("module", [cfg, cmap, cpg, quorum, votequorum])
 def test_every_function_is_there_and_has_its_prototype(module: Any) -> None:
     library: Library = module._LIBRARY

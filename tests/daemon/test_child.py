@@ -69,6 +69,7 @@ async def test_a_program_that_cannot_be_started(words, why):
         await anext(running.lines(Program(words)))
 
 
+@pytest.mark.needs("ps")
 @pytest.mark.parametrize("old_library", [False, True])
 def test_a_child_inherits_the_session_but_no_descriptor_and_no_ignored_signal(old_library, monkeypatch):
     if old_library:

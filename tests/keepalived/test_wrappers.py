@@ -53,6 +53,7 @@ def test_the_commands_can_be_read_back():
         assert [tuple(words) for _, words in wrappers.commands_in(script)] == [command.words]
 
 
+@pytest.mark.needs("pgrep")
 @pytest.mark.parametrize(
     ("lines", "passes"),
     [

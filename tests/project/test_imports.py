@@ -7,10 +7,13 @@ import sys
 from graphlib import TopologicalSorter
 
 import grimp
+import pytest
 
 HEAVY = {"textual", "rich", "asyncio", "argparse", "dataclasses", "subprocess", "psutil", "json", "logging", "pathlib"}
 PROBE = """
 import sys
+import pytest
+
 from coroctl.cli.main import main
 main({words})
 print("MODULES", *sys.modules)
@@ -25,6 +28,7 @@ def modules_after(*words: str) -> set[str]:
     return set(line.split()[1:])
 
 
+@pytest.mark.needs("corosync")
 def test_the_list_imports_nothing_heavy() -> None:
     loaded = modules_after("-l")
     assert loaded & HEAVY == set()

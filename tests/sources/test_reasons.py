@@ -45,6 +45,12 @@ def conf(tmp_path: Path) -> Path:
     return file
 
 
+@pytest.fixture
+def admitted(monkeypatch):
+    """corosync admits the user who runs the tests."""
+    monkeypatch.setattr(query, "may_ask", lambda _conf: True)
+
+
 def test_the_last_error_stands_in_the_log_file(conf: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def no_systemd(argv: Sequence[str], _timeout_s: float) -> str:
         raise ProgramFailed(f"{argv[0]} is not installed")
@@ -55,6 +61,7 @@ def test_the_last_error_stands_in_the_log_file(conf: Path, monkeypatch: pytest.M
     assert last_error.last_error(f"{conf.parent}/./corosync.conf") == ""
 
 
+@pytest.mark.usefixtures("admitted")
 def test_the_last_error_stands_in_the_journal(conf: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     answer = {"systemctl": "5a5a\n", "journalctl": "  [MAIN  ] parse error\n  [MAIN  ] Engine exiting with status 8\n"}
     monkeypatch.setattr(last_error, "output", lambda argv, _: answer[argv[0]])
@@ -70,6 +77,7 @@ def failing(error: Exception) -> Callable[[], Snapshot]:
     return ask
 
 
+@pytest.mark.usefixtures("admitted")
 @pytest.mark.parametrize(
     "error", [LibraryMissing("libcmap.so.4", "libcmap4"), LibraryTooOld("libcfg.so.6", "corosync_cfg_node", "3.1")]
 )
@@ -82,6 +90,7 @@ def test_the_tools_answer_where_a_library_cannot(
     assert (answer.source, answer.gaps[-1].reason) == (Source.COMMANDS, str(error))
 
 
+@pytest.mark.usefixtures("admitted")
 def test_a_corosync_without_a_ring_is_not_frozen(conf: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(query, "ANSWER_S", 0.1)
     busy = query._within(failing(CorosyncBusy("getinfo", "TRY_AGAIN")), str(conf))

@@ -73,6 +73,8 @@ async def turns_until(condition: object) -> None:
             await asyncio.sleep(0)
 
 
+@pytest.mark.thorough
+@pytest.mark.needs("cc")
 def test_constants_are_the_headers(tmp_path: Path) -> None:
     source = tmp_path / "probe.c"
     source.write_text(PROBE)

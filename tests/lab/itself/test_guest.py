@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -11,7 +10,8 @@ import pytest
 from coroctl.lab.vms import guest_firmware
 
 
-@pytest.mark.skipif(shutil.which("ld") is None, reason="binutils are not installed (scripts/debian-packages test)")
+@pytest.mark.thorough
+@pytest.mark.needs("as", "ld")
 def test_the_program_is_its_source_assembled(tmp_path: Path) -> None:
     source = Path(guest_firmware.__file__).with_suffix(".s")
     object_, program = tmp_path / "guest.o", tmp_path / "guest.rom"

@@ -29,6 +29,7 @@ def read(tmp_path, monkeypatch):
     return lambda present=PRESENT: read_own_story(time.time() - 1e9, None, present, str(tmp_path / "none"))
 
 
+@pytest.mark.needs("journalctl")
 def test_the_journal(read, tmp_path):
     (tmp_path / "journal/id").mkdir(parents=True)
     (tmp_path / "journal/id/system.journal").write_bytes(gzip.decompress(RECORDED.read_bytes()))

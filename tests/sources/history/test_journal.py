@@ -20,6 +20,8 @@ from coroctl_widgets.logfile.session import Session
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+pytestmark = pytest.mark.needs("journalctl")
+
 RECORDED = Path(__file__).parents[2] / "data" / "journal"
 TEXTS = [
     "corosync[812]:   [TOTEM ] A new membership (1.d) was formed. Members joined: 2",
