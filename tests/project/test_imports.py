@@ -12,8 +12,6 @@ import pytest
 HEAVY = {"textual", "rich", "asyncio", "argparse", "dataclasses", "subprocess", "psutil", "json", "logging", "pathlib"}
 PROBE = """
 import sys
-import pytest
-
 from coroctl.cli.main import main
 main({words})
 print("MODULES", *sys.modules)

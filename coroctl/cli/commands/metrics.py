@@ -56,9 +56,8 @@ def run(args: argparse.Namespace) -> int:
         serve(args.listen, cluster)
     else:
         if isinstance(sys.stdout, io.TextIOWrapper):
-            sys.stdout.reconfigure(
-                encoding="utf-8"
-            )  # Prometheus accepts neither another encoding nor Python's escapes.
+            # Prometheus accepts neither another encoding nor Python's escapes.
+            sys.stdout.reconfigure(encoding="utf-8")
         print(current(cluster), end="")
     return 0
 
