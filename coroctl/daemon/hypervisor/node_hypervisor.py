@@ -286,10 +286,15 @@ class NodeHypervisor:
         self._watch.forget(vm.name)
 
     async def _undefine(self, vm: ManagedVm) -> None:
-        """Remove a VM that is off. If it is started even after this look, it runs on as a transient VM."""
+        """Remove a VM that is off. One that an operator starts meanwhile runs on, and stays defined."""
+        started = HypervisorError(f"undefine {vm.name}: it has been started meanwhile")
         if await self._settled(vm.name) is not State.OFF:
-            raise HypervisorError(f"undefine {vm.name}: it has been started meanwhile")
+            raise started
         await self._store.remove(vm)
+        if await self._settled(vm.name) is not State.OFF:
+            # It is transient now, and would lose its TPM state when it stops.
+            await self._store.make_persistent(vm.name)
+            raise started
         self._watch.forget(vm.name)
 
     async def _resume(self, vm: ManagedVm) -> None:

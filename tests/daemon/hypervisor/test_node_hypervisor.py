@@ -135,6 +135,23 @@ async def test_undefine_removes_only_a_vm_that_is_off(vm1: ManagedVm) -> None:
         assert received.seen("vm1") is None
 
 
+async def test_a_vm_that_starts_while_it_is_undefined_stays_defined(vm1, monkeypatch):
+    undefine = libvirt.virDomain.undefineFlags
+
+    def start_and_undefine(domain, flags):
+        domain.create()
+        return undefine(domain, flags)
+
+    async with connected() as (side, received):
+        side.begin()
+        assert await ordered(side, received, VmCommand.DEFINE, vm1) == Done(7)
+        with monkeypatch.context() as patch:
+            patch.setattr(libvirt.virDomain, "undefineFlags", start_and_undefine)
+            assert isinstance(await ordered(side, received, VmCommand.UNDEFINE, vm1), Failed)
+        with contextlib.closing(libvirt.open(URI)) as other:
+            assert (other.lookupByName("vm1").isActive(), other.lookupByName("vm1").isPersistent()) == (1, 1)
+
+
 async def test_an_order_is_carried_out_and_shown_before_its_end(vm1: ManagedVm) -> None:
     async with connected() as (side, received):
         side.begin()
