@@ -54,11 +54,7 @@ jobs:
         env:
           DEBIAN_FRONTEND: noninteractive
         run: |
-          mkdir -p /run/lock /run/systemd
-          # The lab runs apt and pip in an overlay of /etc, which would not show the files that Docker mounts there.
-          for file in resolv.conf hosts; do
-            cp "/etc/$file" /tmp && umount "/etc/$file" && install -m 644 "/tmp/$file" /etc
-          done
+          mkdir -p /run/lock
           apt-get update
           apt-get install -y --no-install-recommends apt-utils ca-certificates curl git less make man-db netbase \
             python3-venv sudo systemd-sysv xz-utils

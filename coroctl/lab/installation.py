@@ -40,22 +40,30 @@ _KEPT = 3
 _INSTALL_S = 600
 _UNPACK = """\
 mount -t tmpfs tmpfs "$1"
+mkdir "$1/names"
+for file in /etc/resolv.conf /etc/hosts; do [ ! -e "$file" ] || cp -L "$file" "$1/names"; done
 for folder in etc usr var run; do
     mkdir -p "$1/$folder/upper" "$1/$folder/work"
     mount -t overlay overlay -o "lowerdir=/$folder,upperdir=$1/$folder/upper,workdir=$1/$folder/work" "/$folder"
 done
+cp -r --remove-destination "$1/names/." /etc
+mkdir -p /run/systemd
 mount -t tmpfs tmpfs /run/systemd
 "$2" "$4"
 umount --lazy /var
 mkdir -p "$3/var"
 cp -a "$1/etc/upper" "$3/etc"
+rm -f "$3/etc/resolv.conf" "$3/etc/hosts"
 cp -a "$1/usr/upper" "$3/usr"
 if [ -d "$1/var/upper/lib" ]; then # not where the host has all of them
     cp -a "$1/var/upper/lib" "$3/var/lib"
     rm -rf "$3/var/lib/apt" "$3/var/lib/mysql" "$3/var/lib/postgresql"
 fi
 """
-"""Runs in a mount namespace of its own, so that the packages change nothing on this host."""
+"""Runs in a mount namespace of its own, so that the packages change nothing on this host. It keeps _NAME_FILES."""
+_NAME_FILES = (Path("/etc/resolv.conf"), Path("/etc/hosts"))
+"""apt and pip need these, but would lose them: an overlay of /etc does not show the files that a container engine has
+mounted there, and systemd-resolved's is a link into /run/systemd, which is covered."""
 _LOGROTATE = "/etc/logrotate.d/corolistener"
 _SYSTEM_PYTHON = Path("/usr/bin/python3")
 
@@ -156,10 +164,15 @@ def install(source: Path, wheels: str, place: Path, layer: Path, lower: Path | N
     covers folders of this host, and ``place`` for their upper layers, with mounts that end with the namespace.
     """
     run(["mount", "-t", "tmpfs", "-o", "mode=0755", "tmpfs", str(place)])
+    name_files = {file: file.read_bytes() for file in _NAME_FILES if file.exists()}
     for folder in _WRITTEN:
         below = [str(lower / folder)] if lower and (lower / folder).is_dir() else []
         mount_overlay(place / folder, (*below, f"/{folder}"), Path(f"/{folder}"))
+    for file, content in name_files.items():
+        file.unlink(missing_ok=True)
+        file.write_bytes(content)
     # The installer must not find a running systemd and send it commands.
+    Path("/run/systemd").mkdir(exist_ok=True)
     run(["mount", "-t", "tmpfs", "-o", "mode=0755", "tmpfs", "/run/systemd"])
     environment = {"PYTHON": str(python()), "PREFIX": str(Path(PYTHON).parent.parent), "WHEELS": wheels}
     words = [f"{name}={value}" for name, value in environment.items()]

@@ -32,10 +32,11 @@ mkdir upper work root
 mount -t overlay overlay -o lowerdir=/,upperdir=upper,workdir=work root
 mknod null c 1 3
 """
-"""The device is for systemd-nspawn. Root of a user namespace may be able to mount, but cannot create one."""
+"""A lab writes devices and trusted attributes to its disks. Root of a user namespace can mount, but do neither."""
 _NETWORK = """\
 ip link add bridge0 type bridge
 ip link add cable0 master bridge0 type veth peer name cable1
+[ ! -d /proc/sys/net/ipv6 ] || sysctl -qw net.ipv6.conf.bridge0.disable_ipv6=1
 """
 
 
