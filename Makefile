@@ -30,6 +30,9 @@ RUNNER = $(SUDO) env PATH="$$PATH:/usr/sbin:/sbin" $(if $(CI),CI=$(CI)) $(BIN)/p
 QUICK_TESTS = $(BIN)/pytest -n $$((2 * $$(nproc))) -m "not lab and not thorough and not slow"
 # make --dry-run would execute a line that names $(MAKE) itself, and with it sudo and apt.
 TWO_AT_ONCE = $(MAKE) --no-print-directory -j2
+# Debian packages the module separately, and for each version of Python.
+NEED_VENV = $(PYTHON) -c 'import ensurepip' 2>/dev/null || scripts/debian-packages venv; \
+	$(PYTHON) -c 'import ensurepip' 2>/dev/null || { echo "$(PYTHON) cannot create a virtual environment: install $(notdir $(PYTHON))-venv" >&2; exit 1; }
 LINT_LOG = build/lint.log
 # Tests start Python hundreds of times: without its cache each start compiles everything anew.
 export PYTHONDONTWRITEBYTECODE :=
@@ -42,7 +45,7 @@ TRY_ROOT = sudo=; \
 TIMED = begun=$$(date +%s); trap 'echo "make $@: $$(($$(date +%s) - begun)) s"' EXIT;
 
 .DEFAULT_GOAL := help
-.PHONY: help venv libvirt demo install uninstall deb packages test test-run test-lint check lint compiled unit coverage docs bench soak long test-stats screenshots recording clean packages-lab packages-bench packages-screenshots packages-soak packages-long packages-building
+.PHONY: help venv libvirt theme demo install uninstall deb packages test test-run test-lint check lint compiled unit coverage docs bench soak long test-stats screenshots recording clean packages-lab packages-bench packages-screenshots packages-soak packages-long packages-building
 
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -54,7 +57,7 @@ $(BIN)/coroctl: pyproject.toml
 		"coroctl needs Python 3.11 or newer, and $(PYTHON) is $$($(PYTHON) --version 2>&1). Either" \
 		"  - install a newer Python beside it (such as the package python3.11), and repeat this with PYTHON=python3.11" \
 		"  - or, if you need only the console, run coroctl --host NODE on a workstation; the node then needs no Python." >&2; exit 1; }
-	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || scripts/debian-packages venv
+	@$(NEED_VENV)
 	@echo "Creating $(VENV) and installing coroctl with its development tools into it"
 	$(PYTHON) -m venv $(VENV)
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '.[dev]'
@@ -66,6 +69,9 @@ $(BIN)/coroctl: pyproject.toml
 libvirt: $(BIN)/coroctl
 	@scripts/debian-packages libvirt
 	@$(BIN)/python -c 'import libvirt' 2>/dev/null || $(BIN)/python -m pip install --quiet --disable-pip-version-check 'libvirt-python>=9.0'
+
+theme: $(BIN)/coroctl
+	@$(BIN)/python -c 'import material' 2>/dev/null || $(BIN)/python -m pip install --quiet --disable-pip-version-check --editable '.[docs]'
 
 packages-lab:
 	@scripts/debian-packages lab
@@ -96,7 +102,7 @@ uninstall: ## take them away again; PURGE=1: also key, state, log and groups
 	@$(SUDO) env PREFIX='$(PREFIX)' PURGE='$(PURGE)' scripts/install uninstall
 
 deb: ## dist/: only the .deb, without development tools
-	@$(PYTHON) -c 'import ensurepip' 2>/dev/null || scripts/debian-packages venv
+	@$(NEED_VENV)
 	@PYTHON='$(PYTHON)' scripts/package deb
 
 packages: packages-building venv ## dist/: .deb, .rpm, coroctl.pyz (one file for a strange node), wheel and sdist
@@ -138,7 +144,7 @@ test-lint:
 bench: packages-bench venv ## measure; the figures of docs/reference/numbers.md come from here. BENCH=contenders: only that part
 	$(SUDO) $(BIN)/python -m tests.bench $(BENCH)
 
-soak: packages-soak venv libvirt ## what CI runs after make test: thorough tests, random schedules and real clusters (root)
+soak: packages-soak venv libvirt theme ## what CI runs after make test: thorough tests, random schedules and real clusters (root)
 	@$(TIMED) $(RUNNER) soak --minutes $(MINUTES) $(IF_AGAIN) $(if $(CI_BEGAN),--ci $(CI_BEGAN)) -- $(PYTEST_ARGS)
 
 long: packages-long venv libvirt ## before a release: hours of tests (root). PIECE=seeds: only that piece; PIECE=--help lists them
@@ -147,7 +153,7 @@ long: packages-long venv libvirt ## before a release: hours of tests (root). PIE
 test-stats: venv ## the slowest and the least steady tests of the runs in this checkout
 	@$(BIN)/python -m tests.runner statistics --count $(COUNT)
 
-docs: venv ## build/site/: the manual as a website with search; a broken link fails the build
+docs: theme ## build/site/: the manual as a website with search; a broken link fails the build
 	NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
 	@echo "Search needs a web server: $(PYTHON) -m http.server --bind 127.0.0.1 --directory build/site"
 

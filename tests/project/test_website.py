@@ -7,6 +7,7 @@ import json
 import re
 import subprocess
 import sys
+from importlib.util import find_spec
 from pathlib import Path
 
 import pytest
@@ -14,7 +15,10 @@ from markdown_it import MarkdownIt
 
 from scripts.website.hooks import navigation
 
-pytestmark = pytest.mark.thorough
+pytestmark = [
+    pytest.mark.thorough,
+    pytest.mark.skipif(not find_spec("material"), reason="the website's theme is not installed (make docs)"),
+]
 
 TOP = Path(__file__).parents[2]
 DOCS = TOP / "docs"

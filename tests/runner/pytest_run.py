@@ -170,7 +170,8 @@ class Follower:
             run.trouble = "\n".join(f"cannot collect {error}" for error in step["errors"])
         elif step["step"] == "began":
             self._beginnings[step["test"]] = time.monotonic()
-            self._overdue_after_s[step["test"]] = step["limit_s"] * _OVERDUE
+            limit_s = step["limit_s"] or math.inf  # 0 switches pytest's limit off.
+            self._overdue_after_s[step["test"]] = limit_s * _OVERDUE
         else:
             if step["ended"]:
                 self._beginnings.pop(step["test"], None)

@@ -12,6 +12,8 @@ from coroctl.sim.world.cluster import File
 from tests.schedules.scenario import build, parse
 from tests.simulator import Cluster
 
+pytestmark = pytest.mark.thorough
+
 ONE, TWO = NodeId(1), NodeId(2)
 
 

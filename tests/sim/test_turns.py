@@ -16,6 +16,8 @@ if TYPE_CHECKING:
     from tests.simulator.network import Datagram
     from tests.simulator.node import Node
 
+pytestmark = pytest.mark.thorough
+
 NODES = 7
 BEAT_US = 200 * MS
 
