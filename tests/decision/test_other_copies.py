@@ -11,7 +11,10 @@ from coroctl.decision.vms.events import DomainRead, Hypervisor, HypervisorGone, 
 from coroctl.decision.vms.master.other_copies import state_of
 from coroctl.decision.vms.node.dormant import SPARED
 from coroctl.decision.vms.types import NOTHING, Domain, Notice, Seen, Wanted
+from coroctl.sim.clock import SECOND
 from tests.decision.build_estate import ME, THREE, TWO, Holder, managed_vm
+from tests.schedules.scenario import build, parse
+from tests.sim.scenarios import FOLDER
 
 UUID = "uuid of a"
 
@@ -84,6 +87,14 @@ def test_a_copy_that_appears_with_libvirtd_is_spared_and_reported(on_owner, here
     holder.feed(Hypervisor((Domain("a", UUID, Seen.OFF),), 4096))
     assert [action.command for action in holder.of(Command)] == [VmCommand.UNDEFINE]
     assert holder.vm_state.vm_status.notices == ()
+
+
+def test_the_warning_about_a_paused_copy_stays_when_the_vm_is_moved_to_its_node():
+    cluster = build(parse((FOLDER / "machines-adopted-beside-a-paused-copy/commands").read_text()))
+    cluster.run(25 * SECOND)
+    state = cluster.sim_nodes[TWO].vm_core.state
+    assert state.replica.inventory.vms["a"].node == TWO
+    assert state.vm_status.notices == (Notice("a", SPARED),)
 
 
 @pytest.mark.parametrize(("wanted", "on_owner"), [(Wanted.OFF, Seen.RUNNING), (Wanted.RUNNING, Seen.OFF)])

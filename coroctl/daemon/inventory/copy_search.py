@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from coroctl.daemon.inventory import json_rows
@@ -18,6 +19,13 @@ if TYPE_CHECKING:
 
 BY_UUID = "uuid/"
 """Precedes the UUID in a question about a VM. No name can begin so, because libvirt allows no slash in one."""
+LIBVIRT_RUNTIME = Path("/run/libvirt")
+"""libvirt's daemons have their sockets and the state of all running VMs here. It is removed only by a reboot."""
+
+
+def libvirt_has_run() -> bool:
+    """Return False if this host can have no VM, because libvirt has not run on it since the boot."""
+    return LIBVIRT_RUNTIME.exists()
 
 
 async def ask(peers: PullClient, nodes: Sequence[NodeId], domain: Domain, within_s: float) -> dict[NodeId, Seen]:

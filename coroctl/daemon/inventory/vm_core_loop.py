@@ -177,7 +177,10 @@ class VmCoreLoop:
         return tuple(sorted(states.items()))
 
     def _state_here(self, uuid: str) -> Seen:
-        return state_of(self.state.local.domains if self.state is not None else None, uuid)
+        domains = self.state.local.domains if self.state is not None else None
+        if domains is None and not copy_search.libvirt_has_run():
+            domains = {}  # Otherwise a node that never runs VMs would forever keep a paused VM from being adopted.
+        return state_of(domains, uuid)
 
     async def _ask_for_warnings(self, asked: NodeId, node: NodeId, name: str) -> tuple[str, ...]:
         """Return the warnings of node `asked` about a VM of `node`. Never raises."""

@@ -178,7 +178,7 @@ class LocalVms(NamedTuple):
     missing: tuple[str, ...] = ()
     """Those of them that no node has taken over in time."""
     spared: tuple[str, ...] = ()
-    """Dormant VMs that have a process here, although this node does not own them (M9 b)."""
+    """Dormant VMs that have a process here, which no grant to this node has started (M9 b)."""
     remembered: RememberedVms = RememberedVms()
     stored: RememberedVms = RememberedVms()
     """The names as they are stored."""

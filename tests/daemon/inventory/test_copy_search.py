@@ -41,7 +41,8 @@ class Frozen:
         await asyncio.Event().wait()
 
 
-async def test_a_daemon_finds_the_uuid_under_any_name_while_libvirtd_answers(tmp_path):
+async def test_a_daemon_finds_the_uuid_under_any_name_while_libvirtd_answers(tmp_path, monkeypatch):
+    monkeypatch.setattr(copy_search, "LIBVIRT_RUNTIME", tmp_path)
     house = House(tmp_path, {"renamed": Domain("renamed", WEB.uuid, Seen.RUNNING)})
     house.enter()
     peers = ThisRelease(house)
@@ -49,6 +50,15 @@ async def test_a_daemon_finds_the_uuid_under_any_name_while_libvirtd_answers(tmp
     assert await copy_search.ask(peers, [PEER], Domain("renamed", "another uuid", Seen.OFF), 100) == {PEER: Seen.OFF}
     house.host.post_event(HypervisorGone())
     assert await copy_search.ask(peers, [PEER], WEB, 100) == {PEER: Seen.UNKNOWN}
+    await house.end()
+
+
+async def test_a_host_on_which_libvirt_has_never_run_has_no_copy(tmp_path, monkeypatch):
+    monkeypatch.setattr(copy_search, "LIBVIRT_RUNTIME", tmp_path / "absent")
+    house = House(tmp_path, {})
+    house.enter()
+    house.host.post_event(HypervisorGone())
+    assert await copy_search.ask(ThisRelease(house), [PEER], WEB, 100) == {PEER: Seen.OFF}
     await house.end()
 
 

@@ -14,8 +14,8 @@ if TYPE_CHECKING:
     from coroctl.decision.vms.types import ManagedVm
 
 SPARED = (
-    "it is running or paused here, but this node does not own it; do not start it elsewhere;"
-    " to manage this copy, run coroctl vm forget, and then coroctl vm adopt on this node"
+    "this copy predates the VM's adoption on another node; do not start another, nor resume this one if another has"
+    " run; to manage it, run coroctl vm forget, and then coroctl vm adopt on this node"
 )
 
 

@@ -193,8 +193,14 @@ def is_spared(ctx: VmStepContext, vm: ManagedVm) -> bool:
 
 
 def note_spared(ctx: VmStepContext) -> None:
-    """Record the spared VMs, for their warnings."""
-    names = spared(ctx)
+    """Record the spared VMs, for their warnings. A paused copy may be stale even once this node owns the VM."""
+    domains = ctx.local.domains or {}
+    still_paused = (
+        name
+        for name in ctx.local.spared
+        if name in ctx.inventory.vms and name in domains and domains[name].seen is Seen.PAUSED
+    )
+    names = tuple(sorted({*spared(ctx), *still_paused}))
     if names != ctx.local.spared:
         ctx.local = ctx.local._replace(spared=names)
 
@@ -227,8 +233,17 @@ def destroy_foreign(ctx: VmStepContext) -> None:
 
 def obeys(ctx: VmStepContext) -> Position:
     """Return the position up to which this node surely acts by the inventory; NOTHING if it does not yet."""
-    ready = replication.caught_up(ctx) and not ctx.facts.suspended and not foreign(ctx)
-    return ctx.inventory.position if ready else NOTHING
+    if not replication.caught_up(ctx) or ctx.facts.suspended or foreign(ctx):
+        return NOTHING
+    # M9 (b): if this node were granted the VM, its next incarnation would resume a copy that is older than the disks.
+    return NOTHING if has_stale_record(ctx) else ctx.inventory.position
+
+
+def has_stale_record(ctx: VmStepContext) -> bool:
+    """Return True if the disk has, or is about to get, a record that this node has paused a spared copy."""
+    local = ctx.local
+    recorded = local.stored.paused | local.storing_what.paused if local.storing else local.stored.paused
+    return bool(recorded) and not recorded.isdisjoint(spared(ctx))
 
 
 # M1, M2 (a)
