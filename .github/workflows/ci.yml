@@ -69,7 +69,6 @@ jobs:
         env:
           CLUSTERS: required
       - run: make soak
-        if: github.event_name != 'pull_request'
       - uses: actions/upload-artifact@v6
         if: ${{ !cancelled() }}
         with:

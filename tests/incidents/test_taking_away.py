@@ -10,13 +10,11 @@ from tests.incidents.taking_away.corpus import FAULTS, LABS, between
 
 NOT_LOGGED = "the resource's node is put into standby"
 """Pacemaker 2.1.5 does not write a permanent standby to the journal."""
-IN_THE_SOAK = list(FAULTS)[::4]
-LONG = pytest.mark.long(piece="repetitions")
 
 
 @pytest.mark.thorough
 @pytest.mark.parametrize("seed", check.SEEDS)
-@pytest.mark.parametrize("name", [pytest.param(name, marks=() if name in IN_THE_SOAK else LONG) for name in FAULTS])
+@pytest.mark.parametrize("name", FAULTS)
 def test_the_answer_only_becomes_vaguer(name, seed, tmp_path):
     found = [f"{one}\n    {check.rerun(one.folder)}" for one in check.violations(FAULTS[name], seed, tmp_path)]
     if found:

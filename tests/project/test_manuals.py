@@ -70,6 +70,7 @@ def test_every_command_is_described(command: str) -> None:
     assert re.search(rf'^\.(B|BI|BR) "?{command}\b', text_of("coroctl.8"), re.MULTILINE)
 
 
+@pytest.mark.thorough
 @pytest.mark.needs("man")
 @pytest.mark.parametrize("manual", MANUALS, ids=lambda path: path.name)
 def test_the_pages_are_sound(manual: Path) -> None:

@@ -86,7 +86,9 @@ def main(words: list[str]) -> int:
             print(f"{tier.name}: real clusters are required, but {reason}", file=sys.stderr)
             return 1
         print(f"Tests that need a real cluster or its privileges will be skipped, because {reason}", flush=True)
-        tier = tier.without_labs()
+        tier = tier.where_labs_may_skip(tiers.Skips.ALL)
+    elif args.verb == "test" and args.clusters == "required":
+        tier = tier.where_labs_may_skip(tiers.Skips.NONE)  # such as init --hosts, if sshd could not be installed
     session = Session(tiers.TOP, tier, options)
     return 0 if session.run(Deadlines() if args.ci is None else Deadlines.of_ci(args.ci)) else 1
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.words import plural
 from tests.runner.ledger import BAD, GOOD, Outcome, file_of
+from tests.runner.tiers import Skips
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -62,8 +63,15 @@ def _skipped(runs: Collection[Run]) -> list[str]:
 
 
 def _trouble(lane: Lane, run: Run) -> str:
+    """Return why the lane has failed apart from its tests' outcomes; "" if it has not."""
+    if run.trouble:
+        return run.trouble
+    if lane.must_finish and run.stopped:
+        return "it was stopped before its end"
+    if lane.may_skip is Skips.NONE and run.those(Outcome.SKIPPED):
+        return "none of its tests may be skipped"
     only_skipped = set(run.outcomes.values()) == {Outcome.SKIPPED} and not run.left_out and not run.stopped
-    return run.trouble or ("all tests were skipped" if only_skipped and not lane.may_skip_all else "")
+    return "all tests were skipped" if only_skipped and lane.may_skip is not Skips.ALL else ""
 
 
 def _cause(report: str) -> str:

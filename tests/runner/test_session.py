@@ -14,7 +14,7 @@ from tests import violation_exit
 from tests.runner import pytest_run, statistics
 from tests.runner.ledger import FOLDER, Ledger
 from tests.runner.session import Deadlines, Session
-from tests.runner.tiers import TOP, Lane, Tier
+from tests.runner.tiers import TOP, Lane, Skips, Tier
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -233,12 +233,28 @@ def test_the_run_ends_by_saying_what_it_has_skipped_and_why(project):
     ]
 
 
-def test_without_labs_their_lane_may_be_skipped_as_a_whole(project):
+@pytest.mark.parametrize(
+    ("other", "skips", "green"),
+    [
+        ("pytest.skip()", Skips.ALL, True),
+        ("pytest.skip()", Skips.SOME, False),
+        ("pass", Skips.SOME, True),
+        ("pass", Skips.NONE, False),
+    ],
+)
+def test_a_lane_on_real_clusters_skips_no_more_than_it_may(project, other, skips, green):
     (project.top / "tests/lab").mkdir()
-    (project.top / "tests/lab/test_real.py").write_text(f"{HEAD}def test_it(): pytest.skip('no lab')")
-    tier = Tier("soak", ((ALL._replace(name="clusters", folder="tests/lab"), ALL),))
-    assert not project.run(tier.stages, resumes=False, one="def test_it(): pass")[0]
-    assert project.run(tier.without_labs().stages, resumes=False)[0]
+    tests = f"{HEAD}def test_it(): pytest.skip()\ndef test_other(): {other}"
+    (project.top / "tests/lab/test_real.py").write_text(tests)
+    tier = Tier("test", ((ALL._replace(name="clusters", folder="tests/lab"), ALL),))
+    assert project.run(tier.where_labs_may_skip(skips).stages, one="def test_it(): pass")[0] == green
+
+
+def test_a_lane_that_must_finish_fails_if_the_time_runs_out(project):
+    tests = "def test_quick(): pass\ndef test_endless(): runs('endless'); signal.pause()"
+    green, printed = project.run(((ALL._replace(must_finish=True),),), lambda: 73 * 60 * len(project.ran()), one=tests)
+    assert not green
+    assert "it was stopped before its end" in printed
 
 
 def test_progress_is_shown_and_only_an_overdue_test_is_named(project, monkeypatch):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from enum import Enum, auto
 from pathlib import Path
 from typing import NamedTuple
 
@@ -13,6 +14,14 @@ CORES = len(os.sched_getaffinity(0))
 QUICK = "not lab and not thorough and not slow"
 """Selects the tests of `make check`."""
 _LAB = "tests/lab"
+
+
+class Skips(Enum):
+    """How many tests of a lane may be skipped without an error."""
+
+    NONE = auto()
+    SOME = auto()
+    ALL = auto()
 
 
 class Lane(NamedTuple):
@@ -36,8 +45,9 @@ class Lane(NamedTuple):
     """At most this many tests are handed to a process at once, unless they go by file."""
     nearest_first: bool = False
     """Whether the files that are nearest to the latest changes lead the queue."""
-    may_skip_all: bool = False
-    """Otherwise it is an error if all its tests are skipped."""
+    may_skip: Skips = Skips.SOME
+    must_finish: bool = False
+    """Whether it is an error if the run is stopped before all its tests are reached."""
 
 
 class Tier(NamedTuple):
@@ -51,13 +61,13 @@ class Tier(NamedTuple):
     def lanes(self) -> list[Lane]:
         return [lane for stage in self.stages for lane in stage]
 
-    def without_labs(self) -> Tier:
-        """Return the tier for a host where no lab can run, so that the tests on real clusters are skipped."""
+    def where_labs_may_skip(self, skips: Skips) -> Tier:
+        """Return the tier with that allowance for its lanes on real clusters."""
 
-        def excused(lane: Lane) -> Lane:
-            return lane._replace(processes=1, may_skip_all=True) if lane.folder == _LAB else lane
+        def changed(lane: Lane) -> Lane:
+            return lane._replace(may_skip=skips) if lane.folder == _LAB else lane
 
-        return self._replace(stages=tuple(tuple(map(excused, stage)) for stage in self.stages))
+        return self._replace(stages=tuple(tuple(map(changed, stage)) for stage in self.stages))
 
 
 def _piece(name: str, about: str, processes: int = LABS, *, by_file: bool = True) -> Lane:
@@ -91,6 +101,7 @@ _PROMISES = Lane(
     "the README's promises and the guarantees, on real clusters",
     "lab and thorough and not slow",
     folder=_LAB,
+    must_finish=True,
 )
 _THOROUGH = _QUICK._replace(
     name="thorough",
@@ -98,6 +109,7 @@ _THOROUGH = _QUICK._replace(
     marks="not lab and thorough and not slow",
     timeout_s=900,
     chunk=10,
+    must_finish=True,
 )
 _SCHEDULES = Lane(
     "schedules",
@@ -117,7 +129,6 @@ _PROPERTIES = Lane(
 
 # Many of its tests check the documents and the other tests, so no earlier pass can stand for them.
 TEST = Tier("test", ((_MAIN_JOB, _QUICK),), resumes=False)
-# CI may run out of time in the last stage, but never in the first.
 SOAK = Tier("soak", ((_PROMISES, _THOROUGH), (_SCHEDULES,), (_PROPERTIES,)))
 PIECES = (
     _piece("searches", "the exhaustive searches, and the mutations", CORES, by_file=False),

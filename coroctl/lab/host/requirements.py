@@ -76,9 +76,10 @@ def _check_programs() -> None:
 
 def _try(what: str, *arguments: str) -> None:
     """Run unshare(1) with these arguments. Its mount namespaces are private, so a trial can cover any folder."""
-    if shutil.which("unshare") is None:
-        raise UnfitHost("unshare is not installed", "it is part of util-linux")
-    result = attempt(["unshare", *arguments])
+    try:
+        result = attempt(["unshare", *arguments])
+    except LabError as error:
+        raise UnfitHost(f"root cannot {what}", str(error)) from None
     if result.returncode:
         first_line = result.stderr.strip().partition("\n")[0]
         raise UnfitHost(f"root cannot {what}", first_line or f"exit code {result.returncode}")

@@ -199,7 +199,6 @@ def test_a_master_whose_systemd_hangs_goes_on_serving_and_makes_changes(cluster:
     cluster.finish(answered=(master,))
 
 
-@VARIANT
 def test_a_node_without_its_guard_is_passed_over_and_every_node_says_so(cluster: Cluster) -> None:
     master, lab = cluster.settle(), cluster.lab
     second = cluster.best(without=master)

@@ -13,7 +13,7 @@ from tests.lab.corolistener.replicated.writers import Writers
 from tests.lab.corolistener.survivor import WAIT_S, alarms, bring_back, once_accepted, replace
 from tests.safety import must_hold
 
-pytestmark = [pytest.mark.lab, pytest.mark.long(piece="variants"), pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(1200)]
 
 
 def wait_synchronous(lab, name):
@@ -48,6 +48,7 @@ def test_a_standby_accepts_writes_alone_and_is_synchronous_again_with_three_node
     must_be_safe(lab, writers, successor)
 
 
+@pytest.mark.long(piece="variants")
 def test_the_survivor_mounts_the_shared_disk_and_starts_the_vms(make_lab):
     lab = make_lab(Wanted(listener=True, lease_ms=2000, service="postgresql", vms=3, adopt=True))
     with Checker(lab) as checker:

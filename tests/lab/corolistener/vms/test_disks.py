@@ -300,7 +300,7 @@ def test_an_edit_that_the_inventory_never_got_is_kept_in_a_file(vm_cluster: VmCl
     assert "too late" in lab.run(victim, "tar", "-xOf", line.partition("file=")[2].split()[0], "domain.xml")
 
 
-@VARIANT
+@pytest.mark.slow
 def test_a_vm_that_is_off_is_defined_on_the_node_that_it_moves_to(vm_cluster: VmCluster) -> None:
     lab = vm_cluster.lab
     source, target = lab.names[:2]

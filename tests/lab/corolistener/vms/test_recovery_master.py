@@ -14,7 +14,7 @@ from tests.lab.corolistener.vms.vm_cluster import RECOVERED_S, VmCluster
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
-pytestmark = [pytest.mark.lab, pytest.mark.long(piece="variants"), pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(400)]
 
 
 @pytest.fixture(scope="module")
