@@ -53,6 +53,7 @@ help: ## show this list
 venv: $(BIN)/coroctl ## .venv with coroctl and everything the tests need
 
 $(BIN)/coroctl: pyproject.toml
+	@command -v $(PYTHON) >/dev/null || { echo "$(PYTHON) not found: install Python 3.11 or newer, or name it with PYTHON=" >&2; exit 1; }
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { printf '%s\n' \
 		"coroctl needs Python 3.11 or newer, and $(PYTHON) is $$($(PYTHON) --version 2>&1). Either" \
 		"  - install a newer Python beside it (such as the package python3.11), and repeat this with PYTHON=python3.11" \

@@ -119,8 +119,11 @@ class Follower:
 
     @property
     def progress(self) -> str:
-        counts = f"{len(self.run.outcomes)}/{len(self.run.tests)}" if self.run.tests else "collecting"
-        return f"{self._lane.name} {counts}"
+        if not self.run.tests:
+            return f"{self._lane.name} collecting"
+        counts = f"{self._lane.name} {len(self.run.outcomes)}/{len(self.run.tests)}"
+        skipped = len(self.run.those(Outcome.SKIPPED))
+        return f"{counts} ({skipped} skipped)" if skipped else counts
 
     def ends_within(self, seconds: float) -> bool:
         if self.process.returncode is None:
