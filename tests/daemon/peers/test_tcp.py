@@ -23,7 +23,6 @@ from coroctl.daemon.peers.tcp_server import ANSWERS, PullServer
 from coroctl.decision.lease_types import Identity
 from coroctl.model import NodeId
 from tests.conf.samples import GOOD
-from tests.somebody import as_root
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
@@ -255,7 +254,7 @@ async def test_more_questions_than_are_answered_at_a_time_wait() -> None:
     assert (found, most, server.refused) == ([FOUND] * 3 * ANSWERS, ANSWERS, 0)
 
 
-@as_root
+@pytest.mark.privileged
 async def test_a_flood_of_connections_keeps_out_users_and_no_daemon(monkeypatch: pytest.MonkeyPatch) -> None:
     """As root, the client has a privileged port; `open_connection` has one as anybody has."""
     for name, value in (("NEWCOMERS", 4), ("NEWCOMER_S", 60.0), ("PULL_S", 60.0), ("FLOOD_S", 60.0)):
@@ -275,7 +274,7 @@ async def test_a_flood_of_connections_keeps_out_users_and_no_daemon(monkeypatch:
             writer.close()
 
 
-@as_root
+@pytest.mark.privileged
 @pytest.mark.parametrize("said", [b"", b"\xff\xff\xff\xff"], ids=["strangers", "junk"])
 async def test_a_flood_that_waits_for_nothing_is_kept_out_as_well(monkeypatch: pytest.MonkeyPatch, said: bytes) -> None:
     for name, value in (("NEWCOMERS", 4), ("NEWCOMER_S", 60.0), ("FLOOD_S", 60.0)):
