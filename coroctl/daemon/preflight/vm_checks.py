@@ -138,10 +138,10 @@ def _adoptable(subject: Subject) -> Iterator[Check]:
 def _copies(subject: Subject) -> Iterator[Check]:
     """Check that no other node has a process of the VM, by the master's own rules (M9 a)."""
     found = subject.looked_up.vm.found
-    if found is None or subject.known is None or not other_copies.matter(subject.vm):
+    if found is None or subject.known is None or not other_copies.are_at_risk(subject.vm):
         return
     name = subject.name
-    copies = other_copies.of(subject.known.facts, subject.node, found)
+    copies = other_copies.from_answers(subject.known.facts, subject.node, found)
     unknown = (
         f"{name} may be running on {', '.join(map(subject.label, copies.silent))}, where libvirt could not be asked"
     )

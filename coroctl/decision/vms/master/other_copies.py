@@ -40,12 +40,12 @@ def state_of(domains: Mapping[str, Domain] | None, uuid: str) -> Seen:
     return next((domain.seen for domain in domains.values() if domain.uuid == uuid), Seen.OFF)
 
 
-def matter(known: ManagedVm | None) -> bool:
+def are_at_risk(known: ManagedVm | None) -> bool:
     """Return True if an adoption would newly expose other copies to M3. `known`: the VM in the inventory."""
     return known is None or is_dormant(known)
 
 
-def of(facts: Facts, adopter: NodeId, found: DomainRead) -> OtherCopies:
+def from_answers(facts: Facts, adopter: NodeId, found: DomainRead) -> OtherCopies:
     """Return what is known of the copies on nodes other than `adopter`, which has the VM that was read."""
     processes = tuple((node, seen) for node, seen in found.elsewhere if seen in (Seen.RUNNING, Seen.PAUSED))
     answered = {node for node, seen in found.elsewhere if seen is not Seen.UNKNOWN}

@@ -179,7 +179,7 @@ def read(ctx: VmStepContext, event: DomainRead) -> None:
         refuse(ctx, request, "the master has changed")
     elif known is not None and (known.uuid != domain.uuid or known.node != request.node):
         refuse(ctx, request, "a different VM of that name is already managed")
-    elif why := endangered(ctx, request.node, known, event):
+    elif why := why_not_adopt(ctx, request.node, known, event):
         refuse(ctx, request, why)
     else:
         wanted = Wanted.OFF if domain.seen is Seen.OFF else Wanted.RUNNING
@@ -189,11 +189,11 @@ def read(ctx: VmStepContext, event: DomainRead) -> None:
         ctx.log(LogEvent.ADOPTED, request.name, request.node)
 
 
-def endangered(ctx: VmStepContext, node: NodeId, known: ManagedVm | None, found: DomainRead) -> str:
+def why_not_adopt(ctx: VmStepContext, node: NodeId, known: ManagedVm | None, found: DomainRead) -> str:
     """M9 (a): return why an adoption on that node could cost a guest on another one; empty if it could not."""
-    if not other_copies.matter(known) or not ctx.instance.mutation_flags.adoption_asks_other_nodes:
+    if not other_copies.are_at_risk(known) or not ctx.instance.mutation_flags.adoption_asks_other_nodes:
         return ""
-    return other_copies.objection(other_copies.of(ctx.facts, node, found))
+    return other_copies.objection(other_copies.from_answers(ctx.facts, node, found))
 
 
 def read_failed(ctx: VmStepContext, number: int, why: str) -> None:

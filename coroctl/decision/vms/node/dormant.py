@@ -22,10 +22,10 @@ SPARED = (
 def is_dormant(vm: ManagedVm) -> bool:
     """Return True if the inventory knows of no copy that runs, or that corolistener would start or resume."""
     # PAUSED and UNKNOWN prove no other copy: libvirt shows a start that is about to fail as paused.
-    has_run = vm.seen in (Seen.RUNNING, Seen.LEFT)
+    is_reported_running = vm.seen in (Seen.RUNNING, Seen.LEFT)
     # M6 (b) needs a target that has removed every earlier copy.
     migrates = vm.live > NOTHING
-    return vm.wanted is Wanted.OFF and not has_run and not migrates
+    return vm.wanted is Wanted.OFF and not is_reported_running and not migrates
 
 
 def is_protected(ctx: VmStepContext, vm: ManagedVm) -> bool:

@@ -1,7 +1,7 @@
 """This node's own VMs: when they are started and resumed (M1), destroyed (M3), paused (M4), and given up (M2 a).
 
 `live_migration` has the rules for VMs that are moved live (M6), `strays` for those that virsh has moved (M8), and
-`dormant` for those whose processes are never destroyed (M9).
+`dormant` for those whose processes are never destroyed (M9). `foreign_vms` finds those that this node does not own.
 
 Why a later incarnation of this node, which does not remember that a VM was given up, does not start it again: it starts
 nothing before it has caught up with a holder that has heard of it (replication.told_by_leader). What the holder has
@@ -16,7 +16,7 @@ from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.settings import SECOND
 from coroctl.decision.vms import replication
 from coroctl.decision.vms.actions import Alarm, Command, LogEvent, VmCommand
-from coroctl.decision.vms.node import definitions, dormant, live_migration, strays
+from coroctl.decision.vms.node import definitions, dormant, foreign_vms, live_migration, strays
 from coroctl.decision.vms.node.remembered import forget_paused, store_remembered
 from coroctl.decision.vms.state import Released
 from coroctl.decision.vms.types import (
@@ -68,7 +68,7 @@ def act(ctx: VmStepContext) -> None:
         elif not ctx.instance.mutation_flags.heard_the_epoch or replication.caught_up(ctx):
             strays.watch(ctx)
             live_migration.expect(ctx)
-            note_spared(ctx)
+            foreign_vms.note_spared(ctx)
             destroy_foreign(ctx)
             for vm in owned(ctx):
                 start_or_resume(ctx, vm)
@@ -165,47 +165,7 @@ def running(ctx: VmStepContext) -> list[ManagedVm]:
 # M3
 
 
-def not_owned(ctx: VmStepContext) -> list[ManagedVm]:
-    """Return managed VMs that are here and not this node's own, except copies that wait for their grant."""
-    found = []
-    for domain in (ctx.local.domains or {}).values():
-        vm = ctx.inventory.vms.get(domain.name)
-        if vm is None or vm.uuid != domain.uuid or vm.node == ctx.instance.node:
-            continue
-        if not live_migration.is_expected(ctx, vm, domain) and not strays.waits(ctx, domain):
-            found.append(vm)
-    return found
-
-
-def foreign(ctx: VmStepContext) -> list[ManagedVm]:
-    """Return the VMs that must leave this node before it acts by the inventory."""
-    return [vm for vm in not_owned(ctx) if not is_spared(ctx, vm)]
-
-
-def spared(ctx: VmStepContext) -> tuple[str, ...]:
-    """Return the names of the VMs whose processes stay here, although this node does not own them."""
-    return tuple(sorted(vm.name for vm in not_owned(ctx) if is_spared(ctx, vm)))
-
-
-def is_spared(ctx: VmStepContext, vm: ManagedVm) -> bool:
-    """M9 (b): return True if the process of another node's VM may be its only one. M8 completes a known stray."""
-    return dormant.is_protected(ctx, vm) and not is_off(ctx, vm) and not strays.is_kept(ctx, vm.name)
-
-
-def note_spared(ctx: VmStepContext) -> None:
-    """Record the spared VMs, for their warnings. A paused copy may be stale even once this node owns the VM."""
-    domains = ctx.local.domains or {}
-    still_paused = (
-        name
-        for name in ctx.local.spared
-        if name in ctx.inventory.vms and name in domains and domains[name].seen is Seen.PAUSED
-    )
-    names = tuple(sorted({*spared(ctx), *still_paused}))
-    if names != ctx.local.spared:
-        ctx.local = ctx.local._replace(spared=names)
-
-
-def removal(ctx: VmStepContext, vm: ManagedVm) -> VmCommand:
+def removal_command(ctx: VmStepContext, vm: ManagedVm) -> VmCommand:
     """Return the command that removes a VM from this node. M9 (c): an operator may be starting a dormant one."""
     return VmCommand.UNDEFINE if dormant.is_protected(ctx, vm) else VmCommand.DESTROY
 
@@ -221,29 +181,22 @@ def destroy_foreign(ctx: VmStepContext) -> None:
 
     A VM that is arriving still runs elsewhere, and is left alone. A stray is paused instead (M8 b).
     """
-    for vm in foreign(ctx):
+    for vm in foreign_vms.to_remove(ctx):
         if is_off(ctx, vm) and vm.seen_on == ctx.instance.node and vm.grant > ctx.replica.acknowledged:
             continue  # M7 (b): the operation that has stored its definition may still be lost.
         if strays.is_kept(ctx, vm.name):
             if ctx.instance.mutation_flags.stray_is_paused:
                 give_command(ctx, VmCommand.PAUSE, vm)
         elif not arriving(ctx, vm) or not ctx.instance.mutation_flags.arriving_is_left:
-            give_command(ctx, removal(ctx, vm), vm)
+            give_command(ctx, removal_command(ctx, vm), vm)
 
 
 def obeys(ctx: VmStepContext) -> Position:
     """Return the position up to which this node surely acts by the inventory; NOTHING if it does not yet."""
-    if not replication.caught_up(ctx) or ctx.facts.suspended or foreign(ctx):
+    if not replication.caught_up(ctx) or ctx.facts.suspended or foreign_vms.to_remove(ctx):
         return NOTHING
     # M9 (b): if this node were granted the VM, its next incarnation would resume a copy that is older than the disks.
-    return NOTHING if has_stale_record(ctx) else ctx.inventory.position
-
-
-def has_stale_record(ctx: VmStepContext) -> bool:
-    """Return True if the disk has, or is about to get, a record that this node has paused a spared copy."""
-    local = ctx.local
-    recorded = local.stored.paused | local.storing_what.paused if local.storing else local.stored.paused
-    return bool(recorded) and not recorded.isdisjoint(spared(ctx))
+    return NOTHING if foreign_vms.has_stale_pause_record(ctx) else ctx.inventory.position
 
 
 # M1, M2 (a)
@@ -277,7 +230,7 @@ def keep_running(ctx: VmStepContext, vm: ManagedVm, domain: Domain | None) -> No
     if live_migration.is_leftover(ctx, vm, domain):
         if not arriving(ctx, vm):
             goes_on = seen is Seen.PAUSED and live_migration.arrived(ctx, vm)
-            give_command(ctx, VmCommand.RESUME if goes_on else removal(ctx, vm), vm)
+            give_command(ctx, VmCommand.RESUME if goes_on else removal_command(ctx, vm), vm)
     elif live_migration.is_stuck(vm, domain):
         give_command(ctx, VmCommand.RESUME, vm)
     elif seen in LIVE and vm.name in ctx.local.remembered.paused and not arriving(ctx, vm):

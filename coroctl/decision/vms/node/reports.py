@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.vms.node import definitions, dormant, live_migration, strays
-from coroctl.decision.vms.node.local_vms import LIVE, domain_of, owned, spared
+from coroctl.decision.vms.node import definitions, dormant, foreign_vms, live_migration, strays
+from coroctl.decision.vms.node.local_vms import LIVE, domain_of, owned
 from coroctl.decision.vms.types import (
     NOTICES_MAX,
     REPORTS_MAX,
@@ -55,8 +55,8 @@ def notices(master: MasterState, local: LocalVms) -> list[Notice]:
     waiting = sorted((name, one) for name, one in master.unplaced.items() if one.why)
     unplaced = (Notice(name, one.why, unplaced=True, retry_s=one.retry_s) for name, one in waiting)
     missing = (Notice(name, strays.MISSING) for name in local.missing)
-    unowned = (Notice(name, dormant.SPARED) for name in local.spared)
-    return [*unplaced, *missing, *unowned, *local.warnings]
+    spared = (Notice(name, dormant.SPARED) for name in local.spared)
+    return [*unplaced, *missing, *spared, *local.warnings]
 
 
 def first_notices(ctx: VmStepContext, room: int) -> tuple[Notice, ...]:
@@ -78,7 +78,7 @@ def processes(ctx: VmStepContext) -> int:
     if ctx.local.domains is None:
         return UNKNOWN_COUNT
     # M9 (b): no other node is given a spared copy's VM to run, so the watchdog need not reset this one for it.
-    known = ctx.inventory.vms.keys() - spared(ctx)
+    known = ctx.inventory.vms.keys() - foreign_vms.spared(ctx)
     names = ctx.local.remembered.managed
     return sum(
         1
