@@ -50,7 +50,7 @@ TIMED = begun=$$(date +%s); trap 'echo "make $@: $$(($$(date +%s) - begun)) s"' 
 help: ## show this list
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
-venv: $(BIN)/coroctl ## .venv with coroctl and everything the tests need
+venv: $(BIN)/coroctl ## .venv with coroctl and its development tools
 
 $(BIN)/coroctl: pyproject.toml
 	@command -v $(PYTHON) >/dev/null || { echo "$(PYTHON) not found: install Python 3.11 or newer, or name it with PYTHON=" >&2; exit 1; }

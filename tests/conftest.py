@@ -66,7 +66,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     if item.get_closest_marker("lab") or item.get_closest_marker("privileged"):
         needs.require_privileges()
     for marker in item.iter_markers("needs"):
-        needs.require(*marker.args)
+        needs.require_programs(*marker.args)
 
 
 @pytest.hookimpl(tryfirst=True)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import functools
 import os
 import shutil
-from pathlib import Path
 
 import pytest
 
@@ -31,14 +30,8 @@ def require_privileges() -> None:
         pytest.skip(reason)
 
 
-def require(*needs: str) -> None:
-    """Skip the running test unless each of these is installed: a program by its name, or a file by its path."""
-    for need in needs:
-        if not _is_installed(need):
-            pytest.skip(f"{need} is not installed")
-
-
-def _is_installed(need: str) -> bool:
-    if need.startswith("/"):
-        return Path(need).exists()
-    return shutil.which(need, path=f"{os.environ['PATH']}:{_SYSTEM_PATH}") is not None
+def require_programs(*programs: str) -> None:
+    """Skip the running test unless each of these programs is installed."""
+    for program in programs:
+        if shutil.which(program, path=f"{os.environ['PATH']}:{_SYSTEM_PATH}") is None:
+            pytest.skip(f"{program} is not installed")

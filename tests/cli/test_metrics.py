@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
 import socket
 import subprocess
 import threading
@@ -143,7 +142,7 @@ def expressions() -> Iterator[str]:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("prometheus"), reason="needs Debian's package prometheus")
+@pytest.mark.needs("prometheus")
 def test_prometheus_takes_metrics_rules_and_every_query_of_the_dashboard(served: str, tmp_path: Path) -> None:
     checked = subprocess.run(["promtool", "check", "metrics"], input=shown(BROKEN), text=True, capture_output=True)
     assert (checked.returncode, checked.stdout + checked.stderr) == (0, "")

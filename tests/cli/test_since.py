@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 import subprocess
 import time
 import zoneinfo
@@ -31,7 +30,7 @@ def central_europe(monkeypatch):
     time.tzset()
 
 
-@pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="needs systemd")
+@pytest.mark.needs("systemd-analyze")
 @pytest.mark.parametrize("text", ABSOLUTE + RELATIVE)
 def test_systemd_reads_the_same_time(text):
     before = times.typed(text, time.time(), NOW)

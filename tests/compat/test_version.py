@@ -1,7 +1,6 @@
 """The version is higher than that of every recorded release. Otherwise an installer keeps the release that is there."""
 
 import re
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -33,14 +32,14 @@ def test_for_pip(former):
     assert Version(__version__) > Version(former)
 
 
-@pytest.mark.skipif(not shutil.which("dpkg"), reason="dpkg is not installed")
+@pytest.mark.needs("dpkg")
 def test_for_dpkg(former):
     command = ["dpkg", "--compare-versions", packaged(__version__), "gt", packaged(former)]
     assert subprocess.run(command, check=False).returncode == 0
 
 
 @pytest.mark.thorough
-@pytest.mark.skipif(not shutil.which("rpm"), reason="rpm is not installed")
+@pytest.mark.needs("rpm")
 def test_for_rpm(former):
     macro = f'%{{lua: print(rpm.vercmp("{packaged(__version__)}", "{packaged(former)}"))}}'
     assert subprocess.check_output(["rpm", "--eval", macro], text=True).strip() == "1"

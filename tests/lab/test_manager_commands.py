@@ -13,6 +13,7 @@ from coroctl.lab import lifecycle
 from coroctl.model import Manager, NodeId
 from coroctl.sources.snapshot_json import from_json
 from tests import foreign_clusters
+from tests.lab.marks import VARIANT
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -20,7 +21,6 @@ if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-VARIANT = pytest.mark.long(piece="variants")
 NODE = NodeId(3)
 
 

@@ -7,9 +7,7 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
 import time
-from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
 import pytest
@@ -20,6 +18,7 @@ from tests.lab.slow_line import Cost, Terminal, slow_line
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+    from pathlib import Path
 
     from tests.lab.fixtures import MakeLab
     from tests.lab.lab import Lab
@@ -68,9 +67,7 @@ class Line(NamedTuple):
 pytestmark = [
     pytest.mark.lab,
     pytest.mark.slow,
-    pytest.mark.skipif(not Path("/usr/sbin/sshd").exists(), reason="openssh-server is not installed"),
-    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed"),
-    pytest.mark.skipif(shutil.which("tc") is None, reason="tc (iproute2) is not installed"),
+    pytest.mark.needs("sshd", "tmux", "tc"),
 ]
 
 

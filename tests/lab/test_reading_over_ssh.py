@@ -12,10 +12,10 @@ from coroctl.lab import ssh
 from coroctl.lab.lifecycle import Wanted
 from coroctl.model import Availability, Source
 from coroctl.sources.remote.feed import RemoteFeed
+from tests.lab.marks import VARIANT
 from tests.sources.remote.fake_ssh import availability, until
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-VARIANT = pytest.mark.long(piece="variants")
 
 WATCHER = """
 import sys

@@ -13,11 +13,11 @@ import pytest
 from coroctl.lab import ssh
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.operations.test_upgrade import GIT_ENVIRONMENT, PROGRAM
+from tests.lab.marks import VARIANT
 
 FORMER_RELEASE = "ace2a5d7"
 
 pytestmark = [pytest.mark.lab, pytest.mark.thorough, pytest.mark.timeout(300)]
-VARIANT = pytest.mark.long(piece="variants")
 
 
 @contextmanager

@@ -8,19 +8,19 @@ from __future__ import annotations
 import json
 import os
 import re
-import shutil
 import time
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
 from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
+from tests.lab.marks import VARIANT
 from tests.lab.slow_line import Terminal, slow_line
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+    from pathlib import Path
 
     from tests.lab.fixtures import MakeLab
     from tests.lab.lab import Lab
@@ -37,11 +37,8 @@ pytestmark = [
     pytest.mark.lab,
     pytest.mark.slow,
     pytest.mark.timeout(900),
-    pytest.mark.skipif(not Path("/usr/sbin/sshd").exists(), reason="openssh-server is not installed"),
-    pytest.mark.skipif(shutil.which("tmux") is None, reason="tmux is not installed"),
-    pytest.mark.skipif(shutil.which("tc") is None, reason="tc (iproute2) is not installed"),
+    pytest.mark.needs("sshd", "tmux", "tc"),
 ]
-VARIANT = pytest.mark.long(piece="variants")
 
 
 class OperatorConsole:

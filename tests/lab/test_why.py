@@ -15,9 +15,9 @@ import pytest
 from coroctl.daemon.event_log.event_log import SYNC_S
 from coroctl.lab import ssh
 from coroctl.lab.lifecycle import Wanted
+from tests.lab.marks import VARIANT
 
 pytestmark = [pytest.mark.lab, pytest.mark.thorough]
-VARIANT = pytest.mark.long(piece="variants")
 
 
 def test_a_node_without_corolistener_reads_its_journal(three_nodes):

@@ -52,7 +52,7 @@ class Session:
         self._clock = clock
         self._began = time.time()
         """Identifies the run in the ledger."""
-        self._started = clock()
+        self._clock_at_start = clock()
         self._progress_due_s: float = _PROGRESS_S
         self._ledger = Ledger(top / FOLDER)
         self._checkout = Checkout(top)
@@ -124,7 +124,7 @@ class Session:
             self._show_progress(followers)
 
     def _show_progress(self, followers: list[Follower]) -> None:
-        elapsed_s = self._clock() - self._started
+        elapsed_s = self._clock() - self._clock_at_start
         if elapsed_s >= self._progress_due_s:
             self._progress_due_s = (elapsed_s // _PROGRESS_S + 1) * _PROGRESS_S
             counts = ", ".join(follower.progress for follower in followers)

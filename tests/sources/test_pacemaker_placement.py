@@ -1,7 +1,5 @@
 """Health, attributes and maintenance, from the real crm_mon, cibadmin and crm_simulate."""
 
-import shutil
-
 import pytest
 
 from coroctl.analysis.alarms import alarms
@@ -13,11 +11,11 @@ from coroctl.sources.managers.pacemaker.losses import examine
 from coroctl.tui.presenters import resources
 from tests.alarms.build import NOW
 from tests.forecast.test_ok_to_stop import cluster
-from tests.sources.pacemaker_cib import PATH, Cib, device, location, primitive
+from tests.sources.pacemaker_cib import Cib, device, location, primitive
 from tests.sources.test_pacemaker_scheduler import DB, ON_N1, WEB, told
 
 pytestmark = [
-    pytest.mark.skipif(not shutil.which("crm_simulate", path=PATH), reason="needs Pacemaker's tools"),
+    pytest.mark.needs("crm_simulate"),
     pytest.mark.thorough,
 ]
 

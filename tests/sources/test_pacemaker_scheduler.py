@@ -1,6 +1,5 @@
 """States, alarms and forecasts from the real crm_mon, cibadmin and crm_simulate."""
 
-import shutil
 import time
 
 import pytest
@@ -14,10 +13,10 @@ from coroctl.sources.managers.pacemaker.simulation import reaction
 from coroctl.sources.managers.reader import fitted
 from tests.alarms.build import NOW
 from tests.forecast.test_ok_to_stop import YES, asked, cluster
-from tests.sources.pacemaker_cib import PATH, STARTED, Cib, clone, device, location, pairs, primitive
+from tests.sources.pacemaker_cib import STARTED, Cib, clone, device, location, pairs, primitive
 
 pytestmark = [
-    pytest.mark.skipif(not shutil.which("crm_simulate", path=PATH), reason="needs Pacemaker's tools"),
+    pytest.mark.needs("crm_simulate"),
     pytest.mark.thorough,
 ]
 

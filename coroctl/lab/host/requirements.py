@@ -52,12 +52,12 @@ class UnfitHost(LabError):
 def check_host() -> None:
     """Raise UnfitHost unless this user can run a lab on this host."""
     check_root()
-    # This comes before the programs, so that nobody is told to install them where they would not help.
-    _try("mount file systems", "--mount", "sh", "-ec", _DISK, "sh", tempfile.gettempdir())
-    _check_programs()
-    _try("create bridges", "--net", "sh", "-ec", _NETWORK)
+    # The namespace is private, so the trial can cover any folder.
+    _try("mount file systems", ["unshare", "--mount", "sh", "-ec", _DISK, "sh", tempfile.gettempdir()])
+    _check_programs()  # Only now, so that nobody is told to install them where they would not help.
+    _try("create bridges", ["unshare", "--net", "sh", "-ec", _NETWORK])
     # A lab changes the caller's own network namespace. With --check, the kernel commits nothing.
-    _try("use nftables", "--", "nft", "--check", "add table bridge coroctl_trial")
+    _try("use nftables", ["nft", "--check", "add table bridge coroctl_trial"])
     _try_control_groups()
 
 
@@ -74,10 +74,10 @@ def _check_programs() -> None:
         raise UnfitHost(f"{missing[0]} is not installed", f"apt-get install --no-install-recommends {packages}")
 
 
-def _try(what: str, *arguments: str) -> None:
-    """Run unshare(1) with these arguments. Its mount namespaces are private, so a trial can cover any folder."""
+def _try(what: str, command: list[str]) -> None:
+    """Raise UnfitHost, saying that root cannot do ``what``, unless the command succeeds."""
     try:
-        result = attempt(["unshare", *arguments])
+        result = attempt(command)
     except LabError as error:
         raise UnfitHost(f"root cannot {what}", str(error)) from None
     if result.returncode:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.needs import require, require_privileges
+from tests.needs import require_privileges, require_programs
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -97,7 +97,7 @@ class SmallDisk:
 def small_disk(tmp_path: Path) -> Iterator[SmallDisk]:
     """One for a test, which is skipped where it cannot be mounted."""
     require_privileges()
-    require("mkfs.ext4")
+    require_programs("mkfs.ext4")
     folder = tmp_path / "disk"
     folder.mkdir()
     disk = SmallDisk.blank(folder)

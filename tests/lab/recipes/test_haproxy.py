@@ -11,10 +11,10 @@ from coroctl.lab.host.run import until
 from coroctl.recipes.known import RECIPES
 from coroctl.recipes.recipe import filled
 from tests.lab.corolistener.cluster import CONF
+from tests.lab.marks import VARIANT
 from tests.lab.recipes import page
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-VARIANT = pytest.mark.long(piece="variants")
 
 
 @pytest.fixture

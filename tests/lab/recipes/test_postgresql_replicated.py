@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.lab.marks import VARIANT
 from tests.lab.recipes import page
 from tests.safety import must_hold
 
@@ -15,7 +16,6 @@ if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
-VARIANT = pytest.mark.long(piece="variants")
 
 RECIPE = "postgresql-replicated"
 SECRET = "/etc/corolistener/postgresql.secret"  # noqa: S105 - a path

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import pytest
-
 from tests.checker.checker import Checker
+from tests.lab.marks import VARIANT
 from tests.lab.setting_up.bare_hosts import MARKS, BareHosts, bare_hosts
 from tests.safety import must_hold
 
 pytestmark = MARKS
-VARIANT = pytest.mark.long(piece="variants")
 
 HOSTS = ("--hosts", "node1,node2,node3")
 HOOK = "/etc/corolistener/hooks.d/10-note"

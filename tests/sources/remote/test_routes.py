@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 
 import pytest
@@ -35,7 +34,7 @@ Host *
     LocalForward 8006 localhost:8006
     ControlMaster auto
 """
-needs_ssh = pytest.mark.skipif(shutil.which("ssh") is None, reason="needs ssh")
+needs_ssh = pytest.mark.needs("ssh")
 
 
 @pytest.fixture

@@ -9,6 +9,7 @@ import pytest
 
 from tests.checker import proof
 from tests.lab.corolistener.cluster import CONF, STATE
+from tests.lab.marks import VARIANT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -16,7 +17,6 @@ if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-VARIANT = pytest.mark.long(piece="variants")
 
 FOLDER = "/var/lib/corolistener"
 TAKEOVER_MS = 2500

@@ -12,6 +12,7 @@ from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from tests.checker.recorder import now_us
 from tests.lab.corolistener.changes import Asking, Files
+from tests.lab.marks import VARIANT
 
 if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
@@ -19,7 +20,6 @@ if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-VARIANT = pytest.mark.long(piece="variants")
 
 SERVES_S = 15
 WATCHED_S = 5

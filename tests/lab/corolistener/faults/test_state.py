@@ -11,6 +11,7 @@ from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener import wall_clock
 from tests.lab.corolistener.cluster import LEASE_S, STATE
+from tests.lab.marks import VARIANT
 from tests.safety import must_hold
 
 if TYPE_CHECKING:
@@ -18,7 +19,6 @@ if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.thorough]
-VARIANT = pytest.mark.long(piece="variants")
 
 HOUR = 3600
 YEAR = 365 * 24 * HOUR

@@ -11,10 +11,10 @@ from coroctl.daemon.state import state_file
 from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.cluster import CONF, STATE
+from tests.lab.marks import VARIANT
 from tests.safety import must_hold
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-VARIANT = pytest.mark.long(piece="variants")
 
 UNITS = "/etc/systemd/system"
 FILL = """

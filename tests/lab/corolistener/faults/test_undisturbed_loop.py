@@ -9,9 +9,9 @@ import pytest
 from coroctl.lab.installation import PYTHON
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.cluster import CONF
+from tests.lab.marks import VARIANT
 
 pytestmark = [pytest.mark.lab, pytest.mark.thorough]
-VARIANT = pytest.mark.long(piece="variants")
 
 MOUNT = "[Mount]\nWhat=tmpfs\nWhere=/srv/data\nType=tmpfs\n"
 SLOW_SYSTEMCTL = """

@@ -19,10 +19,10 @@ from tests.lab.corolistener.changes import settled_master
 from tests.lab.corolistener.cluster import CONF
 from tests.lab.corolistener.faults.test_several_addresses import SEVERAL
 from tests.lab.corolistener.operations.test_upgrade import install, unpack
+from tests.lab.marks import VARIANT
 from tests.lab.recipes.page import wait_check
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-VARIANT = pytest.mark.long(piece="variants")
 ANSIBLE_PAGE = Path(__file__).parents[4] / "docs/guide/ansible.md"
 WANTED = "/root/wanted.conf"
 

@@ -16,6 +16,7 @@ from tests.checker.recorder import now_us
 from tests.checker.register import Verdict
 from tests.lab.corolistener.changes import Asking, Files, settled_master
 from tests.lab.corolistener.cluster import CONF
+from tests.lab.marks import VARIANT
 from tests.safety import must_hold
 
 if TYPE_CHECKING:
@@ -25,7 +26,6 @@ if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-VARIANT = pytest.mark.long(piece="variants")
 
 CATCHES_UP_S = 10
 KEY = "/etc/corolistener/authkey"

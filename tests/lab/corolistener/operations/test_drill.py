@@ -17,10 +17,10 @@ from coroctl.lab.lifecycle import Wanted
 from coroctl.words import lasting
 from tests.lab.corolistener.changes import Asking, Files
 from tests.lab.corolistener.operations.test_upgrade import install, unpack
+from tests.lab.marks import VARIANT
 from tests.lab.recipes.page import wait_check
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(600)]
-VARIANT = pytest.mark.long(piece="variants")
 
 CHECK = "/usr/local/sbin/drill-check"
 

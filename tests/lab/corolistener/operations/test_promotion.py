@@ -15,6 +15,7 @@ from coroctl.lab.host.run import attempt, run, until
 from tests.checker.records import Spoken
 from tests.lab.corolistener.changes import LATER_S, Asking, Files, change_took_s, settled_master
 from tests.lab.corolistener.cluster import edit
+from tests.lab.marks import VARIANT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -23,7 +24,6 @@ if TYPE_CHECKING:
     from tests.lab.lab import Lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-VARIANT = pytest.mark.long(piece="variants")
 
 FORWARDING = "3"
 """Of a bridge's port."""

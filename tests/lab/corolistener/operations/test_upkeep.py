@@ -16,6 +16,7 @@ from tests.checker.recorder import now_us
 from tests.checker.records import Held, Open
 from tests.lab.corolistener.changes import LATER_S, Files, change_took_s, settled_master
 from tests.lab.corolistener.cluster import LAST_S, LEASE_S
+from tests.lab.marks import VARIANT
 from tests.safety import must_hold
 
 if TYPE_CHECKING:
@@ -24,7 +25,6 @@ if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
-VARIANT = pytest.mark.long(piece="variants")
 
 HAND_OVER_MS = 400
 DEAD_MAN_BACK_MS = 200

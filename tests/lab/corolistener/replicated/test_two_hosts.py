@@ -15,10 +15,10 @@ from tests.lab.corolistener.cluster import LEASE_S, edit
 from tests.lab.corolistener.replicated.faults import WAIT_S
 from tests.lab.corolistener.replicated.test_faults import must_be_safe
 from tests.lab.corolistener.replicated.writers import Writers
+from tests.lab.marks import VARIANT
 from tests.safety import must_hold
 
 pytestmark = [pytest.mark.lab, pytest.mark.thorough, pytest.mark.timeout(1200)]
-VARIANT = pytest.mark.long(piece="variants")
 
 LEASE_MS = int(os.environ.get("COROCTL_LEASE_MS", LEASE_S * 1000))
 TWO_HOSTS = {"listener": True, "witness": True, "lease_ms": LEASE_MS, "lose_unsynced": True}

@@ -9,11 +9,11 @@ import pytest
 from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.cluster import CONF
+from tests.lab.marks import VARIANT
 from tests.lab.recipes.page import wait_check
 from tests.safety import must_hold
 
 pytestmark = [pytest.mark.lab, pytest.mark.thorough]
-VARIANT = pytest.mark.long(piece="variants")
 
 # Each unit notes its start and its end. The service notes whether the virtual IP was there before it.
 UNITS = """

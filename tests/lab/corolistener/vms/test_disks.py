@@ -17,6 +17,7 @@ from coroctl.lab.lifecycle import Wanted
 from coroctl.lab.vms import vms
 from coroctl.lab.vms.vms import SHARED
 from tests.lab.corolistener.vms.vm_cluster import RECOVERED_S, VmCluster
+from tests.lab.marks import VARIANT
 from tests.safety import must_hold
 
 if TYPE_CHECKING:
@@ -26,7 +27,6 @@ if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.thorough, pytest.mark.timeout(400)]
-VARIANT = pytest.mark.long(piece="variants")
 
 SECTOR = 512
 STATE_FILES = "/var/lib/libvirt/qemu/nvram/vm1_VARS.fd /var/lib/libvirt/swtpm/*/tpm2/tpm2-00.permall"

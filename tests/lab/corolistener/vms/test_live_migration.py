@@ -19,6 +19,7 @@ from coroctl.lab.vms import vms
 from coroctl.lab.vms.guest_firmware import LINE
 from tests.checker.records import Wrote
 from tests.lab.corolistener.vms.vm_cluster import HELD_UP_S, VmCluster
+from tests.lab.marks import VARIANT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -26,7 +27,6 @@ if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(400)]
-VARIANT = pytest.mark.long(piece="variants")
 
 MOVED_S = 60
 PAUSED_S = 10

@@ -14,6 +14,7 @@ from coroctl.lab.fencing.fencing import Mode
 from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted
 from tests.lab.corolistener.vms.vm_cluster import RECOVERED_S, VmCluster
+from tests.lab.marks import VARIANT
 from tests.safety import must_hold
 
 if TYPE_CHECKING:
@@ -22,7 +23,6 @@ if TYPE_CHECKING:
     from tests.lab.corolistener.cluster import Cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.thorough, pytest.mark.timeout(400)]
-VARIANT = pytest.mark.long(piece="variants")
 
 LONG = pytest.mark.long(piece="repetitions")
 QEMU = "/usr/bin/qemu-system-x86_64"
