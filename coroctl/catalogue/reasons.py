@@ -52,6 +52,7 @@ _NOT_ELIGIBLE: Final = (  # decision/lease_types.py:Reason
     Row(
         "was-unreachable", WARNING, "was unreachable as master", "fix its firewall or routes, then `coroctl drill NODE`"
     ),
+    Row("has-failed", WARNING, "failed as master", "repair the service on that node, then `coroctl drill NODE`"),
 )
 _NOT_MASTER: Final = (  # status/node_roles.py:why_not_master
     Row(

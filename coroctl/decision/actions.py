@@ -129,6 +129,7 @@ class Alarm(Enum):
     POSITIONS = auto()
     NOT_ACCEPTED = auto()
     WAS_UNREACHABLE = auto()
+    HAS_FAILED = auto()
 
 
 class Send(NamedTuple):

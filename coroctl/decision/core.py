@@ -9,13 +9,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple, assert_never
 
-from coroctl.decision import election, events, probes
+from coroctl.decision import election, events, last_resort, probes
 from coroctl.decision.actions import Action, Alarm, Wake
 from coroctl.decision.config import adopt, closed_ports, member, requests, rollout
 from coroctl.decision.fast_path import can_take_fast_path, is_idle
 from coroctl.decision.heartbeat import send_again, send_if_due
 from coroctl.decision.lease import cleanup, eligibility, former_holders, holder, peers, persistence, promotion, voter
-from coroctl.decision.lease_types import FIRST, Entry, LeaseState, PersistentState, RuntimeState
+from coroctl.decision.lease_types import FIRST, Entry, LeaseState, PersistentState, Reason, RuntimeState
 from coroctl.decision.log import alarm
 from coroctl.decision.mutation_flags import NO_MUTATION, MutationFlags
 from coroctl.decision.operator_requests import ChangeKind
@@ -26,6 +26,7 @@ from coroctl.decision.state import (
     Disk,
     Environment,
     Files,
+    LastResort,
     LeaseHolderState,
     RoleChange,
     State,
@@ -65,6 +66,7 @@ def conclude(ctx: StepContext, before: State) -> tuple[State, list[Action]]:
         voter.regain_trust(ctx)
     own_copy.follow(ctx)
     probes.review(ctx)
+    last_resort.review(ctx)
     eligibility.judge(ctx)
     survey = election.run_lease_state(ctx)
     own_copy.follow(ctx)  # This node may have become the holder, or the master.
@@ -243,7 +245,9 @@ def boot(start: Start) -> tuple[State, list[Action]]:
     if not wanted.trusted and not start.first:
         alarm(ctx, Alarm.OLDER_STATE if record.trusted else Alarm.STATE_LOST)
     if start.run is not None and start.run.boot == start.boot and start.run.left_at:
-        ctx.probes = ctx.probes._replace(left_at=start.run.left_at, tried=True)
+        reason = Reason.HAS_FAILED if start.run.has_failed else Reason.WAS_UNREACHABLE
+        ctx.last_resort = LastResort(reason, start.run.left_at)
+        ctx.probes = ctx.probes._replace(tried=True)
     if renews:
         resume(ctx, start, record)
     else:

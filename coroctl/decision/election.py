@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, assert_never
 
-from coroctl.decision import probes
+from coroctl.decision import last_resort, probes
 from coroctl.decision.actions import LogEvent, Step
 from coroctl.decision.config import rollout
 from coroctl.decision.lease import former_holders, holder, promotion, voter
@@ -241,24 +241,37 @@ def decide_role_change(ctx: StepContext, survey: Survey) -> None:
         leave_unreachable(ctx, survey)
     elif has_resources and (fit or ctx.environment.unfit in MAY_STAY):
         leave_if_possible(ctx, survey, urgent=not fit)
+    elif has_resources:
+        consider_handover(ctx, survey, urgent=True)
+        promotion.demote(ctx, release=False)
     else:
-        urgent = has_resources or promotion.gave_service_up(ctx) or comparison.must_yield(ctx)
-        consider_handover(ctx, survey, urgent=urgent)
-        if has_resources:
-            promotion.demote(ctx, release=False)
+        pass_lease_on(ctx, survey)
+
+
+def pass_lease_on(ctx: StepContext, survey: Survey) -> None:
+    """As a coordinator, hand over to a better node (L13), or to the last resort whose turn it is (S6)."""
+    node = last_resort.next_in_turn(ctx, survey)
+    if node == NOBODY:
+        consider_handover(ctx, survey, urgent=promotion.gave_service_up(ctx) or comparison.must_yield(ctx))
+        return
+    note_best(ctx, node)
+    # The previous holder is eligible again within a lease, and may be the only node whose service works.
+    awaits_previous = any(peer.reason is Reason.HANDED_OVER for peer in ctx.heard.values())
+    if not awaits_previous and ctx.is_due(ctx.claim.better_since + BETTER_US):
+        hand_over(ctx, node)
 
 
 def leave_unreachable(ctx: StepContext, survey: Survey) -> None:
     """Hand over by S5. A node that was left itself becomes eligible when it hears that it is the successor."""
     node = probes.next_to_try(ctx, survey)
     if node != NOBODY and survey.ranks[node][0] is Eligibility.MASTER:
-        ctx.probes = ctx.probes._replace(left_at=ctx.now)
+        last_resort.begin(ctx, Reason.WAS_UNREACHABLE)
         hand_over(ctx, node)
 
 
 def leave_if_possible(ctx: StepContext, survey: Survey, *, urgent: bool) -> None:
-    """Hand over by L16. A master that is no longer eligible also turns to a node that was left (S6)."""
-    if urgent and (node := probes.last_resort(ctx, survey)) != NOBODY:
+    """Hand over by L16. A master that is no longer eligible also turns to a last resort (S6)."""
+    if urgent and (node := probes.best_last_resort(ctx, survey)) != NOBODY:
         note_best(ctx, node)
         if is_own_fault(ctx):
             hand_over(ctx, node)

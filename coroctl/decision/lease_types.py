@@ -192,7 +192,13 @@ class Reason(Enum):
     UNREACHABLE = "unreachable"
     WAS_UNREACHABLE = "was-unreachable"
     """This reason and UNREACHABLE need protocol 6; older peers are sent one that they know."""
+    HAS_FAILED = "has-failed"
+    """Since protocol 7."""
 
+
+FAILED_BEFORE = frozenset({Reason.WAS_UNREACHABLE, Reason.HAS_FAILED})
+"""These make a node the last resort until it is given the role again (S6)."""
+LAST_RESORTS = frozenset({Reason.NO_SYSTEMD, Reason.CUT_OFF, Reason.UNREACHABLE, *FAILED_BEFORE})
 
 FAILS_CHECK = frozenset({Reason.CHECK_FAILED, Reason.NOT_SELECTED})
 MAY_STAY = frozenset({*FAILS_CHECK, Reason.PING, Reason.CUT_OFF, Reason.UNREACHABLE})
@@ -217,7 +223,7 @@ def eligibility_of(reason: Reason | None) -> Eligibility:
     """Return what a node with this reason may be elected for."""
     if reason is None:
         return Eligibility.MASTER
-    if reason in (Reason.NO_SYSTEMD, Reason.CUT_OFF, Reason.UNREACHABLE, Reason.WAS_UNREACHABLE):
+    if reason in LAST_RESORTS:
         return Eligibility.LAST_RESORT
     return Eligibility.COORDINATOR if reason in ONLY_COORDINATOR else Eligibility.NONE
 
@@ -269,7 +275,9 @@ class RuntimeState(NamedTuple):
     this field is written anew; 0: never. A lost lease does not clear this field, only the confirmed end of the clean-up
     does: the daemon may be frozen in between."""
     left_at: int = 0
-    """When this node gave up the role because it was unreachable (S6)."""
+    """When this node became the last resort (S6); 0 if it is not."""
+    has_failed: bool = False
+    """True if its promotion or its service was the cause; otherwise it was unreachable."""
 
 
 class ProbeOutcome(Enum):
@@ -297,7 +305,7 @@ class ProbeStatus(NamedTuple):
     asked_at: int = 0
     """A master raises this to be probed at once."""
     successor: NodeId = NOBODY
-    """The node that is to get the role from the sender, even if it was left as unreachable (S5, S6)."""
+    """The node that is to get the role from the sender, even if it is the last resort (S5, S6)."""
 
 
 class Heartbeat(NamedTuple):

@@ -4,11 +4,20 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.actions import Alarm, LogEvent
-from coroctl.decision.lease import holder, peers
+from coroctl.decision import last_resort
+from coroctl.decision.actions import LogEvent
+from coroctl.decision.lease import peers
 from coroctl.decision.lease.promotion import ABOUT_SERVICE
-from coroctl.decision.lease_types import NOBODY, LeaseState, ProbeOutcome, ProbeResult, ProbeStatus, Reason
-from coroctl.decision.log import alarm, log, over
+from coroctl.decision.lease_types import (
+    FAILED_BEFORE,
+    NOBODY,
+    LeaseState,
+    ProbeOutcome,
+    ProbeResult,
+    ProbeStatus,
+    Reason,
+)
+from coroctl.decision.log import log
 from coroctl.decision.replicas import lag
 from coroctl.decision.settings import SECOND
 from coroctl.decision.state import Reach
@@ -27,7 +36,7 @@ TOGETHER_US = 2 * SECOND
 """If ping_target and the hosts fall silent within this time of each other, one filter explains both."""
 UNPROVEN_US = 45 * SECOND
 """S7 lapses after so long without evidence. A host's pause for a firewall's rate limit is shorter."""
-FIT = (None, Reason.WAS_UNREACHABLE)
+FIT = (None, *FAILED_BEFORE)
 SUCCESSES = (ProbeOutcome.ANSWERED, ProbeOutcome.SERVED)
 
 
@@ -66,15 +75,6 @@ def review(ctx: StepContext) -> None:
         ctx.probes = ctx.probes._replace(tried=False)
     elif ctx.claim.lease_state is LeaseState.HOLDER:
         ctx.probes = ctx.probes._replace(tried=True)
-    if ctx.probes.left_at:
-        is_named = any(one.probes.successor == ctx.instance.node for one in ctx.heard.values())
-        if is_named or role_change.has_resources or not is_on:
-            ctx.probes = ctx.probes._replace(left_at=0)
-            over(ctx, Alarm.WAS_UNREACHABLE)
-            if ctx.instance.counter_stored:
-                holder.write_run(ctx)
-        else:
-            alarm(ctx, Alarm.WAS_UNREACHABLE)
 
 
 def _reach(ctx: StepContext) -> Reach:
@@ -138,8 +138,8 @@ def next_to_try(ctx: StepContext, survey: Survey) -> NodeId:
     return _best(ctx, survey, untried)
 
 
-def last_resort(ctx: StepContext, survey: Survey) -> NodeId:
-    """Return the best of the nodes that were left, unless another standby is eligible (S6)."""
+def best_last_resort(ctx: StepContext, survey: Survey) -> NodeId:
+    """Return the best of the nodes that have failed as master, unless another standby is eligible (S6)."""
     return NOBODY if peers.another_may_serve(ctx) else _best(ctx, survey, ctx.heard)
 
 
@@ -154,21 +154,17 @@ def _best(ctx: StepContext, survey: Survey, nodes: Iterable[NodeId]) -> NodeId:
 def status(ctx: StepContext, survey: Survey) -> ProbeStatus:
     """Return what this node's heartbeats say about the probes."""
     own = ctx.probes
-    if _was_left(ctx, ctx.claim.forced):
+    if last_resort.is_reported_by(ctx, ctx.claim.forced):
         successor = ctx.claim.forced
     elif ctx.environment.unfit is Reason.UNREACHABLE and ctx.role_change.serving and not ctx.role_change.demoting:
         successor = next_to_try(ctx, survey)
     else:
         successor = _left_to(ctx)
-    return ProbeStatus(own.result, own.ready and not own.tried, ctx.reach.asked_at, successor)
-
-
-def _was_left(ctx: StepContext, node: NodeId) -> bool:
-    return node in ctx.heard and ctx.heard[node].reason is Reason.WAS_UNREACHABLE
+    return ProbeStatus(own.result, bool(own.ready) and not own.tried, ctx.reach.asked_at, successor)
 
 
 def _left_to(ctx: StepContext) -> NodeId:
-    is_named = ctx.probes.left_at or _was_left(ctx, ctx.claim.handed_to)
+    is_named = ctx.last_resort.reason is Reason.WAS_UNREACHABLE or last_resort.is_reported_by(ctx, ctx.claim.handed_to)
     return ctx.claim.handed_to if is_named and not ctx.is_due(ctx.claim.handed_until) else NOBODY
 
 

@@ -162,6 +162,11 @@ class Settings(NamedTuple):
     def is_witness(self, node: NodeId) -> bool:
         return any(member.witness for member in self.members if member.node == node)
 
+    def preferred(self) -> NodeId | None:
+        """Return the node with the highest priority, and of several such nodes the one with the lowest ID."""
+        first = max(self.members, key=lambda member: rank(member.prio, member.node), default=None)
+        return first.node if first is not None else None
+
     def largest(self) -> int:
         """Return the largest configured priority."""
         return max((member.prio for member in self.members), default=0)

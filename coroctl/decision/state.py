@@ -97,9 +97,16 @@ class Probes(NamedTuple):
     silent_since: int = 0
     """Since when no host answers this one's pings."""
     target_lost_at: int = 0
-    ready: bool = False
+    ready: bool | None = None
+    """Whether this node expects to serve if it is promoted; None until the daemon has said."""
     tried: bool = False
-    left_at: int = 0
+
+
+class LastResort(NamedTuple):
+    """Why this node is the last resort, and since when (S6)."""
+
+    reason: Reason | None = None
+    since: int = 0
 
 
 class Reach(NamedTuple):
@@ -259,12 +266,14 @@ class RoleChange(NamedTuple):
     serving: bool = False
     starts: int = 0
     """How often the service was started in this promotion, or since the service was last lost."""
+    single_start: bool = False
+    """True if this promotion is expected to fail, so that further starts would only prolong the outage."""
     restarts: tuple[int, ...] = ()
     """When the service was lately restarted because it had ended, or did not answer."""
     failures: int = 0
     """How many promotions have failed in a row."""
     failed_at: int = 0
-    """When a promotion last failed here."""
+    """When the wait after the last failure began (`last_resort.waits_after_failure`); 0 if there is none."""
     cleaning: tuple[tuple[Step, int], ...] = ()
     """Clean-up steps under way, with their numbers. Nothing is promoted or released until all have succeeded."""
     cleaning_at: int = 0
@@ -388,6 +397,7 @@ class State(NamedTuple):
     replica: ReplicaState = ReplicaState()
     probes: Probes = Probes()
     reach: Reach = Reach()
+    last_resort: LastResort = LastResort()
     alarms: frozenset[Alarm] = frozenset()
     numbers: int = 0
     """The last number given to an operation."""
@@ -420,6 +430,7 @@ class StepContext(StepContextBase[Action]):
             self.replica,
             self.probes,
             self.reach,
+            self.last_resort,
             self.alarms,
             numbers,
             self.idle_until,

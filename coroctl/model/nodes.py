@@ -268,9 +268,9 @@ class Node(NamedTuple):
     """The links from that node to the others, as its corolistener reports them; None if not known."""
 
     @property
-    def was_unreachable(self) -> bool:
-        """Return True if the node is the last resort because it was unreachable as master (S6)."""
-        return self.barred == "was-unreachable"
+    def is_last_resort(self) -> bool:
+        """Return True if the node is the last resort because it has failed, or was unreachable, as master (S6)."""
+        return self.barred in ("was-unreachable", "has-failed")
 
 
 FROM_COROSYNC = (

@@ -26,6 +26,7 @@ SCRIPTS = {
     Alarm.POSITIONS: "data-first-start-without-a-copy",
     Alarm.NOT_ACCEPTED: "fsync-5s-on-voter-in-failover",
     Alarm.WAS_UNREACHABLE: "probes-last-resort",
+    Alarm.HAS_FAILED: "failed-node-is-promoted",
     VmAlarm.STORE: "machines-replica-behind",
     VmAlarm.BEHIND: "machines-replica-behind",
     VmAlarm.UNOPENED: "machines-replica-damaged",

@@ -48,8 +48,9 @@ class Probes:
             if (state := one.state) is None or one.frozen or one.all_frozen or state.files.settings.is_witness(node):
                 continue
             self._probe(one, state)
-            if state.probes.ready is self._has(node, "not-ready"):
-                one.deliver(ReadinessChanged(not state.probes.ready))
+            is_ready = not self._has(node, "not-ready")
+            if state.probes.ready is not is_ready:
+                one.deliver(ReadinessChanged(is_ready))
             if state.reach.failing:
                 is_served = self._answers(one) and not self._has(node, "idle")
                 one.deliver(ClientsWatched(is_served, self._has(node, "restarting") or not one.service_runs))

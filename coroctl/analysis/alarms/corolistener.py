@@ -216,7 +216,7 @@ def _failover(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
     if mastership.master is None:
         return
     others = [node for node in snapshot.nodes if node.nodeid != mastership.master and not node.witness]
-    if others and not any(node.eligible or node.was_unreachable for node in others):
+    if others and not any(node.eligible or node.is_last_resort for node in others):
         yield found("failover.no-successor", reasons=_reasons(snapshot, others))
     cut_off = (node for node in others if node.status is NodeStatus.JOINED and node.barred in _NO_UPLINK)
     yield from (found("failover.no-uplink", one.nodeid, reason=why_not_master(snapshot, one)) for one in cut_off)

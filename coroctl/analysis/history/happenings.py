@@ -95,7 +95,7 @@ def _single(past: Past, clues: tuple[Clue, ...], names: Names) -> Happening:
     # A start that has failed is tried again.
     machines = {"machine": listed(dict.fromkeys(str(one.fields.get("machine")) for one in clues))} if clues[1:] else {}
     said = events.sentence(row, {**first.fields, **machines}, names, past.short(first.node))
-    is_warning = row.code == "alarm" and first.fields.get("what") == "was-unreachable"
+    is_warning = row.code == "alarm" and first.fields.get("what") in ("was-unreachable", "has-failed")
     return Happening(first.at, Severity.WARNING if is_warning else row.severity, said, clues, code=row.code)
 
 

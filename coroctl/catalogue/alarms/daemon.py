@@ -18,10 +18,10 @@ MISSING_DATA = (
     "bring those nodes back, fix replica_position there, or let the one with the newest data be master;"
     " if a node's data is gone for good: coroctl accept-data-loss NODE"
 )
-_STAYS = "the alarm ends when the node serves again, or when you restart its corolistener"
+_STAYS = "the alarm ends when the node serves again"
 _CLEAR = (
-    "fix the cause (see the journal of the service); then clear the alarm with coroctl drill {node:node word}"
-    " (a failed node must wait up to 5 minutes), or with systemctl restart corolistener while all nodes are online"
+    "fix the cause (see the journal of the service); then clear the alarm with coroctl drill {node:node word};"
+    " until it is drilled, promoted or rebooted, the node is the last resort"
 )
 _SWITCH_OVER = "coroctl promote NODE; with failback: on, add --force failback, and switch back in the same way"
 _DISK = "check whether the file system of /var/lib/corolistener is full, read-only or damaged"
@@ -97,6 +97,7 @@ ROWS = (
     Row("failover.was-unreachable", LAST_SPARE, "was unreachable as master, and is now the last resort",
         "fix its firewall or routes, then run coroctl drill {node:node word}, or promote it if the service is down;"
         " a reboot also ends this", command="drill"),
+    Row("failover.has-failed", DEGRADED, "failed as master, and is now the last resort", _CLEAR, command="drill"),
     Row("failover.not-ready", LAST_SPARE, "not ready for a failover[: {detail}]",
         "fix the reported problem, and the warning clears within seconds; see coroctl help readiness"),
     Row("failover.unchecked", LAST_SPARE, "readiness for a failover is unknown[: {detail}]",
@@ -138,9 +139,9 @@ ROWS = (
         "give it a systemd unit, and list that in service or use systemctl start;"
         " the alarm ends when you edit or touch the named program"),
     Row("corolistener.promotion/standby", DEGRADED, "its last promotion failed[: {detail}]",
-        _CLEAR, command="drill"),
+        _CLEAR, explains="failover.has-failed", command="drill"),
     Row("corolistener.service/standby", DEGRADED, "the service failed when it last ran there[: {detail}]",
-        _CLEAR, command="drill"),
+        _CLEAR, explains="failover.has-failed", command="drill"),
     Row("failover.node-check", DEGRADED, "node_check fails[: {detail}]",
         "fix what the check tests on that node; until it passes, the node cannot become master"),
     Row("failover.unusable-check", DEGRADED, "node_check cannot be run[: {detail}]",

@@ -7,8 +7,7 @@ _FILE: Final = "in /etc/pve/corosync.conf, and raise config_version"
 ON_PROXMOX: Final = {
     "resume": f"set suspended: off for the node {_FILE}",
     "priority": f"fix one of these causes; change the keys prio and suspended {_FILE}",
-    "drill": "fix the cause, then clear the alarm with systemctl restart corolistener while all nodes are online"
-    " (for a node that was unreachable, with a reboot)",
+    "drill": "fix the cause, then clear the alarm by rebooting that node while all others are online",
     "promote": f"switch over: give another node the highest prio {_FILE}",
     "node add": "add a third node with pvecm add",
     "conf apply": f"if you want the edit, repeat it {_FILE}; remove the kept file to end this warning",

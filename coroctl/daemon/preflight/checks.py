@@ -22,10 +22,10 @@ from coroctl.daemon.status.facts import why_unreachable
 from coroctl.decision.config import adopt
 from coroctl.decision.config.closed_ports import is_readmission
 from coroctl.decision.lease.eligibility import ADDRESS_CHECKS, quorate
-from coroctl.decision.lease_types import NOBODY, PASSING, Identity, Reason
+from coroctl.decision.lease_types import FAILED_BEFORE, NOBODY, PASSING, Identity, Reason
 from coroctl.decision.operator_requests import EDITED, Request
 from coroctl.decision.settings import SECOND, Fencing
-from coroctl.model import Stage, rank
+from coroctl.model import Stage
 from coroctl.words import agreeing
 
 if TYPE_CHECKING:
@@ -38,7 +38,7 @@ _CHECKED = [reason for reason, _ in ADDRESS_CHECKS]
 WITH_CARRIER = (None, *_CHECKED[_CHECKED.index(Reason.UPLINK) + 1 :])
 """A node reports only the first reason that applies, so with one of these the virtual IP's interface has carrier."""
 CURABLE = {
-    ChangeKind.PROMOTE: frozenset({Reason.PRIO_ZERO, Reason.WAS_UNREACHABLE}),
+    ChangeKind.PROMOTE: frozenset({Reason.PRIO_ZERO, *FAILED_BEFORE}),
     ChangeKind.PRIORITY: frozenset({Reason.PRIO_ZERO}),
     ChangeKind.RESUME: frozenset({Reason.SUSPENDED}),
 }
@@ -234,7 +234,7 @@ def _newcomer(subject: Subject) -> Iterator[Check]:
     if subject.plan.after.fencing is Fencing.AGENT and not _is_witness(subject):
         text = f"fence.conf must give the device of the new {subject.name}: a former host's would report it as off"
         yield Check("fencing", Verdict.WARN, text)
-    if max(subject.plan.after.members, key=lambda one: rank(one.prio, one.node)).node == subject.node:
+    if subject.plan.after.preferred() == subject.node:
         text = f"{subject.name} has the highest priority: it becomes master when it starts (see --prio)"
         yield Check("master", Verdict.WARN, text)
     else:
@@ -338,7 +338,9 @@ def _failback(subject: Subject) -> Iterator[Check]:
     settings, plan = subject.plan.after, subject.plan
     if not settings.failback or settings.read_only or _is_witness(subject):
         return
-    if plan.verb is ChangeKind.PROMOTE:
+    if plan.verb is ChangeKind.PROMOTE and plan.node == subject.ctx.files.settings.preferred():
+        yield Check("failback", Verdict.PASS, f"{subject.label(plan.node)} is the preferred master already")
+    elif plan.verb is ChangeKind.PROMOTE:
         text = f"failback is on: this makes {subject.label(plan.node)} the preferred master permanently"
         yield Check("failback", Verdict.FAIL, text)
     elif subject.forecast.by_failback:

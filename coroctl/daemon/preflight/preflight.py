@@ -25,7 +25,6 @@ from coroctl.daemon.preflight.inputs import Known, LookedUp, Plan, RoleMove, Sub
 from coroctl.daemon.preflight.observed import master_of, surveyed, surveyed_holder
 from coroctl.daemon.preflight.role_move import STAYS, is_predicted, may_move_role, role_move
 from coroctl.decision.config.closed_ports import is_readmission
-from coroctl.model import rank
 from coroctl.words import listed, roughly
 
 if TYPE_CHECKING:
@@ -118,13 +117,9 @@ def _nothing(subject: Subject) -> str:
             return f"{name} already commits without its standby"
         case ChangeKind.ADOPT if checks.adopted(subject):
             return f"{name} has that file already"
-        case ChangeKind.PROMOTE if master_of(ctx) == plan.node and _is_first(subject):
+        case ChangeKind.PROMOTE if master_of(ctx) == plan.node == ctx.files.settings.preferred():
             return f"{name} is already master, and has the highest priority"
     return setting_checks.nothing(subject) if plan.verb in OF_SETTINGS else vm_checks.nothing(subject)
-
-
-def _is_first(subject: Subject) -> bool:
-    return max(subject.ctx.files.settings.members, key=lambda one: rank(one.prio, one.node)).node == subject.node
 
 
 def _effects(subject: Subject) -> Iterator[Effect]:
@@ -196,10 +191,9 @@ def _raised(subject: Subject) -> str:
     after, gains = subject.plan.after, subject.forecast.gains
     if gains is None or after.failback:
         return ""
-    first = max(after.members, key=lambda one: rank(one.prio, one.node))
-    if first.node == gains:
+    if after.preferred() == gains:
         return ""
-    return f", then {subject.label(gains)} raises its own priority to {first.prio + 1}"
+    return f", then {subject.label(gains)} raises its own priority to {after.largest() + 1}"
 
 
 def _address(subject: Subject) -> str:

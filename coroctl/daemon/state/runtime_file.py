@@ -92,7 +92,7 @@ class RunFile:
 def read_run(path: Path) -> RuntimeState | None:
     """Return what this boot's last daemon wrote; None if the file is missing or damaged, so that nothing is known."""
     try:
-        document = {"left_at": 0} | _document(path)  # Earlier releases do not write it.
+        document = RuntimeState._field_defaults | _document(path)  # Earlier releases do not write these.
         return read_exact(RuntimeState, {key: document[key] for key in RuntimeState._fields})
     except (OSError, KeyError, ValueError):
         return None

@@ -11,7 +11,7 @@ from coroctl.daemon.status.node_report import NO_REPORT, fitted
 from coroctl.daemon.status.node_roles import holder_of
 from coroctl.decision.actions import Alarm
 from coroctl.decision.lease import peers
-from coroctl.decision.lease_types import NOBODY, PASSING, LeaseState, Reason
+from coroctl.decision.lease_types import FAILED_BEFORE, NOBODY, PASSING, LeaseState, Reason
 from coroctl.decision.settings import SECOND
 from coroctl.decision.state import StepContext
 from coroctl.model import ON_TIME_S, NodeId, Stage, Work
@@ -82,7 +82,7 @@ class PlannedWork:
         if (begun := self._change) is not None:
             is_promotion = begun.work.command == ChangeKind.PROMOTE.command
             forced = ctx.heard.get(claim.forced)
-            waits = is_promotion and forced is not None and forced.reason in (None, Reason.WAS_UNREACHABLE, *PASSING)
+            waits = is_promotion and forced is not None and forced.reason in (None, *FAILED_BEFORE, *PASSING)
             goes_on = (change is not None and change.since == begun.at) or (waits and claim.handed_to == NOBODY)
             self._change = begun.aged(ctx.now, done=not goes_on)
 

@@ -148,7 +148,8 @@ def objection(ctx: StepContext, request: Request) -> str:
     known = settings.member(request.edit.node) is not None
     if "node" in request.edit.verb.arguments and known is (request.edit.verb is ChangeKind.NODE_ADD):
         return "that node is already in the node list" if known else "no such node"
-    if request.edit.verb is ChangeKind.PROMOTE and settings.failback and not request.despite_failback:
+    changes_preference = request.edit.verb is ChangeKind.PROMOTE and request.edit.node != settings.preferred()
+    if changes_preference and settings.failback and not request.despite_failback:
         return "failback is on: a promotion makes that node the preferred master permanently"
     why = rollout.why_not_now(ctx)
     return f"{MOVED_ON}: {why}" if why else ""

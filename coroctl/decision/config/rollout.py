@@ -18,7 +18,6 @@ from coroctl.decision.operator_requests import Answer, ChangeKind, Edit, Verdict
 from coroctl.decision.replicas import in_force, marks
 from coroctl.decision.settings import SECOND
 from coroctl.decision.state import Change
-from coroctl.model import rank
 
 if TYPE_CHECKING:
     from coroctl.decision.lease_types import Entry, Identity, Weights
@@ -429,8 +428,7 @@ def raise_priority(ctx: StepContext) -> None:
     if operations.priority_raised or not ctx.role_change.serving or ctx.role_change.demoting:
         return
     own = settings.member(ctx.instance.node)
-    order = max((rank(one.prio, one.node) for one in settings.members), default=(0, 0))
-    if settings.failback or own is None or rank(own.prio, own.node) == order:
+    if settings.failback or own is None or settings.preferred() == own.node:
         ctx.operations = operations._replace(priority_raised=True)
     elif ctx.is_due(operations.raise_at) and not why_not_now(ctx):
         begin(ctx, Edit(ChangeKind.PRIORITY, own.node, min(settings.largest(), LARGEST_PRIO) + 1), own.node)

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision import probes
+from coroctl.decision import last_resort, probes
 from coroctl.decision.actions import LogEvent, Step
 from coroctl.decision.lease import peers
 from coroctl.decision.lease.cleanup import begin
@@ -25,11 +25,6 @@ if TYPE_CHECKING:
 
 CONNECTION_GRACE_US = 5 * SECOND
 """A corosync that is restarted at once is back, with a new membership, within this time."""
-FAILED_US = 20 * SECOND
-FAILED_MOST_US = 300 * SECOND
-FAILED_ALONE_US = 5 * SECOND
-"""After a failed promotion a node is no candidate for the address for FAILED_US, twice as long each time, up to
-FAILED_MOST_US; only for FAILED_ALONE_US if no other node can serve."""
 SILENCE_US = 5 * SECOND
 """Quorum counts as lost if no majority was heard for P and this time, whatever corosync says."""
 OUTAGE_US = 5 * SECOND
@@ -86,16 +81,6 @@ def awaits_check(ctx: StepContext) -> bool:
     return ctx.environment.check is Reason.CHECK_PENDING and not ctx.role_change.has_resources
 
 
-def gave_up(ctx: StepContext) -> bool:
-    """Return True if this node has recently failed as master. The wait is shorter if no other node can serve."""
-    role_change = ctx.role_change
-    if not role_change.failures:
-        return False
-    others = peers.another_may_serve(ctx)
-    wait = min(FAILED_US << (role_change.failures - 1), FAILED_MOST_US) if others else FAILED_ALONE_US
-    return not ctx.is_due(role_change.failed_at + wait)
-
-
 Checks = tuple[tuple[Reason, "Callable[[StepContext], bool]"], ...]
 
 LEASE_CHECKS: Checks = (
@@ -118,7 +103,7 @@ ADDRESS_CHECKS: Checks = (
     (Reason.NO_REPLICATION, own_copy.is_missing),
     (Reason.UPLINK, lambda ctx: not ctx.environment.carrier),
     (Reason.NO_GUARD, lacks_guard),
-    (Reason.PROMOTION_FAILED, gave_up),
+    (Reason.PROMOTION_FAILED, last_resort.waits_after_failure),
     (Reason.CHECK_PENDING, awaits_check),
     # A master may stay in spite of these three, so they must not hide a reason that demotes it.
     (Reason.PING, probes.lacks_ping_target),
@@ -130,7 +115,8 @@ ADDRESS_CHECKS: Checks = (
     (Reason.CUT_OFF, is_cut_off),
     (Reason.NO_SYSTEMD, lacks_systemd),
     (Reason.UNREACHABLE, lambda ctx: ctx.reach.unreachable),
-    (Reason.WAS_UNREACHABLE, lambda ctx: ctx.probes.left_at > 0 and ctx.claim.lease_state not in CLAIMS),
+    (Reason.WAS_UNREACHABLE, lambda ctx: last_resort.applies(ctx, Reason.WAS_UNREACHABLE)),
+    (Reason.HAS_FAILED, lambda ctx: last_resort.applies(ctx, Reason.HAS_FAILED)),
 )
 """What bars only the address (lease_types.ONLY_COORDINATOR). Judged separately, since it binds a holder in any case."""
 

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import Alarm, LogEvent, RenewDeadMan, Step, WriteRun
 from coroctl.decision.lease import cleanup, former_holders
-from coroctl.decision.lease_types import NOBODY, LeaseLoss, LeaseState, RuntimeState
+from coroctl.decision.lease_types import NOBODY, LeaseLoss, LeaseState, Reason, RuntimeState
 from coroctl.decision.log import log, over
 from coroctl.decision.state import DeadMan, RoleChange
 
@@ -113,8 +113,9 @@ def write_run(ctx: StepContext) -> None:
     lease_until = claim.lease_until() if claim.lease_state is LeaseState.HOLDER else 0
     vote = disk.durable.vote if disk.durable.vote == disk.wanted.vote else None
     guard_until = lease_until or ctx.role_change.guard_until
-    times = claim.lease_us, lease_until, guard_until, ctx.probes.left_at
-    ctx.do(WriteRun(RuntimeState(instance.boot, disk.durable.counter, vote, *times)))
+    times = claim.lease_us, lease_until, guard_until, ctx.last_resort.since
+    has_failed = ctx.last_resort.reason is Reason.HAS_FAILED
+    ctx.do(WriteRun(RuntimeState(instance.boot, disk.durable.counter, vote, *times, has_failed)))
 
 
 def check_clock(ctx: StepContext) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from coroctl.decision import last_resort
 from coroctl.decision.actions import Alarm, LogEvent, Step
 from coroctl.decision.lease import cleanup, former_holders, peers
 from coroctl.decision.lease.holder import holds, stop_counting, unguard
@@ -65,6 +66,7 @@ def promote(ctx: StepContext) -> None:
             has_resources=True,
             failures=role_change.failures,
             starts=1,
+            single_start=role_change.failures > 0 or ctx.probes.ready is False,
         )
 
 
@@ -117,7 +119,7 @@ def finish(ctx: StepContext) -> None:
     role_change = ctx.role_change
     if not role_change.demoting:
         if role_change.has_resources and not role_change.serving:
-            ctx.role_change = role_change._replace(serving=True, failures=0)
+            ctx.role_change = role_change._replace(serving=True, failures=0, single_start=False)
             over(ctx, Alarm.PROMOTION)
             log(ctx, LogEvent.LEASE, "serving", ctx.now - role_change.started)
         if ctx.role_change.serving and Alarm.SERVICE in ctx.alarms:
@@ -125,7 +127,9 @@ def finish(ctx: StepContext) -> None:
             log(ctx, LogEvent.SERVICE_BACK)
         return
     restoring = tuple(one for one in role_change.cleaning if one[0] is Step.RESTORE_DEAD_MAN)
-    ctx.role_change = RoleChange(failures=role_change.failures, failed_at=role_change.failed_at, cleaning=restoring)
+    # A slow stop must not use up the wait after a failure, or this holder would be promoted again at once.
+    failed_at = ctx.now if role_change.failed_at and role_change.has_resources else role_change.failed_at
+    ctx.role_change = RoleChange(failures=role_change.failures, failed_at=failed_at, cleaning=restoring)
     ctx.dead_man = DeadMan()
     over(ctx, Alarm.NOT_ENDED)
     if role_change.has_resources:
@@ -182,15 +186,16 @@ def failed(ctx: StepContext, number: int, step: Step, why: str) -> None:
 
 
 def restart_service(ctx: StepContext, why: str) -> None:
-    """Start the service again, or step down: after three starts, and at once if systemd is not responding.
+    """Start the service again, or step down: after the last start, and at once if systemd is not responding.
 
     A start that has used up its time limit is repeated only if no other node can serve. It is killed, not stopped.
     """
     role_change = ctx.role_change
-    hangs = ctx.now >= role_change.begun + ctx.files.settings.service_start_us and peers.another_may_serve(ctx)
-    if hangs or role_change.starts >= SERVICE_STARTS or not ctx.environment.systemd_answers:
+    is_overdue = ctx.now >= role_change.begun + ctx.files.settings.service_start_us
+    was_last = role_change.single_start or role_change.starts >= SERVICE_STARTS
+    if was_last or (is_overdue and peers.another_may_serve(ctx)) or not ctx.environment.systemd_answers:
         step_down(ctx, why, Alarm.SERVICE if role_change.serving else Alarm.PROMOTION)
-        if hangs:
+        if is_overdue:
             kill_instead(ctx)
         return
     rest = tuple(step for step in role_change.steps if step not in ABOUT_SERVICE)
@@ -228,11 +233,12 @@ def service_lost(ctx: StepContext, why: str, *, shutdown: bool, hung: bool) -> N
 
 def step_down(ctx: StepContext, why: str, what: Alarm = Alarm.PROMOTION) -> None:
     alarm(ctx, what, why)
+    last_resort.begin(ctx, Reason.HAS_FAILED)
     give_up(ctx)
 
 
 def give_up(ctx: StepContext) -> None:
-    """Step down, and do not claim the address for a while (eligibility.gave_up). A better node gets the lease (L13)."""
+    """Step down, and do not claim the address for a while (S6). A better node gets the lease (L13)."""
     ctx.role_change = ctx.role_change._replace(failures=ctx.role_change.failures + 1, failed_at=ctx.now)
     demote(ctx, release=False)
 

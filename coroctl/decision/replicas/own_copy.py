@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.decision.actions import Alarm, ReadPosition
 from coroctl.decision.lease import peers
-from coroctl.decision.lease_types import LeaseState, Reason
+from coroctl.decision.lease_types import FAILED_BEFORE, LeaseState, Reason
 from coroctl.decision.log import over
 from coroctl.decision.replicas import in_force
 from coroctl.decision.replicas.types import NO_STATUS, ConfirmedMaster, Reading, ReplicaState, ReplicaStatus
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 RETRY_US = 500 * MS
 LEFT_US = 15_000 * MS
 """For so long, the writes that an unreachable master could not send do not bring the role back to it (S6)."""
-STILL_ABLE = frozenset({None, Reason.BEHIND, Reason.NO_SYSTEMD, Reason.WAS_UNREACHABLE})
+STILL_ABLE = frozenset({None, Reason.BEHIND, Reason.NO_SYSTEMD, *FAILED_BEFORE})
 """These reasons do not keep a node with the newest data from becoming master."""
 _UNUSED = ReplicaState()
 
@@ -160,7 +160,8 @@ def status(ctx: StepContext) -> ReplicaStatus:
         return ReplicaStatus(in_doubt=True) if is_in_doubt(ctx) else NO_STATUS
     replica, environment = ctx.replica, ctx.environment
     able = environment.unfit in STILL_ABLE and environment.reason in (environment.unfit, Reason.HANDED_OVER)
-    has_just_left = ctx.probes.left_at and not ctx.is_due(ctx.probes.left_at + LEFT_US)
+    was_unreachable = ctx.last_resort.reason is Reason.WAS_UNREACHABLE
+    has_just_left = was_unreachable and not ctx.is_due(ctx.last_resort.since + LEFT_US)
     return ReplicaStatus(
         asks=is_asking(ctx),
         confirmed=is_confirmed(ctx),

@@ -133,7 +133,7 @@ def role(view: View, node: Node) -> Note:
     master = snapshot.node(snapshot.master)
     if master is None or not node.eligible:
         verdict = "cannot take over: " if node.eligible is False else ""
-        verdict = "the last resort: " if node.was_unreachable else verdict
+        verdict = "the last resort: " if node.is_last_resort else verdict
         return Note(f"standby: {verdict}{why_not_master(snapshot, node) or 'no reason is reported'}")
     why = f"{label(master)} was elected"  # Its priority is no reason: it may have raised that since.
     return Note(f"standby: {why}; {overview.readiness(node, snapshot, fails_over(snapshot))}")
@@ -163,7 +163,7 @@ def _precedence(snapshot: Snapshot, master: Node) -> str:
         return "elected by a majority"
     state = standing(snapshot, best)
     but = _ABSENT.get(state) or ("it has not taken over" if best.eligible else "it cannot take over")
-    but = "it was unreachable as master" if best.was_unreachable else but
+    but = f"it {why_not_master(snapshot, best)}" if best.is_last_resort else but
     return f"{label(best)} has a higher priority, but {but}"
 
 

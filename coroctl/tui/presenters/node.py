@@ -124,7 +124,7 @@ def _votes(snapshot: Snapshot, node: Node) -> Note:
     is_standby = node.eligible and node.role is not Role.MASTER
     may = {None: "", True: "can take over: ", False: "cannot take over: "}[node.eligible]
     may = "would try to take over: " if is_standby and not is_ready(snapshot, node) else may
-    may = "the last resort: " if node.was_unreachable else may
+    may = "the last resort: " if node.is_last_resort else may
     return line("election", f"{may}priority {priority}, votes {votes}, node ID {node.nodeid}")
 
 

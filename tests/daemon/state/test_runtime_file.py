@@ -58,6 +58,7 @@ def test_the_keys_are_those_that_the_guard_knows(tmp_path: Path) -> None:
         "lease_until": 123_456_789,
         "guard_until": 123_456_790,
         "left_at": 0,
+        "has_failed": False,
         "service": "vmmgr.service",
         "address": "10.0.0.100",
         "prefix": 24,

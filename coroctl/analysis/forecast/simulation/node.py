@@ -8,7 +8,16 @@ from coroctl.analysis.forecast.simulation import reported
 from coroctl.analysis.forecast.simulation.heartbeats import QuietNode
 from coroctl.decision import events
 from coroctl.decision.actions import Step
-from coroctl.decision.lease_types import FAILS_CHECK, Ballot, FormerHolders, PersistentState, Reason, RuntimeState
+from coroctl.decision.lease_types import (
+    FAILED_BEFORE,
+    FAILS_CHECK,
+    Ballot,
+    FormerHolders,
+    PersistentState,
+    Reason,
+    RuntimeState,
+)
+from coroctl.decision.state import LastResort
 from coroctl.decision.vms import events as vm_events
 from coroctl.decision.vms.actions import Fence, RememberedVms, VmCommand
 from coroctl.decision.vms.types import Domain, Seen
@@ -80,8 +89,9 @@ class ReportedNode(QuietNode):
         instance, claim = state.instance._replace(grants_from=0), state.claim._replace(service_from=0)
         operations = state.operations._replace(priority_raised=role_change.serving)
         self.state = state._replace(instance=instance, claim=claim, role_change=role_change, operations=operations)
-        if reason is Reason.WAS_UNREACHABLE:
-            self.state = self.state._replace(probes=state.probes._replace(left_at=1))
+        lasting = Reason.HAS_FAILED if reason is Reason.PROMOTION_FAILED else reason
+        if lasting in FAILED_BEFORE:
+            self.state = self.state._replace(last_resort=LastResort(lasting, since=1))
         if reason in _CAUSES:
             self.deliver(_CAUSES[reason])
         if reported.catches_up(self.world.snapshot, told):
