@@ -180,5 +180,5 @@ class RoleOutcome:
 
     def _is_fit(self, node: Node) -> bool:
         """Whether the node is heard, and reports no obstacle that outlasts the change."""
-        is_tried_again = node.was_unreachable and node.nodeid == self._intended and not self._is_new_master()
+        is_tried_again = node.is_last_resort and node.nodeid == self._intended and not self._is_new_master()
         return node.eligible is not None and (node.barred in _NO_OBSTACLE or is_tried_again)
