@@ -145,6 +145,17 @@ class Replica(NamedTuple):
     stale: Stale = Stale.OFF
 
 
+class SelfCheck(Enum):
+    """The state of a node's readiness check. Heartbeats carry its position here: add new ones at the end."""
+
+    PENDING = "pending"
+    """No check has begun and ended since the daemon started, or since the node was last suspended or had priority 0."""
+    DONE = "done"
+    """The node's warnings have the findings, if there are any."""
+    GUESSED = "guessed"
+    """It is done, and has found only paths that the service is guessed to need."""
+
+
 class Stage(Enum):
     """How far a node's maintenance has come."""
 
@@ -266,6 +277,8 @@ class Node(NamedTuple):
     """Whether the node is out of service because its storage port may be closed."""
     own_links: tuple[LinkPeers, ...] | None = None
     """The links from that node to the others, as its corolistener reports them; None if not known."""
+    self_check: SelfCheck | None = None
+    """None if the node's corolistener is unreachable, or of a release that does not report it."""
 
     @property
     def is_last_resort(self) -> bool:

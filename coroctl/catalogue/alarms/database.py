@@ -1,48 +1,51 @@
 """Warnings that corolistener raises for the findings of ``replica_position status``. They are part of daemon.ROWS."""
 
-from coroctl.catalogue.alarms.row import CRITICAL, DEGRADED, LAST_SPARE, MINOR
-from coroctl.catalogue.alarms.row import AlarmRow as Row
+from coroctl.catalogue.alarms.row import BEHIND, CRITICAL, DEGRADED, DOUBTFUL, LAST_SPARE, MINOR, UNAFFECTED, WOULD_FAIL
+from coroctl.catalogue.alarms.row import daemon_row as row
 
 _ARCHIVE = "check the archive, and look for errors in the service's journal, such as journalctl -u coroctl-postgresql"
 
 # fmt: off
 ROWS = (
-    Row("database.lone-commits", CRITICAL, "some commits may exist only in its copy[: {detail}]",
+    row("database.lone-commits", CRITICAL, "some commits may exist only in its copy[: {detail}]",
         "to keep them, make this copy the master (see coroctl help postgresql-recovery);"
         " to give them up, run coroctl postgresql rebuild",
-        explains="failover.replica-not-following"),
-    Row("database.would-not-start", LAST_SPARE, "the database would not start[: {detail}]",
-        "fix that now; a typo in the settings also keeps a standby from following a new master"),
-    Row("database.uninspected", LAST_SPARE, "the database cannot be inspected[: {detail}]",
-        "check the node's load and disk, and the journal of the database"),
-    Row("database.would-lock-out", LAST_SPARE, "standbys could not log in there[: {detail}]",
-        "fix that and reload; if that node became master, commits could stop", explains="database.locked-out"),
-    Row("database.locked-out", LAST_SPARE, "a reconnection would fail[: {detail}]",
-        "fix that before a database restarts; only the open connections still work"),
-    Row("database.unsafe-commits", LAST_SPARE, "a failover can lose commits[: {detail}]",
-        "change that setting; if it is intended, coroctl check --ignore database.unsafe-commits"),
-    Row("database.would-not-rejoin", DEGRADED, "a rewind or copy would fail[: {detail}]",
-        "fix that before the next failover; if it is a stray file, move it out of the data directory"),
-    Row("database.low-space", DEGRADED, "the data disk is nearly full[: {detail}]",
-        "free some space or enlarge the disk, but never delete files in pg_wal"),
-    Row("database.no-room-for-copy", MINOR, "a new copy would not fit[: {detail}]",
+        explains="failover.replica-not-following", takeover=BEHIND),
+    row("database.would-not-start", LAST_SPARE, "the database would not start[: {detail}]",
+        "fix that now; a typo in the settings also keeps a standby from following a new master", takeover=WOULD_FAIL),
+    row("database.uninspected", LAST_SPARE, "the database cannot be inspected[: {detail}]",
+        "check the node's load and disk, and the journal of the database", takeover=WOULD_FAIL),
+    row("database.would-lock-out", LAST_SPARE, "standbys could not log in there[: {detail}]",
+        "fix that and reload; if that node became master, commits could stop", explains="database.locked-out",
+        takeover=WOULD_FAIL),
+    row("database.locked-out", LAST_SPARE, "a reconnection would fail[: {detail}]",
+        "fix that before a database restarts; only the open connections still work", takeover=WOULD_FAIL),
+    row("database.unsafe-commits", LAST_SPARE, "a failover can lose commits[: {detail}]",
+        "change that setting; if it is intended, coroctl check --ignore database.unsafe-commits", takeover=UNAFFECTED),
+    row("database.would-not-rejoin", DEGRADED, "a rewind or copy would fail[: {detail}]",
+        "fix that before the next failover; if it is a stray file, move it out of the data directory",
+        takeover=UNAFFECTED),
+    row("database.low-space", DEGRADED, "the data disk is nearly full[: {detail}]",
+        "free some space or enlarge the disk, but never delete files in pg_wal", takeover=UNAFFECTED),
+    row("database.no-room-for-copy", MINOR, "a new copy would not fit[: {detail}]",
         "make room for a second copy of the database; to accept that the node may not rejoin by itself, "
-        "coroctl check --ignore database.no-room-for-copy"),
-    Row("database.archive-gap", DEGRADED, "the archive may have a gap[: {detail}]",
-        "take a base backup, and then run coroctl postgresql confirm-archive on the master"),
-    Row("database.archive-backlog", DEGRADED, "a failover risks an archive gap[: {detail}]",
-        _ARCHIVE),
-    Row("database.archive-stalled", DEGRADED, "archiving fails or is slow[: {detail}]", _ARCHIVE),
-    Row("database.unsupported", DEGRADED, "unsupported database set-up[: {detail}]",
-        "change that; to accept the consequence, coroctl check --ignore database.unsupported"),
-    Row("database.settings-differ", DEGRADED, "database settings differ from the master's[: {detail}]",
-        "make them the same on all nodes: configuration files and ALTER SYSTEM are not replicated"),
-    Row("database.needs-restart", MINOR, "its promotion would be slow[: {detail}]",
+        "coroctl check --ignore database.no-room-for-copy", takeover=UNAFFECTED),
+    row("database.archive-gap", DEGRADED, "the archive may have a gap[: {detail}]",
+        "take a base backup, and then run coroctl postgresql confirm-archive on the master", takeover=UNAFFECTED),
+    row("database.archive-backlog", DEGRADED, "a failover risks an archive gap[: {detail}]",
+        _ARCHIVE, takeover=UNAFFECTED),
+    row("database.archive-stalled", DEGRADED, "archiving fails or is slow[: {detail}]", _ARCHIVE, takeover=UNAFFECTED),
+    row("database.unsupported", DEGRADED, "unsupported database set-up[: {detail}]",
+        "change that; to accept the consequence, coroctl check --ignore database.unsupported", takeover=UNAFFECTED),
+    row("database.settings-differ", DEGRADED, "database settings differ from the master's[: {detail}]",
+        "make them the same on all nodes: configuration files and ALTER SYSTEM are not replicated", takeover=DOUBTFUL),
+    row("database.needs-restart", MINOR, "its promotion would be slow[: {detail}]",
         "restart the standby service there, such as coroctl-postgresql-standby, one node at a time;"
-        " if the alarm stays, see coroctl help recipe-files"),
-    Row("database.replay-lags", MINOR, "its queries see old data[: {detail}]",
-        "look for a long query or a slow disk there; no commit is at risk, but a failover takes longer"),
-    Row("database.former-data", MINOR, "replaced data takes up space[: {detail}]",
-        "delete it, unless you need commits or files that only this copy has"),
+        " if the alarm stays, see coroctl help recipe-files", takeover=UNAFFECTED),
+    row("database.replay-lags", MINOR, "its queries see old data[: {detail}]",
+        "look for a long query or a slow disk there; no commit is at risk, but a failover takes longer",
+        takeover=UNAFFECTED),
+    row("database.former-data", MINOR, "replaced data takes up space[: {detail}]",
+        "delete it, unless you need commits or files that only this copy has", takeover=UNAFFECTED),
 )
 # fmt: on

@@ -53,6 +53,41 @@ class On(Enum):
 AS_ADVISED, ANY_NODE, RING, LINK, HOST = On
 
 
+class Takeover(IntEnum):
+    """What a fact about a node means for a failover to that node, the gravest first."""
+
+    ABSENT = auto()
+    """The node takes no part in the election."""
+    EXCLUDED = auto()
+    """It is not meant to be master, which is no fault."""
+    BARRED = auto()
+    """A fault keeps it from being elected. The core decides that, and reports it as the node's reason."""
+    HAS_FAILED = auto()
+    """It has failed as master or in a drill. Only another attempt can show that it is repaired."""
+    WOULD_FAIL = auto()
+    """It can be elected, but a check says that it would not serve, or cannot be run."""
+    GUESSED = auto()
+    """It lacks a path that the service is only guessed to need."""
+    BEHIND = auto()
+    """Its copy of the data is not known to be current."""
+    PARTIAL = auto()
+    """It would serve, but could not fence a node or recover a VM."""
+    PENDING = auto()
+    """A wait or a check ends by itself within seconds."""
+    DOUBTFUL = auto()
+    """It counts as ready, but a preflight warns."""
+    UNAFFECTED = auto()
+
+
+BARRED = Takeover.BARRED
+HAS_FAILED = Takeover.HAS_FAILED
+WOULD_FAIL = Takeover.WOULD_FAIL
+BEHIND = Takeover.BEHIND
+PARTIAL = Takeover.PARTIAL
+DOUBTFUL = Takeover.DOUBTFUL
+UNAFFECTED = Takeover.UNAFFECTED
+
+
 class AlarmRow(NamedTuple):
     key: str
     """The code that programs see, and after a slash the case, if the code has several: ``node/fenced``."""
@@ -67,6 +102,8 @@ class AlarmRow(NamedTuple):
     command: str = ""
     """The change that the advice recommends, such as ``node add``. Where it would be refused, other advice is given."""
     on: On = AS_ADVISED
+    takeover: Takeover | None = None
+    """What it means for a failover to the node that raises it. Only a `daemon_row` has this."""
 
     @property
     def code(self) -> str:
@@ -82,3 +119,10 @@ class AlarmRow(NamedTuple):
     def rank(self) -> tuple[Impact, bool, Impact]:
         """The place among alarms, the worst first. A forecast follows all that is broken now: that may be its cause."""
         return max(self.impact, DEGRADED) if self.is_forecast else self.impact, self.is_forecast, self.impact
+
+
+def daemon_row(
+    key: str, impact: Impact, sentence: str, advice: str, *, takeover: Takeover, explains: str = "", command: str = ""
+) -> AlarmRow:
+    """Return the row of an alarm that a daemon raises. `takeover` has no default, so that it cannot be forgotten."""
+    return AlarmRow(key, impact, sentence, advice, explains, command=command, takeover=takeover)

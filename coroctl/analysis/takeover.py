@@ -1,0 +1,145 @@
+"""Say what keeps a node from taking over. Pure.
+
+Everything that judges a standby asks `obstacles`, and names the kinds that matter to it. What an alarm means is on its
+row in the catalogue. What a failover needs of the cluster as a whole, such as votes and enough copies, is in margin.py.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from coroctl.catalogue import reasons
+from coroctl.catalogue.alarms import reported, reported_row
+from coroctl.catalogue.alarms.row import Takeover
+from coroctl.model import PASSING_REASONS, NodeStatus, ReplicaHealth, Role, SelfCheck, Stale
+from coroctl.words import size
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator, Mapping
+
+    from coroctl.model import Node, NodeId, Replica, Snapshot, Trouble
+
+TOLERATED_LAG_BYTES: Final = 16 << 20
+"""A copy within one WAL segment of PostgreSQL has caught up. While clients write, the lag is rarely 0."""
+
+MAY_NOT_SERVE: Final = frozenset({Takeover.HAS_FAILED, Takeover.WOULD_FAIL, Takeover.GUESSED})
+"""If such a node is elected, nobody can count on its service."""
+FAULTS: Final = frozenset(Takeover) - {Takeover.EXCLUDED, Takeover.DOUBTFUL, Takeover.UNAFFECTED}
+"""A node without these is as ready as it is meant to be."""
+
+_INTENDED: Final = frozenset({"no-replication", "not-selected"})
+_FAILED: Final = frozenset({"promotion-failed", "has-failed", "was-unreachable"})
+
+
+class Obstacle(NamedTuple):
+    kind: Takeover
+    code: str
+    """The code of a daemon's alarm (``NOT_READY``), a value of `Node.barred`, or a code of this module."""
+    text: str
+    """It follows the node's name and a colon."""
+
+
+def obstacles(snapshot: Snapshot, node: Node, kinds: Collection[Takeover] = tuple(Takeover)) -> list[Obstacle]:
+    """Return what of these kinds keeps the node from taking over, the gravest first. A ready standby has nothing."""
+    found = [*_of_presence(node), *_of_election(snapshot, node)]
+    if not node.witness:
+        details = {code: _detail(trouble) for code, trouble in alarms_of(snapshot, node).items()}
+        found += of_report(details, node.self_check)
+        found += _of_self_check(node)
+        found += of_copy(node.replica)
+        found += _of_recovery(snapshot, node)
+    return sorted((obstacle for obstacle in found if obstacle.kind in kinds), key=lambda obstacle: obstacle.kind)
+
+
+def of_report(details: Mapping[str, str], self_check: SelfCheck | None = None) -> list[Obstacle]:
+    """Return the part of `obstacles` that follows from a node's alarms, by code. The daemon has no snapshot."""
+    found = []
+    for code, detail in details.items():
+        row = reported_row(code)
+        kind = row.takeover if row and row.takeover else Takeover.DOUBTFUL  # Only a later release knows what it means.
+        if code == "NOT_READY" and self_check is SelfCheck.GUESSED:
+            kind = Takeover.GUESSED
+        if kind is not Takeover.UNAFFECTED:
+            found.append(Obstacle(kind, code, reported(code, detail)))
+    return sorted(found, key=lambda obstacle: obstacle.kind)
+
+
+def of_copy(replica: Replica | None) -> Iterator[Obstacle]:
+    """Yield the part of `obstacles` that follows from a node's copy of the data."""
+    if replica is None or replica.state is ReplicaHealth.PRIMARY:
+        return
+    if replica.state is ReplicaHealth.NO_COPY:
+        yield Obstacle(Takeover.BEHIND, "no-copy", "has no usable copy of the data")
+    elif replica.state is ReplicaHealth.NOT_FOLLOWING:
+        yield Obstacle(Takeover.BEHIND, "not-following", "its replica does not follow the master")
+    elif replica.state is ReplicaHealth.UNKNOWN or replica.lag_bytes is None:
+        yield Obstacle(Takeover.BEHIND, "lag-unknown", "the lag of its replica is unknown")
+    elif replica.lag_bytes > TOLERATED_LAG_BYTES:
+        yield Obstacle(Takeover.BEHIND, "lags", f"its replica is more than {size(TOLERATED_LAG_BYTES)} behind")
+    if replica.stale is not Stale.OFF:
+        yield Obstacle(Takeover.BEHIND, "stale-copy", "its copy may lack acknowledged commits")
+
+
+def alarms_of(snapshot: Snapshot, node: Node) -> dict[str, Trouble]:
+    """Return the alarms and warnings of a node's daemon, by code."""
+    mastership = snapshot.mastership
+    own = (*mastership.alarms, *mastership.warnings) if mastership and node.nodeid == snapshot.local else ()
+    return {trouble.code: trouble for trouble in (*own, *node.alarms)}
+
+
+def may_fence(snapshot: Snapshot, caller: Node | None, target: NodeId) -> bool:
+    """Return False if the node that would call the agent warns of its fence_conf, or of the target's device."""
+    alarms = alarms_of(snapshot, caller) if caller else {}
+    failing = alarms["CANNOT_FENCE"].nodes if "CANNOT_FENCE" in alarms else ()
+    return "FENCE_AGENT" not in alarms and target not in failing
+
+
+def _detail(trouble: Trouble) -> str:
+    """Another node's warning has its detail in the place of the sentence."""
+    return trouble.about or ("" if trouble.what == reported(trouble.code) else trouble.what)
+
+
+def _of_presence(node: Node) -> Iterator[Obstacle]:
+    if node.status is not NodeStatus.JOINED:
+        text = "its state is unknown" if node.status is NodeStatus.UNKNOWN else "offline"
+        yield Obstacle(Takeover.ABSENT, "offline", text)
+    elif node.role is None:
+        yield Obstacle(Takeover.ABSENT, "no-daemon", "its corolistener is unreachable")
+    elif node.current is False:
+        yield Obstacle(Takeover.ABSENT, "not-current", "has not loaded the cluster's configuration")
+    elif node.can_vote is False:
+        yield Obstacle(Takeover.ABSENT, "no-vote", "cannot vote yet")
+
+
+def _exclusion(node: Node) -> str:
+    """Return the reason for which the node is not meant to be master. In `barred`, an earlier one may hide it."""
+    if node.witness:
+        return "witness"
+    if node.suspended:
+        return "suspended"
+    if node.prio == 0:
+        return "prio-zero"
+    return node.barred if node.barred in _INTENDED else ""
+
+
+def _of_election(snapshot: Snapshot, node: Node) -> Iterator[Obstacle]:
+    if code := _exclusion(node):
+        yield Obstacle(Takeover.EXCLUDED, code, "a witness only votes" if node.witness else reasons.sentence(code))
+    elif node.barred in _FAILED:
+        yield Obstacle(Takeover.HAS_FAILED, node.barred, reasons.sentence(node.barred))
+    elif node.eligible is False and node.role is not None:
+        kind = Takeover.PENDING if node.barred in (*PASSING_REASONS, "check-pending") else Takeover.BARRED
+        code = node.barred or "not-eligible"
+        yield Obstacle(kind, code, reasons.why_not_master(snapshot, node) or reasons.sentence(code))
+
+
+def _of_self_check(node: Node) -> Iterator[Obstacle]:
+    if node.self_check is SelfCheck.PENDING and node.role is not Role.MASTER and not _exclusion(node):
+        yield Obstacle(Takeover.PENDING, "checking", "its readiness check has no result yet")
+
+
+def _of_recovery(snapshot: Snapshot, node: Node) -> Iterator[Obstacle]:
+    if snapshot.vm_summary is not None and node.nodeid in snapshot.vm_summary.lacking:
+        yield Obstacle(Takeover.PARTIAL, "lacks-for-vm", "lacks something that a VM needs")
+    if snapshot.master is not None and not may_fence(snapshot, node, snapshot.master):
+        yield Obstacle(Takeover.PARTIAL, "cannot-fence", "cannot fence the master")
