@@ -13,7 +13,6 @@ import threading
 import time
 from typing import TYPE_CHECKING, Any
 
-from coroctl.analysis.margin import CANNOT_SERVE
 from coroctl.daemon import clock, lifecycle, master_resources
 from coroctl.daemon.comparison.ports import Ports, is_open
 from coroctl.daemon.comparison.watch import Comparison
@@ -41,7 +40,7 @@ from coroctl.daemon.node_info.setting_trials import SettingTrials
 from coroctl.daemon.peers.peer_network import PeerNetwork
 from coroctl.daemon.peers.tcp_protocol import PULL_S, About, Question, Reply
 from coroctl.daemon.readiness.watch import Readiness, is_unmet_need
-from coroctl.daemon.readiness.wiring import begin_checks
+from coroctl.daemon.readiness.wiring import begin_checks, expects_to_serve, follow_checks, self_check
 from coroctl.daemon.realtime import DAEMON_PRIORITY, Realtime, favour_session
 from coroctl.daemon.replica.single_copy import AutomaticSingleCopy
 from coroctl.daemon.replica.watch import ReplicaWatch
@@ -370,10 +369,12 @@ class Daemon:
         reports = {**transport.reports, self.ready.node: own}
         self.replica.take_sources({node: one.sources for node, one in reports.items() if one.sources})
         self.work.stepped(state, clock.now_us(), reports, transport.audible())
-        if own.work != self.work.shared or self._shared.is_due(clock.now_us(), self.recent_history.alarms):
+        follow_checks(self, state)
+        is_outdated = own.work != self.work.shared or own.self_check is not self_check(self)
+        if is_outdated or self._shared.is_due(clock.now_us(), self.recent_history.alarms):
             self._share_alarms()
         if self._sockets.snapshots.watchers:
-            seen = (*visible(state), self.work.own, self.peer_network.transport.reports)
+            seen = (*visible(state), self.work.own, transport.own_report.self_check, transport.reports)
             if seen != self._seen:
                 self._seen = seen
                 self._sockets.snapshots.changed()
@@ -402,7 +403,7 @@ class Daemon:
             self.client_probe.heard(state.peers[lease.node])
         watched = targets_of(self.file.now, config) if state.reach.failing else ()
         self._client_watch.follow(watched, config.listener.service_stop_s + config.listener.service_start_s)
-        if (ready := CANNOT_SERVE.isdisjoint(one.code for one in transport.own_report.alarms)) != state.probes.ready:
+        if (ready := expects_to_serve(transport.own_report)) != state.probes.ready:
             self.core_loop.post_event(events.ReadinessChanged(ready))
 
     def _node_addresses(self) -> set[str]:

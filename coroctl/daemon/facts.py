@@ -8,6 +8,7 @@ from coroctl import __version__
 from coroctl.catalogue.alarms import named_nodes, reported
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.node_config import WAITING, master_config_in
+from coroctl.daemon.readiness.wiring import self_check
 from coroctl.daemon.replica.single_copy_timer import effective_after_s
 from coroctl.daemon.status import fenced_nodes
 from coroctl.daemon.status.facts import DaemonFacts, is_told_of_a_disk, votes_of
@@ -125,6 +126,7 @@ def _nodes(daemon: Observed) -> Iterator[Node]:
                 skew_ms=daemon.peer_network.transport.skew_ms.get(node.nodeid),
                 key=keys.get(node.nodeid, ""),
                 own_links=_own_links(daemon) if node.nodeid == daemon.ready.node else None,
+                self_check=self_check(daemon) if node.nodeid == daemon.ready.node else None,
                 load=loads.get(node.nodeid),
             )
 
@@ -159,7 +161,7 @@ def report_of(daemon: Observed) -> NodeReport:
     fenced = tuple(sorted(fenced_by(daemon).items()))
     sources = daemon.peer_network.sources() if daemon.file.now.cluster.listener.replica_position else ()
     forecast_ms = daemon.change_requests.forecast_ms
-    return NodeReport(alarms, fenced, _own_links(daemon), daemon.work.shared, forecast_ms, sources)
+    return NodeReport(alarms, fenced, _own_links(daemon), daemon.work.shared, forecast_ms, sources, self_check(daemon))
 
 
 def _own_links(daemon: Observed) -> tuple[LinkPeers, ...] | None:

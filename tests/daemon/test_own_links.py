@@ -2,7 +2,8 @@
 
 import pytest
 
-from coroctl.daemon.peers.wire_format import NODE_REPORT
+from coroctl.daemon.peers.encryption import VERSION
+from coroctl.daemon.peers.wire_format import node_report
 from coroctl.daemon.status.node_report import NodeReport
 from coroctl.daemon.status.own_links import LATELY_US, OwnLinks
 
@@ -51,4 +52,4 @@ def test_the_report_of_a_large_cluster_stays_small_and_names_the_worst():
     failures = tuple((wire, 0) for wire in (*wires * 3, (64, 0)))
     links = OwnLinks(dict.fromkeys(wires, True), failures=failures).to(nodes, 0)
     assert links[0].flaps[0] == (64, 4)
-    assert len(NODE_REPORT.write(NodeReport(links=links))) < 500
+    assert len(node_report(VERSION).write(NodeReport(links=links))) < 500

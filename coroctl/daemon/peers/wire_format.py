@@ -63,7 +63,7 @@ from coroctl.decision.vms.types import (
     Wait,
     WaitsFor,
 )
-from coroctl.model import Attachment, Downtime, LinkPeers, NodeId, ReplicaHealth, Stale, VirtualIp, Work
+from coroctl.model import Attachment, Downtime, LinkPeers, NodeId, ReplicaHealth, SelfCheck, Stale, VirtualIp, Work
 
 VERSIONS = range(OLDEST, VERSION + 1)
 NODES_MAX = 1024
@@ -328,15 +328,19 @@ WORK = Record(
     done=FLAG,
 )
 FLAPS: Several[tuple[NodeId, int]] = Several(Numbers(tuple, node=NODE, times=BYTE), NODES_MAX)
-NODE_REPORT = Record(
-    NodeReport,
-    alarms=Several(SHARED_ALARM, ALARMS_MAX),
-    fenced=Several(Numbers(tuple, node=NODE, wall_s=VALUE), NODES_MAX),
-    links=optional(Several(Record(LinkPeers, number=BYTE, connected=NODES, down=NODES, flaps=FLAPS), LISTS_MAX)),
-    work=Several(WORK, LISTS_MAX),
-    forecast_ms=COUNT,
-    sources=Several(Text(ID_MAX), NODES_MAX),
-)
+
+
+def node_report(version: int) -> Record[NodeReport]:
+    return Record(
+        NodeReport,
+        alarms=Several(SHARED_ALARM, ALARMS_MAX),
+        fenced=Several(Numbers(tuple, node=NODE, wall_s=VALUE), NODES_MAX),
+        links=optional(Several(Record(LinkPeers, number=BYTE, connected=NODES, down=NODES, flaps=FLAPS), LISTS_MAX)),
+        work=Several(WORK, LISTS_MAX),
+        forecast_ms=COUNT,
+        sources=Several(Text(ID_MAX), NODES_MAX),
+        self_check=optional(Choice(*SelfCheck)) if version >= 7 else Absent(None),
+    )
 
 
 class ForPeople(NamedTuple):
@@ -381,7 +385,7 @@ def _for_people(version: int) -> Recurring[ForPeople]:
     return Recurring(
         Record(
             ForPeople,
-            report=NODE_REPORT if version >= 6 else NodeReportFormat(),
+            report=node_report(version) if version >= 6 else NodeReportFormat(),
             hears=NODES,
             replica=optional(REPLICA_REPORT),
             shared_disk=optional(FLAG) if version >= 5 else Absent(None),

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import shutil
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.conf.settable import PORTS
 from coroctl.daemon.readiness.lacks import lacks
-from coroctl.daemon.readiness.needs import Needs, Weight
+from coroctl.daemon.readiness.needs import Lack, Needs, Weight
 from coroctl.daemon.worker_thread import on_thread
 from coroctl.errors import CoroctlError
+from coroctl.model import SelfCheck
 from coroctl.words import and_more, plain
 
 if TYPE_CHECKING:
@@ -28,16 +30,17 @@ FIRST_S, PATIENCE_S = 2.0, 10.0
 STORE_S = 6.0
 """A write of the state file counts as hung after so many seconds."""
 _HANGS = "the check has not finished; a file system or the user database may hang"
+_MAY_SERVE = (Weight.GUESS, Weight.WARNING)
 _WATCHED = ("service", "cloud_ip", "lock_dir", PORTS, "service_check")
 """A standby uses the other keys all the time, so they have alarms of their own."""
 
 
-async def unmet(needs: Needs) -> list[str]:
+async def unmet(needs: Needs) -> list[Lack]:
     """Return the lacks that no other alarm reports. Raises CoroctlError if there are only checks without a result."""
     findings = [lack for lack in await on_thread("readiness", partial(lacks, needs, _WATCHED)) if not lack.has_alarm]
     if findings and all(lack.weight is Weight.UNKNOWN for lack in findings):
         raise CoroctlError(findings[0].text)
-    return [lack.text for lack in findings if lack.weight is not Weight.UNKNOWN]
+    return [lack for lack in findings if lack.weight is not Weight.UNKNOWN]
 
 
 class Readiness:
@@ -45,9 +48,34 @@ class Readiness:
         """`changed` gets the code and the text of a warning; no text when it ends."""
         self.warnings: dict[str, str] = {}
         self._changed = changed
+        self.is_wanted = True
+        """False while the node is not meant to take over."""
+        self.is_returning = False
+        """True from the node's return to service until the first result."""
+        self._has_result = False
+        self._is_guess = False
+        self._is_outdated = asyncio.Event()
+        """Set if the host may have changed since the latest check began."""
+
+    @property
+    def state(self) -> SelfCheck:
+        if "NOT_READY" in self.warnings:
+            return SelfCheck.GUESSED if self._is_guess else SelfCheck.DONE
+        return SelfCheck.DONE if self._has_result or "UNCHECKED" in self.warnings else SelfCheck.PENDING
+
+    def start_over(self, *, is_wanted: bool) -> None:
+        """Count only checks that begin from now on, and begin one at once if it is wanted."""
+        self.is_wanted = is_wanted
+        self.is_returning = is_wanted
+        self._has_result = False
+        self._is_outdated.set()
+
+    def has_served(self) -> None:
+        """Take a working service in the place of a check."""
+        self._has_result = True
 
     async def watch(
-        self, needs: Callable[[], Needs | None], check: Callable[[Needs], Awaitable[list[str]]] = unmet
+        self, needs: Callable[[], Needs | None], check: Callable[[Needs], Awaitable[list[Lack]]] = unmet
     ) -> None:
         """Check for ever, except while `needs` returns None. No check begins while another one hangs.
 
@@ -56,23 +84,41 @@ class Readiness:
         loop = asyncio.get_running_loop()
         known, due, is_suspect, patience_s = None, 0.0, False, FIRST_S
         while True:
+            is_due = self._is_outdated.is_set() or loop.time() >= due
+            self._is_outdated.clear()
             if (wanted := needs()) is None:
                 is_suspect = False
                 self.warn(NOT_READY="", UNCHECKED="")
-            elif wanted != known or loop.time() >= due:
-                timer = loop.call_later(patience_s, partial(self.warn, UNCHECKED=_HANGS))
-                try:
-                    found, failure = await check(wanted), ""
-                except Exception as error:  # noqa: BLE001 - it becomes a warning; no odd unit may end the daemon
-                    found, failure = [], str(error) or repr(error)
-                finally:
-                    timer.cancel()
+            elif wanted != known or is_due:
+                found, failure = await self._run(check(wanted), patience_s)
+                if self._is_outdated.is_set():
+                    continue  # It may have seen the host before an update.
                 was_suspect, is_suspect = is_suspect, bool(found or failure)
                 if was_suspect or not is_suspect:
-                    self.warn(NOT_READY=found[0] + and_more(len(found) - 1) if found else "", UNCHECKED=failure)
+                    self._conclude(found, failure)
                 due = loop.time() + (EVERY_S if not is_suspect else AGAIN_S if was_suspect else 0)
             known, patience_s = wanted, PATIENCE_S
-            await asyncio.sleep(LOOK_S)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(LOOK_S):
+                    await self._is_outdated.wait()
+
+    async def _run(self, check: Awaitable[list[Lack]], patience_s: float) -> tuple[list[Lack], str]:
+        """Return the check's findings, or why it has failed. Warn if it takes too long."""
+        timer = asyncio.get_running_loop().call_later(patience_s, partial(self.warn, UNCHECKED=_HANGS))
+        try:
+            return await check, ""
+        except Exception as error:  # noqa: BLE001 - it becomes a warning; no odd unit may end the daemon
+            return [], str(error) or repr(error)
+        finally:
+            timer.cancel()
+
+    def _conclude(self, found: list[Lack], failure: str) -> None:
+        needed = [lack for lack in found if lack.weight not in _MAY_SERVE]
+        self._has_result = True
+        self.is_returning = False
+        self._is_guess = not needed
+        text = (needed or found)[0].text + and_more(len(found) - 1) if found else ""
+        self.warn(NOT_READY=text, UNCHECKED=failure)
 
     async def watch_hypervisor(self, is_missed: Callable[[], bool]) -> None:
         """Warn while there are VMs and libvirt does not answer. A node without libvirt is not meant to run any."""

@@ -5,15 +5,22 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from coroctl.analysis import takeover
+from coroctl.catalogue.alarms.row import Takeover
 from coroctl.daemon.readiness import peer_connections
-from coroctl.daemon.readiness.needs import Needs
+from coroctl.daemon.readiness.needs import Lack, Needs
+from coroctl.daemon.readiness.watch import unmet
 from coroctl.daemon.service.members import Members
+from coroctl.decision.actions import Alarm
 from coroctl.decision.lease_types import Reason
+from coroctl.model import SelfCheck
 from coroctl.words import listed
 
 if TYPE_CHECKING:
     from coroctl.daemon.facts import Observed
+    from coroctl.daemon.status.node_report import NodeReport
     from coroctl.daemon.worker_thread import Tasks
+    from coroctl.decision.state import State
     from coroctl.model import NodeId
 
 
@@ -21,12 +28,46 @@ def begin_checks(daemon: Observed, tasks: Tasks) -> None:
     if daemon.ready.is_joining:
         daemon.readiness.warn(NOT_READY="it only votes until coroctl node add --set-up has finished")
     else:
-        tasks.begin(daemon.readiness.watch(partial(_needs, daemon)))
+        tasks.begin(daemon.readiness.watch(partial(_needs, daemon), partial(_check, daemon)))
     tasks.begin(daemon.readiness.watch_hypervisor(partial(_misses_hypervisor, daemon)))
     tasks.begin(daemon.readiness.watch_stores(partial(_store_under_way, daemon), daemon.paths.record))
     connects = daemon.peer_network.pull.connects
     tasks.begin(peer_connections.watch(partial(_running_peers, daemon), connects, partial(_warn_of_tcp, daemon)))
     daemon.vm_service.fencing.watch_devices(partial(_other_hosts, daemon), partial(_fence_occasion, daemon))
+
+
+def follow_checks(daemon: Observed, state: State) -> None:
+    """Discard the results of the checks when the node leaves or re-enters service: that is when hosts are updated."""
+    is_wanted = bool(_priority(daemon))
+    if is_wanted != daemon.readiness.is_wanted:
+        daemon.readiness.start_over(is_wanted=is_wanted)
+        if is_wanted:
+            daemon.node_check.run_again()
+    if is_wanted and state.role_change.serving:
+        daemon.readiness.has_served()
+
+
+def self_check(daemon: Observed) -> SelfCheck:
+    """Return how far the checks have come. `node_check` is done when it has passed, or has made the node ineligible."""
+    state = daemon.core_loop.state
+    if daemon.node_check.owes_success and state is not None and state.environment.check is None:
+        return SelfCheck.PENDING
+    return daemon.readiness.state
+
+
+def expects_to_serve(report: NodeReport) -> bool:
+    """Return False if this node knows that it would fail as master. The core keeps track of its own alarms."""
+    warnings = {alarm.code: alarm.detail for alarm in report.alarms if alarm.code not in Alarm.__members__}
+    found = takeover.of_report(warnings, self_check=report.self_check)
+    return not any(obstacle.kind in (Takeover.HAS_FAILED, Takeover.WOULD_FAIL) for obstacle in found)
+
+
+async def _check(daemon: Observed, needs: Needs) -> list[Lack]:
+    service = daemon.master.resources.service
+    if service is not None and daemon.readiness.is_returning:
+        await service.find_members()  # An update may have removed a unit without a daemon-reload.
+        needs = needs._replace(service=service.found)
+    return await unmet(needs)
 
 
 def _store_under_way(daemon: Observed) -> int | None:

@@ -101,6 +101,8 @@ class NodeCheck:
         """If the latest run has failed: when the last one passed, on the daemon's clock. Otherwise 0."""
         self.is_unusable = False
         """True if that error says nothing about the node's health: the check itself cannot be run."""
+        self.owes_success = False
+        """True from `run_again` until a later run has passed."""
 
     def configure(self, wanted: Wanted) -> None:
         """Use other settings. The verdict of the former check counts until the new one has contradicted it."""
@@ -112,9 +114,17 @@ class NodeCheck:
             self.left_behind = LeftBehind()
         if not wanted.check or not self._wanted.check:
             self.error, self.failing_since = "", 0
+            self.owes_success = False
             self._conclude(Verdict() if wanted.check else Verdict(None))
         self._wanted = wanted
         self._task = self._tasks.begin(self._repeat(wanted)) if wanted.check else None
+
+    def run_again(self) -> None:
+        """Begin a run now, since the host may have changed. The verdict stands until it is contradicted."""
+        if self._task is not None:
+            self._task.cancel()
+            self.owes_success = True
+            self._task = self._tasks.begin(self._repeat(self._wanted))
 
     async def _repeat(self, wanted: Wanted) -> None:
         check = Check("node_check", wanted.check, self.left_behind, anyhow=True)
@@ -124,6 +134,8 @@ class NodeCheck:
             begun = time.monotonic()
             result = await check.run(wanted.timeout_s)
             first_failure = None if result.outcome is Outcome.YES else first_failure or begun
+            if result.outcome is Outcome.YES:
+                self.owes_success = False
             passed_at = passed_at if first_failure else now_us()
             self.failing_since = passed_at if first_failure else 0
             self.failing_s = time.monotonic() - first_failure if first_failure else 0.0

@@ -30,7 +30,7 @@ def test_a_finding_must_recur_and_a_check_that_fails_or_hangs_is_a_warning():
         result = results.pop(0) if results else await asyncio.Event().wait()
         if isinstance(result, OSError):
             raise result
-        return result
+        return [Lack(text) for text in result]
 
     async def live():
         readiness = Readiness(lambda code, text: told.append(f"{code} {text.partition(';')[0]}".strip()))
@@ -123,4 +123,4 @@ def test_a_check_without_a_result_hides_no_lack_and_never_counts_as_passed(monke
         with pytest.raises(CoroctlError, match="not checked"):
             runner.run(watch.unmet(None))
         findings.append(Lack("no such user"))
-        assert runner.run(watch.unmet(None)) == ["no such user"]
+        assert runner.run(watch.unmet(None)) == [Lack("no such user")]

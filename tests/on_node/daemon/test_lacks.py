@@ -114,7 +114,7 @@ def test_every_caller_names_the_same_lack(keys, words, command, tmp_path, capsys
     assert against(needs(), needs(**keys)) == [lack.text]
     assert in_plan(keys) == [f"n7: {lack.text}"] * is_certain
     has_alarm = lack.has_alarm or lack.key in ("standby_service", "node_check", "fence_conf")
-    assert asyncio.run(watch.unmet(needs(**keys))) == [lack.text] * (not has_alarm)
+    assert asyncio.run(watch.unmet(needs(**keys))) == [lack] * (not has_alarm)
     assert (lack.text in "".join(map(str, service_units.findings(conf(**keys), "conf")))) is (lack.key in UNITS)
     if keys.keys() <= OPTIONS.keys():
         (tmp_path / "bare").write_bytes(BARE)
@@ -136,7 +136,7 @@ def test_a_guess_about_a_path_is_reported_and_stops_nothing(command):
     (lack,) = lacks(needs(**keys))
     assert command("--try-config", **keys) == (0, f"corolistener: warning: {lack.text}\n")
     assert against(needs(), needs(**keys)) == []
-    assert asyncio.run(watch.unmet(needs(**keys))) == [lack.text]
+    assert asyncio.run(watch.unmet(needs(**keys))) == [lack]
 
 
 def test_a_service_that_runs_and_is_enabled_is_only_in_the_way_of_another(command):
