@@ -9,6 +9,8 @@ from __future__ import annotations
 from itertools import takewhile
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from coroctl.analysis.takeover import MAY_NOT_SERVE, may_fence, obstacles
+from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.forecast import SENTENCES, Note, sentence
 from coroctl.model import NodeStatus, ReplicaHealth, Stale, rank
 
@@ -19,14 +21,6 @@ if TYPE_CHECKING:
     from coroctl.model import Manager, Mastership, Node, NodeId, Snapshot
 
 _FOLLOWS: Final = (ReplicaHealth.FOLLOWING, ReplicaHealth.PRIMARY)
-CANNOT_SERVE: Final = frozenset(
-    {"NOT_READY", "UNCHECKED", "BAD_UNIT", "STILL_MOUNTED", "REPLICA_ENVIRONMENT", "DRILL_FAILED"}
-    | {"WOULD_NOT_START", "UNINSPECTED", "LOCKED_OUT", "WOULD_LOCK_OUT", "VOTE_DISK"}
-)
-"""The warnings of a node that may be elected, and would probably not serve."""
-DOUBTS: Final = frozenset({"DIFFERS", "NO_TCP"})
-"""A preflight warns of these, although they do not count against the margin."""
-_NOT_READY: Final = CANNOT_SERVE | {"NO_HYPERVISOR", "FENCE_AGENT", "CUT_OFF", "WAS_UNREACHABLE"}
 
 
 class Serving(NamedTuple):
@@ -109,21 +103,8 @@ def fails_over(snapshot: Snapshot) -> bool:
     return all(why.code in ("commits-wait", "vms-wait-for-confirmation", "vms-stranded") for why in reasons)
 
 
-def is_ready(snapshot: Snapshot, node: Node) -> bool:
-    """Return False if the node lacks something that it would need in the master's place, or could not check that."""
-    lacks_for_vm = snapshot.vm_summary is not None and node.nodeid in snapshot.vm_summary.lacking
-    fences = snapshot.master is None or may_fence(snapshot, node, snapshot.master)
-    return fences and not lacks_for_vm and _NOT_READY.isdisjoint(warnings_of(snapshot, node))
-
-
 def has_doubts(snapshot: Snapshot, node: Node) -> bool:
-    return not DOUBTS.isdisjoint(warnings_of(snapshot, node))
-
-
-def warnings_of(snapshot: Snapshot, node: Node) -> dict[str, tuple[NodeId, ...]]:
-    """Return the codes of what a node reports, each with the nodes that it names."""
-    own = snapshot.mastership.warnings if snapshot.mastership and node.nodeid == snapshot.local else ()
-    return {one.code: one.nodes for one in (*own, *node.alarms)}
+    return bool(obstacles(snapshot, node, {Takeover.DOUBTFUL}))
 
 
 def serving_now(snapshot: Snapshot) -> Serving | None:
@@ -251,7 +232,7 @@ def _of_successor(snapshot: Snapshot, serving: Serving) -> Iterator[tuple[NodeId
     """
     is_synchronous = snapshot.mastership is not None and bool(snapshot.mastership.replica_sync)
     for node in _successors(snapshot, serving)[: None if is_synchronous else 1]:
-        if not would_serve(snapshot, node):
+        if obstacles(snapshot, node, MAY_NOT_SERVE):
             yield serving.master, Note("not-ready", {"node": node.nodeid})
 
 
@@ -262,7 +243,7 @@ def _successors(snapshot: Snapshot, serving: Serving) -> list[Node]:
 
 
 def would_serve(snapshot: Snapshot, node: Node) -> bool:
-    return CANNOT_SERVE.isdisjoint(warnings_of(snapshot, node))
+    return not obstacles(snapshot, node, MAY_NOT_SERVE)
 
 
 def _lease_votes(serving: Serving) -> tuple[dict[NodeId, int], int]:
@@ -275,14 +256,24 @@ def _of_copies(snapshot: Snapshot, mastership: Mastership, serving: Serving) -> 
     sync, there = mastership.replica_sync, copies(snapshot, serving)
     if serving.mark is not Stale.OFF or (sync and len(there) - 1 < _replicas(snapshot) - sync):
         yield serving.master, Note("not-enough-copies")
-    if (
-        sync == 0
-        and _successors(snapshot, serving)
-        and (barred := there.difference(serving.eligible, {serving.master}))
-    ):
+    barred = _barred_copies(snapshot, serving)
+    # The next master waits for a barred copy that is ahead of its own, unless N - k others have answered (R3).
+    is_needed = sync == 0 or (sync and len(there - barred) - 1 < _replicas(snapshot) - sync)
+    if barred and is_needed and _successors(snapshot, serving):
         yield serving.master, Note("barred-copy", {"nodes": sorted(barred)})
     if sync and serving.mark is not Stale.ON and len(there) <= copies_for_commits(mastership):
         yield from ((node, Note("commits-wait", {"sync": sync})) for node in there)
+
+
+def _barred_copies(snapshot: Snapshot, serving: Serving) -> frozenset[NodeId]:
+    """Return the standbys that take the master's commits and may not be master, unless that ends within seconds."""
+    barred = copies(snapshot, serving) - serving.eligible - {serving.master}
+    return barred - {node.nodeid for node in snapshot.nodes if node.nodeid in barred and _only_waits(snapshot, node)}
+
+
+def _only_waits(snapshot: Snapshot, node: Node) -> bool:
+    is_passing = any(obstacle.code == node.barred for obstacle in obstacles(snapshot, node, {Takeover.PENDING}))
+    return is_passing and not obstacles(snapshot, node, MAY_NOT_SERVE)
 
 
 def _replicas(snapshot: Snapshot) -> int:
@@ -327,12 +318,6 @@ def _of_fencing(snapshot: Snapshot, mastership: Mastership, serving: Serving) ->
             yield node.nodeid, Note("vms-wait-for-confirmation")
 
 
-def may_fence(snapshot: Snapshot, caller: Node | None, target: NodeId) -> bool:
-    """Return False if the node that would call the agent warns of its fence_conf, or of the target's device."""
-    found = warnings_of(snapshot, caller) if caller else {}
-    return "FENCE_AGENT" not in found and target not in found.get("CANNOT_FENCE", ())
-
-
 def _spares(snapshot: Snapshot, serving: Serving) -> Iterator[int]:
     """Yield how many failures each need of corolistener allows."""
     assert snapshot.mastership is not None
@@ -341,8 +326,11 @@ def _spares(snapshot: Snapshot, serving: Serving) -> Iterator[int]:
     votes, needed = _inventory_votes(snapshot, serving)
     if needed:
         yield spare(votes.values(), sum(votes.values()), needed)
-    yield len(list(takewhile(lambda node: would_serve(snapshot, node), _successors(snapshot, serving))))
+    successors = _successors(snapshot, serving)
+    yield len(list(takewhile(lambda node: not obstacles(snapshot, node, MAY_NOT_SERVE), successors)))
     if snapshot.vm_summary is not None and snapshot.vm_summary.can_lose is not None:
         yield snapshot.vm_summary.can_lose
     if sync := snapshot.mastership.replica_sync:
-        yield len(copies(snapshot, serving)) - max(_replicas(snapshot) - sync, copies_for_commits(snapshot.mastership))
+        there = copies(snapshot, serving)
+        yield len(there) - copies_for_commits(snapshot.mastership)
+        yield len(there - _barred_copies(snapshot, serving)) - (_replicas(snapshot) - sync)

@@ -28,6 +28,7 @@ FAULTS: Final = frozenset(Takeover) - {Takeover.EXCLUDED, Takeover.DOUBTFUL, Tak
 """A node without these is as ready as it is meant to be."""
 
 _INTENDED: Final = frozenset({"no-replication", "not-selected"})
+_PASSING: Final = PASSING_REASONS | {"check-pending"}
 _FAILED: Final = frozenset({"promotion-failed", "has-failed", "was-unreachable"})
 
 
@@ -44,15 +45,17 @@ def obstacles(snapshot: Snapshot, node: Node, kinds: Collection[Takeover] = tupl
     found = [*_of_presence(node), *_of_election(snapshot, node)]
     if not node.witness:
         details = {code: _detail(trouble) for code, trouble in alarms_of(snapshot, node).items()}
-        found += of_report(details, node.self_check)
+        found += of_report(details, node.barred, node.self_check)
         found += _of_self_check(node)
         found += of_copy(node.replica)
         found += _of_recovery(snapshot, node)
     return sorted((obstacle for obstacle in found if obstacle.kind in kinds), key=lambda obstacle: obstacle.kind)
 
 
-def of_report(details: Mapping[str, str], self_check: SelfCheck | None = None) -> list[Obstacle]:
-    """Return the part of `obstacles` that follows from a node's alarms, by code. The daemon has no snapshot."""
+def of_report(
+    details: Mapping[str, str], barred: str | None = None, self_check: SelfCheck | None = None
+) -> list[Obstacle]:
+    """Return the part of `obstacles` that follows from a node's alarms and failures. The daemon has no snapshot."""
     found = []
     for code, detail in details.items():
         row = reported_row(code)
@@ -61,6 +64,8 @@ def of_report(details: Mapping[str, str], self_check: SelfCheck | None = None) -
             kind = Takeover.GUESSED
         if kind is not Takeover.UNAFFECTED:
             found.append(Obstacle(kind, code, reported(code, detail)))
+    if barred in _FAILED:
+        found.append(Obstacle(Takeover.HAS_FAILED, barred, reasons.sentence(barred)))
     return sorted(found, key=lambda obstacle: obstacle.kind)
 
 
@@ -74,10 +79,15 @@ def of_copy(replica: Replica | None) -> Iterator[Obstacle]:
         yield Obstacle(Takeover.BEHIND, "not-following", "its replica does not follow the master")
     elif replica.state is ReplicaHealth.UNKNOWN or replica.lag_bytes is None:
         yield Obstacle(Takeover.BEHIND, "lag-unknown", "the lag of its replica is unknown")
-    elif replica.lag_bytes > TOLERATED_LAG_BYTES:
+    elif lags(replica.lag_bytes):
         yield Obstacle(Takeover.BEHIND, "lags", f"its replica is more than {size(TOLERATED_LAG_BYTES)} behind")
     if replica.stale is not Stale.OFF:
         yield Obstacle(Takeover.BEHIND, "stale-copy", "its copy may lack acknowledged commits")
+
+
+def lags(lag_bytes: int | None) -> bool:
+    """Return whether a copy is known to be too far behind to count."""
+    return lag_bytes is not None and lag_bytes > TOLERATED_LAG_BYTES
 
 
 def alarms_of(snapshot: Snapshot, node: Node) -> dict[str, Trouble]:
@@ -125,10 +135,8 @@ def _exclusion(node: Node) -> str:
 def _of_election(snapshot: Snapshot, node: Node) -> Iterator[Obstacle]:
     if code := _exclusion(node):
         yield Obstacle(Takeover.EXCLUDED, code, "a witness only votes" if node.witness else reasons.sentence(code))
-    elif node.barred in _FAILED:
-        yield Obstacle(Takeover.HAS_FAILED, node.barred, reasons.sentence(node.barred))
-    elif node.eligible is False and node.role is not None:
-        kind = Takeover.PENDING if node.barred in (*PASSING_REASONS, "check-pending") else Takeover.BARRED
+    elif node.eligible is False and node.role is not None and node.barred not in _FAILED:
+        kind = Takeover.PENDING if node.barred in _PASSING else Takeover.BARRED
         code = node.barred or "not-eligible"
         yield Obstacle(kind, code, reasons.why_not_master(snapshot, node) or reasons.sentence(code))
 

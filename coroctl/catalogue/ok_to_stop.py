@@ -84,12 +84,16 @@ _FIRST_STEPS: Final = {
         "wait until `coroctl status` shows that the cluster has settled, and ask again",
         (
             "change-in-progress recovery-in-progress transition vms-moving no-master-now views-differ "
-            "may-have-failed other-shutdown"
+            "may-have-failed other-shutdown still-checking"
         ),
     ),
     "do-end-maintenance": (
         "resume the other node, or finish its maintenance; see `coroctl status`",
         "other-maintenance",
+    ),
+    "do-test-standby": (
+        "repair the standby (see `coroctl check`), and test it with `coroctl drill`",
+        "successor-failed",
     ),
     "do-list-vms": ("check `virsh list` on {nodes:nodes}", "vms-unaccounted"),
     "do-check-replicas": (

@@ -39,6 +39,8 @@ _UNKNOWNS: Final = {
     "minority-view": "most nodes are unreachable; ask on one of them",
     "failover-in-progress": "no node is master at the moment; see `coroctl status`, and ask again",
     "selection-unknown": "node_check decides which node becomes master, and has not selected one yet",
+    "successor-failed": "{node:node} would be the next master, but failed when it was last tried",
+    "still-checking": "{node:node} would be the next master, and its readiness check has no result yet",
     "position-missing": "{nodes:nodes} {nodes:verb has/have} not reported a position of the data",
     "change-refused": "the simulated cluster has refused the change: {why}",
     "link-unknown": "{node:node} does not report which link shares a device with the virtual IP",

@@ -63,7 +63,7 @@ def facts(snapshot: Snapshot) -> object:
         device and device._replace(last_poll=None),
         told and (told.master, told.lease and told.lease.term, told.settings, told.replica_sync, told.change),
         told and told.single_copy_after_s,
-        told and [one.code for one in told.warnings],
+        told and [trouble.code for trouble in (*told.alarms, *told.warnings)],
         vms and vms._replace(recovery=(), notices=(), troubles=()),
         [(view.node, view.availability, [_of_node(node) for node in view.nodes]) for view in snapshot.views],
     )
@@ -75,6 +75,7 @@ def _of_node(node: Node) -> object:
         (node.current, node.eligible, node.can_vote, node.fenced_at, node.cause and node.cause.code),
         [(link.number, link.connected) for link in node.links],
         node.own_links,
+        node.self_check,
         (node.suspended, node.storage_fenced, node.barred, node.watchdog_ms, node.free_mib is None, node.attachments),
         [one.code for one in node.alarms],
         node.replica and (node.replica.state, node.replica.data_term, node.replica.awaited),

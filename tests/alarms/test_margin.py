@@ -6,7 +6,8 @@ from coroctl.analysis.alarms import State, alarms, judge
 from coroctl.analysis.forecast.simulation.engine import forecast
 from coroctl.analysis.forecast.values import Outcome, Question
 from coroctl.analysis.forecast.votes import votes_after
-from coroctl.analysis.margin import fails_over, is_ready, margin
+from coroctl.analysis.margin import fails_over, margin
+from coroctl.analysis.takeover import obstacles
 from coroctl.decision.vms.types import NOTHING
 from coroctl.model import (
     Cause,
@@ -150,7 +151,7 @@ def test_without_a_master_no_node_is_to_spare():
 def test_a_standby_that_is_not_ready_warns_and_does_not_count(code, nodeid, fatal):
     snapshot = changed(nodeid, with_settings(), alarms=(Trouble("", "no user", code=code),))
     assert tuple(margin(snapshot).fatal) == fatal
-    assert [node.nodeid for node in snapshot.nodes if not is_ready(snapshot, node)] == [nodeid]
+    assert [node.nodeid for node in snapshot.nodes if obstacles(snapshot, node)] == [nodeid]
     (alarm,) = alarms(snapshot, NOW)
     assert (alarm.node, judge(snapshot, [alarm]).state) == (nodeid, State.AT_RISK)
     assert (forecast(snapshot, None, Question(lost=(ONE,))).outcome is Outcome.RECOVERS) == (not fatal)

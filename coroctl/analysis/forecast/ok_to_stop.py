@@ -9,6 +9,7 @@ from __future__ import annotations
 from enum import Enum
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from coroctl.analysis import takeover
 from coroctl.analysis.forecast.values import Outcome, Question
 from coroctl.analysis.forecast.votes import count, no_quorum, votes_after
 from coroctl.analysis.margin import copies_for_commits
@@ -26,8 +27,6 @@ if TYPE_CHECKING:
     from coroctl.analysis.forecast.values import Forecast, Move
     from coroctl.model import Manager, Mastership, Node, NodeId, Snapshot, View
 
-LAG_BYTES: Final = 16 << 20
-"""A replica that is further behind than one WAL segment of PostgreSQL does not count as a copy."""
 _LEAVING: Final = ("shutdown", "restart")
 _UNDER_WAY: Final = ("starting", "stopping", "moving")
 _COSTS_QUORUM: Final = ("qnetd-stops", "ffsplit-minority", "no-device-vote", "tie-lost")
@@ -64,6 +63,7 @@ def answer(snapshot: Snapshot, forecast: Forecast) -> Answer:
         obstacles += _corolistener_obstacles(snapshot, snapshot.mastership, asked)
     obstacles += [note for note in assumptions if note.code == "vms-moving"]
     obstacles += [note for note in effects if note.code == "ceph-objects"]
+    obstacles += [note for note in forecast.unknowns if note.code == "successor-failed"]
     if not obstacles and forecast.outcome in (Outcome.DEGRADED, Outcome.DOWN):
         obstacles.append(Note("something-stops"))
     unknowns = [*counted.unknowns, *forecast.unknowns, *_blind_spots(snapshot, asked)]
@@ -202,7 +202,7 @@ def _corolistener_obstacles(snapshot: Snapshot, mastership: Mastership, asked: Q
     if mastership.replica_sync is None or not any(node.replica for node in snapshot.nodes if node.nodeid in asked.gone):
         return
     copies = {node.nodeid: node.replica for node in left if node.replica is not None and node.role is not None}
-    behind = {node: one.lag_bytes for node, one in copies.items() if one.lag_bytes and one.lag_bytes > LAG_BYTES}
+    behind = {node: copy.lag_bytes or 0 for node, copy in copies.items() if takeover.lags(copy.lag_bytes)}
     sound = [node for node, one in copies.items() if one.state in (ReplicaHealth.PRIMARY, ReplicaHealth.FOLLOWING)]
     if len({*sound} - {*behind}) < (needed := copies_for_commits(mastership)):
         yield Note("too-few-copies", {"left": len({*sound} - {*behind}), "needed": needed})
@@ -233,7 +233,8 @@ def _is_silent(view: View) -> bool:
 
 def _interruptions(snapshot: Snapshot, forecast: Forecast) -> Iterator[Note]:
     service = forecast.service
-    if service is not None and service.after not in (None, service.before):
+    has_failed = any(note.code == "successor-failed" for note in forecast.unknowns)
+    if service is not None and service.after not in (None, service.before) and not has_failed:
         yield Note("master-changes", {"node": service.after, "downtime": service.unserved_s})
     groups: dict[tuple[str, NodeId, float | None], list[str]] = {}
     for move in forecast.moves:

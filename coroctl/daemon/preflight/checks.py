@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
-from coroctl.analysis.margin import CANNOT_SERVE, DOUBTS
+from coroctl.analysis.takeover import MAY_NOT_SERVE
 from coroctl.catalogue import reasons
-from coroctl.catalogue.alarms import reported
+from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.row import word_for
 from coroctl.changes import ChangeKind, Check, Verdict
 from coroctl.control.preflight import PORT
@@ -317,10 +317,10 @@ def _service(subject: Subject) -> Iterator[Check]:
     if not subject.takes or _is_witness(subject):
         return
     fit = subject.looked_up.fit
-    warned = subject.warnings(subject.node)
-    lacks = [reported(code, warned[code]) for codes in (CANNOT_SERVE, DOUBTS) for code in warned if code in codes]
+    lacks = subject.obstacles(subject.node, {*MAY_NOT_SERVE, Takeover.DOUBTFUL})
     if lacks and not fit.service:
-        yield Check("manager", Verdict.WARN, f"{name}: {lacks[0]}")
+        # No more than a warning, since giving a node the role is how its repair is tested.
+        yield Check("manager", Verdict.WARN, f"{name}: {lacks[0].text}")
     elif not service:
         return
     elif fit.why:
@@ -360,13 +360,20 @@ def _systemd(subject: Subject) -> Iterator[Check]:
 
 
 def _successor(subject: Subject) -> Iterator[Check]:
+    heir = subject.forecast.gains
+    is_side_effect = subject.forecast.loses is not None and heir != subject.node
+    if heir is not None and is_side_effect and subject.obstacles(heir, {Takeover.HAS_FAILED}):
+        drill = f"coroctl drill {word_for(subject.label(heir))}"
+        text = f"the role would go to {subject.label(heir)}, which failed when it was last tried (first: {drill})"
+        yield Check("successor", Verdict.FAIL, text)
+        return
     whole = subject.plan.verb in (ChangeKind.RESTORE, ChangeKind.APPLY)
     if not whole and (not subject.leaves or _is_witness(subject)):
         return
     name, here = subject.name, {subject.ctx.instance.node, *subject.ctx.heard}
     if subject.forecast.eligible:
         others = subject.forecast.eligible - {master_of(subject.ctx)}
-        unready = {node for node in others if not CANNOT_SERVE.isdisjoint(subject.warnings(node))}
+        unready = {node for node in others if subject.obstacles(node, MAY_NOT_SERVE)}
         names = ", ".join(map(subject.label, sorted(subject.forecast.eligible - unready))) or "none"
         text = f"can be master {'with' if whole else 'without'} {name}: {names}"
         if unready:

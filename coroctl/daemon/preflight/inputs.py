@@ -4,12 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.analysis import takeover
 from coroctl.changes import ChangeKind, Check
+from coroctl.daemon.preflight.observed import reason_of
 from coroctl.daemon.status.facts import NO_SYSTEMD, DaemonFacts
 from coroctl.decision.vms.inventory import EMPTY, Inventory
 from coroctl.model import NodeId, label
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from coroctl.catalogue.alarms.row import Takeover
     from coroctl.changes import Seen
     from coroctl.conf.diff import Change
     from coroctl.decision.lease_types import Identity, Reason
@@ -194,8 +199,15 @@ class Subject(NamedTuple):
     def warnings(self, node: NodeId) -> dict[str, str]:
         """Return the details of what a node reports, by code."""
         if node == self.ctx.instance.node:
-            return {one.code: one.about for one in self.facts.mastership.warnings}
+            of_core = {alarm.name: detail for alarm, (_, detail) in self.facts.past.alarms.items()}
+            return of_core | {warning.code: warning.about for warning in self.facts.mastership.warnings}
         return {alarm.code: alarm.detail for alarm in self.facts.report(node).alarms}
+
+    def obstacles(self, node: NodeId, kinds: Collection[Takeover]) -> list[takeover.Obstacle]:
+        """Return what of these kinds a node reports, the gravest first."""
+        reason = reason_of(self.ctx, node)
+        found = takeover.of_report(self.warnings(node), reason.value if reason else None)
+        return [obstacle for obstacle in found if obstacle.kind in kinds]
 
     @property
     def leaves(self) -> bool:

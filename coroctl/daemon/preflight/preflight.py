@@ -9,6 +9,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from coroctl.analysis.takeover import MAY_NOT_SERVE
 from coroctl.catalogue import reasons
 from coroctl.changes import OF_SETTINGS, ChangeKind, Effect, Seen
 from coroctl.control.preflight import PreflightResult
@@ -218,6 +219,8 @@ def _address(subject: Subject) -> str:
         moves = f"{what} leaves {subject.label(loses)}, and {subject.label(gains)} takes {others}"
     if subject.without_systemd is not None:
         return f"{moves} when systemd answers on {subject.label(subject.without_systemd)}"
+    if subject.obstacles(gains, MAY_NOT_SERVE):
+        return f"{moves} {_when(subject)}, but the service may fail there"
     return f"{moves} {_when(subject)}{_downtime(subject)}"
 
 

@@ -63,7 +63,8 @@ def _carry_out(plan: Plan, hosts: Sequence[Facts], progress: Progress, *, is_res
             raise CoroctlError(f"the ports are open, but the plan no longer fits: {plain('; '.join(problems))}")
 
     steps = [Task(step.title, look_at_hosts) if step.phase is Phase.PORTS else step for step in plan.steps]
-    steps.append(Task("wait until the cluster is ready", partial(proof.wait_until_ready, first)))
+    awaited = partial(proof.awaited, forced=plan.forced)
+    steps.append(Task("wait until the cluster is ready", partial(proof.wait_until_ready, first, awaited)))
     if proof.can_drill(cluster):
         steps.append(Task("test a failover with a drill", partial(proof.drill, first, cluster)))
     if plan.format == 1:  # The trial needs the packages of the first step.

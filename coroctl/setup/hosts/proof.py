@@ -6,18 +6,19 @@ import time
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms import alarms
-from coroctl.catalogue.alarms.row import Impact
+from coroctl.analysis.takeover import alarms_of, obstacles
+from coroctl.catalogue.alarms.row import Impact, Takeover
 from coroctl.control.change import EXIT_UNKNOWN
 from coroctl.control.drill.plan import FAILED_AS_MASTER, excuse
 from coroctl.control.drill.values import Result, Trial
 from coroctl.errors import CoroctlError
-from coroctl.model import NodeStatus, ReplicaHealth, label
+from coroctl.model import label
 from coroctl.sources.snapshot_json import from_output
 from coroctl.typed_json import JsonError, parse, read
 from coroctl.words import plain
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable, Collection, Iterator
 
     from coroctl.conf.cluster import Cluster
     from coroctl.model import Node, Snapshot
@@ -44,7 +45,13 @@ def serves(snapshot: Snapshot | None) -> bool:
     return not any(alarm.impact is Impact.OUTAGE for alarm in alarms(snapshot, time.time()))
 
 
-def awaited(snapshot: Snapshot | None) -> Iterator[str]:
+def awaited_kinds(*, forced: bool) -> set[Takeover]:
+    """Return the obstacles that a set-up waits for. A guessed path is none, and an earlier failure needs a drill."""
+    kinds = {Takeover.ABSENT, Takeover.BARRED, Takeover.BEHIND, Takeover.PENDING}
+    return kinds if forced else {*kinds, Takeover.WOULD_FAIL}  # --force has accepted what the host's checks find.
+
+
+def awaited(snapshot: Snapshot | None, *, forced: bool = False) -> Iterator[str]:
     """Yield what keeps the cluster from being ready."""
     if snapshot is None:
         yield "corolistener does not answer"
@@ -52,30 +59,30 @@ def awaited(snapshot: Snapshot | None) -> Iterator[str]:
     if snapshot.master is None:
         yield "no node is master"
     for node in snapshot.nodes:
-        yield from awaited_of(snapshot, node)
+        yield from awaited_of(snapshot, node, awaited_kinds(forced=forced))
     yield from closed_ports(snapshot)
 
 
 def closed_ports(snapshot: Snapshot) -> Iterator[str]:
-    own = snapshot.mastership.warnings if snapshot.mastership else ()
     for node in snapshot.nodes:
-        for trouble in own if node.nodeid == snapshot.local else node.alarms:
-            if trouble.code == "NO_TCP":
-                yield f"{label(node)} cannot connect to TCP {trouble.about}"
+        if trouble := alarms_of(snapshot, node).get("NO_TCP"):
+            yield f"{label(node)} cannot connect to TCP {trouble.about or trouble.what}"
 
 
-def awaited_of(snapshot: Snapshot, node: Node) -> Iterator[str]:
-    if node.status is not NodeStatus.JOINED or not node.can_vote:
+def awaited_of(snapshot: Snapshot, node: Node, kinds: Collection[Takeover]) -> Iterator[str]:
+    """Yield the gravest of the node's obstacles that a set-up waits for."""
+    found = obstacles(snapshot, node, kinds)
+    if any(obstacle.kind is Takeover.ABSENT for obstacle in found):
         yield f"{node.name} has not joined"
-    elif node.replica and node.replica.state is ReplicaHealth.NO_COPY:
+    elif any(obstacle.code == "no-copy" for obstacle in found):
         yield f"{node.name} {_COPYING}"
-    elif node.replica and node.replica.state not in (ReplicaHealth.PRIMARY, ReplicaHealth.FOLLOWING):
-        yield f"the database on {node.name} does not follow the master"
+    elif found:
+        yield f"{node.name}: {found[0].text}"
     elif (trial := excuse(snapshot, node)) and trial.result is Result.NOT_TESTED:
         yield f"{node.name}: {trial.why}"
 
 
-def wait_until_ready(login: Login, lacking: Callable[[Snapshot | None], Iterator[str]] = awaited) -> None:
+def wait_until_ready(login: Login, lacking: Callable[[Snapshot | None], Iterator[str]]) -> None:
     """Raises CoroctlError after READY_S, not counting the time in which all that is missing comes by itself."""
     begun = since = told = time.monotonic()
     while reasons := list(lacking(snapshot := snapshot_of(login))):

@@ -7,16 +7,16 @@ from functools import partial
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING
 
-from coroctl.analysis.margin import would_serve
+from coroctl.analysis.takeover import obstacles
+from coroctl.catalogue.alarms.row import Takeover
 from coroctl.conf.files import DEFAULT_FILE
-from coroctl.control.maintenance.steps import why_not_back, why_not_ready
 from coroctl.daemon.config_files.edits import edited
 from coroctl.daemon.node_config import parsed
 from coroctl.daemon.paths import Paths
 from coroctl.daemon.preflight.setting_checks import HOSTS
 from coroctl.decision.operator_requests import AS_WITNESS, Edit
 from coroctl.errors import CoroctlError, HostError
-from coroctl.model import NodeStatus, Stale, label
+from coroctl.model import NodeStatus, label
 from coroctl.setup import service_units
 from coroctl.setup.answers import Refused, agreed, insist
 from coroctl.setup.hosts import packages, ports, proof
@@ -147,7 +147,8 @@ def _draft(conf: bytes, node: OperationRequest) -> bytes:
 
 
 def _try_ports(session: Session, host: Facts, node: OperationRequest) -> None:
-    online = {seen.nodeid for seen in session.snapshot.nodes if not why_not_back(seen)} - {node.node}
+    present = (seen for seen in session.snapshot.nodes if not obstacles(session.snapshot, seen, {Takeover.ABSENT}))
+    online = {seen.nodeid for seen in present} - {node.node}
     peers = [ports.Peer(node.name, node.addresses, host.login)]
     with ExitStack() as stack:
         for row in (row for row in session.cluster.nodes if row.nodeid in online):
@@ -178,13 +179,10 @@ def why_needed(cluster: Cluster, nodeid: NodeId, snapshot: Snapshot | None) -> I
         yield "corolistener does not answer"
         return
     node = snapshot.node(nodeid)
-    if (
-        node
-        and node.status is NodeStatus.JOINED
-        and not can_stop_first(snapshot.nodes, cluster, node._replace(replica=None))
-    ):
+    if node and node.status is NodeStatus.JOINED and not can_stop_first(snapshot, cluster, node._replace(replica=None)):
         yield f"the cluster needs the vote of {label(node)}, which must restart"
-        yield from filter(None, map(why_not_back, snapshot.nodes))
+        for other in snapshot.nodes:
+            yield from (f"{label(other)}: {absence.text}" for absence in obstacles(snapshot, other, {Takeover.ABSENT}))
 
 
 def _standing(source: Facts, node: OperationRequest) -> str:
@@ -243,18 +241,13 @@ def _comparison(source: Facts, host: Facts, given: steps.Equipment) -> list[Task
 
 
 def _wait(session: Session, node: OperationRequest) -> None:
-    proof.wait_until_ready(session.source.login, partial(_awaited, node.node))
+    kinds = proof.awaited_kinds(forced=HOSTS in session.args.force) | {Takeover.HAS_FAILED}  # No drill follows.
+    proof.wait_until_ready(session.source.login, partial(_awaited, node.node, kinds))
 
 
-def _awaited(nodeid: NodeId, snapshot: Snapshot | None) -> Iterator[str]:
+def _awaited(nodeid: NodeId, kinds: set[Takeover], snapshot: Snapshot | None) -> Iterator[str]:
     node = snapshot.node(nodeid) if snapshot else None
     if snapshot is None or node is None:
         yield "corolistener does not report the new node"
-    elif reasons := list(proof.awaited_of(snapshot, node)):
-        yield from reasons
-    elif why := why_not_back(node) or ("" if node.suspended else why_not_ready(node)):
-        yield why
-    elif node.replica and node.replica.stale is not Stale.OFF:
-        yield f"the copy on {node.name} has not caught up"
-    elif not would_serve(snapshot, node):
-        yield f"{node.name} would not serve: {'; '.join(alarm.text for alarm in node.alarms)}"
+    else:
+        yield from proof.awaited_of(snapshot, node, kinds)

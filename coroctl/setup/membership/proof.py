@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from coroctl.analysis.takeover import obstacles
+from coroctl.catalogue.alarms.row import Takeover
 from coroctl.changes import ChangeKind
 from coroctl.control.change import ChangeClient
-from coroctl.control.maintenance.steps import why_not_back
 from coroctl.control.operations import OperationRequest
 from coroctl.decision.config.requests import READ_ONLY
 from coroctl.errors import CoroctlError
+from coroctl.model import label
 from coroctl.sources.corolistener.client import Client
 from coroctl.sources.corolistener.snapshot import snapshot_of
 
@@ -35,8 +37,10 @@ def _store_change(client: Client) -> None:
     change = OperationRequest(ChangeKind.PRIORITY, own.nodeid, 1 if own.prio is None else own.prio)
     preflight = ChangeClient(client).preflight(change)
     force = sorted({check.name for check in preflight.checks if not check.safety})
-    if why := "; ".join(check.reason for check in preflight.failing(force)) or why_not_back(own):
+    if why := "; ".join(check.reason for check in preflight.failing(force)):
         raise CoroctlError(why)
+    if absences := obstacles(snapshot, own, {Takeover.ABSENT}):
+        raise CoroctlError(f"{label(own)}: {absences[0].text}")
     arguments = {**change.arguments(), "force": force}
     outcome = client.change(change.action.verb, own.nodeid, preflight.seen, arguments, user="coroctl node add")
     if outcome.verdict != "ok" and outcome.why != READ_ONLY:  # A witness may join the nodes of Proxmox VE.

@@ -6,12 +6,13 @@ from contextlib import ExitStack
 from functools import partial
 from typing import TYPE_CHECKING
 
+from coroctl.analysis.takeover import obstacles
+from coroctl.catalogue.alarms.row import Takeover
 from coroctl.changes import ChangeKind
 from coroctl.conf.cluster import unit_names
-from coroctl.control.maintenance.steps import why_not_back, why_not_ready
 from coroctl.control.operations import OperationRequest, find_node
 from coroctl.errors import CoroctlError, HostError
-from coroctl.model import NodeStatus, Role, Stale, label
+from coroctl.model import NodeStatus, Role, label
 from coroctl.setup.answers import Refused
 from coroctl.setup.hosts import proof
 from coroctl.setup.hosts.attempts import resumable
@@ -24,7 +25,7 @@ from coroctl.shell_commands import word
 from coroctl.words import listed, plain
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator
 
     from coroctl.conf.cluster import Cluster
     from coroctl.model import Node, Snapshot
@@ -65,7 +66,7 @@ def _retire(session: Session, removal: OperationRequest, node: Node, host: Facts
     stopping = Step(f"stop the daemons on {host.name}", tuple(Run((node.address,), one) for one in commands))
     what = f"stop and disable corolistener and corosync{f', and stop {listed(standby)}' if standby else ''}"
     work: list[Step | Task]
-    if can_stop_first(session.snapshot.nodes, session.cluster, node):
+    if can_stop_first(session.snapshot, session.cluster, node):
         # `copies` fails as long as the node runs. The second preflight applies it.
         early = removal._replace(force=removal.force | {"copies"}) if node.replica else removal
         session.confirm(early, [f"First, on {host.name}: {what}. The checks are then repeated."])
@@ -80,11 +81,12 @@ def _retire(session: Session, removal: OperationRequest, node: Node, host: Facts
     print(f"{host.name} is removed and stopped. It keeps its packages, its data and the cluster's keys.")
 
 
-def can_stop_first(nodes: Sequence[Node], cluster: Cluster, node: Node) -> bool:
+def can_stop_first(snapshot: Snapshot, cluster: Cluster, node: Node) -> bool:
     """Return True if the master, a majority of the present list and all other copies of the data stay at work."""
-    others = [one for one in nodes if one.nodeid != node.nodeid]
-    voters = {one.nodeid for one in others if not why_not_back(one)}
-    lags = any(one.replica and (one.replica.stale is not Stale.OFF or why_not_ready(one)) for one in others)
+    others = [other for other in snapshot.nodes if other.nodeid != node.nodeid]
+    voters = {other.nodeid for other in others if not obstacles(snapshot, other, {Takeover.ABSENT})}
+    out_of_work = {Takeover.ABSENT, Takeover.BARRED, Takeover.BEHIND}
+    lags = any(other.replica and obstacles(snapshot, other, out_of_work) for other in others)
     has_majority = sum(one.votes for one in cluster.nodes if one.nodeid in voters) >= cluster.majority
     return node.role is not Role.MASTER and has_majority and not (node.replica and lags)
 

@@ -6,8 +6,8 @@ from itertools import dropwhile
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.alarms.cluster import described
-from coroctl.analysis.margin import is_ready
 from coroctl.analysis.standing import last_served, shown_role
+from coroctl.analysis.takeover import FAULTS, obstacles
 from coroctl.analysis.workloads import labels, name_of
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.model import Availability, ReplicaHealth, Role, label
@@ -123,7 +123,7 @@ def _votes(snapshot: Snapshot, node: Node) -> Note:
     priority = "none" if node.prio is None else str(node.prio)
     is_standby = node.eligible and node.role is not Role.MASTER
     may = {None: "", True: "can take over: ", False: "cannot take over: "}[node.eligible]
-    may = "would try to take over: " if is_standby and not is_ready(snapshot, node) else may
+    may = "would try to take over: " if is_standby and obstacles(snapshot, node, FAULTS) else may
     may = "the last resort: " if node.is_last_resort else may
     return line("election", f"{may}priority {priority}, votes {votes}, node ID {node.nodeid}")
 

@@ -7,8 +7,10 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms import Severity
 from coroctl.analysis.alarms.cluster import current_version
-from coroctl.analysis.margin import fails_over, is_ready, warnings_of
+from coroctl.analysis.margin import fails_over
 from coroctl.analysis.standing import Standing, shown_role, shown_state, standing
+from coroctl.analysis.takeover import obstacles
+from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
 from coroctl.model import Availability, NodeStatus, ReplicaHealth, Role, label
@@ -34,6 +36,17 @@ MANY: Final = 16
 FEW: Final = 5
 """Beside resources, more nodes than these may not fit, so those with problems come first."""
 
+_OBSTACLE_BY_KIND = {
+    Takeover.HAS_FAILED: "failed as master",
+    Takeover.BEHIND: "not caught up",
+    Takeover.PENDING: "checking readiness",
+    Takeover.DOUBTFUL: "may not be ready",
+}
+_OBSTACLE_BY_CODE = {
+    "DRILL_FAILED": "failed its drill",
+    **dict.fromkeys(("DIFFERS", "SETTINGS_DIFFER"), "differs from master"),
+    **dict.fromkeys(("lag-unknown", "REPLICA_POSITION"), "lag unknown"),
+}
 _SIGNS: Final = {
     Standing.FENCED: ("○", Tone.BAD),
     Standing.OFFLINE: ("○", Tone.BAD),
@@ -213,16 +226,13 @@ def _details(node: Node, view: View, can_fail_over: bool) -> str:
 
 
 def readiness(standby: Node, snapshot: Snapshot, can_fail_over: bool) -> str:
-    if "LONE_COMMITS" in warnings_of(snapshot, standby):
+    found = obstacles(snapshot, standby)
+    if any(obstacle.code == "LONE_COMMITS" for obstacle in found):
         return "data has diverged"
     if snapshot.mastership is not None and snapshot.mastership.switchover_waits_for == standby.nodeid:
         return "master once caught up"
-    if not is_ready(snapshot, standby):
-        return "not ready"
-    if standby.replica is not None and standby.replica.lag_bytes != 0:
-        return "lag unknown" if standby.replica.state is ReplicaHealth.UNKNOWN else "not caught up"
-    if "DIFFERS" in warnings_of(snapshot, standby):
-        return "differs from master"
+    if found:
+        return _OBSTACLE_BY_CODE.get(found[0].code) or _OBSTACLE_BY_KIND.get(found[0].kind, "not ready")
     return "ready to take over" if can_fail_over else "can be promoted"
 
 

@@ -25,6 +25,7 @@ from coroctl.setup.hosts.survey import Facts, survey
 from coroctl.setup.keepalived.translation import wrappers
 from coroctl.setup.membership import adding, checks, instructions, removing, steps
 from coroctl.setup.steps import printed
+from tests.alarms.build import WELL
 from tests.cli.hosts.test_refusals import DATABASE, Scripted
 
 NEW = OperationRequest(ChangeKind.NODE_ADD, 4, 1, name="node4", addresses=("10.0.0.4",))
@@ -158,7 +159,7 @@ def test_the_steps_are_printed_without_systemd_and_move_no_state_of_an_unknown_n
     assert ("disable --now a.service" in text, "mktemp" in text) == (True, False)
 
 
-@pytest.mark.parametrize(("third", "reasons"), [(NodeStatus.JOINED, []), (NodeStatus.LEFT, ["node3 is offline"])])
+@pytest.mark.parametrize(("third", "reasons"), [(NodeStatus.JOINED, []), (NodeStatus.LEFT, ["node3: offline"])])
 def test_a_new_node_is_not_restarted_while_its_vote_is_needed(third: NodeStatus, reasons: list[str]) -> None:
     nodes = tuple(Node(n, f"node{n}", "", third if n == 3 else NodeStatus.JOINED, Role.SLAVE) for n in (1, 2, 3, 4))
     snapshot = Snapshot(Source.DAEMON, Availability.ANSWERED, "web", nodes, quorate=True)
@@ -212,7 +213,7 @@ def test_a_node_is_stopped_first_only_if_the_service_goes_on(leaver: int, second
     copy = Replica(ReplicaHealth.FOLLOWING, lag_bytes=0)
     one, two, three = (Node(n, f"node{n}", "", NodeStatus.JOINED, Role.SLAVE, replica=copy) for n in (1, 2, 3))
     nodes = (one._replace(role=Role.MASTER), two._replace(**second), three)
-    assert removing.can_stop_first(nodes, cluster(), nodes[leaver - 1]) is expected
+    assert removing.can_stop_first(WELL._replace(nodes=nodes), cluster(), nodes[leaver - 1]) is expected
 
 
 def test_the_nodes_parser_reads_an_addition_as_it_was_meant() -> None:

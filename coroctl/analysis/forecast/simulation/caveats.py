@@ -5,7 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.forecast.simulation import reported
-from coroctl.analysis.margin import may_fence, would_serve
+from coroctl.analysis.margin import margin
+from coroctl.analysis.takeover import MAY_NOT_SERVE, may_fence, obstacles
+from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.forecast import Note
 from coroctl.decision.lease_types import PASSING, Reason
 from coroctl.decision.vms.actions import LogEvent as VmEvent
@@ -54,11 +56,26 @@ def unknowns(world: World, found: Forecast, vms: VmList | None) -> Iterator[Note
     if unplaced and service.after != service.before:
         yield Note("position-missing", {"nodes": unplaced})
     master = snapshot.node(service.after)
-    if master and service.after != service.before and not would_serve(snapshot, master):
-        yield Note("not-ready", {"node": master.nodeid})
+    if master and service.after != service.before:
+        yield from _about_successor(snapshot, master)
+        if service.before in question.lost:  # A master that stops in order sends its last commits to every copy.
+            reasons = margin(snapshot).fatal.get(service.before, ())
+            barred = (why for why in reasons if why.code == "barred-copy")
+            yield from (why for why in barred if not question.gone.issuperset(why.fields["nodes"]))
     gone = [one.nodeid for one in snapshot.nodes if one.nodeid not in world.votes.members] or world.online
     if world.vm_logs(VmEvent.FENCED) and master and not all(may_fence(snapshot, master, node) for node in gone):
         yield Note("fence-agent-unusable", {"node": master.nodeid})
+
+
+def _about_successor(snapshot: Snapshot, successor: Node) -> Iterator[Note]:
+    """In the simulation, the service starts on every node."""
+    found = obstacles(snapshot, successor)
+    if any(obstacle.kind is Takeover.HAS_FAILED for obstacle in found):
+        yield Note("successor-failed", {"node": successor.nodeid})
+    elif any(obstacle.kind in MAY_NOT_SERVE for obstacle in found):
+        yield Note("not-ready", {"node": successor.nodeid})
+    elif any(obstacle.code == "checking" for obstacle in found):
+        yield Note("still-checking", {"node": successor.nodeid})
 
 
 def _lacks_position(node: Node) -> bool:

@@ -10,7 +10,7 @@ from coroctl.analysis.forecast.votes import no_quorum
 from coroctl.catalogue.forecast import Note
 from coroctl.decision.actions import LogEvent
 from coroctl.decision.lease import former_holders
-from coroctl.decision.lease_types import Eligibility, Reason, eligibility_of
+from coroctl.decision.lease_types import LAST_RESORTS, Eligibility, Reason, eligibility_of
 from coroctl.decision.replicas import in_force
 from coroctl.decision.settings import Fencing
 from coroctl.decision.vms.actions import LogEvent as VmEvent
@@ -162,10 +162,13 @@ def effects(world: World, question: Question, served: Service) -> Iterator[Note]
 
 def _serving(world: World, served: Service) -> margin.Serving:
     assert served.after is not None
-    state = _states(world)[served.after]
+    states = _states(world)
+    state = states[served.after]
     mark = replication.others if (replication := in_force.replication(state)) else Stale.OFF
     voters = frozenset(_voters(world))
-    return margin.Serving(served.after, state.files.voters.weights, voters, frozenset(served.eligible), mark)
+    # As in `margin.serving_now`, a last resort is no spare, whatever its priority.
+    spares = (node for node in served.eligible if states[node].environment.reason not in LAST_RESORTS)
+    return margin.Serving(served.after, state.files.voters.weights, voters, frozenset({served.after, *spares}), mark)
 
 
 def next_failure(world: World, question: Question, served: Service) -> NextFailure | None:
