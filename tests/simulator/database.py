@@ -14,7 +14,6 @@ from coroctl.decision.replicas import in_force
 from coroctl.decision.replicas.types import Commits, ConfirmedMaster, DataPosition
 from coroctl.model import Stale
 from coroctl.sim.clock import MS, SECOND
-from tests.simulator.network import VERSION
 
 if TYPE_CHECKING:
     from coroctl.model import NodeId
@@ -178,7 +177,7 @@ class Database:
         """Return whether a holder learns of a doubt, all files name the same copies, and none was destroyed."""
         cluster = self.cluster
         return (
-            all(one.protocol == VERSION for one in cluster.sim_nodes.values())
+            all(sim_node.protocol >= 6 for sim_node in cluster.sim_nodes.values())
             and all(file.settings.replicas == cluster.template.replicas for file in cluster.files.values())
             and not any(copy.was_destroyed for copy in self.copies.values())
         )

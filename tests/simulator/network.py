@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from coroctl.model import NodeId
     from coroctl.sim.clock import Timeline
 
-VERSION = 6
+VERSION = 7
 """The daemon's newest protocol version. Its own constant cannot be imported without cryptography."""
 
 

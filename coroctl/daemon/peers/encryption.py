@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 
-VERSION = 6
+VERSION = 7
 """The newest protocol version that this daemon understands."""
 OLDEST = 4
 """The oldest protocol version whose heartbeats this daemon reads and writes."""

@@ -1,7 +1,7 @@
-"""Translate what protocol versions 4 and 5 have no field for. No other module reads data out of a peer's text.
+"""Translate what earlier protocol versions cannot express. No other module reads data out of a peer's text.
 
-Lists of nodes and addresses are the text of their alarm, cut to fit, and the fenced nodes are one more alarm. The wait
-for a booting node is recognised by its text.
+In version 5, lists of nodes and addresses are the text of their alarm, cut to fit, and the fenced nodes are one more
+alarm. The wait for a booting node is recognised by its text.
 
 `Report.redefined` and notices have no field. They use positions of epoch 0, which no operation has.
 """
@@ -15,6 +15,7 @@ from coroctl.catalogue.alarms import named_nodes, reported
 from coroctl.conf.virtual_ips import usable
 from coroctl.daemon.peers.codec import Codec, Record, Several, Text, WireError
 from coroctl.daemon.status.node_report import ALARMS_MAX, DETAIL_MAX, FORMER_ADDRESSES, NodeReport, SharedAlarm, fitted
+from coroctl.decision.lease_types import Reason
 from coroctl.decision.vms.types import BOOTING, NOTHING, Notice, Position, Report, Seen, VmStatus
 from coroctl.model import NodeId
 
@@ -35,6 +36,41 @@ WARNINGS_SINCE_6 = frozenset({
     "LOW_SPACE", "NEEDS_RESTART", "NO_ROOM_FOR_COPY", "WOULD_LOCK_OUT",
 })  # fmt: skip
 """These are left out, since earlier releases take an unknown code as critical."""
+WARNINGS_SINCE_7 = frozenset({"HAS_FAILED"})
+"""These are left out for versions 5 and 6, for the same reason."""
+
+REASONS_SINCE = {
+    Reason.UNREACHABLE: (6, Reason.CUT_OFF),
+    Reason.WAS_UNREACHABLE: (6, Reason.CUT_OFF),
+    Reason.HAS_FAILED: (7, Reason.WAS_UNREACHABLE),
+}
+"""The version that added a reason, and its substitute before that. A peer drops a heartbeat with an unknown reason.
+
+The substitute must have the same eligibility, or the nodes would disagree on the best candidate.
+"""
+
+
+def reason_for(version: int, reason: Reason | None) -> Reason | None:
+    """Return the reason to send to a peer with that protocol version."""
+    if reason is None or reason not in REASONS_SINCE:
+        return reason
+    since, substitute = REASONS_SINCE[reason]
+    return reason if version >= since else reason_for(version, substitute)
+
+
+class WithoutWarnings:
+    """Codec for NodeReport that leaves out the warnings with these codes."""
+
+    def __init__(self, codes: frozenset[str], codec: Codec[NodeReport]) -> None:
+        self._codes = codes
+        self._codec = codec
+
+    def write(self, value: NodeReport) -> bytes:
+        known = tuple(alarm for alarm in value.alarms if alarm.code not in self._codes)
+        return self._codec.write(value._replace(alarms=known))
+
+    def read(self, data: bytes, at: int) -> tuple[NodeReport, int]:
+        return self._codec.read(data, at)
 
 
 class NodeReportFormat:
@@ -43,7 +79,7 @@ class NodeReportFormat:
     _rows: Several[tuple[str, str]] = Several(Record(tuple, code=Text(DETAIL_MAX), detail=Text(DETAIL_MAX)), ALARMS_MAX)
 
     def write(self, value: NodeReport) -> bytes:
-        rows = [(alarm.code, _alarm_text(alarm)) for alarm in value.alarms if alarm.code not in WARNINGS_SINCE_6]
+        rows = [(alarm.code, _alarm_text(alarm)) for alarm in value.alarms]
         if value.fenced:
             rows.append((FENCED, ", ".join(f"node {node} fenced at {at}" for node, at in value.fenced[:FENCED_MAX])))
         return self._rows.write(tuple(rows[:ALARMS_MAX]))

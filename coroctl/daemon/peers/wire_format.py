@@ -28,7 +28,14 @@ from coroctl.daemon.peers.codec import (
     optional,
 )
 from coroctl.daemon.peers.encryption import OLDEST, VERSION
-from coroctl.daemon.peers.former_formats import NodeReportFormat, VmStatusFormat
+from coroctl.daemon.peers.former_formats import (
+    WARNINGS_SINCE_6,
+    WARNINGS_SINCE_7,
+    NodeReportFormat,
+    VmStatusFormat,
+    WithoutWarnings,
+    reason_for,
+)
 from coroctl.daemon.status.node_report import ALARMS_MAX, DETAIL_MAX, IPS_MAX, NO_REPORT, NodeReport, SharedAlarm
 from coroctl.daemon.status.replica_report import ReplicaReport
 from coroctl.daemon.status.service_record import LastAnswer, Served, ServiceReport
@@ -276,10 +283,9 @@ def _advertised(version: int) -> Record[AdvertisedState]:
 
 def _known_to(version: int, value: AdvertisedState) -> AdvertisedState:
     """Return a state without what that protocol version cannot express, so that it has only one encoding there."""
+    value = value._replace(reason=reason_for(version, value.reason))
     if version < 6:
         value = value._replace(replica=value.replica._replace(in_doubt=False), probes=ProbeStatus())
-        if value.reason in (Reason.UNREACHABLE, Reason.WAS_UNREACHABLE):
-            value = value._replace(reason=Reason.CUT_OFF)
     if version < 5:
         if value.reason is Reason.CUT_OFF:  # It ends within a round of pings; until then, the rank must agree.
             value = value._replace(reason=Reason.NO_SYSTEMD)
@@ -330,8 +336,10 @@ WORK = Record(
 FLAPS: Several[tuple[NodeId, int]] = Several(Numbers(tuple, node=NODE, times=BYTE), NODES_MAX)
 
 
-def node_report(version: int) -> Record[NodeReport]:
-    return Record(
+def node_report(version: int) -> Codec[NodeReport]:
+    if version < 6:
+        return WithoutWarnings(WARNINGS_SINCE_6 | WARNINGS_SINCE_7, NodeReportFormat())
+    record = Record(
         NodeReport,
         alarms=Several(SHARED_ALARM, ALARMS_MAX),
         fenced=Several(Numbers(tuple, node=NODE, wall_s=VALUE), NODES_MAX),
@@ -341,6 +349,7 @@ def node_report(version: int) -> Record[NodeReport]:
         sources=Several(Text(ID_MAX), NODES_MAX),
         self_check=optional(Choice(*SelfCheck)) if version >= 7 else Absent(None),
     )
+    return record if version >= 7 else WithoutWarnings(WARNINGS_SINCE_7, record)
 
 
 class ForPeople(NamedTuple):
@@ -385,7 +394,7 @@ def _for_people(version: int) -> Recurring[ForPeople]:
     return Recurring(
         Record(
             ForPeople,
-            report=node_report(version) if version >= 6 else NodeReportFormat(),
+            report=node_report(version),
             hears=NODES,
             replica=optional(REPLICA_REPORT),
             shared_disk=optional(FLAG) if version >= 5 else Absent(None),

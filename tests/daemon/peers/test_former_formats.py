@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from coroctl.daemon.peers.codec import decode
+from coroctl.daemon.peers.former_formats import WARNINGS_SINCE_7
 from coroctl.daemon.peers.wire_format import FOR_PEOPLE, VERSIONS, ForPeople, vm_status_format
 from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
 from coroctl.decision.vms.types import BOOTING, Notice, Position, Report, Seen, VmStatus, Wait, WaitsFor, shortened
@@ -71,6 +72,14 @@ def test_an_alarm_that_earlier_releases_do_not_know_is_a_sentence():
 def test_a_warning_that_earlier_releases_would_call_critical_is_left_out(code):
     new, known = SharedAlarm(code, "why"), SharedAlarm("NOT_READY", "why")
     found = [arrived(NodeReport((new, known)), version).alarms for version in (4, 5, 6)]
+    assert found == [(known,), (known,), (new, known)]
+
+
+@pytest.mark.parametrize("code", sorted(WARNINGS_SINCE_7))
+def test_a_warning_of_protocol_7_reaches_no_earlier_release(code):
+    new = SharedAlarm(code, "why")
+    known = SharedAlarm("NOT_READY", "why")
+    found = [arrived(NodeReport((new, known)), version).alarms for version in (5, 6, 7)]
     assert found == [(known,), (known,), (new, known)]
 
 

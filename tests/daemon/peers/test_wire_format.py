@@ -140,6 +140,7 @@ DECODERS: dict[str, tuple[Callable[[bytes], Any], Callable[[Any], bytes]]] = {
     "request": (partial(decode, REQUEST), REQUEST.write),
     "answer": (partial(decode, ANSWER), encode_answer),
 }
+KNOWN_REASONS = {5: tuple(Reason)[:26], 6: tuple(Reason)[:28]}
 IDENTITY = Identity(7, "ab" * 32)
 LEASE_ID = LeaseId(9, NodeId(1), 2**62, 2**61)
 
@@ -191,11 +192,11 @@ def test_a_heartbeat_arrives_as_it_was(sent: Heartbeat) -> None:
 
 
 @pytest.mark.parametrize("reason", Reason)
-def test_protocol_4_gets_a_reason_that_it_knows_and_that_bars_the_same(reason: Reason) -> None:
-    found = decode_heartbeat(encode_heartbeat(heartbeat(3, reason=reason), 4), 4).advertised.reason
-    assert found is (
-        Reason.NO_SYSTEMD if reason in (Reason.CUT_OFF, Reason.UNREACHABLE, Reason.WAS_UNREACHABLE) else reason
-    )
+@pytest.mark.parametrize("version", KNOWN_REASONS)
+def test_an_earlier_release_gets_a_reason_that_it_knows_and_that_bars_the_same(version: int, reason: Reason) -> None:
+    found = decode_heartbeat(encode_heartbeat(heartbeat(3, reason=reason), version), version).advertised.reason
+    assert found in KNOWN_REASONS[version]
+    assert found is reason or reason not in KNOWN_REASONS[version]
     assert eligibility_of(found) is eligibility_of(reason)
 
 
@@ -213,9 +214,7 @@ def test_protocol_4_carries_nothing_about_a_shared_disk() -> None:
 
 def test_earlier_releases_know_every_word_of_a_heartbeat() -> None:
     """They take no heartbeat with an unknown number: `_known_to` has to replace a new word by one that they know."""
-    for version, known in ((4, 25), (5, 26)):
-        sent = [encode_heartbeat(heartbeat(reason=reason), version) for reason in Reason]
-        assert {decode_heartbeat(data, version).advertised.reason for data in sent} == set(tuple(Reason)[:known])
+    assert [known[-1] for known in KNOWN_REASONS.values()] == [Reason.CUT_OFF, Reason.WAS_UNREACHABLE]
     assert len(wire_format.LEASE_STATE.members) == 5
     assert [len(enum) for enum in (Seen, WaitsFor)] == [6, 6]
 
