@@ -160,7 +160,7 @@ class ServiceSet:
         """Return True if the service that a previous run of the daemon has started still runs, and take it over."""
         with suppress(ServiceError):
             units = await systemctl.show(unit_names(self.name))
-            if any(unit.running for unit in units) and not any(_is_down(Member(unit)) for unit in units):
+            if any(unit.running for unit in units) and not any(is_down(Member(unit)) for unit in units):
                 self._set_units(self._units or {unit.Id: False for unit in units})
                 self._permit()
                 return True
@@ -325,12 +325,12 @@ async def _with_states(members: Sequence[Member]) -> list[Member]:
 
 def failed(members: list[Member]) -> Member | None:
     """Return a member that should run and does not, or the last one if none of them runs; None if all is well."""
-    if down := next((member for member in members if _is_down(member)), None):
+    if down := next((member for member in members if is_down(member)), None):
         return down
     return members[-1] if members and all(member.unit.ended for member in members) else None
 
 
-def _is_down(member: Member) -> bool:
+def is_down(member: Member) -> bool:
     unit = member.unit
     if unit.ActiveState == "failed" or unit.SubState.startswith("auto-restart"):
         return unit.ActiveState == "failed" or unit.Result != "success"

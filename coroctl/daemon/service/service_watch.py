@@ -1,6 +1,6 @@
 """Checks whether the service answers on the virtual IPs, and watches it while this node is master.
 
-The kernel reports the end of a member's main process, and then systemd is asked. Decides nothing.
+It reports failures, and leaves the reaction to the core.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import socket
 import struct
 import time
 from contextlib import suppress
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from coroctl.conf.schema import Applies, keys_that
 from coroctl.daemon.clock import now_us
@@ -22,28 +22,27 @@ from coroctl.daemon.programs import hooks
 from coroctl.daemon.programs.left_behind import LeftBehind
 from coroctl.daemon.service import listeners
 from coroctl.daemon.service.checks import Check, Outcome
-from coroctl.daemon.service.service_set import ServiceSet, failed
+from coroctl.daemon.service.restarts import Phase
 from coroctl.daemon.service.systemctl import ServiceError, is_shutting_down
+from coroctl.daemon.service.unit_watch import UnitWatch, until_failed
 from coroctl.daemon.vip.closures import Closures
 from coroctl.decision.events import Event, ServiceLost
 from coroctl.errors import CoroctlError
-from coroctl.system_calls import pidfd_open
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
     from coroctl.daemon.node_config import MasterConfig
-    from coroctl.daemon.service.members import Member
+    from coroctl.daemon.service.service_set import ServiceSet
 
 CONNECT_AGAIN_S = 0.03
 ATTEMPT_S = 1.0
 EVERY_S = 5.0
-"""Seconds between two checks of a unit that names no main process."""
 PATIENCE_S = 10.0
 """Seconds for which a busy service may leave requests unanswered, without `service_check_fall`."""
 AGAIN_S = 0.5
-OTHER_UNITS_S = 15.0
-"""Seconds between two looks at members without a main process, such as mounts, beside one that has it."""
+BRIEF_S = 3.0
+"""Seconds for which a restart may interrupt the service without an alarm."""
 LISTENERS_S = 60.0
 _RESET_AT_CLOSE = struct.pack("ii", 1, 0)
 
@@ -144,13 +143,14 @@ class ServiceWatch:
     ) -> None:
         self._closures = closures
         self._service = service
+        self._members = UnitWatch(service)
         self._config = config
         self._post_event = post_event
         self._tasks: tuple[asyncio.Task[None], ...] = ()
         self.failing_since = 0
         """If the latest check has failed: when the last one passed, on the daemon's clock. Otherwise 0."""
-        self.ended_at = 0
-        """Since when a member does not run; 0 if all do."""
+        self.interruption = ""
+        """Which member's restart keeps the service from answering."""
         self.left_behind = LeftBehind()
         self.problem = ""
         """Why `service_check` could not be run the last time."""
@@ -166,32 +166,56 @@ class ServiceWatch:
         checks = {key: getattr(config.listener, key) for key in keys_that(Applies.WITH_SERVICE)}
         config = config._replace(listener=self._config.listener._replace(**checks))  # Other keys restart no check.
         if config != self._config:
-            self._config, watching = config, bool(self._tasks)
-            self.watch(on=False)
-            self.watch(on=watching)
+            self._config = config
+            if self._tasks:
+                self._end_tasks()
+                self.watch(on=True)
+
+    @property
+    def ended_at(self) -> int:
+        """Since when a member does not run; 0 if all do."""
+        return self._members.ended_at
+
+    @property
+    def is_restarting(self) -> bool:
+        """Whether a member does not run, or the service has not answered since somebody restarted one."""
+        return self.ended_at > 0 or self._members.restarts.awaited is not None
 
     def watch(self, *, on: bool) -> None:
         """Start or stop watching; repeated calls do no harm."""
         if on and not self._tasks:
-            watches = (self._units(), self._answers(), self._listeners(), self._addresses())
+            watches = (self._units(), self._checks(), self._listeners(), self._addresses())
             self._tasks = tuple(map(asyncio.create_task, watches))
-        elif not on:
-            self.failing_since = self.ended_at = 0
-            for task in self._tasks:
-                task.cancel()
-            self._tasks, self.problem, self.unguarded, self.unserved = (), "", "", ""
+        elif not on and self._tasks:
+            self._end_tasks()
+            self._members = UnitWatch(self._service)
+
+    def _end_tasks(self) -> None:
+        for task in self._tasks:
+            task.cancel()
+        self._tasks = ()
+        self.failing_since = 0
+        self.problem = self.unguarded = self.unserved = self.interruption = ""
 
     async def _report(self, why: str, *, hung: bool = False) -> None:
         """Ask systemd about a shutdown: it may stop the service before corolistener-leaving.service tells of one."""
         self._post_event(ServiceLost(why, shutdown=await is_shutting_down(), hung=hung))
 
-    def _looked(self, at: int, all_run: bool) -> None:
-        self.ended_at = 0 if all_run else self.ended_at or at
-
     async def _units(self) -> None:
+        members = self._members
         while True:
-            await self._report(await until_failed(self._service, looked=self._looked))
-            await asyncio.sleep(AGAIN_S)
+            why = await members.look()
+            awaited = members.restarts.awaited
+            if why:
+                await self._report(why)
+            elif members.stopped and await is_shutting_down():  # Nobody will start it again.
+                await self._report(f"{members.stopped} was stopped")
+            elif awaited is not None and awaited.name in members.missing and (why := self._overdue()):
+                await self._report(why, hung=awaited.phase is Phase.STOPPING)
+            await members.until_changed()
+
+    def _overdue(self) -> str:
+        return self._members.restarts.overdue(time.monotonic(), self._config.listener)
 
     async def _listeners(self) -> None:
         """Verify that the members serve the ports. A unit that one of them has started is killed with them."""
@@ -215,26 +239,67 @@ class ServiceWatch:
             self.unserved = f"{again[0]}: no port answers there, even to the master" if again else ""
             pause_s, before = EVERY_S if found else LISTENERS_S, set(found)
 
-    async def _answers(self) -> None:
+    async def _checks(self) -> None:
+        """Check the service by the usual rules, except during a restart."""
+        has_answered = False
+        while True:
+            async with asyncio.TaskGroup() as group:
+                answers = group.create_task(self._answers(has_answered=has_answered))
+                await self._members.restarting.wait()
+                answers.cancel()
+            await self._until_restarted()
+            has_answered = True
+
+    async def _until_restarted(self) -> None:
+        """Return when the restarted members run and the checks pass. Report a failed check only if the time is up."""
+        members = self._members
+        passed_at = self.failing_since or now_us()
+        while members.restarts.awaited is not None:
+            asked_at = time.monotonic()
+            why = await self._own_failure(ATTEMPT_S)
+            self.failing_since = passed_at if why else 0
+            if not why:
+                passed_at = now_us()
+                self.interruption = ""
+                members.answered(asked_at)
+            elif (awaited := members.restarts.awaited) is not None:
+                if time.monotonic() >= awaited.began + BRIEF_S:
+                    self.interruption = f"{awaited.name} {awaited.phase.value}"
+                if awaited.name not in members.missing and await self._is_still_overdue():
+                    await self._report(f"{self._overdue()}: {why}", hung=bool(self._config.listener.service_check_fall))
+            await asyncio.sleep(AGAIN_S)
+
+    async def _is_still_overdue(self) -> bool:
+        if self._overdue():
+            await self._members.refresh()
+        return bool(self._overdue())
+
+    async def _answers(self, *, has_answered: bool) -> None:
         """With `service_check_fall`, count failed checks. Without it, one check lasts until the patience is used up."""
         config, began = self._config, time.monotonic()
         fall, interval_s = config.listener.service_check_fall or 0, config.listener.service_check_interval_ms / 1000
-        ready_by, has_answered, failures = began + config.listener.service_start_s, False, 0
+        ready_by = began + config.listener.service_start_s
+        failures = 0
         while True:
             passed_at = self.failing_since or now_us()
             pause_s = interval_s if has_answered else min(interval_s, ATTEMPT_S)  # Until then, a hang is tolerated.
             await asyncio.sleep(began + pause_s - time.monotonic() if fall else interval_s)
             began = time.monotonic()
             patience_s = PATIENCE_S if has_answered else max(PATIENCE_S, config.listener.service_start_s)
+            # A stop is not noticed while the main process lives. So look for one if the check fails or takes long.
+            look = asyncio.get_running_loop().call_later(ATTEMPT_S, self._members.hurry)
             why = await self._own_failure(0 if fall else patience_s)
+            look.cancel()
             self.failing_since = passed_at if why else 0
             failures = failures + 1 if why else 0
             if not why:
                 has_answered = True
-            elif not fall:
-                await self._report(why)
-            elif failures >= fall and (has_answered or time.monotonic() >= ready_by):
-                await self._report(why, hung=True)
+            elif not fall or (failures >= fall and (has_answered or time.monotonic() >= ready_by)):
+                await self._members.refresh()
+                if not self._members.restarting.is_set():
+                    await self._report(why, hung=bool(fall))
+            else:
+                self._members.hurry()
 
     async def _own_failure(self, patience_s: float) -> str:
         """Return the check's error. A check that the dead-man switch has blocked gets the lost time again."""
@@ -277,53 +342,6 @@ async def check_started(service: ServiceSet, config: MasterConfig, closures: Cal
         ports.cancel()
         units.cancel()
         await asyncio.gather(ports, units, return_exceptions=True)
-
-
-class Units(Protocol):
-    async def states(self) -> list[Member]:
-        """Return the members that should run, with their present state. Raises ServiceError."""
-
-
-async def until_failed(service: Units, after_s: float = 0, looked: Callable[[int, bool], None] | None = None) -> str:
-    """Wait until a member that should run does not, and return which one, and how it has ended.
-
-    `looked` gets the time of each look, and whether all members ran.
-    """
-    await asyncio.sleep(after_s)
-    while True:
-        at = now_us()
-        try:
-            members = await service.states()
-        except ServiceError:  # systemd is busy, and the service may be well
-            await asyncio.sleep(EVERY_S)
-            continue
-        if looked is not None:
-            looked(at, not failed(members) and all(member.unit.running or member.unit.ended for member in members))
-        if down := failed(members):
-            return f"{down.name} has ended ({down.unit.outcome})"
-        if any(not member.unit.running and not member.unit.ended for member in members):
-            await asyncio.sleep(AGAIN_S)
-            continue
-        pids = [pid for member in members if (pid := int(member.unit.MainPID or 0))]
-        await _end_of_one(pids, EVERY_S if not pids else None if len(pids) == len(members) else OTHER_UNITS_S)
-
-
-async def _end_of_one(pids: list[int], timeout_s: float | None) -> None:
-    """Return when one of the processes has ended, or after `timeout_s`."""
-    loop, ended, handles = asyncio.get_running_loop(), asyncio.Event(), []
-    try:
-        for pid in pids:
-            handles.append(pidfd_open(pid))
-            loop.add_reader(handles[-1], ended.set)
-        await asyncio.wait_for(ended.wait(), timeout_s)
-    except TimeoutError:
-        return
-    except OSError:  # it has just ended, or no file descriptor is left
-        await asyncio.sleep(AGAIN_S)
-    finally:
-        for handle in handles:
-            loop.remove_reader(handle)
-            os.close(handle)
 
 
 async def lasting_failure(check: str, patience_s: float, timeout_s: float = 0, left: LeftBehind | None = None) -> str:

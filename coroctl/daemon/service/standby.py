@@ -15,10 +15,10 @@ from coroctl.daemon.service import drop_ins, systemctl
 from coroctl.daemon.service.members import Member, Members, resolve
 from coroctl.daemon.service.server_handover import ServerHandover
 from coroctl.daemon.service.service_set import failed
-from coroctl.daemon.service.service_watch import until_failed
 from coroctl.daemon.service.stopper import KILL_AGAIN_S, Stopper
 from coroctl.daemon.service.systemctl import ANSWER_S, ServiceError
 from coroctl.daemon.service.unit_checks import standby_refusal
+from coroctl.daemon.service.unit_watch import until_failed
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

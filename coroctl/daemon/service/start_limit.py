@@ -21,6 +21,12 @@ _PROGRESS = re.compile(r"\bcoroctl-progress=([0-9]+\.[0-9]+)")
 _SHORTEST_PAUSE_S = 0.25
 
 
+def progress_at(status_text: str) -> float:
+    """Return the time of the progress that a unit's status text reports, or 0."""
+    found = _PROGRESS.search(status_text)
+    return float(found[1]) if found else 0
+
+
 @asynccontextmanager
 async def start_limit(units: Callable[[], Sequence[str]], timeout_s: float) -> AsyncIterator[None]:
     """Raise TimeoutError after `timeout_s` without progress."""
@@ -38,6 +44,6 @@ async def _extend(limit: asyncio.Timeout, units: Callable[[], Sequence[str]], ti
         await asyncio.sleep(max((end - now()) / 2, _SHORTEST_PAUSE_S))
         with suppress(systemctl.ServiceError):
             for unit in await systemctl.properties(units(), ("Id", "StatusText")):
-                found = _PROGRESS.search(unit.get("StatusText", ""))
-                if found and (age_s := time.monotonic() - float(found[1])) >= 0 and not limit.expired():
+                progress = progress_at(unit.get("StatusText", ""))
+                if progress and (age_s := time.monotonic() - progress) >= 0 and not limit.expired():
                     limit.reschedule(end := max(end, now() - age_s + timeout_s))

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 ANSWER_S = 5.0
 """Seconds that systemd has to answer a question."""
 _RELOAD_S = 30.0
-_ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C", "SYSTEMD_COLORS": "0"}
+ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C", "SYSTEMD_COLORS": "0"}
 _COMMAND = re.compile(r"^Exec\w+=\{ .*? ; status=\S* \}$", re.MULTILINE | re.DOTALL)
 _EXEC = re.compile(r"path=(.*?) ; argv\[\]=(.*?) ; (\w+=.*?) ;(?:.* code=exited ; status=([1-9][0-9]*))?")
 _BY_SIGNAL = frozenset({"2", "3"})
@@ -50,6 +50,8 @@ class Unit(NamedTuple):
     Result: str = ""
     ConditionResult: str = ""
     InactiveExitTimestampMonotonic: str = ""
+    ActiveExitTimestampMonotonic: str = ""
+    InvocationID: str = ""
     UnitFileState: str = ""
     FragmentPath: str = ""
     DropInPaths: str = ""
@@ -67,6 +69,10 @@ class Unit(NamedTuple):
     Type: str = ""
     """Of a service, how it starts; of a mount, its file system."""
     MainPID: str = ""
+    RemainAfterExit: str = ""
+    NRestarts: str = ""
+    StatusText: str = ""
+    ExecMainExitTimestampMonotonic: str = ""
     ExecMainCode: str = ""
     ExecMainStatus: str = ""
     ExecConditionEx: str = ""
@@ -116,6 +122,11 @@ class Unit(NamedTuple):
     def ended(self) -> bool:
         """True if the unit does not run, and no job is about to change that."""
         return self.ActiveState in {"inactive", "failed"} and not self.Job
+
+    @property
+    def automatic_restarts(self) -> int:
+        """How often `Restart=` has started the unit since somebody last asked for a start."""
+        return int(self.NRestarts or 0)
 
     @property
     def needs(self) -> list[str]:
@@ -204,7 +215,7 @@ async def reload() -> None:
 async def run(*words: str, timeout_s: float | None) -> tuple[int, str]:
     """Run systemctl; return exit code and output. If it is cancelled or times out, no process is left behind."""
     try:
-        code, output, _ = await running.run(Program(("systemctl", *words), _ENVIRONMENT, merged=True), timeout_s)
+        code, output, _ = await running.run(Program(("systemctl", *words), ENVIRONMENT, merged=True), timeout_s)
     except TimeoutError:
         raise ServiceError(f"systemd is not responding: systemctl {words[0]}") from None
     except OSError as error:

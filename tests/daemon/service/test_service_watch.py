@@ -55,6 +55,10 @@ def address() -> Iterator[str]:
             thread.join()
 
 
+async def no_members() -> list:
+    return []
+
+
 async def test_a_page(address: str) -> None:
     assert await check_failure("") == ""
     assert await check_failure(f"{address}/well") == ""
@@ -93,7 +97,7 @@ async def test_failures_in_a_row_count(fall: int, start_s: int, statuses: list[i
             watch.watch(on=False)
             events.put_nowait(event)
 
-        watch = service_watch.ServiceWatch(SimpleNamespace(states=asyncio.Future), config, lost, Closures)
+        watch = service_watch.ServiceWatch(SimpleNamespace(states=no_members), config, lost, Closures)
         watch.watch(on=True)
         assert await events.get() == ServiceLost(f"{url}: HTTP Error 503: Status", hung=True)
 
@@ -123,7 +127,7 @@ async def test_a_failure_behind_a_closed_switch_counts_only_if_it_repeats() -> N
             service_check_interval_ms=1,
             service_check_fall=1,
         )
-        service = SimpleNamespace(states=asyncio.Future)
+        service = SimpleNamespace(states=no_members)
         watch = service_watch.ServiceWatch(service, config, lost, lambda: Closures(past=tuple(past)))
         watch.watch(on=True)
         assert await events.get() == ServiceLost(f"{url}: HTTP Error 503: Status", hung=True)
