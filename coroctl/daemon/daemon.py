@@ -140,7 +140,7 @@ class Daemon:
         config = master_config_in(ready.loaded.cluster, node)
         self.master = Master(config, post_event, paths.run_file, self.guard, note, vm_core_loop.carry_out, self._tasks)
         self.client_probe = ClientProbe(self._tasks, self._probed, post_event)
-        self._client_watch = ClientWatch(self._tasks, post_event, self._node_addresses, self._has_service_ended)
+        self._client_watch = ClientWatch(self._tasks, post_event, self._node_addresses, self._is_service_restarting)
         self.service_network = ServiceNetworkWatch(node, post_event, note, self.client_probe.hurry)
         self.node_check = NodeCheck(self._tasks, post_event, self._checked)
         self.replica = ReplicaWatch(node, paths.replication, self._tasks, post_event, note, self._replica_reports)
@@ -411,9 +411,9 @@ class Daemon:
         linked = (address for node in self.file.now.cluster.nodes for address in node.addresses)
         return {address.partition("/")[0] for address in (*attached, *linked)}
 
-    def _has_service_ended(self) -> bool:
+    def _is_service_restarting(self) -> bool:
         watch = self.master.resources.service_watch
-        return watch is not None and watch.ended_at > 0
+        return watch is not None and watch.is_restarting
 
     def _step_master(self, state: State) -> None:
         slack_us = state.claim.promise_us - state.claim.lease_us

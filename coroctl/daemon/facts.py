@@ -196,6 +196,7 @@ def _findings(daemon: Observed) -> Findings:
         units=resources.service.problems() if resources.service is not None else (),
         unguarded=watch.unguarded if watch is not None else "",
         service_check=watch.problem if watch is not None else "",
+        interruption=watch.interruption if watch is not None else "",
         unserved=watch.unserved if watch is not None else "",
         standby_service=master.standby.problem,
         node_check=daemon.node_check.error,

@@ -106,6 +106,7 @@ class LogEvent(Enum):
     NEWEST_DATA = "newest-data"
     DATA_ABANDONED = "data-abandoned"
     UNREACHABLE = "master-unreachable"
+    SERVICE_RESTARTED = "service-restarted"
     UNREACHABLE_OVER = "master-unreachable-over"
 
 

@@ -110,6 +110,8 @@ def absorb(ctx: StepContext, event: events.Event) -> None:  # noqa: C901  (one l
         case events.ClientsWatched(served, restarting):
             peers.find_heard(ctx)
             probes.looked(ctx, served=served, restarting=restarting)
+        case events.ServiceRestarted(units):
+            probes.restarted(ctx, units)
         case events.ReadinessChanged(ready):
             ctx.probes = ctx.probes._replace(ready=ready)
         case events.Guard(runs):

@@ -179,6 +179,12 @@ class ServiceLost(NamedTuple):
     """Whether it has failed `service_check_fall` checks in a row."""
 
 
+class ServiceRestarted(NamedTuple):
+    """Somebody else has restarted these units on the master, and the service answers again."""
+
+    units: str
+
+
 class Killed(NamedTuple):
     """A KILL_SERVICE has ended the service's processes. The units clean up, and the step ends after that."""
 
@@ -316,6 +322,7 @@ Event = (
     | Failed
     | Late
     | ServiceLost
+    | ServiceRestarted
     | Silenced
     | ClosingPorts
     | AddressGone

@@ -126,6 +126,12 @@ def looked(ctx: StepContext, *, served: bool, restarting: bool) -> None:
     ctx.reach = reach._replace(restarting=restarting, worked_at=ctx.now if served else reach.worked_at)
 
 
+def restarted(ctx: StepContext, units: str) -> None:
+    """Ask the hosts to probe at once, or one that has found a port closed would report that for another 30 s."""
+    log(ctx, LogEvent.SERVICE_RESTARTED, units)
+    ctx.reach = ctx.reach._replace(asked_at=ctx.now)
+
+
 def lacks_ping_target(ctx: StepContext) -> bool:
     """Return True if ping_target does not answer, unless that is because this master drops pings (S7)."""
     is_filtered = ctx.reach.drops_pings and abs(ctx.probes.target_lost_at - ctx.probes.silent_since) < TOGETHER_US

@@ -49,6 +49,9 @@ ROWS = (
     row("manager.gate-closed", OUTAGE, "the dead-man switch blocks the virtual IP, because nftables does not renew it",
         "find what keeps nftables busy, such as the loading of a large blocklist; see coroctl help limits",
         explains="manager.unreachable manager.unreachable/own manager.unreachable/some", takeover=UNAFFECTED),
+    row("manager.restarting", OUTAGE, "the service does not answer during a restart[: {detail}]",
+        "wait: corolistener steps in after service_stop_s or service_start_s; for longer work, use coroctl pause",
+        explains="manager.unreachable manager.unreachable/own manager.unreachable/some", takeover=UNAFFECTED),
     row("corolistener.older-state", CRITICAL,
         "other nodes know a newer incarnation of {viewer}: its state file is outdated, or its nodeid is in use twice",
         "after a reinstallation or a reused nodeid, this ends when all nodes are online and one is master;"

@@ -120,6 +120,7 @@ IN_HISTORY: Final = {
         Row("node-check-fails", WARNING, "node_check fails on {who}: {why}"),
         Row("drill-cleared", INFO, "the alarm about a failed drill has ended on {who}"),
         Row("node-check-passes", OK, "node_check no longer fails on {who}"),
+        Row("service-restarted", INFO, "the service answers on {who} after a requested restart of {detail}"),
         Row("service-back", OK, "the service is running again on {who}"),
         Row("changed", INFO, f"corosync.conf was changed to version {{version}}{_BY}"),
         Row("changed/priority", INFO, f"the priority of {{node:node}} was set to {{value}}{_BY}"),

@@ -99,10 +99,13 @@ class ClientWatch:
         tasks: Tasks,
         post_event: Callable[[ClientsWatched], None],
         nodes: Callable[[], Collection[str]],
-        has_ended: Callable[[], bool],
+        is_restarting: Callable[[], bool],
     ) -> None:
-        """`nodes` returns the addresses of all nodes, and `has_ended` whether a unit of the service does not run."""
-        self._tasks, self._post_event, self._nodes, self._has_ended = tasks, post_event, nodes, has_ended
+        """`nodes` returns the addresses of all nodes, and `is_restarting` what the service watch knows."""
+        self._tasks = tasks
+        self._post_event = post_event
+        self._nodes = nodes
+        self._is_restarting = is_restarting
         self._targets: tuple[Target, ...] = ()
         self._restart_s = 0.0
         self._task: asyncio.Task[None] | None = None
@@ -124,7 +127,7 @@ class ClientWatch:
                     await asyncio.sleep(LOOK_S)
                     is_closed = await _is_closed(targets)
                     open_at = open_at if is_closed else time.monotonic()
-                    restarting = (is_closed and time.monotonic() < open_at + self._restart_s) or self._has_ended()
+                    restarting = (is_closed and time.monotonic() < open_at + self._restart_s) or self._is_restarting()
                     own = {*self._nodes(), *(one.address for one in targets)}  # service_check comes from a virtual IP.
                     self._post_event(ClientsWatched(await _THREAD(traffic.is_served, own), restarting))
             except OSError:  # No descriptor is left.

@@ -77,11 +77,14 @@ class Restarts:
             restart = restart._replace(since=progress)
         self._members[unit.Id] = restart
 
-    def answered(self, asked_at: float, missing: set[str]) -> None:
-        """Take a check that has passed. It ends no restart of the `missing` members, and none that is newer than it."""
-        self._members = {
-            name: restart for name, restart in self._members.items() if name in missing or restart.since > asked_at
-        }
+    def answered(self, asked_at: float, missing: set[str]) -> list[str]:
+        """Take a check that has passed, and return the members whose restart it completes.
+
+        It says nothing about the `missing` members, or about what has happened since it began.
+        """
+        names = [name for name, restart in self._members.items() if name not in missing and restart.since <= asked_at]
+        over = [self._members.pop(name) for name in names]
+        return [restart.name for restart in over if restart.phase is Phase.STARTED]
 
     def overdue(self, now: float, limits: ListenerConf) -> str:
         """Return which limit is exceeded, or an empty text."""

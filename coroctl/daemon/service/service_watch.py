@@ -26,7 +26,7 @@ from coroctl.daemon.service.restarts import Phase
 from coroctl.daemon.service.systemctl import ServiceError, is_shutting_down
 from coroctl.daemon.service.unit_watch import UnitWatch, until_failed
 from coroctl.daemon.vip.closures import Closures
-from coroctl.decision.events import Event, ServiceLost
+from coroctl.decision.events import Event, ServiceLost, ServiceRestarted
 from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
@@ -261,7 +261,8 @@ class ServiceWatch:
             if not why:
                 passed_at = now_us()
                 self.interruption = ""
-                members.answered(asked_at)
+                if restarted := members.answered(asked_at):
+                    self._post_event(ServiceRestarted(", ".join(restarted)))
             elif (awaited := members.restarts.awaited) is not None:
                 if time.monotonic() >= awaited.began + BRIEF_S:
                     self.interruption = f"{awaited.name} {awaited.phase.value}"

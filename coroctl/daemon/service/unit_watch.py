@@ -80,11 +80,12 @@ class UnitWatch:
         await _until_changed(self._members, self._changed, soon=self.restarting.is_set() or bool(self.missing))
         self._changed.clear()
 
-    def answered(self, asked_at: float) -> None:
-        """Take note that the service's checks, begun at this time, have passed."""
-        self.restarts.answered(asked_at, self.missing)
+    def answered(self, asked_at: float) -> list[str]:
+        """Take note that checks begun at this time have passed. Return the members whose restart that completes."""
+        restarted = self.restarts.answered(asked_at, self.missing)
         if self.restarts.awaited is None:
             self.restarting.clear()
+        return restarted
 
     async def _update(self) -> None:
         async with self._looking:

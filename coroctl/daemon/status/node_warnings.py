@@ -41,6 +41,7 @@ class Findings(NamedTuple):
     units: Sequence[Problem] = ()
     unguarded: str = ""
     service_check: str = ""
+    interruption: str = ""
     unserved: str = ""
     standby_service: str = ""
     node_check: str = ""
@@ -102,6 +103,7 @@ def _about_service(findings: Findings, state: State | None) -> Iterator[tuple[st
         if fault is not Fault.NOTE and not (fault is Fault.BAD_UNIT and never_serves):
             yield fault.name, text
     yield from _with_detail(
+        ("RESTARTING", findings.interruption),
         (Fault.UNGUARDED.name, findings.unguarded),
         ("SERVICE_CHECK", findings.service_check),
         ("UNSERVED_ADDRESS", findings.unserved),

@@ -11,6 +11,7 @@ import pytest
 
 from coroctl.daemon.service import guard, service_watch
 from coroctl.daemon.vip.closures import Closures
+from coroctl.decision.events import ServiceLost
 from coroctl.model import VirtualIp
 from tests.daemon.master_configs import changed, master_config
 from tests.on_node.daemon.units import SLEEP, systemctl, until
@@ -53,14 +54,19 @@ def server(kind="simple", exit_code=0, more=""):
 
 @asynccontextmanager
 async def watched(units, files, listed=UNIT, **keys):
-    """Start the service. Yield its watch once that has seen it run, and the list of what it reports."""
+    """Start the service. Yield its watch once that has seen it run, and the list of the failures that it reports."""
     units.owner.lease_s = 600
     service = await units.service(listed, files)
     await service.start(0, 60)
     config = master_config((VirtualIp("127.0.0.1", 32, "lo"),), listed, ports=(PORT,), service_check_interval_ms=100)
     await service_watch.check_started(service, config)
     lost = []
-    watch = service_watch.ServiceWatch(service, changed(config, **keys), lost.append, Closures)
+
+    def post(event):
+        if isinstance(event, ServiceLost):
+            lost.append(event)
+
+    watch = service_watch.ServiceWatch(service, changed(config, **keys), post, Closures)
     watch.watch(on=True)
     try:
         await watch._members.refresh()
