@@ -47,7 +47,7 @@ def obstacles(snapshot: Snapshot, node: Node, kinds: Collection[Takeover] = tupl
         details = {code: _detail(trouble) for code, trouble in alarms_of(snapshot, node).items()}
         found += of_report(details, node.barred, node.self_check)
         found += _of_self_check(node)
-        found += of_copy(node.replica)
+        found += _of_copy(node.replica)
         found += _of_recovery(snapshot, node)
     return sorted((obstacle for obstacle in found if obstacle.kind in kinds), key=lambda obstacle: obstacle.kind)
 
@@ -67,22 +67,6 @@ def of_report(
     if barred in _FAILED:
         found.append(Obstacle(Takeover.HAS_FAILED, barred, reasons.sentence(barred)))
     return sorted(found, key=lambda obstacle: obstacle.kind)
-
-
-def of_copy(replica: Replica | None) -> Iterator[Obstacle]:
-    """Yield the part of `obstacles` that follows from a node's copy of the data."""
-    if replica is None or replica.state is ReplicaHealth.PRIMARY:
-        return
-    if replica.state is ReplicaHealth.NO_COPY:
-        yield Obstacle(Takeover.BEHIND, "no-copy", "has no usable copy of the data")
-    elif replica.state is ReplicaHealth.NOT_FOLLOWING:
-        yield Obstacle(Takeover.BEHIND, "not-following", "its replica does not follow the master")
-    elif replica.state is ReplicaHealth.UNKNOWN or replica.lag_bytes is None:
-        yield Obstacle(Takeover.BEHIND, "lag-unknown", "the lag of its replica is unknown")
-    elif lags(replica.lag_bytes):
-        yield Obstacle(Takeover.BEHIND, "lags", f"its replica is more than {size(TOLERATED_LAG_BYTES)} behind")
-    if replica.stale is not Stale.OFF:
-        yield Obstacle(Takeover.BEHIND, "stale-copy", "its copy may lack acknowledged commits")
 
 
 def lags(lag_bytes: int | None) -> bool:
@@ -144,6 +128,21 @@ def _of_election(snapshot: Snapshot, node: Node) -> Iterator[Obstacle]:
 def _of_self_check(node: Node) -> Iterator[Obstacle]:
     if node.self_check is SelfCheck.PENDING and node.role is not Role.MASTER and not _exclusion(node):
         yield Obstacle(Takeover.PENDING, "checking", "its readiness check has no result yet")
+
+
+def _of_copy(replica: Replica | None) -> Iterator[Obstacle]:
+    if replica is None or replica.state is ReplicaHealth.PRIMARY:
+        return
+    if replica.state is ReplicaHealth.NO_COPY:
+        yield Obstacle(Takeover.BEHIND, "no-copy", "has no usable copy of the data")
+    elif replica.state is ReplicaHealth.NOT_FOLLOWING:
+        yield Obstacle(Takeover.BEHIND, "not-following", "its replica does not follow the master")
+    elif replica.state is ReplicaHealth.UNKNOWN or replica.lag_bytes is None:
+        yield Obstacle(Takeover.BEHIND, "lag-unknown", "the lag of its replica is unknown")
+    elif lags(replica.lag_bytes):
+        yield Obstacle(Takeover.BEHIND, "lags", f"its replica is more than {size(TOLERATED_LAG_BYTES)} behind")
+    if replica.stale is not Stale.OFF:
+        yield Obstacle(Takeover.BEHIND, "stale-copy", "its copy may lack acknowledged commits")
 
 
 def _of_recovery(snapshot: Snapshot, node: Node) -> Iterator[Obstacle]:

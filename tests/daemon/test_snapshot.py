@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from coroctl.analysis.margin import may_fence
+from coroctl.analysis.takeover import may_fence
 from coroctl.catalogue import reasons
 from coroctl.daemon.facts import warning
 from coroctl.daemon.status.facts import DaemonFacts, Votes
@@ -21,7 +21,7 @@ from coroctl.decision.fast_path import was_taken
 from coroctl.decision.lease_types import AdvertisedState, Heartbeat, Identity, LeaseId, LeaseState, MessageId, Reason
 from coroctl.decision.settings import SECOND, Member
 from coroctl.demo.simulated import numbered
-from coroctl.model import LinkPeers, Mastership, NodeId, NodeStatus
+from coroctl.model import LinkPeers, Mastership, NodeId, NodeStatus, SelfCheck
 from coroctl.sim import clock as sim_clock
 from coroctl.sources.corolistener.snapshot import snapshot_of
 from tests.decision.build import ALL, INCARNATION, ME, SETTINGS, THREE, TWO, Node, advertised
@@ -406,10 +406,13 @@ def test_a_node_whose_heartbeats_the_core_does_not_get_is_shown_as_alive() -> No
 def test_what_a_peer_reports_reaches_the_model_while_it_is_heard() -> None:
     node, links = Watched(), (LinkPeers(0, (ME,), (THREE,)),)
     node.hear(TWO, advertised())
-    reports = {TWO: NodeReport((SharedAlarm("CANNOT_FENCE", nodes=(THREE,)),), links=links)}
+    reports = {
+        TWO: NodeReport((SharedAlarm("CANNOT_FENCE", nodes=(THREE,)),), links=links, self_check=SelfCheck.PENDING)
+    }
     answer = node.status(reports=reports)
     shown = snapshot_of(answer)
     assert shown.nodes[1].own_links == links
+    assert shown.nodes[1].self_check is SelfCheck.PENDING
     assert [may_fence(shown, shown.nodes[1], target) for target in (ME, THREE)] == [True, False]
     answer["nodes"][1]["alarms"] = [{"code": "CANNOT_FENCE", "alarm": "3", "detail": ""}]  # from an earlier release
     assert snapshot_of(answer).nodes[1].alarms[0].nodes == (THREE,)

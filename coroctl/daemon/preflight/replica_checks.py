@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.analysis import takeover
 from coroctl.catalogue.alarms import reported
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
 from coroctl.daemon.preflight.observed import master_of, surveyed_holder
 from coroctl.daemon.preflight.role_move import STAYS
-from coroctl.daemon.status.replica_report import awaited_by_holder, current_report, reading_of, replica_of
+from coroctl.daemon.status.replica_report import awaited_by_holder, current_report, reading_of
 from coroctl.decision.lease.peers import skips_comparison
 from coroctl.decision.replicas import in_force, marks
 from coroctl.model import ReplicaHealth, Stale, rank
@@ -44,9 +43,8 @@ def lag(subject: Subject) -> Iterator[Check]:
         verdict = Verdict.WARN if ends_by_itself else Verdict.FAIL
         yield Check("replica", verdict, f"{problem}: the switchover waits until it has caught up")
     else:
-        replicas = (replica_of(subject.ctx, subject.facts.replicas, node) for node in subject.forecast.eligible)
-        has_current_copy = any(replica and not any(takeover.of_copy(replica)) for replica in replicas)
-        verdict = Verdict.WARN if has_current_copy else Verdict.FAIL
+        others = subject.forecast.eligible - {gains}
+        verdict = Verdict.FAIL if all(_problem(subject, node)[0] for node in others) else Verdict.WARN
         yield Check("replica", verdict, f"{problem}: the role goes to the newest copy that can be master, if any")
 
 
@@ -68,7 +66,10 @@ def findings(subject: Subject) -> Iterator[Check]:
 
 
 def _problem(subject: Subject, node: NodeId) -> tuple[str, bool]:
-    """Return why a node's copy is not known to be current, or nothing; and whether that should end by itself."""
+    """Return why a node's copy is not known to be current, or nothing; and whether that should end by itself.
+
+    No lag is tolerated here: the core waits for the last byte (R6), and a change of N or k could lose it.
+    """
     report, name = current_report(subject.ctx, subject.facts.replicas, node), subject.label(node)
     if report is not None and report.health is ReplicaHealth.NO_COPY:
         return f"{name} has no usable copy", False

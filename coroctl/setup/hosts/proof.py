@@ -9,7 +9,6 @@ from coroctl.analysis.alarms import alarms
 from coroctl.analysis.takeover import alarms_of, obstacles
 from coroctl.catalogue.alarms.row import Impact, Takeover
 from coroctl.control.change import EXIT_UNKNOWN
-from coroctl.control.drill.plan import FAILED_AS_MASTER, excuse
 from coroctl.control.drill.values import Result, Trial
 from coroctl.errors import CoroctlError
 from coroctl.model import label
@@ -27,7 +26,7 @@ if TYPE_CHECKING:
 READY_S: Final = 180
 _TELL_S: Final = 20
 _COPYING: Final = "has no copy of the database yet"
-_PATIENCE_S: Final = {_COPYING: 3600, FAILED_AS_MASTER: 300}
+_COPYING_S: Final = 3600
 
 
 def snapshot_of(login: Login) -> Snapshot | None:
@@ -78,8 +77,8 @@ def awaited_of(snapshot: Snapshot, node: Node, kinds: Collection[Takeover]) -> I
         yield f"{node.name} {_COPYING}"
     elif found:
         yield f"{node.name}: {found[0].text}"
-    elif (trial := excuse(snapshot, node)) and trial.result is Result.NOT_TESTED:
-        yield f"{node.name}: {trial.why}"
+    elif node.barred == "promotion-failed":  # It can be drilled as soon as another node serves.
+        yield f"{node.name}: {node.reason}"
 
 
 def wait_until_ready(login: Login, lacking: Callable[[Snapshot | None], Iterator[str]]) -> None:
@@ -87,8 +86,7 @@ def wait_until_ready(login: Login, lacking: Callable[[Snapshot | None], Iterator
     begun = since = told = time.monotonic()
     while reasons := list(lacking(snapshot := snapshot_of(login))):
         now, text = time.monotonic(), plain("; ".join(reasons))
-        passing = tuple(ending for ending, seconds in _PATIENCE_S.items() if now < begun + seconds)
-        if all(reason.endswith(passing) for reason in reasons):
+        if now < begun + _COPYING_S and all(reason.endswith(_COPYING) for reason in reasons):
             since = now
         if now > since + READY_S:
             raise CoroctlError(text + login.run("coroctl check").last_words)

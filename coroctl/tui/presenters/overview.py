@@ -43,6 +43,7 @@ _OBSTACLE_BY_KIND = {
     Takeover.DOUBTFUL: "may not be ready",
 }
 _OBSTACLE_BY_CODE = {
+    "not-current": "configuration differs",
     "DRILL_FAILED": "failed its drill",
     **dict.fromkeys(("DIFFERS", "SETTINGS_DIFFER"), "differs from master"),
     **dict.fromkeys(("lag-unknown", "REPLICA_POSITION"), "lag unknown"),

@@ -13,6 +13,7 @@ from coroctl.daemon.readiness.needs import Lack, Weight
 from coroctl.daemon.readiness.watch import Readiness, is_unmet_need
 from coroctl.daemon.status import vm_room
 from coroctl.errors import CoroctlError
+from coroctl.model import SelfCheck
 from tests.daemon.virtual_time import virtual_time  # noqa: F401
 
 
@@ -38,6 +39,42 @@ def test_a_finding_must_recur_and_a_check_that_fails_or_hangs_is_a_warning():
 
     asyncio.run(live())
     assert told == ["NOT_READY a", "NOT_READY", "UNCHECKED broken", "UNCHECKED", "UNCHECKED the check has not finished"]
+
+
+GUESS = Lack("no such path", Weight.GUESS)
+
+
+@pytest.mark.parametrize(
+    ("found", "state", "warnings"),
+    [
+        ([], SelfCheck.DONE, []),
+        ([GUESS], SelfCheck.GUESSED, ["no such path"]),
+        ([GUESS, Lack("no such user")], SelfCheck.DONE, ["no such user"]),
+    ],
+)
+def test_after_a_resume_only_a_check_that_began_later_counts(found, state, warnings):
+    told = []
+
+    async def live():
+        results = asyncio.Queue()
+        readiness = Readiness(lambda _, text: told.append(text))
+        task = asyncio.create_task(readiness.watch(lambda: "needs", lambda _: results.get()))
+
+        async def after(result, seconds=1.5):
+            results.put_nowait(result)
+            await asyncio.wait({task}, timeout=seconds)
+            return readiness.state
+
+        assert readiness.state is SelfCheck.PENDING
+        assert await after([], watch.EVERY_S + 2) is SelfCheck.DONE
+        readiness.start_over(is_wanted=False)
+        readiness.start_over(is_wanted=True)
+        assert await after([]) is SelfCheck.PENDING, "this check was already under way"
+        assert await after(found) is (SelfCheck.PENDING if found else state)
+        assert await after(found) is state
+
+    asyncio.run(live())
+    assert all(text.startswith(first) for text, first in zip(told, warnings, strict=True))
 
 
 def test_a_store_that_hangs_is_a_warning_until_it_ends_but_slow_ones_are_not():

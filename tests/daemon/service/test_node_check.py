@@ -132,6 +132,25 @@ async def test_changes_are_events_and_repetitions_are_not() -> None:
             await tasks.close()
 
 
+async def test_after_a_resume_only_a_new_success_counts_and_the_run_begins_at_once() -> None:
+    server = Server()
+    tasks = Tasks()
+    events: asyncio.Queue[Event] = asyncio.Queue()
+    check = NodeCheck(tasks, events.put_nowait, lambda _: None)
+    check.run_again()
+    assert not check.owes_success, "no check is configured"
+    async with asyncio.timeout(DEADLINE_S):
+        async for _ in served(server):
+            check.configure(Wanted(server.url, 3600, DEADLINE_S, fall=1, rise=1))
+            assert [await events.get(), await events.get()] == [NodeChecked(Reason.CHECK_PENDING), NodeChecked(None)]
+            for server.status, reason in ((500, Reason.CHECK_FAILED), (200, None)):
+                check.run_again()
+                assert check.owes_success
+                assert await events.get() == NodeChecked(reason)
+                assert check.owes_success is (reason is not None)
+            await tasks.close()
+
+
 async def test_an_endless_answer_is_a_failure_and_takes_one_thread() -> None:
     server = Server()
     server.status = 0
