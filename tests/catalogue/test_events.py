@@ -69,6 +69,7 @@ def notes() -> list[tuple[str, ast.Call]]:
 def test_the_rows_are_exactly_the_events_that_the_daemon_records(notes: list[tuple[str, ast.Call]]) -> None:
     emitted = {event.value for event in (*LogEvent, *vms.LogEvent)} | {code for code, _ in notes}
     emitted |= {"alarm", "alarm-over", SAMPLE, DEFINITION_KEPT, STATE_KEPT}
+    emitted.add("hook-left-behind")  # only in the histories that release 0.2 has stored
     assert emitted == {row.code for row in RECORDED if "/" not in row.code}
     assert {row.code.partition("/")[0] for row in RECORDED} == emitted
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
 import subprocess
 import sys
 from pathlib import Path
@@ -105,6 +106,22 @@ async def test_one_that_fails_and_one_that_hangs_stop_nobody(tmp_path: Path, mon
     ]
     assert noted.lines[0][2]["text"] == "no"
     assert "no end within 0.3 s" in str(noted.lines[1][2]["text"])
+
+
+@pytest.mark.parametrize(("ending", "code"), [("exit 0", 0), ("exec tail -f /dev/null", "unknown")])
+async def test_a_delivery_outlives_its_hook_and_may_still_print(tmp_path, monkeypatch, ending, code):
+    monkeypatch.setattr(hooks, "TIMEOUT_S", 1 if code else 100)
+    relay = tmp_path / "relay"
+    os.mkfifo(relay)
+    hook = put(tmp_path, "mail", f"setsid sh -c 'exec 3>{relay}; echo sending; echo mail >&3' & echo queued; {ending}")
+    noted = Noted()
+    told = Hooks(noted, "n7", hook)
+    told.fire(Hook.ALARM)
+    await noted.wait(1)
+    await told.close()
+    assert relay.read_text() == "mail\n"
+    [(_, _, details)] = noted.lines
+    assert (details["code"], details["text"].split()[0]) == (code, "queued")
 
 
 async def test_what_others_may_change_is_not_run(tmp_path: Path) -> None:

@@ -45,18 +45,9 @@ async def test_a_check_that_leaves_one_now_and_then_has_one_steady_alarm(program
     assert found.texts == []
 
 
-async def test_only_the_same_event_clears_a_hook(program, later):
-    found = LeftBehind(periodic=False)
-    found.ran("the promote hook", program, ["haproxy"])
-    for role, count in (("the alarm hook", 1), ("the promote hook", 0)):
-        found.ran(role, program, [])
-        await later(HOLD_S)
-        assert len(found.texts) == count
-
-
 async def test_it_ends_with_the_program(program, later):
-    found = LeftBehind(periodic=False)
-    found.ran("the promote hook", program, ["haproxy"])
+    found = LeftBehind()
+    found.ran("node_check", program, ["haproxy"])
     await later(0)
     program.unlink()
     await later(0)

@@ -173,7 +173,7 @@ ROWS = (
     row("corolistener.service-check", DEGRADED, "service_check cannot be run[: {detail}]",
         "fix that (the program must be writable by root only); until then only the units and ports are monitored",
         takeover=UNAFFECTED),
-    row("corolistener.left-behind", DEGRADED, "a background process of a check or hook was killed[: {detail}]",
+    row("corolistener.left-behind", DEGRADED, "a background process of a check was killed[: {detail}]",
         "give it a systemd unit, and list that in service or use systemctl start;"
         " the alarm ends when you edit or touch the named program", takeover=UNAFFECTED),
     row("corolistener.promotion/standby", DEGRADED, "its last promotion failed[: {detail}]",

@@ -30,8 +30,6 @@ if TYPE_CHECKING:
 FOLDER = Path("/etc/corolistener/hooks.d")
 TIMEOUT_S = 30
 """Seconds until a program is killed and the next one runs."""
-GRACE_S = 3.0
-"""Seconds for a program's children to end after it, such as one that delivers its mail."""
 WAITING_MAX = 100
 """Most events that may wait; beyond that the oldest are dropped, and a warning is logged."""
 
@@ -57,6 +55,8 @@ class Hook(Enum):
     """An alarm is over. Only ``coroctl watch`` reports this."""
     CHANGE = "change"
     """Anything else that has changed in the cluster. Only ``coroctl watch`` reports this."""
+    VERDICT = "verdict"
+    """The verdict or the master has changed. Only ``coroctl watch --verdict`` reports this."""
 
 
 class Hooks:
@@ -72,7 +72,7 @@ class Hooks:
         self._promoting = False
         self.is_busy = False
         """Whether programs are running, or waiting to run."""
-        self.left_behind = LeftBehind(periodic=False)
+        self.left_behind = LeftBehind()
 
     def fire(self, hook: Hook, **details: object) -> None:
         """Queue an event. Programs get `details` as environment variables, with their names in capitals."""
@@ -128,14 +128,10 @@ class Hooks:
             self._note("hook-refused", **what, why=problem)
             return
         environment = {"NODE": self._node, "EVENT": hook.value, **details}
-        code, text, _, left = await call_program(program, environment, f"Hook {program.name}")
+        code, text, *_ = await call_program(program, environment, f"Hook {program.name}")
         ended: Value = "unknown" if code is None else code
         took = round((time.monotonic() - began) * 1000)
         self._note("hook", **what, code=ended, took_ms=took, text=text, cause="failed" if code != 0 else "ok")
-        if left:
-            self._note("hook-left-behind", **what, text=", ".join(left))
-        if left or code is not None:
-            self.left_behind.ran(f"the {hook.value} hook", program, left)
 
 
 def programs(where: Path) -> tuple[Path, ...]:
@@ -164,7 +160,7 @@ async def call_program(program: Path, details: Mapping[str, str], description: s
     environment = {
         _PREFIX + name: value if name == "VIRTUAL_IPS" else _printable(value) for name, value in details.items()
     }
-    return await run(program, TIMEOUT_S, description, environment=environment, grace_s=GRACE_S)
+    return await run(program, TIMEOUT_S, description, environment=environment, is_hook=True)
 
 
 def _printable(value: str) -> str:

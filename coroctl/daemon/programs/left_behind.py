@@ -1,9 +1,8 @@
-"""Remembers which checks and hooks have left processes behind, for as long as that is an alarm."""
+"""Remembers which checks have left processes behind, for as long as that is an alarm."""
 
 from __future__ import annotations
 
 import asyncio
-import math
 import time
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
@@ -21,16 +20,13 @@ LOOK_S = 2.0
 
 class _Finding(NamedTuple):
     text: str
-    at: float
     until: float
 
 
 class LeftBehind:
     """A finding ends when its program is changed or removed, or when it has not recurred for `HOLD_S`."""
 
-    def __init__(self, *, periodic: bool = True) -> None:
-        """Unless the programs are `periodic`, time alone proves nothing: it takes a clean run in the same role, too."""
-        self._periodic = periodic
+    def __init__(self) -> None:
         self._found: dict[tuple[str, Path], _Finding] = {}
         self._tasks: dict[tuple[str, Path], asyncio.Task[None]] = {}
 
@@ -40,15 +36,13 @@ class LeftBehind:
 
     def ran(self, role: str, program: Path, left: Sequence[str]) -> None:
         """Note a run of `program` as `role`, such as "node_check". `left` has the names of the processes."""
-        key, now = (role, program), time.monotonic()
+        key = (role, program)
         known = self._found.get(key)
         if left:
             text = known.text if known else f"{', '.join(left)}, started by {role} {program}"
-            self._found[key] = _Finding(text, now, now + HOLD_S if self._periodic else math.inf)
+            self._found[key] = _Finding(text, time.monotonic() + HOLD_S)
             if not known:
                 self._tasks[key] = asyncio.create_task(self._until_mended(key))
-        elif known:
-            self._found[key] = known._replace(until=known.at + HOLD_S)
 
     async def _until_mended(self, key: tuple[str, Path]) -> None:
         look = partial(on_thread, "left behind", partial(_version, key[1]))

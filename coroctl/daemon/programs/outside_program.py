@@ -1,7 +1,7 @@
 """Runs a program of others, such as a fence agent or a hook, and ends it in time.
 
 Where systemd runs, the program runs as a transient unit of its own: the daemon's sandbox has no devices and hardly any
-rights, and systemd cleans up a program that hangs or leaves processes behind.
+rights, and systemd cleans up a program that hangs or, unless it is a hook, leaves processes behind.
 
 That needs no D-Bus daemon. systemd-run uses the bus for --pipe and --wait, and otherwise systemd's private socket. So
 the unit is a oneshot, whose start lasts until it is over, and input and output pass through a file in memory.
@@ -27,6 +27,9 @@ BEYOND_S = 10.0
 """Additional time for systemd to start and to end the unit."""
 SYSTEMD = Path("/run/systemd/system")
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C.UTF-8"}
+_FOR_HOOKS = ("--property=KillMode=process", "--property=DefaultDependencies=no")
+"""Exim delivers a mail in a child that outlives the hook. During a shutdown, when a master runs its `demote` hooks,
+systemd starts no unit that has the default dependencies."""
 
 
 class Said(NamedTuple):
@@ -52,22 +55,26 @@ async def run(
     quiet: bool = False,
     anyhow: bool = False,
     grace_s: float = 0,
+    is_hook: bool = False,
 ) -> Said:
     """Run a program to its end, with `given` on its standard input. Raises nothing.
 
     systemd refuses a second program for a `unit` until the first one has ended. With `quiet`, it does not log
     that the unit starts and ends. With `anyhow`, the program runs in the daemon's sandbox while /run has no room for
     the unit's file. The program's children have `grace_s` to end after it; without that they are killed unnoticed.
+    With `is_hook`, they are neither awaited nor killed.
     """
     systemd = SYSTEMD.is_dir() and not (anyhow and is_full(SYSTEMD))
     if systemd and grace_s:
         environment = {**environment, run_program.GRACE: str(grace_s)}
+    if is_hook:
+        environment = {**environment, run_program.SPARE: "1"}
     try:
         with os.fdopen(memfd_create("program"), "r+b", buffering=0) as exchange:
             exchange.write(given)
             file = (f"/proc/{os.getpid()}/fd/{exchange.fileno()}", run_program.inode_of(exchange.fileno()))
             command = (
-                *(_outside(timeout_s, description, unit, environment, quiet=quiet) if systemd else ()),
+                *(_outside(timeout_s, description, unit, environment, quiet=quiet, is_hook=is_hook) if systemd else ()),
                 *(sys.executable, "-IS", run_program.__file__, str(timeout_s), str(program), *file, *arguments),
             )
             wrapper = Program(command, {**ENVIRONMENT, **environment}, urgent=False)
@@ -84,13 +91,14 @@ async def run(
 
 
 def _outside(
-    timeout_s: float, description: str, unit: str, environment: Mapping[str, str], *, quiet: bool
+    timeout_s: float, description: str, unit: str, environment: Mapping[str, str], *, quiet: bool, is_hook: bool
 ) -> tuple[str, ...]:
     """Return the words that run a command in its own unit, and wait until that unit is over."""
     return (
         "systemd-run", "--quiet", "--collect", "--service-type=oneshot",
         *([f"--unit={unit}"] if unit else []),
         *(["--property=LogLevelMax=notice"] if quiet else []),
+        *(_FOR_HOOKS if is_hook else ()),
         f"--description={description}",
         f"--property=TimeoutStartSec={timeout_s + BEYOND_S / 2:g}",
         "--property=TimeoutStopSec=2", "--property=SendSIGKILL=yes",

@@ -6,7 +6,8 @@ the program's exit code, or null if it did not end by itself in time and was kil
 `begun`, false if it could not be started.
 
 The variable `GRACE` says that the script has a unit of its own, and for how many seconds the program's children may
-outlive it. The line then has `left`, the names of those that did not end, if there are any.
+outlive it. The line then has `left`, the names of those that did not end, if there are any. With the variable
+`SPARE`, the run ends with the program itself, and its children go on.
 
 During an upgrade, the daemon of the former release calls this file until it has ended. It gives no FILE, and uses
 standard input and output.
@@ -23,8 +24,10 @@ import time
 
 TEXT_MAX = 2000
 GRACE = "COROLISTENER_GRACE_S"
+SPARE = "COROLISTENER_SPARE_CHILDREN"
 NAMES_MAX = 3
 _AGAIN_S = 0.01
+_READ_S = 0.2
 _HIERARCHIES = {"": ("/sys/fs/cgroup", "/sys/fs/cgroup/unified"), "name=systemd": ("/sys/fs/cgroup/systemd",)}
 
 
@@ -50,6 +53,7 @@ def inode_of(descriptor: int) -> str:
 
 def _run(timeout_s: float, agent: str, given: bytes, arguments: tuple[str, ...] = ()) -> bytes:
     grace_s = float(os.environ.pop(GRACE, 0))
+    spares_children = bool(os.environ.pop(SPARE, ""))
     try:
         process = subprocess.Popen(
             [agent, *arguments],
@@ -61,6 +65,8 @@ def _run(timeout_s: float, agent: str, given: bytes, arguments: tuple[str, ...] 
         )
     except OSError as error:
         return _report(None, f"{agent}: {error.strerror}", begun=False)
+    if spares_children:
+        return _report(*_wait_for_program_alone(process, given, timeout_s))
     code: int | None
     try:
         output, _ = process.communicate(given, timeout_s)
@@ -74,6 +80,31 @@ def _run(timeout_s: float, agent: str, given: bytes, arguments: tuple[str, ...] 
             late.output, _ = process.communicate()
         code, output = None, (late.output or b"") + f"\nno end within {timeout_s:g} s".encode()
     return _report(code, output.decode(errors="replace"), left=left)
+
+
+def _wait_for_program_alone(
+    process: subprocess.Popen[bytes], given: bytes | None, timeout_s: float
+) -> tuple[int | None, str]:
+    """Return the program's exit code and output as soon as it has ended, even if a child keeps the output open."""
+    deadline = time.monotonic() + timeout_s
+    remark = ""
+    has_ended = False
+    while not has_ended:
+        if process.poll() is None and time.monotonic() >= deadline:
+            os.killpg(process.pid, signal.SIGKILL)  # A mail's delivery has detached itself from this group.
+            process.wait()
+            remark = f"\nno end within {timeout_s:g} s"
+        has_ended = process.returncode is not None  # before the read, so that its last words are not lost
+        try:
+            output, _ = process.communicate(given, _READ_S)
+            break
+        except subprocess.TimeoutExpired as late:
+            output = late.output or b""
+            given = None
+    if process.stdout is not None and not process.stdout.closed:
+        # Without a reader, the child would die of SIGPIPE at its next message. cat ends when the child does.
+        subprocess.Popen(["/bin/cat"], stdin=process.stdout, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    return process.returncode if process.returncode >= 0 else None, output.decode(errors="replace") + remark
 
 
 def _outlasting(grace_s: float) -> list[str]:

@@ -55,7 +55,7 @@ class Flaw(Enum):
         "Remove that command. To give up the addresses, a check only has to exit with 1.",
     )
     DAEMON = (
-        "starts a process outside systemd ({}), which would be killed when the script ends",
+        "starts a process outside systemd ({}), which is killed after a check, and unsupervised after a hook",
         "Give it a systemd unit, and call systemctl start, or name the unit with --service.",
     )
     STOPS = (

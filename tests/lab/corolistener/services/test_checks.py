@@ -43,9 +43,9 @@ def wait_alarm(cluster, name, *sources):
 
     def is_shown():
         output = " ".join(cluster.lab.ask(name, "coroctl", "check", "-v").stdout.split())
-        shown = [one for one in ("node_check", "service_check", "the promote hook") if f"started by {one}" in output]
+        shown = [one for one in ("node_check", "service_check") if f"started by {one}" in output]
         named = all(f"tail, started by {one} {FOLDER}/" in output for one in sources)
-        return bool(output) and shown == list(sources) and named and "harmless" not in output
+        return bool(output) and shown == list(sources) and named
 
     until(is_shown, 60, f"the alarm about {sources}", every_s=1)
 
@@ -56,22 +56,27 @@ def test_processes_that_are_left_behind_are_an_alarm_until_the_program_is_mended
     other = next(name for name in names if name != master)
     put(cluster, names, "check", "true")
     put(cluster, [other], "check", SERVER)
-    put(cluster, names, "hooks.d/10-harmless", HARMLESS)
-    put(cluster, names, "hooks.d/20-server", "true")
-    put(cluster, [other], "hooks.d/20-server", f"[ $COROLISTENER_EVENT = promote ] || exit 0; {SERVER}")
     set_keys(node_check=f"{FOLDER}/check", service_check=f"{FOLDER}/check", service_check_interval_ms=1000)
     wait_alarm(cluster, master, "node_check")
     cluster.wait_eligible(other)
     cluster.lab.run(other, "coroctl", "promote", other, "--yes", timeout_s=90)
-    wait_alarm(cluster, master, "node_check", "service_check", "the promote hook")
+    wait_alarm(cluster, master, "node_check", "service_check")
 
     put(cluster, [other], "check", HARMLESS)
-    wait_alarm(cluster, master, "the promote hook")
-    put(cluster, [other], "hooks.d/20-server", "true")
     wait_alarm(cluster, master)
 
     put(cluster, [master], "check", "setsid tail -f /dev/null &")  # it keeps the check's output open
     wait_alarm(cluster, master, "node_check")
+
+
+def test_a_hooks_delivery_outlives_the_hook_and_the_daemon(cluster):
+    master = cluster.settle()
+    cluster.shell(master, "mkfifo /run/relay")
+    put(cluster, [master], "hooks.d/mail", "[ $COROLISTENER_EVENT = demote ] || exit 0; echo mail >/run/relay &")
+    cluster.lab.run(master, "systemctl", "stop", "corolistener", timeout_s=60)
+    delivered = cluster.lab.ask(master, "timeout", "20", "cat", "/run/relay").stdout
+    cluster.shell(master, f"rm /run/relay {FOLDER}/hooks.d/mail; systemctl start corolistener")
+    assert delivered == "mail\n"
 
 
 def test_a_hung_service_that_would_not_stop_fails_over(cluster, set_keys):
