@@ -10,6 +10,8 @@ systemd/corolistener.service $1/lib/systemd/system/corolistener.service
 systemd/corolistener-guard.service $1/lib/systemd/system/corolistener-guard.service
 systemd/corolistener-leaving.service $1/lib/systemd/system/corolistener-leaving.service
 systemd/corolistener-fetch.service $1/lib/systemd/system/corolistener-fetch.service
+systemd/coroctl-watch.service $1/lib/systemd/system/coroctl-watch.service
+watch.toml $1/share/coroctl/watch.toml
 systemd/corosync.service.d/50-corolistener.conf $1/lib/systemd/system/corosync.service.d/50-corolistener.conf
 systemd/one-cpu-generator $1/lib/systemd/system-generators/coroctl-one-cpu
 sysusers.conf $1/lib/sysusers.d/coroctl.conf
@@ -37,11 +39,17 @@ make_groups_and_folders() {
     systemd-tmpfiles --create coroctl.conf
 }
 
+# The file may hold a secret. No package owns it, so it survives upgrades and a change of the way of installation.
+make_watch_options() { # /usr/local or /usr
+    [ -e /etc/corolistener/watch.toml ] || install -m 0600 "$1/share/coroctl/watch.toml" /etc/corolistener/watch.toml
+}
+
 restart_services() {
     has_systemd || return 0
     systemctl daemon-reload
     systemctl try-restart corolistener-guard.service
     systemctl try-restart corolistener.service
+    systemctl try-restart coroctl-watch.service || true # systemctl reports it, and the upgrade is complete anyway
 }
 
 # Succeeds if the newly installed corolistener may replace the running one.
@@ -55,9 +63,14 @@ new_one_would_start() {
 # Activates a package, and removes an earlier "make install". Its programs go last, once they are no longer running.
 take_over() {
     if grep -qsF "$mark" /usr/local/bin/coroctl; then
-        enabled=$(systemctl is-enabled corolistener.service 2>/dev/null || true)
+        enabled=""
+        for unit in corolistener.service coroctl-watch.service; do
+            [ "$(systemctl is-enabled $unit 2>/dev/null)" != enabled ] || enabled="$enabled $unit"
+        done
         remove_files
-        [ "$enabled" != enabled ] || systemctl --quiet reenable corolistener.service
+        for unit in $enabled; do
+            systemctl --quiet reenable "$unit"
+        done
     fi
     restart_services
     remove_programs
@@ -65,6 +78,7 @@ take_over() {
 
 stop_services() {
     has_systemd || return 0
+    systemctl disable --now --quiet coroctl-watch.service 2>/dev/null || true # an earlier "make install" lacks it
     systemctl disable --now --quiet corolistener.service
     systemctl stop corolistener-guard.service corolistener-leaving.service
 }
@@ -114,7 +128,8 @@ remove_traces() {
 forget_services() {
     has_systemd || return 0
     systemctl daemon-reload
-    systemctl reset-failed corolistener.service corolistener-guard.service corolistener-fetch.service 2>/dev/null || true
+    systemctl reset-failed corolistener.service corolistener-guard.service corolistener-fetch.service \
+        coroctl-watch.service 2>/dev/null || true
 }
 
 # Removes the record of "coroctl init --hosts", and the keys among the files that "--undo" and "node add" have set aside.

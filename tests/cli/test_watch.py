@@ -9,7 +9,6 @@ import threading
 from base64 import b64encode
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, HTTPServer
-from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -19,6 +18,7 @@ from coroctl.analysis.alarms.alarm import Alarm, Kind, Severity
 from coroctl.analysis.alarms.samples import Standing, StandingAlarms
 from coroctl.cli.commands import watch
 from coroctl.cli.main import main
+from coroctl.cli.notifications import webhook
 from coroctl.daemon.programs import outside_program
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.demo import simulated, story
@@ -171,7 +171,7 @@ class Taker(BaseHTTPRequestHandler):
 @pytest.fixture
 def fast(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(watch, "LOOK_S", 0.01)
-    monkeypatch.setattr(watch, "AGAIN_S", 0.01)
+    monkeypatch.setattr(webhook, "AGAIN_S", 0.01)
     monkeypatch.setattr(outside_program, "SYSTEMD", tmp_path / "no-systemd")
 
 
@@ -200,16 +200,39 @@ async def test_a_webhook_gets_each_alarm_and_its_end(capsys: pytest.CaptureFixtu
     assert (end["startsAt"], end["labels"]) == (alert["startsAt"], alert["labels"])
     assert end["endsAt"] > end["startsAt"]
     assert "--webhook: HTTP Error 302" in capsys.readouterr().err
+    assert "VMmanager: ALARM: node1 is offline. To do: check power" in begun["text"]
+    assert "VMmanager: over: node1 is offline" in over["text"].splitlines()
+
+
+@pytest.mark.usefixtures("fast")
+async def test_a_chat_gets_one_message_for_a_failover_and_one_for_the_repair():
+    receiver = Receiver(429)
+    threading.Thread(target=receiver.serve_forever, args=(0.01,), daemon=True).start()
+    feed = Story({8: story.power_off})
+    task = asyncio.create_task(watch.report(feed, None, f"http://127.0.0.1:{receiver.server_port}/", only_verdict=True))
+    async with asyncio.timeout(100):
+        refused, first, failover = [await receiver.bodies.get() for _ in range(3)]
+        feed.mend()
+        repair = await receiver.bodies.get()
+    task.cancel()
+    await asyncio.wait({task})
+    receiver.shutdown()
+    receiver.server_close()
+    assert refused == first
+    assert first["text"].startswith("VMmanager: SERVING, node1 serves")
+    assert failover["text"].startswith("VMmanager: AT RISK, node2 serves")
+    assert "\nTo do: " in failover["text"]
+    assert repair["text"].startswith("VMmanager: SERVING, node2 serves")
 
 
 async def posts(codes, *looks, login="", host="127.0.0.1"):
     """Show a webhook the alarms of each look, the first of them old. Returns the posts, and their logins."""
     receiver = Receiver(*codes)
     threading.Thread(target=receiver.serve_forever, args=(0.01,), daemon=True).start()
-    hook = watch.Webhook(watch._url(f"http://{login}{host}:{receiver.server_port}/"), "n1")
+    hook = webhook.Webhook(webhook.checked_url(f"http://{login}{host}:{receiver.server_port}/"), "n1")
     for number, texts in enumerate(looks):
         now = {text: Standing(Alarm(Severity.WARNING, Kind.NODE, text, ""), NOW, "n2", frozenset()) for text in texts}
-        hook.tell(SimpleNamespace(is_old=number == 0, cluster="c", alarms=SimpleNamespace(now=now)))
+        hook.tell("c", now.values(), is_old=number == 0)
         if hook._posting:
             await hook._posting
     await asyncio.to_thread(receiver.shutdown)
@@ -245,7 +268,7 @@ async def test_an_alarm_that_is_back_is_not_resolved():
 
 @pytest.mark.usefixtures("fast")
 async def test_only_the_newest_ended_alarms_are_kept(monkeypatch):
-    monkeypatch.setattr(watch, "MOST_ENDED", 1)
+    monkeypatch.setattr(webhook, "MOST_ENDED", 1)
     told, _ = await posts([503, 503], "", "a", "b", "")
     assert told[2:] == [("firing", {"b": "firing"}), ("resolved", {"b": "resolved"})]
 

@@ -1,27 +1,19 @@
 """``coroctl watch``: report changes and alarms as they come: as lines, to programs, and to a webhook.
 
-It needs no corolistener. Programs are called as corolistener calls its hooks (hooks.md), and the webhook gets what
-Prometheus' Alertmanager would post.
+It needs no corolistener. Programs are called as corolistener calls its hooks (hooks.md).
 """
 
 from __future__ import annotations
 
 import argparse
 import asyncio
-import json
 import os
 import sys
 import time
-from base64 import b64encode
-from collections.abc import Iterable, Iterator, Mapping
-from datetime import UTC, datetime
-from hashlib import blake2b
-from http.client import HTTPException
+from collections.abc import Iterator, Mapping
+from contextlib import closing
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
-from urllib.error import HTTPError
-from urllib.parse import unquote_to_bytes, urlsplit
-from urllib.request import HTTPRedirectHandler, Request, build_opener
+from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.analysis.alarms import all_alarms
 from coroctl.analysis.alarms.samples import Standing, StandingAlarms
@@ -31,7 +23,11 @@ from coroctl.analysis.history.snapshot_diff import ALARMS, changes
 from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
 from coroctl.cli import target
+from coroctl.cli.notifications import options
+from coroctl.cli.notifications.verdicts import Verdicts
+from coroctl.cli.notifications.webhook import Chat, Webhook, checked_url, cleared_line, raised_line
 from coroctl.daemon.programs.hooks import Hook, Hooks, objection, programs
+from coroctl.daemon.service.supervisors import Systemd
 from coroctl.errors import CoroctlError
 from coroctl.words import moment, plain
 
@@ -44,15 +40,6 @@ OVER_SSH = True
 LOOK_S = 1.0
 OLD_LOOKS = 5
 """The first snapshots may show old problems: they are printed, but not sent to hooks or the webhook."""
-POST_S = 10.0
-"""How long the webhook may take to answer."""
-AGAIN_S = 10.0
-"""The wait after a post that did not arrive."""
-MOST_ENDED = 1000
-"""How many alarms that are over are kept for a receiver that fails. Older ones are only counted."""
-_NEVER = "0001-01-01T00:00:00Z"
-
-Json = dict[str, Any]
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -63,52 +50,59 @@ def configure(parser: argparse.ArgumentParser) -> None:
         help="also run that program, or all in that folder, as corolistener runs its hooks (see coroctl help hooks)",
     )
     parser.add_argument(
-        "--webhook", type=_url, metavar="URL", help="also post each alarm, and its end, in Alertmanager's format"
+        "--webhook",
+        type=checked_url,
+        metavar="URL",
+        help="also post each alarm, and its end, in Alertmanager's format, with a text for Slack and Mattermost",
     )
-
-
-def _url(text: str) -> str:
-    """Return the URL if it can be posted to. Raises ArgumentTypeError, without the URL: it may contain a password."""
-    try:
-        parts = urlsplit(text)
-        host, _ = (parts.hostname or "").encode("idna"), parts.port
-    except ValueError:
-        raise argparse.ArgumentTypeError(
-            "the URL has an invalid host or port; in a password, write / ? # [ ] as %2F %3F %23 %5B %5D"
-        ) from None
-    if parts.scheme not in ("http", "https") or not host:
-        raise argparse.ArgumentTypeError("the URL does not begin with http://HOST or https://HOST")
-    if not all("!" <= letter <= "~" for letter in (host.decode() + parts.path + parts.query).rstrip()):
-        raise argparse.ArgumentTypeError("the URL contains a space or a non-ASCII character; percent-encode it")
-    return text
+    parser.add_argument(
+        "--verdict",
+        action="store_true",
+        help="instead of each alarm, send one message at startup and whenever the verdict or the master changes",
+    )
+    parser.add_argument(
+        "--options", type=Path, metavar="FILE", help="read exec, webhook and verdict from that TOML file"
+    )
 
 
 def run(args: argparse.Namespace) -> int:
     """Report until the process is stopped. Raises CoroctlError if a program may not be run."""
-    program = args.exec and args.exec.absolute()  # programs run in the folder /
+    chosen = options.Options(args.exec, args.webhook, args.verdict)
+    if args.options:
+        chosen = options.completed(chosen, args.options)
+    program = chosen.program and chosen.program.absolute()  # programs run in the folder /
     if program is not None:
         found = programs(program)
         problems = map(objection, found) if found else [f"{program} is no program, and no folder with programs"]
         if problem := next(filter(None, problems), ""):
             raise CoroctlError(f"--exec: {problem}")
-    asyncio.run(report(target.of(args).feed(), program, args.webhook))
+    with closing(Systemd()) as systemd:
+        systemd.ready()  # not earlier, so that `systemctl start` fails on a wrong option
+    asyncio.run(report(target.of(args).feed(), program, chosen.webhook, only_verdict=chosen.verdict))
     return 0
 
 
-async def report(feed: Feed, program: Path | None, webhook: str | None) -> None:
-    news, host = News(), os.uname().nodename
+async def report(feed: Feed, program: Path | None, webhook: str | None, *, only_verdict: bool = False) -> None:
+    news = News(Verdicts() if only_verdict else None)
+    host = os.uname().nodename
     hooks = Hooks(_complain, host, program) if program else None
-    receiver = Webhook(webhook, host) if webhook else None
+    receiver = Webhook(webhook, host) if webhook and not only_verdict else None
+    chat = Chat(webhook) if webhook and only_verdict else None
     feed.start(lambda _update: None)  # `latest` is polled, since it also detects a frozen corosync
     try:
         while True:
             latest = feed.latest()
             for event in () if latest is None else news.look(latest, time.time()):
                 print(moment(time.time()), plain(event.line), flush=True)
-                if hooks is not None and not news.is_old:
+                is_sent = event.hook is Hook.VERDICT if only_verdict else not news.is_old
+                if is_sent and hooks is not None:
                     hooks.fire(event.hook, **event.details)
+                if is_sent and chat is not None:
+                    todo = event.details["todo"]
+                    seen = f"Reported by {host} at {moment(time.time(), zone=True)}"
+                    chat.say(event.line, f"To do: {todo}" if todo else "", seen)
             if receiver is not None:
-                receiver.tell(news)
+                receiver.tell(news.cluster, news.alarms.now.values(), is_old=news.is_old)
             await asyncio.sleep(LOOK_S)
     finally:
         feed.stop()
@@ -132,7 +126,8 @@ class Event(NamedTuple):
 class News:
     """Compares each snapshot with the previous ones. Pure."""
 
-    def __init__(self) -> None:
+    def __init__(self, verdicts: Verdicts | None = None) -> None:
+        self._verdicts = verdicts
         self.alarms = StandingAlarms()
         self.cluster = ""
         self._looks = 0
@@ -155,10 +150,13 @@ class News:
         )
         for line in self._digest.take(self._places.take(snapshot, now), now):
             yield Event(line.text, Hook.CHANGE, {"text": line.text})
-        begun, over = self.alarms.take(snapshot, all_alarms(snapshot, now), now)
-        for one in begun:
-            yield Event(f"ALARM: {one.alarm.text}. To do: {one.alarm.todo}", Hook.ALARM, _details(one))
-        yield from (Event(f"over: {one.alarm.text}", Hook.RESOLVED, _details(one)) for one in over)
+        alarms = all_alarms(snapshot, now)
+        begun, over = self.alarms.take(snapshot, alarms, now)
+        yield from (Event(raised_line(alarm), Hook.ALARM, _details(alarm)) for alarm in begun)
+        yield from (Event(cleared_line(alarm), Hook.RESOLVED, _details(alarm)) for alarm in over)
+        if self._verdicts is not None and (verdict := self._verdicts.take(snapshot, alarms)):
+            text = f"{self.cluster}: {verdict}" if self.cluster else str(verdict)
+            yield Event(text, Hook.VERDICT, {"text": text, "todo": verdict.next.text if verdict.next else ""})
 
 
 def _details(one: Standing) -> Mapping[str, str]:
@@ -167,133 +165,3 @@ def _details(one: Standing) -> Mapping[str, str]:
         "alarm": alarm.code, "text": alarm.text, "detail": one.where, "severity": alarm.severity.value,
         "todo": alarm.todo,
     }  # fmt: skip
-
-
-Identity = tuple[str, ...]
-"""The labels by which a receiver identifies an alarm."""
-
-
-class Webhook:
-    """Posts all standing alarms whenever one begins or ends, until the receiver has answered that it has them.
-
-    An alarm that ends before the receiver has heard of it is posted as firing first, and as resolved in the next post:
-    many receivers ignore the end of an alert that they do not know.
-    """
-
-    def __init__(self, url: str, host: str) -> None:
-        self._url = url
-        self._host = host
-        self._standing: dict[Identity, Standing] = {}
-        self._untold: dict[Identity, Standing] = {}
-        """The alarms whose beginning the receiver has not confirmed."""
-        self._ended: dict[Identity, tuple[Standing, float]] = {}
-        """The alarms whose end it has not confirmed, and when each ended."""
-        self._dropped = 0
-        self._posting: asyncio.Task[None] | None = None
-        self._trouble = ""
-
-    def tell(self, news: News) -> None:
-        """Note what has changed, and begin a post if the receiver lacks something and no post is in progress."""
-        before = self._standing
-        self._standing = {
-            (one.alarm.code, one.alarm.severity.value, one.where, one.alarm.text): one
-            for one in news.alarms.now.values()
-        }
-        if news.is_old:
-            return
-        self._untold |= {key: one for key, one in self._standing.items() if key not in before}
-        self._ended = {key: end for key, end in self._ended.items() if key not in self._standing}
-        self._ended |= {key: (one, time.time()) for key, one in before.items() if key not in self._standing}
-        for key in list(self._ended)[:-MOST_ENDED]:
-            del self._ended[key]
-            self._untold.pop(key, None)
-            self._dropped += 1
-        if (self._untold or self._ended) and (self._posting is None or self._posting.done()):
-            self._posting = asyncio.create_task(self._deliver(news.cluster))
-
-    async def _deliver(self, cluster: str) -> None:
-        while self._untold or self._ended:
-            firing, dropped = self._standing | self._untold, self._dropped
-            ended = {key: end for key, end in self._ended.items() if key not in firing}
-            body = message({"cluster": cluster, "instance": self._host}, firing.values(), ended.values(), dropped)
-            try:
-                await asyncio.to_thread(_post, self._url, body)
-            except (OSError, HTTPException) as error:
-                if str(error) != self._trouble:
-                    self._trouble = str(error)
-                    print(f"coroctl: --webhook: {plain(self._trouble)}; trying again", file=sys.stderr, flush=True)
-                await asyncio.sleep(AGAIN_S)
-                return
-            self._untold = {key: one for key, one in self._untold.items() if firing.get(key) != one}
-            self._ended = {key: end for key, end in self._ended.items() if ended.get(key) != end}
-            self._dropped -= dropped
-            self._trouble = ""
-
-
-def message(
-    labels: Mapping[str, str], firing: Iterable[Standing], ended: Iterable[tuple[Standing, float]], dropped: int
-) -> Json:
-    """Return what Alertmanager would post (version 4 of its format). `labels`: those of all alarms."""
-    alerts = [_alert(labels, one, _NEVER) for one in firing] + [_alert(labels, one, _time(at)) for one, at in ended]
-    return {
-        "version": "4",
-        "receiver": "coroctl",
-        "status": alerts[0]["status"],  # that of the whole group: firing while any alarm is
-        "groupKey": f"coroctl:{json.dumps(labels)}",
-        "groupLabels": labels,
-        "commonLabels": _common(alert["labels"] for alert in alerts),
-        "commonAnnotations": _common(alert["annotations"] for alert in alerts),
-        "externalURL": "",
-        "truncatedAlerts": dropped,
-        "alerts": alerts,
-    }
-
-
-def _alert(labels: Mapping[str, str], one: Standing, ends: str) -> Json:
-    alarm = one.alarm
-    labels = {**labels, "alertname": alarm.code, "severity": alarm.severity.value, "node": one.where}
-    return {
-        "status": "firing" if ends == _NEVER else "resolved",
-        "labels": {name: value for name, value in labels.items() if value},
-        "annotations": {"summary": alarm.text, "description": alarm.todo},
-        "startsAt": _time(one.since),
-        "endsAt": ends,
-        "generatorURL": "",
-        "fingerprint": blake2b(json.dumps([labels, alarm.text]).encode(), digest_size=8).hexdigest(),
-    }
-
-
-def _common(maps: Iterable[Mapping[str, str]]) -> Mapping[str, str]:
-    return dict(set.intersection(*(set(one.items()) for one in maps)))
-
-
-def _time(seconds: float) -> str:
-    return datetime.fromtimestamp(seconds, UTC).isoformat()
-
-
-class _NoRedirect(HTTPRedirectHandler):
-    """urllib would follow a redirect without the message, and take that for delivered."""
-
-    def http_error_302(self, *_: Any, **__: Any) -> None:
-        """Leave the answer an error. Its Location is not read: it may be invalid, or repeat a secret of the URL."""
-
-    http_error_301 = http_error_303 = http_error_307 = http_error_308 = http_error_302
-
-
-def _post(url: str, body: Json) -> None:
-    """Post JSON, with the URL's user and password as Basic authentication. Raises OSError or HTTPException."""
-    parts = urlsplit(url)
-    login, _, address = parts.netloc.rpartition("@")
-    if not address.isascii():  # urllib would put the name into the Host header as it is
-        host, colon, port = address.partition(":")
-        address = f"{host.encode('idna').decode()}{colon}{port}"
-    headers = {"Content-Type": "application/json"}
-    if login:
-        user, _, password = login.partition(":")
-        headers["Authorization"] = f"Basic {b64encode(unquote_to_bytes(os.fsencode(f'{user}:{password}'))).decode()}"
-    request = Request(parts._replace(netloc=address).geturl(), json.dumps(body).encode(), headers)  # noqa: S310 (see _url)
-    try:
-        build_opener(_NoRedirect).open(request, timeout=POST_S).close()
-    except HTTPError as answer:
-        answer.close()
-        raise

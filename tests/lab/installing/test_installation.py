@@ -31,6 +31,7 @@ TOP = Path(__file__).parents[3]
 DAEMON, GUARD, MANAGER = "corolistener.service", "corolistener-guard.service", "vmmgr.service"
 FETCH = "corolistener-fetch.service"
 LEAVING = "corolistener-leaving.service"
+WATCH = "coroctl-watch.service"
 MOST_EXPOSED = 4.0
 GUARD_MS = 100
 """After the lease's end, by the daemon's own rule."""
@@ -114,7 +115,9 @@ def serving(of: Lab) -> Served | None:
 
 def test_the_units_are_sound_and_confined(two_nodes: Lab) -> None:
     [name, *_] = two_nodes.names
-    verified = two_nodes.ask(name, "systemd-analyze", "verify", DAEMON, GUARD, FETCH, LEAVING, "corosync.service")
+    verified = two_nodes.ask(
+        name, "systemd-analyze", "verify", DAEMON, GUARD, FETCH, LEAVING, WATCH, "corosync.service"
+    )
     assert (verified.returncode, verified.stdout + verified.stderr) == (0, "")
     assert two_nodes.run(name, "systemctl", "show", "-P", "Restart", "corosync") == "always\n"
     assert FETCH in two_nodes.run(name, "systemctl", "show", "-P", "After", "corosync").split()
@@ -128,9 +131,11 @@ def test_the_units_are_sound_and_confined(two_nodes: Lab) -> None:
 
 def test_an_ordinary_lab_has_it_and_runs_nothing_of_it(make_lab: MakeLab) -> None:
     plain = make_lab(Wanted(nodes=1))
-    for unit in (DAEMON, GUARD):
+    for unit in (DAEMON, GUARD, WATCH):
         assert plain.ask("node1", "systemctl", "is-active", unit).stdout == "inactive\n"
     assert plain.ask("node1", "systemctl", "is-enabled", DAEMON).stdout == "disabled\n"
+    assert plain.ask("node1", "systemctl", "is-enabled", WATCH).stdout == "disabled\n"
+    assert plain.run("node1", "stat", "-c", "%a", "/etc/corolistener/watch.toml") == "600\n"
     assert plain.run("node1", "systemctl", "show", "-P", "Restart", "corosync") == "no\n"
     assert plain.run("node1", "head", "-1", "/usr/local/bin/coroctl") == f"#!{installation.PYTHON} -I\n"
     plain.run("node1", "systemctl", "start", DAEMON)

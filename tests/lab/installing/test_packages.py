@@ -22,7 +22,7 @@ from coroctl.lab.host.processes import this_process
 from coroctl.lab.lifecycle import Wanted
 from tests.checker.checker import Checker
 from tests.lab.corolistener.cluster import CONF, Cluster
-from tests.lab.installing.test_installation import DAEMON, FETCH, GUARD, LEAVING, MANAGER, Served, settled
+from tests.lab.installing.test_installation import DAEMON, FETCH, GUARD, LEAVING, MANAGER, WATCH, Served, settled
 from tests.lab.lab import Lab
 from tests.lab.setting_up.packages import copy_checkout
 from tests.safety import must_hold
@@ -102,8 +102,13 @@ def test_a_package_takes_over_goes_on_and_goes(packages: dict[str, Path], lab: L
     package = packages[kind.suffix]
     copy(package, lab, master.name)
     install = ("sh", "-c", f"{kind.install} /root/{package.name} 2>&1")
+    master.tell("sh", "-c", """echo 'exec = "/usr/bin/true"' >> /etc/corolistener/watch.toml""")
+    master.tell("systemctl", "enable", "--now", WATCH)
+    watcher = master.pid(WATCH)
 
     master.tell(*install, timeout_s=INSTALL_S)
+    assert master.pid(WATCH) not in {watcher, ""}
+    master.tell("test", "-e", f"/etc/systemd/system/multi-user.target.wants/{WATCH}")
     assert master.show(DAEMON, "FragmentPath").removeprefix("/usr") == f"/lib/systemd/system/{DAEMON}"
     assert master.tell("systemctl", "is-enabled", DAEMON) == "enabled\n"
     assert master.tell("sh", "-c", "command -v coroctl") == "/usr/bin/coroctl\n"
@@ -122,6 +127,7 @@ def test_a_package_takes_over_goes_on_and_goes(packages: dict[str, Path], lab: L
     must_hold(not master.has_address(), "the address has outlived the daemon")
     assert "corolistener" not in master.tell("nft", "list", "tables")
     assert master.show(DAEMON, "LoadState") == "not-found"
+    assert not master.pid(WATCH)
     assert leftovers(master) == KEPT | kind.kept
     copy(packages["pyz"], lab, master.name)  # which needs nothing installed
     assert "node list" in master.tell("/usr/bin/python3", "/root/coroctl.pyz", "-l")
@@ -139,7 +145,7 @@ def test_the_packages_install_what_make_install_does(packages: dict[str, Path], 
     packaged = tmp_path / "usr/lib/python3/dist-packages"
     assert sources(modules) == sources(packaged)
 
-    for unit in (DAEMON, GUARD, FETCH, LEAVING):
+    for unit in (DAEMON, GUARD, FETCH, LEAVING, WATCH):
         assert (made / "usr/local/lib/systemd/system" / unit).is_file()
         assert (tmp_path / "usr/lib/systemd/system" / unit).is_file()
     here = {

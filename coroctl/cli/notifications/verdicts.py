@@ -1,0 +1,53 @@
+"""Decides when a change of the verdict or the master is worth a message. Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from coroctl.analysis.alarms import Alarm, folded, judge
+from coroctl.analysis.alarms.verdict import CRITICAL, ClusterVerdict, code_of
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from coroctl.model import NodeId, Snapshot
+
+STEADY_LOOKS = 5
+"""A situation is reported once it has lasted this long, so that the stages of a failover make one message."""
+RESTLESS_LOOKS = 15
+"""A cluster that never settles is reported when this many looks have differed from the last message."""
+
+
+class _Situation(NamedTuple):
+    word: str
+    master: NodeId | None
+    is_critical: bool
+    """A standing warning must not hide a critical alarm, although both can be AT RISK."""
+
+
+class Verdicts:
+    """The first situation is reported, too: the cluster may have failed while nobody was watching."""
+
+    def __init__(self) -> None:
+        self._reported: _Situation | None = None
+        self._last: _Situation | None = None
+        self._steady_looks = 0
+        self._differing_looks = 0
+
+    def take(self, snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict | None:
+        """Return the verdict if a message about it is due. Each call is one look."""
+        verdict = judge(snapshot, folded(alarms))
+        situation = _Situation(verdict.word, snapshot.master, code_of(alarms) == CRITICAL)
+        self._steady_looks = self._steady_looks + 1 if situation == self._last else 1
+        self._last = situation
+        is_steady = self._steady_looks >= STEADY_LOOKS
+        if situation == self._reported:
+            if is_steady:
+                self._differing_looks = 0
+            return None
+        self._differing_looks += 1
+        if not is_steady and self._differing_looks < RESTLESS_LOOKS:
+            return None
+        self._reported = situation
+        self._differing_looks = 0
+        return verdict

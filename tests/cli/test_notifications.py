@@ -1,0 +1,65 @@
+"""When ``watch --verdict`` sends a message, how a chat gets it, and the file of ``watch --options``."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+from coroctl.analysis.alarms import all_alarms
+from coroctl.cli.main import main
+from coroctl.cli.notifications.options import Options, completed
+from coroctl.cli.notifications.verdicts import RESTLESS_LOOKS, STEADY_LOOKS, Verdicts
+from coroctl.cli.notifications.webhook import chat_message
+from coroctl.model import NodeStatus
+from tests.alarms.build import NOW, TWO, WELL, changed
+
+TEMPLATE = (Path(__file__).parents[2] / "packaging/watch.toml").read_text()
+GONE = changed(TWO, status=NodeStatus.LEFT, links=())
+CALM = [WELL] * STEADY_LOOKS
+
+
+@pytest.mark.parametrize(
+    ("snapshots", "words"),
+    [
+        pytest.param([GONE] * 40, ["AT RISK"], id="broken at startup"),
+        pytest.param([*CALM, GONE] * 20, ["SERVING"], id="single looks"),
+        pytest.param(CALM + [GONE, WELL] * RESTLESS_LOOKS + CALM, ["SERVING", "AT RISK", "SERVING"], id="flapping"),
+    ],
+)
+def test_which_verdicts_are_sent(snapshots, words):
+    verdicts = Verdicts()
+    taken = [verdicts.take(snapshot, all_alarms(snapshot, NOW)) for snapshot in snapshots]
+    assert [verdict.word for verdict in taken if verdict] == words
+
+
+def test_a_text_mentions_nobody_in_a_chat():
+    text = chat_message(["<!channel> & @all", "", "root@n1's\x1b"])["text"]
+    assert text == "&lt;!channel&gt; &amp; @\u200ball\nroot@n1's\\x1b"
+
+
+def test_the_examples_in_the_installed_file_work_and_the_command_line_wins(tmp_path):
+    file = tmp_path / "watch.toml"
+    file.write_text(re.sub(r"(?m)^#(?=\w)", "", TEMPLATE))
+    found = completed(Options(None, "http://other/", verdict=False), file)
+    assert found == (Path("/usr/local/sbin/mail-the-alarm"), "http://other/", True)
+
+
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        (TEMPLATE, ": set exec or webhook"),
+        ("webhook = https://h/sesame", ":1: not TOML"),
+        ('webhook = "h/sesame"', ":1: webhook: the URL does not begin"),
+        ('webhook = ["https://h/sesame"]', ":1: webhook must be one URL"),
+        ('\nwebook = "https://h/sesame"', ":2: unknown option"),
+        ('exec = "mail"', ":1: exec must be one absolute path"),
+        ('verdict = "false"', ":1: verdict must be true or false"),
+    ],
+)
+def test_a_wrong_file_is_refused_without_its_secret(tmp_path, capsys, text, reason):
+    file = tmp_path / "watch.toml"
+    file.write_text(text)
+    assert main(["watch", "--options", str(file)]) == 1
+    said = capsys.readouterr().err
+    assert f"{file}{reason}" in said
+    assert "sesame" not in said
