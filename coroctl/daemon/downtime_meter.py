@@ -71,7 +71,7 @@ class DowntimeMeter:
             await asyncio.wait({self._disk(self._store, sorted(self.record.served.values()))}, timeout=CLOSE_S)
 
     def heard(self, heartbeat: Heartbeat, report: ServiceReport | None) -> None:
-        """Take a heartbeat. That of an earlier release has no report, and does not tell whether the service answers."""
+        """Take a heartbeat. One without a report does not tell whether the service answers."""
         before, advertised = self.record.downtime, heartbeat.advertised
         if report is not None:
             self.record.heard(heartbeat.sender, report, heartbeat.sequence, now_us(), time.time())

@@ -149,7 +149,7 @@ def _mastership(daemon: Observed) -> Mastership:
         stalls=daemon.core_loop.stalls,
         longest_stall_ms=daemon.core_loop.longest_stall_us // 1000,
         dropped=tuple(daemon.peer_network.dropped().items()),
-        single_copy_after_s=effective_after_s(cluster, state.files.settings, transport.speaking_before) if state else 0,
+        single_copy_after_s=effective_after_s(cluster, state.files.settings) if state else 0,
         work=(*daemon.work.own, *daemon.node_info.claims.slot.work(now_us() / 1e6)),
     )
 

@@ -94,11 +94,11 @@ class Entry(NamedTuple):
     takeover_waits: bool = False
     """The setting `takeover_waits: fence`, in the entry for the same reason as `suspended`."""
     replication: Replication | None = None
-    """None without `replica_position`, and in an entry that has come through protocol 4."""
+    """None without `replica_position`, and in an incomplete entry from an earlier release (replication.md)."""
 
     @property
     def fenced(self) -> frozenset[NodeId]:
-        """The nodes whose storage ports may be closed (D5). A field of its own would be lost in protocols 4 and 5."""
+        """The nodes whose storage ports may be closed (D5). A field of its own would be lost in protocol 5."""
         return frozenset(node for node in self.suspended if self.suspended.count(node) > 1)
 
     def with_fenced(self, nodes: frozenset[NodeId]) -> Entry:
@@ -188,7 +188,6 @@ class Reason(Enum):
     NO_POSITION = "no-position"
     BEHIND = "behind"
     CUT_OFF = "cut-off"
-    """Since protocol 5."""
     UNREACHABLE = "unreachable"
     WAS_UNREACHABLE = "was-unreachable"
     """This reason and UNREACHABLE need protocol 6; older peers are sent one that they know."""

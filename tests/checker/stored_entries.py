@@ -56,13 +56,13 @@ class StoredEntries:
     def _look(self) -> None:
         """Record the conflicts that a second reading confirms: the disks are not read in one instant.
 
-        Two daemons of earlier releases do forge entries, as they open in protocol 2, and they pass them on to all.
+        Two daemons from before 0.2.0 do forge entries, as they open in protocol 2, and they pass them on to all.
         """
         if len(self._older) < 2 and (conflicts := self._conflicts()):
             self._found.update(conflicts & self._conflicts())
 
     def _conflicts(self) -> set[str]:
-        ballots = Ballots(protocol_4=True)
+        ballots = Ballots()
         return {
             f"C2: {node} has {conflict}"
             for node, folder in self._folders.items()

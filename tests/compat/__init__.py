@@ -6,9 +6,9 @@ RECORDINGS = Path(__file__).parent / "releases"
 RELEASES = ("8f3fd1bf", "ace2a5d7", "75a06356", "cfa4e69a", "4c0f8dc3")
 """The commits of the releases, the oldest first."""
 LAST_RELEASE = RELEASES[-1]
-ROLLING = RELEASES[2:]
+ROLLING = RELEASES[3:]
 """The releases from which a cluster can be upgraded one node at a time."""
-WITHOUT_COMMON_PROTOCOL = RELEASES[:2]
+WITHOUT_COMMON_PROTOCOL = RELEASES[:3]
 """The releases whose daemons cannot take part in a cluster with this one."""
 
 

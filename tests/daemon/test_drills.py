@@ -8,7 +8,6 @@ from types import SimpleNamespace
 from coroctl.daemon.node_info.drills import Drills
 from coroctl.daemon.node_info.node_info import NodeInfo
 from coroctl.daemon.peers.tcp_client import PullClient
-from coroctl.daemon.peers.tcp_protocol import About, LoadedFile, PullError
 from coroctl.daemon.peers.tcp_server import PullServer
 from coroctl.daemon.service.client_probe import Probed
 from tests.daemon.control.control_sockets import connected, serving
@@ -23,12 +22,8 @@ def drills(folder, node, pull=None):
 
 
 @asynccontextmanager
-async def asking_node_2(folder, *, earlier=False):
+async def asking_node_2(folder):
     async def answer(question):
-        if question.about is About.FILE:
-            return LoadedFile(OWN, distributed=True, known=True)
-        if earlier:
-            raise PullError("a malformed request")
         return await NodeInfo.answer(SimpleNamespace(drills=drills(folder, 2)), question)
 
     pull, server = PullClient([KEY], "cluster", OWN), PullServer([KEY], "cluster", answer)
@@ -42,10 +37,9 @@ async def asking_node_2(folder, *, earlier=False):
 
 
 async def test_each_node_gives_its_own_result_or_none(tmp_path):
-    for earlier, second in ((False, False), (True, None)):
-        async with asking_node_2(tmp_path, earlier=earlier) as here:
-            found = [(one["served"], one["earlier_release"]) for one in (await here.probes((2, 3)))["probes"]]
-        assert found == [(True, False), (second, earlier), (None, False)]
+    async with asking_node_2(tmp_path) as here:
+        found = [(probe["served"], probe["earlier_release"]) for probe in (await here.probes((2, 3)))["probes"]]
+    assert found == [(True, False), (False, False), (None, False)]
 
 
 async def test_a_failure_is_kept_on_its_node_across_restarts_until_a_drill_passes(tmp_path):

@@ -44,21 +44,16 @@ def test_a_node_that_never_served_differs_from_one_without_a_record():
 
 
 @pytest.mark.parametrize(
-    ("sync", "read_only", "protocols", "after_s"),
+    ("sync", "read_only", "after_s"),
     [
-        pytest.param(1, False, {7: 5, 9: 5, 13: 5}, 30, id="both hosts act on it"),
-        pytest.param(1, False, {7: 5, 9: 5, 13: 4}, 30, id="an earlier release without a copy"),
-        pytest.param(1, False, {7: 5, 9: 4, 13: 5}, 0, id="an earlier release with a copy"),
-        pytest.param(1, True, {}, 0, id="the file cannot be changed"),
-        pytest.param(0, False, {}, 0, id="asynchronous replication"),
+        pytest.param(1, False, 30, id="both hosts act on it"),
+        pytest.param(1, True, 0, id="the file cannot be changed"),
+        pytest.param(0, False, 0, id="asynchronous replication"),
     ],
 )
-def test_the_wait_for_a_single_copy_is_reported_only_if_it_has_an_effect(sync, read_only, protocols, after_s):
-    def speaking_before(version):
-        return frozenset(node for node, spoken in protocols.items() if spoken < version)
-
+def test_the_wait_for_a_single_copy_is_reported_only_if_it_has_an_effect(sync, read_only, after_s):
     keys = ("replica_position: /usr/bin/position", f"replica_sync: {sync}", "single_copy_after_s: 30")
     cluster = parsed(with_keys("corolistener", *keys, data=TWO_COPIES)).cluster
     members = (Member(7, replica=True), Member(9, replica=True), Member(13))
     settings = SETTINGS._replace(members=members, read_only=read_only)
-    assert effective_after_s(cluster, settings, speaking_before) == after_s
+    assert effective_after_s(cluster, settings) == after_s

@@ -9,7 +9,6 @@ from coroctl.control.maintenance.claim import Bid
 from coroctl.daemon.node_info.run_claims import RunClaims
 from coroctl.daemon.peers.cluster_keys import make_key
 from coroctl.daemon.peers.tcp_client import PullClient
-from coroctl.daemon.peers.tcp_protocol import About, LoadedFile, PullError
 from coroctl.daemon.peers.tcp_server import PullServer
 from coroctl.decision.lease_types import Identity
 from tests.daemon.control.control_sockets import connected, serving
@@ -19,16 +18,12 @@ FREE = {"rival": None, "majority": True}
 
 
 @asynccontextmanager
-async def pair(*, earlier=False):
+async def pair():
     """Yield the claims of two nodes, of which the first asks the second, and the second's server."""
     pull = PullClient([KEY], "cluster", OWN)
     here, there = RunClaims(1, pull, lambda: (1, 2)), RunClaims(2, pull, tuple)
 
     async def answer(question):
-        if question.about is About.FILE:
-            return LoadedFile(OWN, distributed=True, known=True)
-        if earlier:
-            raise PullError("a malformed request")
         return there.answer(question.bid)
 
     server = PullServer([KEY], "cluster", answer)
@@ -50,8 +45,8 @@ async def test_a_bid_and_its_release_reach_the_other_node():
         assert (await here.bid(Bid("a", "A")))["rival"]["who"] == "B"
 
 
-async def test_an_earlier_release_counts_as_an_answer_and_a_stopped_daemon_does_not():
-    async with pair(earlier=True) as (here, _, server):
+async def test_a_stopped_daemon_does_not_count_as_an_answer():
+    async with pair() as (here, _, server):
         assert await here.bid(Bid("a", "A")) == FREE
         await server.close()
         assert await here.bid(Bid("a", "A")) == {"rival": None, "majority": False}

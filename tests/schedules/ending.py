@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.vms.types import Seen
 from coroctl.model import NodeId
 from coroctl.sim.clock import MS, SECOND
@@ -17,12 +16,10 @@ from tests.simulator.health import (
     is_calm,
     is_held_up,
     is_up,
-    lacks_its_file,
     master_of,
     may_await_lost_copy,
     needs_one_file,
     strays,
-    waits_unlike_protocol_4,
 )
 from tests.simulator.margin import promises_failover
 
@@ -63,7 +60,7 @@ def steps(cluster: Cluster) -> Iterator[int]:
         cluster.install_everywhere(cluster.template)
         yield from repair(cluster)
         yield from until(lambda: master_of(cluster), UP_US)  # A daemon that has refused a file waits before it goes on.
-    if not (yield from gets_master(cluster, SERVES_US)):
+    if not (yield from until(lambda: master_of(cluster), SERVES_US)):
         if candidates(cluster) and not may_await_lost_copy(cluster):
             cluster.checker.serves()
         return
@@ -78,18 +75,6 @@ def repair(cluster: Cluster) -> Iterator[int]:
     cluster.note(NodeId(0), "-- everything is repaired")
     cluster.repair()
     yield from until(lambda: is_up(cluster), UP_US)
-
-
-def gets_master(cluster: Cluster, limit_us: int) -> Generator[int, None, bool]:
-    """Wait for a master. If a hand-edited file blocks a holder with protocol 4, run `conf adopt` and wait again."""
-    if (yield from until(lambda: master_of(cluster), limit_us)):
-        return True
-    if not waits_unlike_protocol_4(cluster):
-        return False
-    for one in strays(cluster):
-        cluster.note(NodeId(0), f"-- an operator runs conf adopt on {one.node}")
-        cluster.ask(one.node, ChangeKind.ADOPT, one.node)
-    return (yield from until(lambda: master_of(cluster), limit_us))
 
 
 def settles(cluster: Cluster) -> Generator[int, None, bool]:
@@ -116,7 +101,7 @@ def is_stuck(cluster: Cluster) -> Generator[int, None, bool]:
     """Return whether a hand-edited file keeps the cluster from becoming calm, in a way that entries.md concedes."""
     if not strays(cluster) or (yield from until(lambda: is_calm(cluster), SERVES_US)):
         return False
-    return (yield from until(lambda: is_held_up(cluster) or lacks_its_file(cluster), SECOND))
+    return (yield from until(lambda: is_held_up(cluster), SECOND))
 
 
 def lose_master(cluster: Cluster) -> Iterator[int]:
@@ -131,7 +116,7 @@ def lose_master(cluster: Cluster) -> Iterator[int]:
     promise_us = max(file.settings.promise_us for file in cluster.files.values())
     reset_us = cluster.power.timeout_us and cluster.power.timeout_us + RESET_PROMISES * promise_us
     limit_us = SERVES_US + reset_us if cluster.checker.promised else 2 * promise_us
-    if not (yield from gets_master(cluster, limit_us)) and cluster.checker.promised:
+    if not (yield from until(lambda: master_of(cluster), limit_us)) and cluster.checker.promised:
         cluster.checker.violated("margin", f"no node has taken over from {master.node}: {cluster.summary()}")
 
 

@@ -13,6 +13,7 @@ from coroctl.sim.clock import MS, SECOND
 from tests.schedules.schedule import ALL_OVER, Schedule
 from tests.simulator.fault_types import Fault, Kind
 from tests.simulator.health import LASTING
+from tests.simulator.network import VERSIONS
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -284,8 +285,9 @@ def upgrade(random: Random, _: int, __: int, nodes: int) -> list[Fault]:
     """Upgrade the nodes one after the other, in any order."""
     moments = sorted(random.randint(2 * SECOND, ALL_OVER) for _ in range(nodes))
     order = random.sample(range(1, nodes + 1), nodes)
-    found, protocol = [], random.choice((4, 5))
+    found = []
     for node, moment in zip(order, moments, strict=True):
+        protocol = random.choice(VERSIONS[:-1])
         found += [Fault(0, Kind.PROTOCOL, node, 0, (protocol,)), Fault(moment, Kind.UPGRADE, node, SECOND)]
     return found
 

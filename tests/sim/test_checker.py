@@ -218,11 +218,10 @@ def test_another_entry_under_a_known_ballot(place: str) -> None:
     assert promises(cluster) == {"C2"}
 
 
-@pytest.mark.parametrize(("words", "broken"), [("", {"C2"}), ("protocols=6,6,5", {"C2"}), ("protocols=6,6,4", set())])
-def test_an_entry_may_lack_replication_only_beside_protocol_4(words: str, broken: set[str]) -> None:
-    cluster = with_database(words)
+def test_an_entry_may_not_lose_its_replication() -> None:
+    cluster = with_database("protocols=7,6,5")
     forge(cluster, "decided", replication=None)
-    assert promises(cluster) == broken
+    assert promises(cluster) == {"C2"}
 
 
 def test_where_terms_repeat_only_the_holder_may_use_a_ballot_again() -> None:

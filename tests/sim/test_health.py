@@ -8,10 +8,9 @@ from coroctl.decision.operator_requests import ChangeKind
 from coroctl.model import NodeId
 from coroctl.sim.clock import SECOND
 from tests.schedules.faults import begin
-from tests.schedules.scenario import build, parse
 from tests.simulator import Cluster
 from tests.simulator.fault_types import Fault, Kind
-from tests.simulator.health import are_minority, candidates, leave_broken, master_of, waits_unlike_protocol_4
+from tests.simulator.health import are_minority, candidates, leave_broken
 
 pytestmark = pytest.mark.thorough
 
@@ -62,26 +61,3 @@ def test_nobody_could_serve_only_where_people_or_their_file_say_so() -> None:
     cluster.sim_nodes[FOUR].lasting = "off"
     cluster.run(9 * SECOND)
     assert candidates(cluster) == []
-
-
-@pytest.mark.parametrize(
-    ("protocols", "fault", "is_excused"),
-    [
-        ("6,4,4", "by-hand 1 0 prio=3:7", True),
-        ("4,5,5", "by-hand 1 0 prio=3:7", False),
-        ("6,4,4", "disk-full 1", False),
-    ],
-)
-def test_only_a_holder_with_protocol_4_is_excused_and_only_for_an_edited_file(protocols, fault, is_excused):
-    script = parse(f"""
-        cluster nodes=3 witness=1 replicas=2 sync=1 lease=1000 protocols={protocols}
-        10 {fault}
-        11 stop 2 for=1
-        25 off 3
-        end 35
-    """)
-    cluster = build(script)
-    cluster.run(script.end)
-    assert cluster.holder().node == 2
-    assert master_of(cluster) is None
-    assert waits_unlike_protocol_4(cluster) is is_excused

@@ -6,7 +6,7 @@ import pytest
 
 from coroctl.decision.replicas import in_force
 from coroctl.model import Stale
-from coroctl.sim.clock import SECOND
+from coroctl.sim.clock import MS, SECOND
 from tests.schedules import faults
 from tests.schedules.scenario import build, fault_of, parse
 
@@ -29,9 +29,14 @@ def happen(cluster, line, seconds):
 
 
 def as_stored_by_an_earlier_release(sim_node):
+    """Stop the daemon, and leave its entries incomplete, as release 0.2.0.dev0 stored them."""
     sim_node.kill()
-    sim_node.disk.as_written_in(4)
-    sim_node.cluster.checker.ballots.protocol_4 = True
+    disk = sim_node.disk
+    accepted = max(filter(None, (disk.staged, disk.record.accepted)), key=lambda entry: entry.ballot)
+    disk.staged = accepted._replace(replication=None)
+    disk.record = disk.record._replace(decided=disk.record.decided._replace(replication=None), accepted=None)
+    for entry in (disk.staged, disk.record.decided):
+        sim_node.cluster.checker.ballots.concede(entry)
 
 
 def test_only_the_confirmed_master_commits_alone(cluster):
@@ -61,6 +66,44 @@ def test_after_an_upgrade_the_master_goes_on_alone(cluster):
     cluster.run(10 * SECOND)
     assert len(cluster.database.acknowledged) > before + 50
     assert {one.disk.record.decided.replication.mark(3) for one in cluster.sim_nodes.values()} == {Stale.ON}
+
+
+def test_an_incomplete_entry_is_completed_from_a_peer(cluster):
+    witness = cluster.sim_nodes[1]
+    complete = witness.disk.record.decided
+    as_stored_by_an_earlier_release(witness)
+    witness.start()
+    cluster.run(2 * SECOND)
+    assert witness.disk.record.decided == complete
+
+
+def test_a_stale_host_that_gets_an_incomplete_entry_for_an_unmarked_file_waits_for_the_master(cluster):
+    witness, master, stale = cluster.sim_nodes.values()
+    marked = witness.loaded
+    happen(cluster, "cut 2 3", 0)
+    happen(cluster, "cut 1 3 for=2", 0)
+    happen(cluster, "first-file 0 1", 0)
+    while witness.disk.record.decided.identity == marked:
+        cluster.run(MS // 10)
+    master.power_off()
+    as_stored_by_an_earlier_release(witness)
+    witness.disk.staged = witness.disk.record.decided
+    witness.start()
+    cluster.run(15 * SECOND)
+    assert stale.state.replica.waits_for == (2,)
+    assert not cluster.checker.violations
+
+
+def test_a_stale_host_whose_file_and_entry_show_no_database_gets_no_vote(cluster):
+    happen(cluster, "by-hand 3 0 sync=-1", 1)
+    for sim_node in cluster.sim_nodes.values():
+        as_stored_by_an_earlier_release(sim_node)
+    cluster.sim_nodes[2].power_off()
+    for node in (1, 3):
+        cluster.sim_nodes[node].start()
+    cluster.run(15 * SECOND)
+    assert not cluster.checker.violations
+    assert not cluster.sim_nodes[3].service_runs
 
 
 def test_the_mark_is_written_back_to_a_file_that_lacks_it(cluster):

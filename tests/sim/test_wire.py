@@ -12,7 +12,7 @@ from coroctl.decision.operator_requests import Verdict
 from coroctl.sim.clock import SECOND
 from tests.schedules.scenario import build, parse, play
 from tests.sim.scenarios import FOLDER
-from tests.simulator.network import Datagram
+from tests.simulator.network import VERSIONS, Datagram
 from tests.simulator.node import SOCKET_BUFFER
 from tests.simulator.wire import Wire
 
@@ -88,17 +88,15 @@ def test_a_node_speaks_its_older_protocol_until_it_is_upgraded(protocol: int, re
         return {header.version for header, event in received if header.sender == 3 and isinstance(event, Heard)}
 
     assert spoken() == {protocol}
-    assert (cluster.sim_nodes[3].disk.record.decided.replication is None) == (protocol == 4)
+    assert cluster.sim_nodes[3].disk.record.decided.replication is not None
     cluster.run(5 * SECOND)
     assert spoken() == {protocol, VERSION}
     assert cluster.sim_nodes[3].disk.record.decided == cluster.sim_nodes[1].disk.record.decided
     assert not cluster.checker.violations
 
 
-def test_a_master_of_protocol_4_leaves_no_replication_on_its_disk() -> None:
-    disk = after(6, "cluster replicas=3 sync=1 protocols=4\n5 off 1").sim_nodes[1].disk
-    assert disk.record.decided.ballot.term == 1
-    assert (disk.record.decided.replication, disk.record.accepted, disk.staged) == (None, None, disk.record.decided)
+def test_the_simulator_has_every_protocol_version() -> None:
+    assert tuple(range(OLDEST, VERSION + 1)) == VERSIONS
 
 
 def test_the_short_way_has_the_same_outcome_without_a_datagram(received: Received) -> None:

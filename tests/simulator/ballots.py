@@ -8,17 +8,10 @@ if TYPE_CHECKING:
     from coroctl.decision.lease_types import Ballot, Entry
 
 
-def in_protocol_4(entry: Entry) -> Entry:
-    """Return what protocol 4 can carry of an entry."""
-    return entry._replace(replication=None)
-
-
 class Ballots:
     """The entries that were seen, by ballot. A ballot has several only if `concede` has allowed them."""
 
-    def __init__(self, *, protocol_4: bool) -> None:
-        self.protocol_4 = protocol_4
-        """Whether an entry may have come through protocol 4."""
+    def __init__(self) -> None:
         self._entries: dict[Ballot, list[Entry]] = {}
 
     def conflict(self, entry: Entry) -> str:
@@ -26,10 +19,7 @@ class Ballots:
         if not entry.ballot.term:  # No holder has proposed it: it is what the node's own file says.
             return ""
         known = self._entries.setdefault(entry.ballot, [entry])
-        if entry in known or (self.protocol_4 and entry in map(in_protocol_4, known)):
-            return ""
-        if self.protocol_4 and in_protocol_4(entry) in known:
-            known[known.index(in_protocol_4(entry))] = entry
+        if entry in known:
             return ""
         fields = zip(entry._fields, entry, known[-1], strict=True)
         differences = "; ".join(f"{name} {own} instead of {first}" for name, own, first in fields if own != first)

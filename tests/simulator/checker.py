@@ -57,7 +57,7 @@ class Checker:
         """How often the lease has gone to another node."""
         self.has_ended = self.promised = False
         """Whether the command `ending` is over, and whether the margin promised a successor then."""
-        self.ballots = Ballots(protocol_4=False)
+        self.ballots = Ballots()
         self.highest_term = 0
         self.forgotten_term = 0
         """Terms up to this one may repeat, and their ballots with them."""

@@ -6,13 +6,11 @@ term, and whenever a commit is acknowledged.
 
 from __future__ import annotations
 
-from itertools import dropwhile
 from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.decision.events import CaughtUp, PositionFailed, PositionRead, Synchronous
 from coroctl.decision.replicas import in_force
 from coroctl.decision.replicas.types import Commits, ConfirmedMaster, DataPosition
-from coroctl.model import Stale
 from coroctl.sim.clock import MS, SECOND
 
 if TYPE_CHECKING:
@@ -93,10 +91,6 @@ class Database:
         """Commits that survive only if they are within reach: k was 0, or an entry was forgotten."""
         self.forgotten: set[Record] = set()
         """The commits from before the voters forgot their newest entry, until there is a master again."""
-        self.alone: set[Record] = set()
-        """The commits that were acknowledged since a standby last had to confirm one."""
-        self.lacks_master = False
-        """Whether protocol 4 has left a node's entry without the last master, since that master began to serve."""
         self.contacts: dict[tuple[NodeId, NodeId, int], int] = {}
         """Since when a node can get the position of another one, from that incarnation of its daemon."""
         cluster.timeline.after(BEAT_US, self.beat)
@@ -139,7 +133,6 @@ class Database:
             self.acknowledged -= lost
         self.given_up.clear()
         self.forgotten.clear()
-        self.lacks_master = False
         copy.owed = None
         copy.lag_known_from, copy.kept_alone = 0, set()
         self.write(copy)
@@ -150,25 +143,9 @@ class Database:
         self.copy(holder).owed = self.within_reach(holder)
         if self.forgotten and not self.finds_every_copy():
             self.unprotected |= self.forgotten
-        if self.lacks_master and any(copy.was_destroyed for copy in self.copies.values()):
-            self.unprotected |= self.acknowledged.difference(*(copy.log or () for copy in self.copies.values()))
-        if self.lacks_master:
-            self.given_up |= self.marked_in_no_file()
         if self.cluster.checker.forgotten_term and holder.state is not None and holder.state.claim.lease_id is not None:
             for copy in self.copies.values():  # Operators reset limits above the new terms, as the contract asks.
                 copy.lowest_term = min(copy.lowest_term, holder.state.claim.lease_id.term)
-
-    def marked_in_no_file(self) -> set[Record]:
-        """Return the commits that a host with protocol 4 may lose, because it knows only the marks in its file."""
-        files = [file for file in self.cluster.files.values() if file.settings.replication is not None]
-        older = {node for node, one in self.cluster.sim_nodes.items() if one.had_protocol_4}
-        if not any(older.intersection(file.settings.replicas) for file in files):
-            return set()
-        if len({(file.settings.replicas, file.settings.replica_sync) for file in self.cluster.files.values()}) > 1:
-            return self.acknowledged
-        since_a_mark = dropwhile(lambda file: file.settings.replication.others is Stale.OFF, files)
-        replaced = any(file.by_hand and file.settings.replication.others is Stale.OFF for file in since_a_mark)
-        return self.alone if replaced else set()
 
     def entry_forgotten(self, *, is_unnoticed: bool) -> None:
         (self.unprotected if is_unnoticed else self.forgotten).update(self.acknowledged)
@@ -192,7 +169,7 @@ class Database:
             return set()
         claim, former = holder.state.claim, holder.state.voter_state.given_up
         found: set[Record] = set()
-        if claim.former_has_stopped and former is not None and former.node in self.copies and not self.lacks_master:
+        if claim.former_has_stopped and former is not None and former.node in self.copies:
             found |= self.copies[former.node].kept_alone.intersection(self.copies[former.node].log or ())
         self.note_contacts()
         for (asker, node, _), since in self.contacts.items():
@@ -221,8 +198,6 @@ class Database:
         """Return the master that the node's environment file has named last: a standby goes on following that one."""
         copy = self.copy(sim_node)
         if sim_node.state is not None:
-            known = sim_node.state.disk.wanted.decided.replication
-            self.lacks_master |= self.cluster.checker.ballots.protocol_4 and not (known and known.master)
             copy.follows = sim_node.state.replica.master or copy.follows
             if commits := in_force.commits(sim_node.state):
                 file = self.cluster.files.get(sim_node.state.disk.wanted.decided.identity)
@@ -324,10 +299,6 @@ class Database:
             self.unprotected.add(copy.log[-1])
         if copy.opened >= term or copy.log[-1] in began_with:
             self.acknowledged.add(copy.log[-1])
-            if copy.commits.sync:
-                self.alone.clear()
-            else:
-                self.alone.add(copy.log[-1])
         elif not is_asynchronous:
             self.cluster.checker.violated("P9", f"{primary.node} acknowledges a commit after term {term} has begun")
 

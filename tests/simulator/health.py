@@ -7,11 +7,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.decision.config.rollout import accepted
 from coroctl.decision.lease_types import PASSING, LeaseState
-from coroctl.decision.replicas.comparison import has_newest_data
 from coroctl.model import NodeId
-from coroctl.sim.world.operators import surveyed
 
 if TYPE_CHECKING:
     from coroctl.decision.lease_types import Identity, Weights
@@ -143,8 +140,7 @@ def is_calm(cluster: Cluster) -> bool:
 def needs_one_file(cluster: Cluster) -> bool:
     """Return whether operators have left more behind than one node with a hand-edited priority."""
     files = [cluster.files[one.loaded] for one in cluster.sim_nodes.values()]
-    edited = strays(cluster)
-    if len(edited) > 1 or any(one.protocol == 4 for one in edited):
+    if len(strays(cluster)) > 1:
         return True
     return any(layout(file.settings) != layout(cluster.template) for file in files)
 
@@ -161,35 +157,6 @@ def is_held_up(cluster: Cluster) -> bool:
     change = holder.state.operations.change if holder is not None and holder.state is not None else None
     is_first = all(one.state and not one.state.disk.wanted.decided.ballot.term for one in cluster.sim_nodes.values())
     return bool(cluster.corosync.down) or is_first or (change is not None and change.unaware is not None)
-
-
-def lacks_its_file(cluster: Cluster) -> bool:
-    """Return whether the holder waits for a copy whose node has a hand-edited file, and an entry from protocol 4."""
-    holder = cluster.holder()
-    if holder is None or holder.state is None or not cluster.checker.ballots.protocol_4:
-        return False
-    awaited = (one.state for one in strays(cluster) if one.node in holder.state.replica.waits_for)
-    return any(state is not None and state.disk.wanted.decided.replication is None for state in awaited)
-
-
-def waits_unlike_protocol_4(cluster: Cluster) -> bool:
-    """Return whether a holder with protocol 4 waits only for nodes with hand-edited files to accept the entry of R12.
-
-    The real release proposes no such entry. A simulated one runs today's rules, but protocol 4 drops the replication
-    settings, so members need the file to accept the entry.
-    """
-    holder = cluster.holder()
-    if holder is None or holder.state is None or holder.wire.protocol != 4:
-        return False
-    ctx, change = surveyed(holder), holder.state.operations.change
-    if change is None or change.proposal is None or change.unaware is not None:
-        return False
-    entry, decided = change.proposal.entry, ctx.decided
-    changes_more = (entry.identity, entry.votes, entry.fenced) != (decided.identity, decided.votes, decided.fenced)
-    if change.why or changes_more or entry.replication is None or not has_newest_data(ctx):
-        return False
-    missing = {node for node, one in cluster.sim_nodes.items() if one.powered} - accepted(ctx, entry)
-    return bool(missing) and missing <= {one.node for one in strays(cluster)}
 
 
 def may_await_lost_copy(cluster: Cluster) -> bool:

@@ -14,7 +14,8 @@ if TYPE_CHECKING:
     from coroctl.model import NodeId
     from coroctl.sim.clock import Timeline
 
-VERSION = 7
+VERSIONS = (5, 6, 7)
+VERSION = VERSIONS[-1]
 """The daemon's newest protocol version. Its own constant cannot be imported without cryptography."""
 
 

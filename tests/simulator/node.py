@@ -15,7 +15,7 @@ from coroctl.sim.world.effects import begin_step, perform
 from coroctl.sim.world.node import SimNode
 from tests.simulator.fault_types import CrashPoint
 from tests.simulator.kernel import Kernel
-from tests.simulator.network import VERSION, Datagram
+from tests.simulator.network import VERSION, VERSIONS, Datagram
 from tests.simulator.services import Disk, Services
 from tests.simulator.short_way import ShortWay
 from tests.simulator.vm_core import VmCore
@@ -70,7 +70,6 @@ class Node(SimNode):
         """Whether the next heartbeat names the highest term that a datagram can hold."""
         self.protocol = VERSION
         """The newest protocol version of the installed release. It counts from the daemon's next start."""
-        self.had_protocol_4 = False
         self.turn_us = 0
         """How long each step that the daemon begins waits for the event loop."""
         self.waiting = 0
@@ -110,9 +109,9 @@ class Node(SimNode):
 
     def install(self, protocol: int) -> None:
         """Install a release with that newest protocol version. It has today's rules nevertheless."""
+        if protocol not in VERSIONS:
+            raise ValueError(f"protocol {protocol} is not one of {VERSIONS}")
         self.protocol = protocol
-        if protocol == 4:
-            self.had_protocol_4 = self.cluster.checker.ballots.protocol_4 = True
 
     def kill(self) -> None:
         if self.state is not None:
@@ -120,7 +119,6 @@ class Node(SimNode):
             self.waiting = 0
             self.crash_point = None
             super().kill()
-            self.disk.as_written_in(self.wire.protocol)
 
     def start_again(self) -> None:
         """Start the daemon after `systemctl stop`: now, or as soon as the stopping daemon has ended."""

@@ -13,7 +13,6 @@ from coroctl.decision.events import Failed, FileFailed, Killed, StoreFailed
 from coroctl.decision.lease_types import PersistentState
 from coroctl.sim.clock import MS
 from coroctl.sim.world import services
-from tests.simulator.ballots import in_protocol_4
 
 if TYPE_CHECKING:
     from coroctl.decision.actions import RunStep
@@ -36,13 +35,6 @@ class Disk(services.Disk):
     def mend(self) -> None:
         """Make the disk writable again."""
         self.full = self.read_only = False
-
-    def as_written_in(self, protocol: int) -> None:
-        """Drop what a release with that newest protocol version does not store."""
-        if protocol == 4 and (record := self.record) is not None:
-            accepted = max(filter(None, (self.staged, record.accepted)), key=lambda one: one.ballot, default=None)
-            self.record = record._replace(decided=in_protocol_4(record.decided), accepted=None)
-            self.staged = accepted and in_protocol_4(accepted)
 
     def begin(self, number: int, what: PersistentState | Entry) -> None:
         is_record = isinstance(what, PersistentState)

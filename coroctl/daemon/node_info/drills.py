@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from coroctl.control.drill.values import FAILURE_CHARS, Probe
-from coroctl.daemon.peers.tcp_protocol import PULL_S, About, NobodyThere, PullError
+from coroctl.daemon.peers.tcp_protocol import PULL_S, About, PullError
 from coroctl.daemon.state import atomic_files
 from coroctl.typed_json import JsonError, read
 
@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from coroctl.typed_json import Json
 
 PROBE_S = PULL_S - 0.5
-PEER_S = 2.0
 
 
 class Drills:
@@ -68,13 +67,6 @@ class Drills:
         if node == self._node:
             return await self.own_probe()
         try:
-            return (await self._ask(node))._asdict()
+            return read(Probe, await self._pull.look(node, About.PROBE, PULL_S), node=node)._asdict()
         except (PullError, JsonError) as error:
             return Probe(node, None, f"node {node}: {error}")._asdict()
-
-    async def _ask(self, node: NodeId) -> Probe:
-        try:
-            return read(Probe, await self._pull.look(node, About.PROBE, PULL_S), node=node)
-        except NobodyThere:
-            await self._pull.loaded(node, PEER_S)  # An earlier release hangs up on a probe, but answers this.
-            return Probe(node, None, "corolistener is of an earlier release", earlier_release=True)

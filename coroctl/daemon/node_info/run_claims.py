@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from coroctl.control.maintenance.claim import Bid, Rival, Slot, standing
 from coroctl.daemon.clock import now_us
-from coroctl.daemon.peers.tcp_protocol import NobodyThere, PullError
+from coroctl.daemon.peers.tcp_protocol import PullError
 from coroctl.typed_json import JsonError, plain, read
 
 if TYPE_CHECKING:
@@ -33,7 +33,7 @@ class RunClaims:
 
         async def ask(node: NodeId) -> None:
             with suppress(PullError, JsonError):
-                answer = self.answer(bid) if node == self._node else await self._ask(node, bid)
+                answer = self.answer(bid) if node == self._node else await self._pull.bid(node, bid, PEER_S)
                 answers.append(None if answer.get("rival") is None else read(Rival, answer["rival"]))
 
         await asyncio.gather(*map(ask, nodes))
@@ -43,11 +43,3 @@ class RunClaims:
     def answer(self, bid: Bid) -> Json:
         """Return this node's own answer."""
         return {"rival": plain(self.slot.answer(bid, now_us() / 1e6))}
-
-    async def _ask(self, node: NodeId, bid: Bid) -> Json:
-        try:
-            return await self._pull.bid(node, bid, PEER_S)
-        except NobodyThere:
-            # An earlier release hangs up on a bid, but answers this. It remembers no run, and so objects to none.
-            await self._pull.loaded(node, PEER_S)
-            return {}

@@ -67,7 +67,7 @@ class SettingTrials:
         try:
             return read(SettingTrial, await pull.try_setting(node, setting, PEER_S))
         except NobodyThere:
-            await pull.loaded(node, OWN_S)  # An earlier release hangs up on a trial, but answers this.
+            await pull.loaded(node, OWN_S)  # Release 0.2.0.dev1 hangs up on a whole file, but answers this.
             return SettingTrial(node, earlier_release=True)
 
     async def _try(self, setting: str | bytes) -> SettingTrial:

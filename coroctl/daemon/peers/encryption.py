@@ -31,10 +31,10 @@ if TYPE_CHECKING:
 
 VERSION = 7
 """The newest protocol version that this daemon understands."""
-OLDEST = 4
+OLDEST = 5
 """The oldest protocol version whose heartbeats this daemon reads and writes."""
 _FIRST = 2
-"""The first version with this header. Its datagrams name no newest version. Daemons of versions 4 and 5 open in it."""
+"""The first version with this header. Its datagrams name no newest version. Daemons up to version 5 open in it."""
 
 DATA_MAX = 1 << 20
 """Maximum bytes of data in one blob."""

@@ -159,22 +159,15 @@ REPLICATION = Record(
     master=ANYBODY,
     others=Choice(Stale.OFF, Stale.REJOINING, Stale.ON),
 )
-
-
-def _entry(replication: Codec[Replication | None]) -> Record[Entry]:
-    return Record(
-        Entry,
-        ballot=BALLOT,
-        identity=IDENTITY,
-        votes=Votes(),
-        suspended=Several(NODE, NODES_MAX),
-        takeover_waits=FLAG,
-        replication=replication,
-    )
-
-
-ENTRY = _entry(optional(REPLICATION))
-ENTRY_4 = _entry(Absent(None))
+ENTRY = Record(
+    Entry,
+    ballot=BALLOT,
+    identity=IDENTITY,
+    votes=Votes(),
+    suspended=Several(NODE, NODES_MAX),
+    takeover_waits=FLAG,
+    replication=optional(REPLICATION),
+)
 FORMER = Record(FormerHolders, before=COUNT, lease_ids=Several(LEASE_ID, NODES_MAX))
 MESSAGE_ID_ROWS: Rising[tuple[NodeId, int, int]] = Rising(
     Numbers(tuple, node=NODE, incarnation=COUNT, sequence=COUNT),
@@ -252,7 +245,6 @@ PROBE_STATUS = Record(ProbeStatus, result=PROBE_RESULT, may_be_tried=FLAG, asked
 
 
 def _advertised(version: int) -> Record[AdvertisedState]:
-    entry = ENTRY if version >= 5 else ENTRY_4
     return Record(
         AdvertisedState,
         lease_state=LEASE_STATE,
@@ -268,12 +260,12 @@ def _advertised(version: int) -> Record[AdvertisedState]:
         given_up=optional(LEASE_ID),
         handed_to=ANYBODY,
         identity=IDENTITY,
-        decided=entry,
-        loaded=optional(entry),
+        decided=ENTRY,
+        loaded=optional(ENTRY),
         serving=FLAG,
         stopping=FLAG,
-        staged=optional(entry),
-        proposal=optional(Record(Proposal, entry=entry, source=NODE)),
+        staged=optional(ENTRY),
+        proposal=optional(Record(Proposal, entry=ENTRY, source=NODE)),
         vm_status=Sparse(vm_status_format(version), EMPTY),
         former=FORMER,
         replica=Sparse(_replica_status(version), NO_STATUS),
@@ -286,11 +278,6 @@ def _known_to(version: int, value: AdvertisedState) -> AdvertisedState:
     value = value._replace(reason=reason_for(version, value.reason))
     if version < 6:
         value = value._replace(replica=value.replica._replace(in_doubt=False), probes=ProbeStatus())
-    if version < 5:
-        if value.reason is Reason.CUT_OFF:  # It ends within a round of pings; until then, the rank must agree.
-            value = value._replace(reason=Reason.NO_SYSTEMD)
-        staged = value.staged and value.staged._replace(replication=None)
-        value = value._replace(decided=value.decided._replace(replication=None), staged=staged)
     return value
 
 
@@ -361,11 +348,10 @@ class ForPeople(NamedTuple):
     replica: ReplicaReport | None = None
     """A standby measures its lag by the master's report; that can only delay a switchover."""
     shared_disk: bool | None = None
-    """Since protocol version 5: whether the sender's service mounts a block device. A witness cannot see that."""
+    """Whether the sender's service mounts a block device. A witness cannot see that."""
     attachments: tuple[Attachment, ...] = ()
-    """Since protocol version 5. They can cause a switchover (S2)."""
+    """They can cause a switchover (S2)."""
     service: ServiceReport | None = None
-    """Since protocol version 5."""
 
 
 REPLICA_REPORT = Record(
@@ -397,9 +383,9 @@ def _for_people(version: int) -> Recurring[ForPeople]:
             report=node_report(version),
             hears=NODES,
             replica=optional(REPLICA_REPORT),
-            shared_disk=optional(FLAG) if version >= 5 else Absent(None),
-            attachments=Several(ATTACHMENT, LISTS_MAX) if version >= 5 else Absent(()),
-            service=optional(SERVICE_REPORT) if version >= 5 else Absent(None),
+            shared_disk=optional(FLAG),
+            attachments=Several(ATTACHMENT, LISTS_MAX),
+            service=optional(SERVICE_REPORT),
         )
     )
 

@@ -13,7 +13,7 @@ from coroctl.decision.settings import SECOND
 from coroctl.model import Stale
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Mapping
 
     from coroctl.conf.cluster import Cluster
     from coroctl.daemon.status.replica_report import ReplicaReport
@@ -81,8 +81,8 @@ def advanced(wait: Wait | None, absence: Absence | None, now: int) -> Wait | Non
     return wait._replace(absence=absence._replace(position=highest))
 
 
-def effective_after_s(cluster: Cluster, settings: Settings, speaking_before: Callable[[int], frozenset[NodeId]]) -> int:
-    """Return the key's value if either host would act on it as master, else 0. Earlier releases ignore it."""
+def effective_after_s(cluster: Cluster, settings: Settings) -> int:
+    """Return the key's value if a master would act on it, else 0."""
     if not cluster.has_two_synchronous_copies or settings.read_only:
         return 0
-    return cluster.listener.single_copy_after_s if speaking_before(5).isdisjoint(settings.replicas) else 0
+    return cluster.listener.single_copy_after_s

@@ -39,8 +39,6 @@ class Peers(Protocol):
 
     def heard_within(self, us: int) -> tuple[NodeId, ...]: ...
 
-    def speaking_before(self, version: int) -> frozenset[NodeId]: ...
-
 
 class Watched(NamedTuple):
     ips: tuple[VirtualIp, ...]
@@ -161,7 +159,7 @@ class ServiceNetworkWatch:
 
     def _turn(self, peers: Peers, watched: Watched) -> None:
         heard = peers.heard_within(2 * round_us(watched.heartbeat_us))
-        is_on = watched.enabled and peers.speaking_before(5).isdisjoint(heard)
+        is_on = watched.enabled
         reports = {node: told for node, told in peers.attachments.items() if is_on and told and node != self._node}
         networks = self._networks.values()
         for network in networks:

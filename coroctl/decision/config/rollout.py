@@ -72,6 +72,7 @@ def settle(ctx: StepContext) -> None:
         return
     ctx.operations = ctx.operations._replace(settled=True)
     every = (entry for node, entry in peers.accepted_entries(ctx).items() if node in voted)
+    # Of two copies of one entry, the incomplete one may have lost a mark.
     newest = max(every, key=lambda one: (one.ballot, one.replication is not None), default=ctx.decided)
     if newest.ballot > ctx.decided.ballot and ctx.instance.mutation_flags.former_first:
         propose(ctx, newest, unaware_voters(ctx))
@@ -148,7 +149,7 @@ def next_entry(ctx: StepContext) -> Entry | None:
     votes of the decided file (C5).
     """
     decided = ctx.decided
-    loaded = sorted(loaded_files(ctx), key=lambda one: one.replication is None)  # Protocol 4 leaves that part out.
+    loaded = loaded_files(ctx)
     wanted = max(loaded, key=lambda one: (is_wanted(ctx, one), one.identity != decided.identity, one.identity))
     if is_wanted(ctx, wanted):
         is_new = wanted.identity != decided.identity

@@ -115,7 +115,7 @@ def leaps(ctx: StepContext, sender: NodeId, advertised: AdvertisedState) -> bool
 def learn_decision(ctx: StepContext, decided: Entry) -> None:
     """Take over a newer decided entry at once, whichever node sends it, before any vote is counted (C2)."""
     mine = ctx.decided
-    # An entry that has come through protocol 4 lacks `replication`.
+    # Earlier releases have stored entries without `replication`, and pass them on (replication.md).
     completes = mine.replication is None and decided.replication is not None and decided.ballot.term > 0
     if decided.ballot < mine.ballot or (decided.ballot == mine.ballot and not completes):
         return
@@ -264,7 +264,7 @@ def accepted_elsewhere(ctx: StepContext) -> Proposal | None:
 
 
 def skips_comparison(ctx: StepContext, node: NodeId) -> bool:
-    """Return True if a heard node lacks `replica_position`. Protocol 4 cannot tell it that there are copies (R8)."""
+    """Return True if a heard node lacks `replica_position`. Its entry may not show that there are copies (R8)."""
     if ctx.files.settings.replica_sync is None or not ctx.instance.mutation_flags.vote_only_for_comparing:
         return False
     return node in ctx.heard and not ctx.heard[node].replica.compares

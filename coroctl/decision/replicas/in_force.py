@@ -45,7 +45,7 @@ def not_alone(found: Replication) -> Replication:
 
 
 def last_masters(ctx: StepContext, now: Replication) -> set[NodeId]:
-    """Return the nodes that may alone have a commit (R10). A master with protocol 4 goes by the file's marks."""
+    """Return the nodes that may alone have a commit (R10). Release 0.2.0.dev0 has marked only the file."""
     loaded = ctx.files.loaded
     written = loaded.replication if loaded.identity.version >= ctx.decided.identity.version else None
     return {one.master for one in (now, written) if one and one.others is not Stale.OFF}
@@ -54,7 +54,7 @@ def last_masters(ctx: StepContext, now: Replication) -> set[NodeId]:
 def with_file(ctx: StepContext, wanted: Replication | None, *, is_new: bool) -> Replication | None:
     """Return the next entry's `replication`, if its file says `wanted`. `is_new`: somebody has made that file by hand.
 
-    Such a file may have a mark by which a master with protocol 4 has committed alone.
+    Such a file may have a mark by which a master of release 0.2.0.dev0 has committed alone.
     """
     before, flags = ctx.decided.replication, ctx.instance.mutation_flags
     if before is None and ctx.files.loaded.identity == ctx.decided.identity:

@@ -82,7 +82,7 @@ def holds_up_demotion(ctx: StepContext) -> bool:
 
 
 def next_edit(ctx: StepContext) -> Edit | None:
-    """Return the edit that gives the file this master's marks, if it lacks them. Protocol 4 knows only the file.
+    """Return the edit that gives the file this master's marks, if it lacks them. An incomplete entry has none.
 
     The file gets `rejoining` only after another mark: a change of N or k needs no further versions of it.
     """

@@ -221,7 +221,7 @@ class WaitsFor(Enum):
 BY_ITSELF = frozenset({WaitsFor.AGENT, WaitsFor.RETRY, WaitsFor.WATCHDOG})
 """Waits that end without an operator."""
 BOOTING = "it may still be booting; confirm-dead ends the wait"
-"""The `why` of a wait for a booting node. Protocols 4 and 5 recognise that wait by these words."""
+"""The `why` of a wait for a booting node. Protocol 5 recognises that wait by these words."""
 
 
 class Wait(NamedTuple):

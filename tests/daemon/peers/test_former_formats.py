@@ -50,11 +50,10 @@ def test_long_lists_arrive_in_full():
     assert arrived(flapping, 6) == flapping
 
 
-@pytest.mark.parametrize("version", [4, 5])
-def test_text_carries_the_items_that_fit_and_none_that_is_cut_short(version):
+def test_text_carries_the_items_that_fit_and_none_that_is_cut_short():
     addresses, nodes, text = LARGE.alarms
     alarms = addresses._replace(ips=IPS[:12]), nodes._replace(nodes=NODES[:36]), text
-    assert arrived(LARGE, version) == NodeReport(alarms, LARGE.fenced[:6], None)
+    assert arrived(LARGE, 5) == NodeReport(alarms, LARGE.fenced[:6], None)
 
 
 def test_the_texts_are_those_that_earlier_releases_parse():
@@ -71,8 +70,8 @@ def test_an_alarm_that_earlier_releases_do_not_know_is_a_sentence():
 @pytest.mark.parametrize("code", ["WAS_UNREACHABLE", "VOTE_DISK", "NO_TCP", "DIFFERS", "UNCOMPARED"])
 def test_a_warning_that_earlier_releases_would_call_critical_is_left_out(code):
     new, known = SharedAlarm(code, "why"), SharedAlarm("NOT_READY", "why")
-    found = [arrived(NodeReport((new, known)), version).alarms for version in (4, 5, 6)]
-    assert found == [(known,), (known,), (new, known)]
+    found = [arrived(NodeReport((new, known)), version).alarms for version in (5, 6)]
+    assert found == [(known,), (new, known)]
 
 
 @pytest.mark.parametrize("code", sorted(WARNINGS_SINCE_7))

@@ -8,7 +8,7 @@ from itertools import count, product
 import pytest
 
 from coroctl.daemon.peers.datagrams import TOO_OLD_US, Transport
-from coroctl.daemon.peers.encryption import VERSION, Sealer, Type, read_header
+from coroctl.daemon.peers.encryption import OLDEST, VERSION, Sealer, Type, read_header
 from coroctl.daemon.peers.wire_format import VERSIONS
 from coroctl.decision.events import Heard, Noticed
 from coroctl.decision.lease_types import MessageId
@@ -39,9 +39,9 @@ class Wire:
                 self.daemons[host].arrived(datagram, *PAIR[sender], 0)
         return delivered
 
-    def open_as_released(self, newest):
-        """Send a first heartbeat of node 2 in protocol 2, whose body is never read."""
-        datagram = Sealer(KEY, "c", TWO, 99, newest).seal(Type.HEARTBEAT, b"protocol 2", 2)
+    def open_as_released(self, newest, version=2):
+        """Send a first heartbeat of node 2 in a former protocol, whose body is never read."""
+        datagram = Sealer(KEY, "c", TWO, 99, newest).seal(Type.HEARTBEAT, b"a former format", version)
         self.under_way.append((TWO, *PAIR[ONE], datagram))
 
 
@@ -83,7 +83,7 @@ def wire():
 @pytest.fixture
 def one(wire):
     daemon = Daemon(wire, ONE)
-    assert daemon.beat() == [(ONE, 4)]
+    assert daemon.beat() == [(ONE, OLDEST)]
     return daemon
 
 
@@ -99,14 +99,14 @@ def test_a_started_or_restarted_daemon_is_heard_in_full_without_waiting_for_a_se
     for _ in range(2):
         one.events.clear()
         two = Daemon(wire, TWO)
-        assert two.beat() == [(TWO, 4), (ONE, VERSION), (TWO, VERSION)]
+        assert two.beat() == [(TWO, OLDEST), (ONE, VERSION), (TWO, VERSION)]
         assert (one.heard(), two.heard()) == ([two.heartbeat], [one.heartbeat])
 
 
-@pytest.mark.parametrize("newest", [4, 5, VERSION + 1])
-def test_an_opening_in_protocol_2_is_answered_and_is_only_a_sign_of_life(wire, one, newest):
-    wire.open_as_released(newest)
-    assert wire.deliver() == [(TWO, 2), (ONE, min(newest, VERSION))]
+@pytest.mark.parametrize(("newest", "version"), [(5, 2), (6, 4), (VERSION + 1, OLDEST)])
+def test_an_opening_of_another_release_is_answered_and_is_only_a_sign_of_life(wire, one, newest, version):
+    wire.open_as_released(newest, version)
+    assert wire.deliver() == [(TWO, version), (ONE, min(newest, VERSION))]
     assert one.events == [Noticed(TWO, MessageId(99, 1))]
     assert one.transport.heard_within(1) == (TWO,)
     assert not one.transport.drops.counts
@@ -115,15 +115,15 @@ def test_an_opening_in_protocol_2_is_answered_and_is_only_a_sign_of_life(wire, o
 def test_a_downgraded_peer_is_followed_despite_a_late_datagram_of_its_former_incarnation(wire, one):
     former = Daemon(wire, TWO)
     former.beat()
-    two = Daemon(wire, TWO, 4)
-    assert two.beat() == [(TWO, 4), (ONE, 4)]
+    two = Daemon(wire, TWO, OLDEST)
+    assert two.beat() == [(TWO, OLDEST), (ONE, OLDEST)]
     former.beat()
     two.beat()
-    assert one.beat() == [(ONE, 4)]
+    assert one.beat() == [(ONE, OLDEST)]
 
 
 def test_a_late_datagram_from_before_an_upgrade_gives_the_core_no_older_format(wire, one):
-    former, two = Daemon(wire, TWO, 4), Daemon(wire, TWO)
+    former, two = Daemon(wire, TWO, OLDEST), Daemon(wire, TWO)
     two.beat()
     former.beat()
     assert one.beat() == [(ONE, VERSION)]
@@ -137,11 +137,11 @@ def test_a_stranger_is_answered_in_the_common_version(wire, one):
     assert (one.events, two.heard()) == ([], [one.heartbeat])
 
 
-@pytest.mark.parametrize("newest", [0, 3])
+@pytest.mark.parametrize(("newest", "version"), [(0, 2), (3, 2), (4, 2), (4, 4)])
 @pytest.mark.parametrize("end", ["upgraded", "gone"])
-def test_a_peer_that_is_too_old_is_named_and_is_only_a_sign_of_life(wire, one, newest, end):
-    wire.open_as_released(newest)
-    assert wire.deliver() == [(TWO, 2)]
+def test_a_peer_that_is_too_old_is_named_and_is_only_a_sign_of_life(wire, one, newest, version, end):
+    wire.open_as_released(newest, version)
+    assert wire.deliver() == [(TWO, version)]
     assert one.events == [Noticed(TWO, MessageId(99, 1))]
     assert one.transport.too_old() == {TWO}
     assert one.transport.heard_at(TWO) == wire.now

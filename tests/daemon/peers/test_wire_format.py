@@ -200,16 +200,9 @@ def test_an_earlier_release_gets_a_reason_that_it_knows_and_that_bars_the_same(v
     assert eligibility_of(found) is eligibility_of(reason)
 
 
-@pytest.mark.parametrize("version", [4, 5])
-def test_earlier_protocols_carry_no_doubt(version: int) -> None:
+def test_protocol_5_carries_no_doubt() -> None:
     doubting = heartbeat(replica=ReplicaStatus(in_doubt=True))
-    assert encode_heartbeat(doubting, version) == encode_heartbeat(heartbeat(), version)
-
-
-def test_protocol_4_carries_nothing_about_a_shared_disk() -> None:
-    formats, for_people = wire_format.FOR_PEOPLE, wire_format.ForPeople(shared_disk=True)
-    assert decode(formats[5], formats[5].write(for_people)) == for_people
-    assert decode(formats[4], formats[4].write(for_people)).shared_disk is None
+    assert encode_heartbeat(doubting, 5) == encode_heartbeat(heartbeat(), 5)
 
 
 def test_earlier_releases_know_every_word_of_a_heartbeat() -> None:
@@ -217,14 +210,6 @@ def test_earlier_releases_know_every_word_of_a_heartbeat() -> None:
     assert [known[-1] for known in KNOWN_REASONS.values()] == [Reason.CUT_OFF, Reason.WAS_UNREACHABLE]
     assert len(wire_format.LEASE_STATE.members) == 5
     assert [len(enum) for enum in (Seen, WaitsFor)] == [6, 6]
-
-
-def test_protocol_4_carries_an_entry_without_its_replication() -> None:
-    known = entry(3)._replace(replication=Replication((1, 2), 1, 1, Stale.ON))
-    for staged in (known, entry(3)):
-        sent = heartbeat(3, decided=known, staged=staged)
-        assert decode_heartbeat(encode_heartbeat(sent)) == sent
-        assert encode_heartbeat(sent, 4) == encode_heartbeat(heartbeat(3, staged=entry(3)), 4)
 
 
 @given(requests)

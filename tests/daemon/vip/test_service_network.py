@@ -56,15 +56,13 @@ class Peers:
 
     def __init__(self):
         self.attachments = {2: (Attachment(ADDRESS, f"{NEIGHBOUR}/24", reaches=(3,)),)}
-        self.heard, self.older, self.watched = (2,), frozenset(), Watched(ONE, True, 0)
+        self.heard = (2,)
+        self.watched = Watched(ONE, True, 0)
         self.turned = asyncio.Event()
 
     def heard_within(self, _us):
         self.turned.set()
         return self.heard
-
-    def speaking_before(self, _version):
-        return self.older
 
     async def rounds(self, count=10):
         for _ in range(count):
@@ -95,12 +93,9 @@ async def test_a_node_is_cut_off_only_on_the_word_of_one_that_it_hears():
 
         peers.attachments[2] = (told,)
         assert (await posted.get(), watch.cut_off) == (ServiceNetwork(True), DEVICE)
-        for name, off in (("older", frozenset({2})), ("watched", peers.watched._replace(enabled=False))):
-            on = getattr(peers, name)
-            setattr(peers, name, off)
-            assert await told_of_both(posted) == {HostsSilent: False, ServiceNetwork: False}
-            setattr(peers, name, on)
-            assert await told_of_both(posted) == {HostsSilent: True, ServiceNetwork: True}
+        for enabled in (False, True):
+            peers.watched = peers.watched._replace(enabled=enabled)
+            assert await told_of_both(posted) == {HostsSilent: enabled, ServiceNetwork: enabled}
         for drops_pings in (True, False):
             peers.watched = peers.watched._replace(drops_pings=drops_pings)
             assert (await posted.get()).cut_off is not drops_pings

@@ -21,11 +21,11 @@ FORGED = GENUINE._replace(replication=Replication((1, 2, 3), 2))
 
 @pytest.fixture
 def folders(tmp_path: Path) -> dict[str, Path]:
-    """node1 has the entry as protocol 4 carries it, node2 has all of it, and node3 has nothing."""
+    """node1 and node2 have the entry, and node3 has nothing."""
     found = {name: tmp_path / name for name in ("node1", "node2", "node3")}
     for folder in found.values():
         folder.mkdir()
-    store(found["node1"], GENUINE._replace(replication=None))
+    store(found["node1"], GENUINE)
     store(found["node2"], GENUINE)
     return found
 

@@ -16,6 +16,7 @@ from tests.schedules.aimed.director import Director
 from tests.schedules.fence_schedule import WATCHDOGS_S
 from tests.schedules.schedule import fewest
 from tests.simulator.fault_types import Kind
+from tests.simulator.network import VERSIONS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -84,11 +85,10 @@ def run(seed: int, mutation_flags: MutationFlags = NO_MUTATION, rounds: Sequence
 
 
 def set_up(director: Director) -> None:
-    """Give the cluster its VMs, and sometimes nodes of an earlier release, or data from an earlier installation."""
+    """Give the cluster its VMs, and sometimes nodes of earlier releases, or data from an earlier installation."""
     if director.chance(0.15):
-        protocol = director.random.choice((4, 5))
         for node in director.some(director.nodes):
-            director.do(Kind.PROTOCOL, node, 0, protocol)
+            director.do(Kind.PROTOCOL, node, 0, director.random.choice(VERSIONS[:-1]))
     if stories.has_database(director) and director.chance(0.05):
         for node in director.copies:
             director.do(Kind.DATA_TERM, node, 0, 40)

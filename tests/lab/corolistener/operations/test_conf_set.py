@@ -238,12 +238,11 @@ def test_a_first_service_is_an_alarm_until_a_master_has_started_it(cluster):
 
 
 @pytest.mark.long(piece="packages")
-def test_a_node_of_an_earlier_release_is_named(cluster, tmp_path):
+def test_a_node_of_an_earlier_release_tries_a_setting_but_not_a_file(cluster, tmp_path):
     lab, words = cluster.lab, ("coroctl", "conf", "set", "service_restarts", "3", "--dry-run")
     lab.run("node3", "systemctl", "stop", "corolistener", "corolistener-guard", timeout_s=60)
-    install(cluster, "node3", unpack("75a06356", tmp_path))
+    install(cluster, "node3", unpack("cfa4e69a", tmp_path))
     cluster.make_whole()
-    lab.until(lambda: "upgrade coroctl on node3" in lab.ask("node2", *words).stderr, 60, "the refusal")
-    assert lab.ask("node2", *words, "--force", "hosts").returncode == 4
+    lab.until(lambda: not lab.ask("node2", *words).returncode, 60, "a trial of one setting")
     put(cluster, "node2", loaded(cluster).set("corolistener.service_restarts", "3"))
     assert "upgrade coroctl on node3" in conf(cluster, "apply", WANTED, "--force", "hosts", "--yes", code=4)

@@ -176,13 +176,14 @@ def test_a_console_whose_terminal_hangs_up_puts_the_service_back(cluster):
 
 
 @pytest.mark.long(piece="packages")
-def test_a_standby_of_an_earlier_release_passes_with_an_unknown_downtime(cluster, tmp_path):
+def test_a_standby_of_an_earlier_release_passes_and_probes(cluster, tmp_path):
     cluster.lab.run("node3", "systemctl", "stop", "corolistener", "corolistener-guard", timeout_s=60)
-    install(cluster, "node3", unpack("75a06356", tmp_path))
+    install(cluster, "node3", unpack("cfa4e69a", tmp_path))
     cluster.lab.run("node3", "systemctl", "start", "corolistener", timeout_s=60)
     cluster.wait_eligible("node3")
     code, rows = drill(cluster.lab, "node1")
-    assert (code, rows["node3"]["downtime_ms"], rows["node2"]["why"]) == (0, None, "reached from node1")
+    assert code == 0
+    assert rows["node3"]["downtime_ms"] is not None
+    assert "node3" in rows["node2"]["why"]
     with over_ssh(cluster, "drill", "node2", "--yes", stdout=subprocess.PIPE) as run:
-        # The drill may go on through a newer node, which can probe.
-        assert re.search(r"node2 +(not confirmed .* earlier release|passed .* reached from node1)", run.stdout.read())
+        assert re.search(r"node2 +passed .* reached from node1", run.stdout.read())
