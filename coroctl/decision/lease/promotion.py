@@ -119,7 +119,7 @@ def finish(ctx: StepContext) -> None:
     role_change = ctx.role_change
     if not role_change.demoting:
         if role_change.has_resources and not role_change.serving:
-            ctx.role_change = role_change._replace(serving=True, failures=0, single_start=False)
+            ctx.role_change = role_change._replace(serving=True, failures=0)
             over(ctx, Alarm.PROMOTION)
             log(ctx, LogEvent.LEASE, "serving", ctx.now - role_change.started)
         if ctx.role_change.serving and Alarm.SERVICE in ctx.alarms:
@@ -220,15 +220,20 @@ def service_lost(ctx: StepContext, why: str, *, shutdown: bool, hung: bool) -> N
         return
     recent = tuple(at for at in role_change.restarts if at > ctx.now - RESTARTS_US)
     allowed = ctx.files.settings.service_restarts
+    # A start can seem to succeed, for example while a stray server answers on the port.
+    is_early = ctx.now < role_change.started + ctx.files.settings.service_start_us
+    has_had_its_start = role_change.single_start and is_early and peers.another_may_serve(ctx)
     if shutdown:
         give_up(ctx)
-    elif len(recent) >= allowed:
+    elif has_had_its_start or len(recent) >= allowed:
         step_down(ctx, f"{why}; no restart is left, so the node has stepped down", Alarm.SERVICE)
         if hung and ctx.role_change.steps[:1] == (Step.STOP_SERVICE,):
             kill_instead(ctx)
     else:
         alarm(ctx, Alarm.SERVICE, f"{why}; restart {len(recent) + 1} of {allowed}")
-        ctx.role_change = role_change._replace(steps=needed(ctx, SERVICE_AGAIN), restarts=(*recent, ctx.now), starts=1)
+        ctx.role_change = role_change._replace(
+            steps=needed(ctx, SERVICE_AGAIN), restarts=(*recent, ctx.now), starts=1, single_start=False
+        )
 
 
 def step_down(ctx: StepContext, why: str, what: Alarm = Alarm.PROMOTION) -> None:
