@@ -39,11 +39,6 @@ make_groups_and_folders() {
     systemd-tmpfiles --create coroctl.conf
 }
 
-# The file may hold a secret. No package owns it, so it survives upgrades and a change of the way of installation.
-make_watch_options() { # /usr/local or /usr
-    [ -e /etc/corolistener/watch.toml ] || install -m 0600 "$1/share/coroctl/watch.toml" /etc/corolistener/watch.toml
-}
-
 restart_services() {
     has_systemd || return 0
     systemctl daemon-reload
@@ -68,6 +63,7 @@ take_over() {
             [ "$(systemctl is-enabled $unit 2>/dev/null)" != enabled ] || enabled="$enabled $unit"
         done
         remove_files
+        make_groups_and_folders # its lists have hidden those of the package until now
         for unit in $enabled; do
             systemctl --quiet reenable "$unit"
         done

@@ -150,6 +150,7 @@ def test_the_packages_install_what_make_install_does(packages: dict[str, Path], 
         assert (tmp_path / "usr/lib/systemd/system" / unit).is_file()
     here = {
         installation.PYTHON: "/usr/bin/python3",
+        "/usr/local/share/coroctl": "/usr/share/coroctl",
         f"/{modules.relative_to(made)}": f"/{packaged.relative_to(tmp_path)}",
     }
     ours = {*made.glob("usr/local/*/**/*"), *made.glob("etc/**/*")}
