@@ -12,6 +12,7 @@ from coroctl.lab.lifecycle import Wanted
 from coroctl.recipes.recipe import filled
 from tests.bench import set_ups
 from tests.bench.stability import wait_master
+from tests.lab.corolistener.cluster import FORGET_FAILURE
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -150,13 +151,12 @@ SERVICES = {
         _keepalived("haproxy", "haproxy", _REPAIR_HAPROXY),
     ),
     "Master-only": (
-        # The restart ends the 20 s for which a node that has stepped down is no candidate.
         _coroctl(
             "page",
             "vmmgr",
             "service_check",
             {"service_check": _PAGE, "service_restarts": 0},
-            "systemctl restart corolistener",
+            FORGET_FAILURE,
         ),
         _keepalived("page", "vmmgr", "systemctl stop vmmgr"),
     ),

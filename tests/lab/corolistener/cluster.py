@@ -6,6 +6,7 @@ import base64
 import re
 from typing import TYPE_CHECKING
 
+from coroctl.daemon.state.runtime_file import RUN_FILE
 from coroctl.errors import LabError
 from coroctl.lab import node
 from coroctl.lab.host import network
@@ -24,6 +25,8 @@ if TYPE_CHECKING:
 
 SETTLED_S = 60
 PORT = 1500
+FORGET_FAILURE = f"systemctl stop corolistener; rm -f {RUN_FILE}; systemctl start corolistener"
+"""Ends a standby's time as the last resort as a reboot would, but sooner."""
 LEASE_S = 2.0
 """Twice the default lease, since tests share the processor."""
 LAST_S = 1.3
@@ -136,7 +139,13 @@ class Cluster:
     def make_whole(self) -> str:
         """End every fault, start what has ended, and wait for a master of a cluster with all nodes; its name."""
         self.lab.make_whole("corolistener")
-        return self.settle()
+        master = self.settle()
+        for name in self.lab.names:
+            if not self.lab.ask(name, "grep", "-q", '"has_failed": true', RUN_FILE).returncode:
+                self.lab.run(name, "sh", "-ec", FORGET_FAILURE, timeout_s=60)
+                self.wait_hold_offs()
+                master = self.settle()
+        return master
 
     def wait_holder(self, timeout_s: float = 60) -> str:
         """Wait until one node answers and runs the manager, whatever the others think of it; its name."""
@@ -167,10 +176,10 @@ class Cluster:
         self.checker.prove(f"{name} was rebooted (its first process was {before}, is {self.lab.init_pid(name)})")
 
     def forget_failures(self) -> None:
-        """New lives of the slaves' daemons: none of them waits any more because it has failed as master."""
+        """Restart the standbys' daemons, so that none of them remembers a failure as master."""
         for name in self.on():
             if not self.has_address(name):
-                self.lab.run(name, "systemctl", "restart", "corolistener", timeout_s=60)
+                self.lab.run(name, "sh", "-ec", FORGET_FAILURE, timeout_s=60)
 
     def wait_role(self, name: str, role: str, timeout_s: float = 60) -> None:
         self.lab.until(lambda: self.role(name) == role, timeout_s, f"{name} to be {role}")

@@ -75,7 +75,7 @@ def test_flushed_rules_are_an_alarm_only_while_they_cannot_be_restored(cluster):
 
 
 @pytest.mark.long(piece="variants")
-@pytest.mark.parametrize("remedy", ["restart", "drill"])
+@pytest.mark.parametrize("remedy", ["reboot", "drill"])
 def test_a_failed_start_on_a_standby_is_a_warning_that_its_advice_clears(cluster, remedy):
     master = cluster.settle()
     other, marks = cluster.best(without=master), cluster.marks()
@@ -84,10 +84,10 @@ def test_a_failed_start_on_a_standby_is_a_warning_that_its_advice_clears(cluster
     cluster.lab.ask(master, "coroctl", "drill" if remedy == "drill" else "promote", other, "--yes", timeout_s=120)
     cluster.wait_line(other, "alarm", "what=promotion", since=marks)
     cluster.shell(other, f"rm {BROKEN}; systemctl daemon-reload")
-    advice = f"coroctl drill {other}" if remedy == "drill" else "systemctl restart corolistener"
+    advice = f"coroctl drill {other}" if remedy == "drill" else "rebooted"
     assert advice in check(cluster, master, "COROCTL WARNING")
     if remedy == "drill":
-        cluster.wait_eligible(other)
-        advice += " --yes"
-    cluster.lab.run(other, *advice.split(), timeout_s=120)
+        cluster.lab.run(other, *advice.split(), "--yes", timeout_s=120)
+    else:
+        cluster.reboot(other)
     check(cluster, master, "COROCTL OK")

@@ -130,7 +130,7 @@ def test_it_comes_back_after_a_failed_promotion(cluster):
     cluster.lab.ask(following, "coroctl", "promote", following, "--yes", timeout_s=90)
     until(lambda: order(cluster, following)[-2:] == CYCLE[-2:], 60, "the standby service", every_s=0.2)
     assert order(cluster, following).count("+standby") == 1
-    cluster.shell(following, "mv /root/vmmgr.py /etc/coroctl-lab/; systemctl restart corolistener")
+    cluster.shell(following, "mv /root/vmmgr.py /etc/coroctl-lab/")
 
 
 @VARIANT
