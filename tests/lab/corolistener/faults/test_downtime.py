@@ -80,7 +80,7 @@ def test_a_service_that_only_the_master_runs(make_lab, tmp_path):
     )
     keys = f"service_check: http://{lab.plan.cloud_ip}:1500/\n service_check_interval_ms: {CHECK_S * 1000:.0f}\n"
     edit(lab, lambda text: text.replace("cloud_ip:", f"{keys} cloud_ip:"))
-    compare(lab, tmp_path, "stop", lambda name: lab.run(name, "systemctl", "stop", "vmmgr"))
+    compare(lab, tmp_path, "exit", lambda name: lab.run(name, "systemctl", "kill", "vmmgr"))
     compare(lab, tmp_path, "switchover", lambda name: switch_over(lab, name))
     hang = ("systemctl", "kill", "--signal=STOP", "vmmgr")
     compare(lab, tmp_path, "hang", lambda name: lab.run(name, *hang), checked_s=CHECK_S)
