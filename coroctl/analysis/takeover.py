@@ -9,8 +9,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.catalogue import reasons
-from coroctl.catalogue.alarms import reported, reported_row
+from coroctl.catalogue.alarms import ROWS, reported, reported_fields, reported_row
 from coroctl.catalogue.alarms.row import Takeover
+from coroctl.catalogue.row import fill
 from coroctl.model import PASSING_REASONS, NodeStatus, ReplicaHealth, Role, SelfCheck, Stale
 from coroctl.words import size
 
@@ -63,7 +64,7 @@ def of_report(
         if code == "NOT_READY" and self_check is SelfCheck.GUESSED:
             kind = Takeover.GUESSED
         if kind is not Takeover.UNAFFECTED:
-            found.append(Obstacle(kind, code, reported(code, detail)))
+            found.append(Obstacle(kind, code, _sentence(code, detail)))
     if barred in _FAILED:
         found.append(Obstacle(Takeover.HAS_FAILED, barred, reasons.sentence(barred)))
     return sorted(found, key=lambda obstacle: obstacle.kind)
@@ -86,6 +87,13 @@ def may_fence(snapshot: Snapshot, caller: Node | None, target: NodeId) -> bool:
     alarms = alarms_of(snapshot, caller) if caller else {}
     failing = alarms["CANNOT_FENCE"].nodes if "CANNOT_FENCE" in alarms else ()
     return "FENCE_AGENT" not in alarms and target not in failing
+
+
+def _sentence(code: str, detail: str) -> str:
+    """On a standby, a failure of the service is in the past."""
+    row = reported_row(code)
+    of_standby = ROWS.get(f"{row.key}/standby") if row else None
+    return fill(of_standby.sentence, reported_fields(detail), {}) if of_standby else reported(code, detail)
 
 
 def _detail(trouble: Trouble) -> str:

@@ -70,6 +70,17 @@ def test_a_last_resort_matters_only_if_no_other_standby_is_eligible():
     assert (can_lose(alone), may_stop(alone).verdict) == (0, Verdict.NO)
 
 
+def test_the_margins_alarm_blames_the_failed_standby_and_not_the_votes():
+    raised = (Trouble("", code="HAS_FAILED"), Trouble("", "exit 1", code="SERVICE"))
+    snapshot = changed(TWO, with_settings(), alarms=raised, barred="has-failed", eligible=False)
+    snapshot = changed(THREE, snapshot, witness=True, eligible=False)
+    failure = "the service failed when it last ran there: exit 1"
+    (alarm,) = alarms(snapshot, NOW)
+    assert alarm.text == f"n2: {failure}; one more failure stops the service"
+    assert "coroctl drill n2" in alarm.todo
+    assert failure in [obstacle.text for obstacle in obstacles(snapshot, snapshot.node(TWO))]
+
+
 @pytest.mark.parametrize(
     "fields", [SUSPENDED, {"prio": 0, "barred": "prio-zero"}, {"barred": "check-failed"}, {"barred": "has-failed"}]
 )

@@ -11,7 +11,7 @@ from coroctl.analysis.alarms.managers import loss
 from coroctl.analysis.margin import Margin, copies, is_stopping, is_unexamined, serving_now
 from coroctl.analysis.margin import margin as margin_of
 from coroctl.catalogue.alarms import ROWS
-from coroctl.catalogue.alarms.row import Impact
+from coroctl.catalogue.alarms.row import Impact, Takeover
 from coroctl.model import Availability, Node, NodeStatus, Qdevice, Snapshot, Source
 from coroctl.words import time_of_day
 
@@ -112,8 +112,16 @@ def margin(snapshot: Snapshot, others: Sequence[Finding]) -> Iterator[Finding]:
         yield found("margin" if left.costs_quorum else "margin/service", because=because)
     elif stopping := next((node.nodeid for node in snapshot.nodes if is_stopping(node)), None):
         yield found("margin/stopping", stopping)
+    elif not left.because("no-quorum", "no-majority") and (failure := _past_failure(others)):
+        yield found("margin/service", because=failure)
     else:
         yield found("margin/too-few-voters" if snapshot.is_for_corolistener else "margin/too-few")
+
+
+def _past_failure(findings: Sequence[Finding]) -> Finding | None:
+    """Return an alarm of a node that has failed as master, if possible one that says how."""
+    failures = (finding for finding in findings if ROWS[finding.key].takeover is Takeover.HAS_FAILED)
+    return max(failures, key=lambda finding: bool(ROWS[finding.key].explains), default=None)
 
 
 def _not_recovered(snapshot: Snapshot, left: Margin, others: Sequence[Finding]) -> Iterator[Finding]:
