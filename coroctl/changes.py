@@ -13,6 +13,7 @@ if TYPE_CHECKING:
     from typing import Self
 
 LARGEST_PRIO = 1_000_000
+LONGEST_PAUSE_S = 24 * 3600
 APPLIED_BYTES = 45_000
 """``conf apply`` accepts a file up to this size, which fits into one request in Base64."""
 
@@ -27,6 +28,7 @@ class Risk(Enum):
     RUNS_TWICE = "can corrupt data if the node is still running"
     LOSES_DATA = "may lose acknowledged commits"
     ONE_COPY = "risks the loss of acknowledged commits if the master's disk fails"
+    UNWATCHED = "leaves a failed service down until the pause ends"
 
 
 class ChangeKind(Enum):
@@ -87,6 +89,10 @@ class ChangeKind(Enum):
            "change a setting of corolistener on all nodes")
     APPLY = ("apply", "conf apply", "conf-apply", {"content", "priorities"}, "", Risk.MAY_MOVE,
              "apply the settings in a file to all nodes")
+    PAUSE = ("pause", "pause", "pause", {"seconds", "reason"}, "H", Risk.UNWATCHED,
+             "let the service stop or fail, without a failover")
+    PAUSE_END = ("pause end", "pause --end", "pause-end", (), "U", Risk.MAY_MOVE,
+                 "end the pause, and monitor the service again")
     # fmt: on
 
     def __new__(cls, value: str, *columns: Any) -> Self:
@@ -100,6 +106,8 @@ class ChangeKind(Enum):
         """A word or two for a menu or the footer."""
         if self is ChangeKind.MAINTENANCE_END:
             return "End maintenance"
+        if self is ChangeKind.PAUSE_END:
+            return "End pause"
         return self.command.split()[-1].replace("-", " ").capitalize()
 
 
@@ -109,7 +117,9 @@ ENDS_A_WAIT = frozenset({ChangeKind.CONFIRM_DEAD, ChangeKind.ACCEPT_DATA_LOSS})
 """These may also name a node that is no longer in the nodelist, by its ID."""
 ABOUT_VMS = frozenset(kind for kind in ChangeKind if "machine" in kind.arguments) | {ChangeKind.CONFIRM_DEAD}
 """The changes that the VM core carries out. They do not change the configuration."""
-KEEP_THE_FILE = ABOUT_VMS | {ChangeKind.ACCEPT_DATA_LOSS}
+OF_A_PAUSE = frozenset({ChangeKind.PAUSE, ChangeKind.PAUSE_END})
+"""The master's daemon carries these out, without the core."""
+KEEP_THE_FILE = ABOUT_VMS | OF_A_PAUSE | {ChangeKind.ACCEPT_DATA_LOSS}
 """The changes that leave corosync.conf as it is."""
 OF_SETTINGS = frozenset({ChangeKind.SET, ChangeKind.APPLY})
 """These changes can name programs that run as root, so they require root. Every host tries them first."""

@@ -67,6 +67,8 @@ DOES = {
     "maintenance": "Begin its maintenance.",
     "drill": "Switch over to it and back, as a test. On the master: test all standbys.",
     "maintenance-end": "End its maintenance.",
+    "pause": "Pause the monitoring of the master's service.",
+    "pause-end": "End the pause.",
     "accept-single-copy": "Let it commit without its only standby.",
     "ssh": "Open a shell on it with ssh.",
     "down": "Move down.",

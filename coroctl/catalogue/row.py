@@ -12,7 +12,7 @@ import shlex
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from coroctl.words import THIS_NODE, agreeing, lasting, listed, plural, roughly, time_of_day
+from coroctl.words import THIS_NODE, agreeing, clock, lasting, listed, plural, roughly, time_of_day
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
@@ -114,8 +114,9 @@ TYPES: Final[Mapping[str, Callable[[Any, str, Names], str]]] = {
     "count": lambda value, noun, _: plural(int(value), noun),
     "seconds": lambda value, *_: lasting(float(value)),
     "roughly": lambda value, *_: roughly(float(value)),
+    "day": lambda value, *_: clock(float(value)),
     "clock": lambda value, *_: time_of_day(float(value)),
 }
 """How each type is shown. ``{n:count VM}`` is "1 VM" or "2 VMs", and ``{nodes:verb is/are}`` agrees with a list.
 ``{node:node word}`` and ``{vm:text word}`` are arguments of a command. ``{vms:names 4}`` has at most four parts.
-A clock is in seconds since 1970."""
+A clock or a day is in seconds since 1970."""

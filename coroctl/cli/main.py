@@ -47,6 +47,7 @@ GROUPS = {
     "Change the cluster": {
         "promote": "",
         "maintenance": "drain a node for a reboot, or bring it back (--end)",
+        "pause": "let the service stop or fail, without a failover",
         "suspend": "",
         "resume": "",
         "priority": "",

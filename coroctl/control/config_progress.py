@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, NamedTuple
 
-from coroctl.changes import KEEP_THE_FILE, ChangeKind
+from coroctl.changes import KEEP_THE_FILE, OF_A_PAUSE, ChangeKind
 from coroctl.control.preflight import PORT
 from coroctl.control.role_outcome import RoleOutcome
 from coroctl.model import NodeId, NodeStatus, Role, label
@@ -67,6 +67,10 @@ class ConfigProgress:
             return "this node's corolistener does not report the outcome"
         status = self._role.status
         snapshot = status.snapshot
+        if self._operation.action in OF_A_PAUSE:
+            is_paused = snapshot.mastership is not None and snapshot.mastership.pause is not None
+            is_wanted = self._operation.action is ChangeKind.PAUSE
+            return "" if is_paused == is_wanted else "the master does not report it"
         if self._preflight.removes_this_node:
             # The other nodes no longer talk to this one, which keeps its file.
             return f"{self._preflight.name} is still master" if snapshot.master == snapshot.local else ""
@@ -99,6 +103,8 @@ class ConfigProgress:
 
     def nodes(self, *, made: bool) -> tuple[NodeReport, ...]:
         """Return what each node has loaded now. `made`: whether the change was made."""
+        if self._operation.action in OF_A_PAUSE:
+            return ()
         if self._role is None or (made and self._preflight.removes_this_node):
             return ()
         status = self._role.status

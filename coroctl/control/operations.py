@@ -49,6 +49,9 @@ class OperationRequest(NamedTuple):
     """``conf apply`` sends this file, in Base64."""
     priorities: bool = False
     """The file's priorities are applied, too."""
+    reason: str = ""
+    seconds: int = 0
+    """The duration of a pause."""
 
     def arguments(self) -> dict[str, object]:
         version, digest = self.former

@@ -74,6 +74,8 @@ class CoreLoop:
         self.stalls = 0
         self.longest_stall_us = 0
         self.state: State | None = None
+        self.screened: Callable[[Event], Event] = lambda event: event
+        """Returns what the core gets instead of an event, when that event's turn has come."""
         self._loop = loop
         self._adapters: Adapters | None = None
         self._inbox: deque[Event] = deque()
@@ -118,7 +120,7 @@ class CoreLoop:
             for _ in range(EVENTS_A_TURN):
                 if not self._inbox or self._adapters is None:
                     return
-                self._take(self._inbox.popleft(), self._adapters)
+                self._take(self.screened(self._inbox.popleft()), self._adapters)
         finally:
             self._working = False
         self._loop.call_soon(self._work)

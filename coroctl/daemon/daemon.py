@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 import secrets
 import signal
 import threading
@@ -37,6 +38,9 @@ from coroctl.daemon.node_config import master_config_in
 from coroctl.daemon.node_info.drills import Drills
 from coroctl.daemon.node_info.node_info import NodeInfo
 from coroctl.daemon.node_info.setting_trials import SettingTrials
+from coroctl.daemon.pause import health
+from coroctl.daemon.pause import requests as pause_requests
+from coroctl.daemon.pause.keeper import PauseKeeper
 from coroctl.daemon.peers.peer_network import PeerNetwork
 from coroctl.daemon.peers.tcp_protocol import PULL_S, About, Question, Reply
 from coroctl.daemon.readiness.watch import Readiness, is_unmet_need
@@ -45,6 +49,7 @@ from coroctl.daemon.realtime import DAEMON_PRIORITY, Realtime, favour_session
 from coroctl.daemon.replica.single_copy import AutomaticSingleCopy
 from coroctl.daemon.replica.watch import ReplicaWatch
 from coroctl.daemon.reporter import Reporter
+from coroctl.daemon.service import guard, systemctl
 from coroctl.daemon.service.client_probe import ClientProbe, lease_to_probe, targets_of
 from coroctl.daemon.service.client_traffic import ClientWatch
 from coroctl.daemon.service.node_check import NodeCheck, Wanted
@@ -143,6 +148,16 @@ class Daemon:
         self._client_watch = ClientWatch(self._tasks, post_event, self._node_addresses, self._is_service_restarting)
         self.service_network = ServiceNetworkWatch(node, post_event, note, self.client_probe.hurry)
         self.node_check = NodeCheck(self._tasks, post_event, self._checked)
+        self.pause = PauseKeeper(
+            paths.pause,
+            self._tasks,
+            post_event,
+            self.node_check,
+            lambda: health.problem_of(self.master.resources),
+            note,
+            self._pause_changed,
+        )
+        self.core_loop.screened = self.pause.screened
         self.replica = ReplicaWatch(node, paths.replication, self._tasks, post_event, note, self._replica_reports)
         self.readiness = Readiness(self._found_need)
         self.comparison = Comparison(paths.origins, lambda peer: pull.look(peer, About.TRAITS, PULL_S), self._compared)
@@ -177,6 +192,7 @@ class Daemon:
                 Forecaster(self._snapshot, note, self.node_info.steps).predict,
                 self._setting_trials.everywhere,
                 self.files.offer,
+                lambda master, request: pause_requests.submit(self, master, request),
             )
         )
         self._single_copy = AutomaticSingleCopy(
@@ -201,7 +217,7 @@ class Daemon:
         for number in (signal.SIGTERM, signal.SIGINT):
             self.loop.add_signal_handler(number, self._stop)
         self.loop.add_signal_handler(signal.SIGHUP, lambda: self._tasks.begin(self.peer_network.reread_keys()))
-        self.loop.add_signal_handler(signal.SIGUSR1, self.vm_service.node_leaves)
+        self.loop.add_signal_handler(signal.SIGUSR1, self._node_leaves)
         self._beat()
         try:
             await self._begin()
@@ -222,7 +238,8 @@ class Daemon:
         staged = await asyncio.to_thread(self.files.staged)
         await self.downtime_meter.begin(known.record.vote if known.record else None, is_new=self._is_new)
         run = read_run(self.paths.run_file)
-        serving = await self.master.serving()
+        self.pause.resume(run.vote if run else None)
+        serving = await self.master.serving(is_paused=self.pause.is_active)
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(self._first_report.wait(), COROSYNC_S)
         for problem in lifecycle.start_problems(known, staged.problem, *self.ready.warnings, is_new=self._is_new):
@@ -261,6 +278,7 @@ class Daemon:
         await master_resources.start(self.master.resources)
         self._tasks.begin(self.service_network.run(self.peer_network.transport, self._watched))
         await self.master.keep_units()
+        self.pause.observe()
         begin_checks(self, self._tasks)
         self._tasks.begin(self.files.watch_edits(self.reporter.note))
         self._tasks.begin(self.comparison.watch(lambda: situation(self)))
@@ -357,6 +375,7 @@ class Daemon:
         await self.master.configured()
 
     def _stepped(self, state: State) -> None:
+        self.pause.stepped(state)
         self.replica.follow(self.file.now.cluster, state.replica.master, in_force.commits(state))
         self._single_copy.stepped(state, self.file.now.cluster.listener.single_copy_after_s)
         self._realtime.review()
@@ -417,6 +436,8 @@ class Daemon:
 
     def _step_master(self, state: State) -> None:
         slack_us = state.claim.promise_us - state.claim.lease_us
+        if (watch := self.master.resources.service_watch) is not None:
+            watch.pause(on=self.pause.is_active)
         self.master.stepped(state.role_change, may_mount=may_mount(state), slack_us=slack_us)
 
     def _virtual_ips(self) -> tuple[VirtualIp, ...]:
@@ -439,6 +460,12 @@ class Daemon:
     def _measured(self) -> None:
         self.is_switch_closed = bool(self.downtime_meter.closed_at)
         self._share_soon()
+        self._sockets.snapshots.changed()
+
+    def _pause_changed(self) -> None:
+        if self.core_loop.state is not None:
+            self._step_master(self.core_loop.state)
+        self._share_alarms()
         self._sockets.snapshots.changed()
 
     def _drilled(self, failure: str) -> None:
@@ -488,6 +515,8 @@ class Daemon:
                 return await self.files.serve(question)
             case About.SETTING:
                 return await self._setting_trials.answer(question.setting)
+            case About.PAUSE if question.pause:
+                return pause_requests.answer(self, question.pause)
             case About.TRAITS:
                 return dict(plain(self.comparison.profile))
             case About.SYN if question.syn:
@@ -515,7 +544,15 @@ class Daemon:
         self._systemd.extend(lifecycle.stop_limit_s(self.master.resources.config))
         self._tasks.begin(self._leave())
 
+    def _node_leaves(self) -> None:
+        self.vm_service.node_leaves()
+        self.pause.end("shutdown")
+
     async def _leave(self) -> None:
+        if self.pause.is_active and await systemctl.is_being_restarted(guard.DAEMON):
+            # A clean stop would hand over, and closing the parts would use up the lease that the next run needs (L15).
+            await self._event_log.close()
+            os._exit(0)
         await self.vm_service.leave()
         self.core_loop.post_event(events.Stop())
 

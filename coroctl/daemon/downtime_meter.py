@@ -85,7 +85,7 @@ class DowntimeMeter:
         self._pinged_at = 0 if state.environment.ping else self._pinged_at or now_us() - PING_SILENCE_US
         fails_check = state.environment.check in FAILS_CHECK and self._daemon.node_check.failing_since
         self._follow_switch(state)
-        if fails_check or self.closed_at or not _should_answer(state):
+        if fails_check or self.closed_at or self._daemon.pause.problem or not _should_answer(state):
             if self._waiting is not None:
                 self._waiting.cancel()
                 self._waiting = None

@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from coroctl.daemon.master_resources import MasterResources
     from coroctl.daemon.node_info.node_info import NodeInfo
     from coroctl.daemon.paths import Paths
+    from coroctl.daemon.pause.keeper import PauseKeeper
     from coroctl.daemon.peers.peer_network import PeerNetwork
     from coroctl.daemon.readiness.watch import Readiness
     from coroctl.daemon.replica.watch import ReplicaWatch
@@ -75,6 +76,7 @@ class Observed(Protocol):
     client_probe: ClientProbe
     service_network: ServiceNetworkWatch
     node_check: NodeCheck
+    pause: PauseKeeper
     replica: ReplicaWatch
     reporter: Reporter
     readiness: Readiness
@@ -105,6 +107,7 @@ def facts_of(daemon: Observed) -> DaemonFacts:
         program=__version__,
         past=daemon.recent_history,
         fenced=fenced_by(daemon),
+        without_pause=daemon.peer_network.transport.speaking_before(7),
         too_old=daemon.peer_network.transport.too_old(),
     )
 
@@ -146,6 +149,7 @@ def _mastership(daemon: Observed) -> Mastership:
         dead_man=dead_man_of(daemon.master.resources).value,
         warnings=warnings_of(daemon),
         membership_ms=(daemon.view and daemon.view.membership_ms) or None,
+        pause=daemon.pause.report,
         stalls=daemon.core_loop.stalls,
         longest_stall_ms=daemon.core_loop.longest_stall_us // 1000,
         dropped=tuple(daemon.peer_network.dropped().items()),
@@ -161,7 +165,16 @@ def report_of(daemon: Observed) -> NodeReport:
     fenced = tuple(sorted(fenced_by(daemon).items()))
     sources = daemon.peer_network.sources() if daemon.file.now.cluster.listener.replica_position else ()
     forecast_ms = daemon.change_requests.forecast_ms
-    return NodeReport(alarms, fenced, _own_links(daemon), daemon.work.shared, forecast_ms, sources, self_check(daemon))
+    return NodeReport(
+        alarms,
+        fenced,
+        _own_links(daemon),
+        daemon.work.shared,
+        forecast_ms,
+        sources,
+        self_check(daemon),
+        daemon.pause.report,
+    )
 
 
 def _own_links(daemon: Observed) -> tuple[LinkPeers, ...] | None:
@@ -188,6 +201,7 @@ def warnings_of(daemon: Observed) -> tuple[Trouble, ...]:
 def _findings(daemon: Observed) -> Findings:
     master, resources, fencing = daemon.master, daemon.master.resources, daemon.vm_service.fencing
     watch = resources.service_watch
+    after_pause = "" if daemon.pause.is_active else daemon.pause.problem
     runners = (daemon.node_check, watch, daemon.reporter.hooks)
     return Findings(
         network=daemon.peer_network.troubles(),
@@ -196,7 +210,7 @@ def _findings(daemon: Observed) -> Findings:
         units=resources.service.problems() if resources.service is not None else (),
         unguarded=watch.unguarded if watch is not None else "",
         service_check=watch.problem if watch is not None else "",
-        interruption=watch.interruption if watch is not None else "",
+        interruption=(watch.interruption if watch is not None else "") or after_pause,
         unserved=watch.unserved if watch is not None else "",
         standby_service=master.standby.problem,
         node_check=daemon.node_check.error,

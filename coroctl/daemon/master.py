@@ -83,16 +83,20 @@ class Master:
         """Whether the service mounts a block device, as reported to the core."""
         self._note = note
 
-    async def serving(self) -> bool:
+    async def serving(self, *, is_paused: bool = False) -> bool:
         """Return True if the address and the service of the daemon's previous run are in place.
 
-        What that run has left of another service is removed.
+        What that run has left of another service is removed. In a pause, the service need not run.
         """
         (config, vip, service, _), former = self.resources, self._former
         if former.service and service is None:
             await self._kill_former()
         if vip is not None and not await vip.present():
             return False
+        # Without `may_start`, that run had begun to end the service, and only a promotion may permit a start again.
+        if service is not None and is_paused and former.may_start and former.service == config.service:
+            service.resume_paused()
+            return True
         if service is not None and not (former.service == config.service and await service.resume()):
             return False
         return vip is not None or service is not None

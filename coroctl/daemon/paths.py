@@ -56,6 +56,10 @@ class Paths(NamedTuple):
         return self.run / "origins.json"
 
     @property
+    def pause(self) -> Path:
+        return self.run / "pause.json"
+
+    @property
     def lock(self) -> Path:
         return self.run / "daemon.lock"
 

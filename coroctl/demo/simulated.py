@@ -16,6 +16,7 @@ from coroctl.analysis.history.values import Past
 from coroctl.analysis.vms import VmList
 from coroctl.catalogue import events
 from coroctl.catalogue.row import Severity
+from coroctl.changes import OF_A_PAUSE
 from coroctl.control.change import Report, Step, follow
 from coroctl.control.drill.values import Probe
 from coroctl.control.maintenance.claim import Standing, bid_of
@@ -119,6 +120,8 @@ class Simulated:
 
         if operation.action is ChangeKind.SET:
             raise CoroctlError(NO_SETTINGS)
+        if operation.action in OF_A_PAUSE:
+            raise CoroctlError("The simulated cluster cannot be paused: it has no service that you could work on.")
         with self._lock:
             node = _observer(self._cluster)
             assert node.state is not None

@@ -122,6 +122,17 @@ class Work(NamedTuple):
         return self.age_s < self.allowed_s
 
 
+class ServicePause(NamedTuple):
+    """An operator has told the master to leave the service alone (docs/internals/pause-rules.md)."""
+
+    by: str
+    reason: str
+    until: int
+    """Seconds since 1970, by the master's clock."""
+    problem: str = ""
+    """Why the service does not work; empty if it has passed the master's last check."""
+
+
 class Mastership(NamedTuple):
     """What this node's corolistener reports in addition to the roles."""
 
@@ -165,6 +176,7 @@ class Mastership(NamedTuple):
     single_copy_after_s: int = 0
     """After how long without its only standby a master commits alone; 0 if the key is unset, or cannot be relied on."""
     work: tuple[Work, ...] = ()
+    pause: ServicePause | None = None
 
     @property
     def more_ips(self) -> str:

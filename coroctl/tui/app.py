@@ -13,7 +13,7 @@ from textual.screen import ModalScreen
 
 from coroctl.analysis.history.snapshot_diff import Observation
 from coroctl.catalogue.row import Severity
-from coroctl.changes import IN_CONSOLE, PROCEDURES, ChangeKind
+from coroctl.changes import IN_CONSOLE, OF_A_PAUSE, PROCEDURES, ChangeKind
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, label
 from coroctl.tui.follower import Follower
@@ -274,6 +274,10 @@ class ClusterApp(TerminalApp):
                 wanted,
                 lambda node: self._act(replace(wanted, node=NodeId(node)), action),
             )
+        elif action in OF_A_PAUSE:
+            from coroctl.tui.screens.pause_dialog import PauseScreen
+
+            self.push_screen(PauseScreen(self.cluster, action, view))
         elif action is ChangeKind.DRILL:
             from coroctl.tui.screens.drill_dialog import DrillScreen
 

@@ -63,6 +63,7 @@ def facts(snapshot: Snapshot) -> object:
         device and device._replace(last_poll=None),
         told and (told.master, told.lease and told.lease.term, told.settings, told.replica_sync, told.change),
         told and told.single_copy_after_s,
+        told and told.pause,
         told and [trouble.code for trouble in (*told.alarms, *told.warnings)],
         vms and vms._replace(recovery=(), notices=(), troubles=()),
         [(view.node, view.availability, [_of_node(node) for node in view.nodes]) for view in snapshot.views],

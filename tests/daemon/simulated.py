@@ -19,7 +19,7 @@ from coroctl.daemon.status.facts import DaemonFacts, Votes
 from coroctl.daemon.status.recent_history import RecentHistory
 from coroctl.daemon.status.report import status
 from coroctl.daemon.status.vms import inventory_json, summary_json
-from coroctl.decision.operator_requests import ChangeKind
+from coroctl.decision.operator_requests import Answer, ChangeKind, Verdict
 from coroctl.decision.vms.events import DomainRead
 from coroctl.decision.vms.facts import facts_of
 from coroctl.decision.vms.master.other_copies import nodes_to_ask
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from coroctl.decision.actions import Log
     from coroctl.decision.events import Event
     from coroctl.decision.lease_types import Identity
-    from coroctl.decision.operator_requests import Answer, Edit
+    from coroctl.decision.operator_requests import Edit
     from coroctl.decision.settings import Settings
     from coroctl.decision.state import State
     from coroctl.model import NodeId
@@ -86,6 +86,7 @@ class Served:
         self.file_problem = ""
         self.offers: list[bytes] = []
         self.forecaster: Any = None
+        self.pauses: list[tuple[NodeId, Any]] = []
         self.run = cluster.folder / f"node{sim_node.node}"
         self._cluster = cluster
         self._waiting: dict[str, asyncio.Future[Answer]] = {}
@@ -102,6 +103,7 @@ class Served:
                 self.predict,
                 self._try_setting,
                 self.offers.append,
+                self._pause,
                 self.clock,
             )
         )
@@ -111,6 +113,10 @@ class Served:
     @property
     def state(self) -> State | None:
         return self.sim_node.state
+
+    async def _pause(self, master, request) -> Answer:
+        self.pauses.append((master, request))
+        return Answer(request.id, Verdict.OK)
 
     def client(self) -> Client:
         """Return a client of this node's sockets, to be called through `asyncio.to_thread`."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.alarms import cluster, corolistener, links, managers, pairs, vms, work
+from coroctl.analysis.alarms import cluster, corolistener, links, managers, pairs, pause, vms, work
 from coroctl.analysis.alarms.alarm import Alarm, Kind, worded
 from coroctl.analysis.alarms.verdict import ClusterVerdict, NextStep, State, judge, next_step
 from coroctl.catalogue.alarms import ROWS
@@ -88,7 +88,7 @@ def _everything(snapshot: Snapshot, now: float) -> list[Alarm]:
         found += links.token(snapshot)
         found += links.partitions(snapshot)
         found += corolistener.presence(snapshot)
-    found += corolistener.mastership(snapshot)
+    found += pause.allowing_for_pause(snapshot, corolistener.mastership(snapshot))
     found += vms.about_vms(snapshot, now)
     found += managers.manager(snapshot)
     found += work.overdue(snapshot)

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from enum import Enum
 from typing import Final, NamedTuple
 
+from coroctl.analysis.alarms import pause
 from coroctl.analysis.alarms.alarm import Alarm, Kind, nobody_serves, serves
 from coroctl.analysis.alarms.work import Progress, progress
 from coroctl.analysis.margin import can_lose
@@ -125,6 +126,8 @@ def _without_work(snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict
     worst = alarms[0]
     if state is State.SERVING and worst.impact is Impact.OUTAGE and worst.kind is Kind.SERVICE:
         return ClusterVerdict(State.DOWN, "", worst.text, None, next_step(worst))  # There is a master, but no service.
+    if paused := next((alarm for alarm in alarms if alarm.finding.key == pause.DOWN), None):
+        return ClusterVerdict(State.DOWN, "", paused.text, None, next_step(worst))
     if state is State.QUORATE and worst.code == "blind.manager":
         return ClusterVerdict(State.UNKNOWN, "", worst.text, None, next_step(worst))
     is_managers = any(one.kind in (Kind.PACEMAKER, Kind.PROXMOX) and one.impact <= Impact.CRITICAL for one in alarms)

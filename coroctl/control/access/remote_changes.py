@@ -121,6 +121,10 @@ def words(operation: OperationRequest, *options: str) -> list[str]:
     if action is ChangeKind.SET:
         arguments = operation.setting.split(" ", 1)
         more += ["--default"] * (len(arguments) == 1)
+    if operation.reason:
+        more += [f"--reason={operation.reason}"]
+    if action is ChangeKind.PAUSE:
+        more += [f"--for={operation.seconds}s"]
     if action is ChangeKind.APPLY:
         arguments, more = list(given[:1]), [*more, *given[1:]]
     return [*action.command.split(), "--json", *options, *more, *(["--", *arguments] if arguments else [])]

@@ -10,6 +10,7 @@ from coroctl.changes import Check, Effect, Verdict
 from coroctl.control.drill import evidence
 from coroctl.control.drill.values import Aspect, Result, Trial
 from coroctl.control.operations import ALL_NODES
+from coroctl.control.preflight import PAUSED
 from coroctl.model import PASSING_REASONS, NodeStatus, label, named, rank
 from coroctl.words import listed, plural
 
@@ -94,6 +95,7 @@ def to_restore(plan: Plan, now: Snapshot) -> list[tuple[NodeId, int]]:
 def as_preflight(plan: Plan, only: NodeId, promotion: PreflightResult, claim: Check) -> PreflightResult:
     """Extend the preflight of the first promotion. Its checks of the node itself are part of that node's trial."""
     checks = (claim, *(one for one in promotion.checks if one.safety), _standbys(plan), _way_back(plan), _clients(plan))
+    checks += tuple(check._replace(safety=True) for check in promotion.checks if check.name == PAUSED)
     checks += tuple(_test(plan, promotion.host))
     name = plan.name(only) if only else ALL_NODES
     return promotion._replace(

@@ -9,19 +9,21 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from coroctl.catalogue.events.former import change_of
-from coroctl.changes import ENDS_A_WAIT, KEEP_THE_FILE, OF_SETTINGS, Seen
+from coroctl.catalogue.events.former import author_of, change_of
+from coroctl.changes import ENDS_A_WAIT, KEEP_THE_FILE, OF_A_PAUSE, OF_SETTINGS, Seen
 from coroctl.control.preflight import FORECAST, FORECAST_S, PreflightResult
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.control.protocol import Refused
+from coroctl.daemon.pause.rules import PauseRequest
 from coroctl.daemon.peers.change_author import ChangeAuthor
 from coroctl.daemon.preflight.inputs import NOT_ASKED, Draft, Fit, LookedUp, Lookup, Plan, Prediction, SettingTrial
-from coroctl.daemon.preflight.observed import surveyed
+from coroctl.daemon.preflight.observed import master_of, surveyed
 from coroctl.daemon.preflight.preflight import refusal, run_checks
 from coroctl.daemon.preflight.role_move import basis, may_move_role, question, role_move
 from coroctl.daemon.status.replica_report import awaited_by_holder
 from coroctl.decision.events import Asked
 from coroctl.decision.lease.former_holders import waited_for
+from coroctl.decision.lease_types import NOBODY
 from coroctl.decision.operator_requests import EDITED, Answer, ChangeKind, Edit, Request, Verdict
 
 if TYPE_CHECKING:
@@ -66,6 +68,8 @@ class DaemonParts(NamedTuple):
     """`Forecaster.predict`."""
     try_setting: Callable[[str | bytes], Awaitable[tuple[SettingTrial, ...]]]
     offer: Callable[[bytes], None]
+    pause: Callable[[NodeId, PauseRequest], Awaitable[Answer]]
+    """Takes the request to that master. Never raises."""
     clock: Callable[[], int] = now_us
     """The clock that the core uses, in microseconds."""
 
@@ -133,10 +137,19 @@ class ChangeRequests:
         if why and not self._is_known(request.id):
             # For this client only: another one with the same id may have passed the checks, and waits for the core.
             return Answer(request.id, Verdict.REFUSED, why)
+        if request.edit.verb in OF_A_PAUSE:
+            return await self._pause(request, author)
         waiting = self._daemon.answer_to(request.id)
         signed = request.edit._replace(actor=author.text)
         self._daemon.core.post_event(Asked(request._replace(edit=signed, despite_failback=FAILBACK in forced)))
         return await asyncio.shield(waiting)
+
+    async def _pause(self, request: Request, author: ChangeAuthor) -> Answer:
+        edit = request.edit
+        if (master := self._node(edit)) == NOBODY:
+            return Answer(request.id, Verdict.REFUSED, "no node is master")
+        by = author_of(author.who, author.origin)
+        return await self._daemon.pause(master, PauseRequest(request.id, request.term, edit.value, by, edit.text))
 
     async def _look(self, edit: Edit, seen: Seen | None, within_s: float) -> PreflightResult:
         """Do the slow lookups first, so that the checks use the state as it is afterwards."""
@@ -179,6 +192,8 @@ class ChangeRequests:
         return Plan(edit, self._node(edit), draft.settings or self._state().files.settings, self._wanted(edit))
 
     def _node(self, edit: Edit) -> NodeId:
+        if edit.verb in OF_A_PAUSE:
+            return master_of(surveyed(self._state(), self._daemon.clock())) or NOBODY
         return self._state().instance.node if edit.verb is ChangeKind.ADOPT else edit.node
 
     def _wanted(self, edit: Edit) -> Identity:

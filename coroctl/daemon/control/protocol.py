@@ -14,9 +14,10 @@ from enum import Enum
 from hashlib import sha256
 from typing import TYPE_CHECKING, Any, NamedTuple, NoReturn
 
-from coroctl.changes import APPLIED_BYTES, LARGEST_PRIO, PROCEDURES, ChangeKind, Seen
+from coroctl.changes import APPLIED_BYTES, LARGEST_PRIO, LONGEST_PAUSE_S, PROCEDURES, ChangeKind, Seen
 from coroctl.conf import settable
 from coroctl.conf.maintenance_record import OFF, record_of
+from coroctl.control import reason
 from coroctl.control.drill.values import FAILURE_CHARS
 from coroctl.control.maintenance import claim
 from coroctl.daemon.event_log.log_query import ArgumentError, LogWanted, flag, log_wanted, whole_number
@@ -243,6 +244,8 @@ def _edit(call: Call, kind: ChangeKind) -> Edit:
     takes = kind.arguments
     node = NodeId(whole_number(call.arguments, "node", 1, MOST_U32)) if "node" in takes else NOBODY
     value = whole_number(call.arguments, "value", 0, LARGEST_PRIO) if "value" in takes else 0
+    if "seconds" in takes:
+        value = whole_number(call.arguments, "seconds", 1, LONGEST_PAUSE_S)
     if "cold" in takes and flag(call.arguments, "cold"):
         value = COLD
     if "priorities" in takes and flag(call.arguments, "priorities"):
@@ -280,6 +283,13 @@ def _record(call: Call) -> str:
     if not isinstance(value, str) or (value != OFF and record_of(value) is None):
         raise ArgumentError("record must be off, or a value of the key maintenance (corolistener.conf(5))")
     return value
+
+
+def _reason(call: Call) -> str:
+    try:
+        return reason.checked(call.arguments.get("reason", ""))
+    except CoroctlError as error:
+        raise ArgumentError(str(error)) from None
 
 
 def _setting(call: Call) -> str:
@@ -325,6 +335,7 @@ TEXTS: dict[str, Callable[[Call], str]] = {
     "former": _former,
     "machine": _vm,
     "record": _record,
+    "reason": _reason,
     "setting": _setting,
     "content": lambda call: sha256(content_of(call)).hexdigest(),
 }

@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping, Sequence
 
     from coroctl.control.maintenance.claim import Bid
+    from coroctl.daemon.pause.rules import PauseRequest
     from coroctl.daemon.peers.cluster_keys import Key
     from coroctl.daemon.preflight.inputs import Fit
     from coroctl.decision.lease_types import Identity
@@ -134,6 +135,11 @@ class PullClient:
         """Tell `source` how a drill has ended there. Raises PullError within `within_s`."""
         question = Question(None, self.own, "", About.DRILLED, failure=failure)
         return await self._ask(source, question, within_s, tcp_protocol.looked)
+
+    async def pause(self, master: NodeId, request: PauseRequest) -> dict[str, Any]:
+        """Ask the master to begin or end a pause. Raises PullError within PULL_S."""
+        question = Question(None, self.own, "", About.PAUSE, pause=request)
+        return await self._ask(master, question, PULL_S, tcp_protocol.looked)
 
     async def try_setting(self, source: NodeId, setting: str | bytes, within_s: float) -> dict[str, Any]:
         """Return the objections of `source` to ``KEY VALUE`` or a whole file. Raises PullError within `within_s`."""

@@ -16,16 +16,19 @@ from ipaddress import ip_address
 from struct import Struct
 from typing import Any, NamedTuple
 
+from coroctl.changes import LONGEST_PAUSE_S
 from coroctl.conf.files import SIZE_MAX
 from coroctl.control.drill.values import FAILURE_CHARS
 from coroctl.control.maintenance.claim import Bid, bid_of
 from coroctl.daemon.event_log.log_query import ArgumentError, LogWanted, as_row, log_wanted
+from coroctl.daemon.pause.rules import PauseRequest
 from coroctl.daemon.peers.change_author import TEXT_MAX
 from coroctl.daemon.peers.wire_format import NAME_MAX
 from coroctl.daemon.preflight.inputs import Fit
 from coroctl.decision.lease_types import Identity
 from coroctl.decision.vms.types import Position
 from coroctl.errors import CoroctlError
+from coroctl.typed_json import read
 
 PULL_S = 5.0
 """Maximum seconds for a whole question and answer, and for a whole connection at the server."""
@@ -85,6 +88,7 @@ class About(Enum):
     SETTING = "setting"
     SYN = "syn"
     TRAITS = "traits"
+    PAUSE = "pause"
 
 
 class NewKeys(NamedTuple):
@@ -119,6 +123,7 @@ class Question(NamedTuple):
     """A SETTING question asks the node to try this ``KEY VALUE``, or this whole file."""
     syn: tuple[str, str, int, int] | None = None
     """A SYN question has a virtual IP, the address and port on its network that get the SYN, and its source port."""
+    pause: PauseRequest | None = None
 
 
 Flow = AsyncGenerator[bytes, None]
@@ -150,7 +155,7 @@ async def receive(reader: asyncio.StreamReader, limit: int) -> bytes:
 # In the blob: a question is one JSON object. An answer has a JSON object in its first line, then the file, if any.
 
 
-def question_bytes(question: Question) -> bytes:
+def question_bytes(question: Question) -> bytes:  # noqa: C901 - one case for each field
     wanted = None if question.wanted is None else list(question.wanted)
     row: dict[str, Any] = {"wanted": wanted, "own": list(question.own), "nonce": question.nonce}
     if question.about is not About.FILE:
@@ -171,6 +176,8 @@ def question_bytes(question: Question) -> bytes:
         row |= _setting_row(question.setting)
     if question.syn:
         row["syn"] = question.syn
+    if question.pause:
+        row["pause"] = question.pause._asdict()
     return json.dumps(row).encode()
 
 
@@ -204,8 +211,9 @@ def question(data: bytes) -> Question:
         failure = _text(row["failure"], FAILURE_CHARS) if about is About.DRILLED else ""
         setting = _setting(row) if about is About.SETTING else ""
         syn = _syn(row["syn"]) if about is About.SYN else None
+        pause = _pause(row["pause"]) if about is About.PAUSE else None
         own, nonce = _identity(row["own"]), _text(row["nonce"], 64)
-        return Question(wanted, own, nonce, about, log, position, vm, keys, bid, failure, setting, syn)
+        return Question(wanted, own, nonce, about, log, position, vm, keys, bid, failure, setting, syn, pause)
     except KeyError as error:
         raise PullError(f"a request without {error}") from error
     except (ValueError, AttributeError, ArgumentError, zlib.error) as error:
@@ -283,6 +291,13 @@ def _syn(value: object) -> tuple[str, str, int, int]:
             return ip, str(ip_address(address)), port, source
         case _:
             raise PullError("the message names no address and port")
+
+
+def _pause(value: object) -> PauseRequest:
+    request = read(PauseRequest, value)
+    if not 0 <= request.seconds <= LONGEST_PAUSE_S:
+        raise PullError("the message has no valid duration")
+    return request
 
 
 def _new_keys(value: object) -> NewKeys:

@@ -70,7 +70,18 @@ from coroctl.decision.vms.types import (
     Wait,
     WaitsFor,
 )
-from coroctl.model import Attachment, Downtime, LinkPeers, NodeId, ReplicaHealth, SelfCheck, Stale, VirtualIp, Work
+from coroctl.model import (
+    Attachment,
+    Downtime,
+    LinkPeers,
+    NodeId,
+    ReplicaHealth,
+    SelfCheck,
+    ServicePause,
+    Stale,
+    VirtualIp,
+    Work,
+)
 
 VERSIONS = range(OLDEST, VERSION + 1)
 NODES_MAX = 1024
@@ -309,6 +320,7 @@ SHARED_ALARM = Record(
     nodes=Several(NODE, NODES_MAX),
     ips=Several(Record(VirtualIp, ip=Text(ID_MAX), prefix=BYTE, device=Text(ID_MAX)), IPS_MAX),
 )
+PAUSE = Record(ServicePause, by=Text(DETAIL_MAX), reason=Text(DETAIL_MAX), until=COUNT, problem=Text(DETAIL_MAX))
 WORK = Record(
     Work,
     kind=Text(ID_MAX),
@@ -335,6 +347,7 @@ def node_report(version: int) -> Codec[NodeReport]:
         forecast_ms=COUNT,
         sources=Several(Text(ID_MAX), NODES_MAX),
         self_check=optional(Choice(*SelfCheck)) if version >= 7 else Absent(None),
+        pause=optional(PAUSE) if version >= 7 else Absent(None),
     )
     return record if version >= 7 else WithoutWarnings(WARNINGS_SINCE_7, record)
 

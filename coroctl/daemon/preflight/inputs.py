@@ -179,6 +179,8 @@ class Subject(NamedTuple):
                 return edit.text.partition(" ")[0]
             case ChangeKind.RESTORE:
                 return f"version {edit.former.version}"
+            case ChangeKind.PAUSE | ChangeKind.PAUSE_END if not self.node:
+                return "the master"
             case ChangeKind.APPLY:
                 return "the file"
             case kind if "machine" in kind.arguments:

@@ -16,6 +16,7 @@ from coroctl.control.preflight import PreflightResult
 from coroctl.daemon.preflight import (
     checks,
     file_checks,
+    pause_checks,
     proxmox_check,
     replica_checks,
     setting_checks,
@@ -40,6 +41,7 @@ WHOLE = frozenset({ChangeKind.RESTORE, ChangeKind.ADOPT, ChangeKind.APPLY})
 SHOWN = 5
 VERBS = {
     **vm_checks.VERBS,
+    **pause_checks.VERBS,
     ChangeKind.ACCEPT_DATA_LOSS: ((*checks.HOLDER, replica_checks.awaited), replica_checks.loss_effects),
     ChangeKind.SINGLE_COPY: ((*checks.SAFETY, replica_checks.single_copy), replica_checks.single_copy_effects),
 }
@@ -68,6 +70,7 @@ def run_checks(
         finders = (checks.port_is_open, *finders)
     elif not nothing:
         finders = (proxmox_check.file_is_writable, *finders)
+    finders = (*finders, pause_checks.respected)
     # `conf adopt` repairs a node, and must work whatever else does not.
     finders = (*finders, partial(is_predicted, required=not nothing and plan.verb is not ChangeKind.ADOPT))
     return PreflightResult(
@@ -116,6 +119,8 @@ def _nothing(subject: Subject) -> str:
             return f"{name} already has that record"
         case ChangeKind.SINGLE_COPY if replica_checks.commits_alone(subject):
             return f"{name} already commits without its standby"
+        case ChangeKind.PAUSE_END:
+            return pause_checks.nothing(subject)
         case ChangeKind.ADOPT if checks.adopted(subject):
             return f"{name} has that file already"
         case ChangeKind.PROMOTE if master_of(ctx) == plan.node == ctx.files.settings.preferred():

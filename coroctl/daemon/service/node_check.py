@@ -126,6 +126,22 @@ class NodeCheck:
             self.owes_success = True
             self._task = self._tasks.begin(self._repeat(self._wanted))
 
+    @property
+    def reason(self) -> Reason | None:
+        """The result that counts."""
+        return self._verdict.reason
+
+    def begin_anew(self) -> None:
+        """Forget the failures so far. The node passes until it has failed as often as the settings allow."""
+        if self._task is None:
+            return
+        self._task.cancel()
+        if self.reason is Reason.CHECK_FAILED and not self.failing_since:
+            self._changed("")
+        self.error = ""
+        self._conclude(Verdict(None))
+        self._task = self._tasks.begin(self._repeat(self._wanted))
+
     async def _repeat(self, wanted: Wanted) -> None:
         check = Check("node_check", wanted.check, self.left_behind, anyhow=True)
         first_failure: float | None = None

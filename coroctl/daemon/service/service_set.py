@@ -166,6 +166,11 @@ class ServiceSet:
                 return True
         return False
 
+    def resume_paused(self) -> None:
+        """Take over the service of a previous run, in whatever state. All its members are to run after the pause."""
+        self._expected.update(self._units)
+        self._permit()
+
     async def start(self, before: int, timeout_s: float) -> None:
         """Start the listed units in their order, and return when all members run.
 

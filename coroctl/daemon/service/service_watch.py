@@ -147,6 +147,7 @@ class ServiceWatch:
         self._config = config
         self._post_event = post_event
         self._tasks: tuple[asyncio.Task[None], ...] = ()
+        self._is_paused = False
         self.failing_since = 0
         """If the latest check has failed: when the last one passed, on the daemon's clock. Otherwise 0."""
         self.interruption = ""
@@ -184,11 +185,20 @@ class ServiceWatch:
     def watch(self, *, on: bool) -> None:
         """Start or stop watching; repeated calls do no harm."""
         if on and not self._tasks:
-            watches = (self._units(), self._checks(), self._listeners(), self._addresses())
-            self._tasks = tuple(map(asyncio.create_task, watches))
+            checks = () if self._is_paused else (self._units(), self._checks(), self._addresses())
+            # Even in a pause, the guard must learn of a unit that a member has started.
+            self._tasks = tuple(map(asyncio.create_task, (*checks, self._listeners())))
         elif not on and self._tasks:
             self._end_tasks()
             self._members = UnitWatch(self._service)
+
+    def pause(self, *, on: bool) -> None:
+        """Stop looking for failures, or begin again as after a promotion."""
+        if on != self._is_paused:
+            self._is_paused = on
+            was_watching = bool(self._tasks)
+            self.watch(on=False)
+            self.watch(on=was_watching)
 
     def _end_tasks(self) -> None:
         for task in self._tasks:

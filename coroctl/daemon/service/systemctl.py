@@ -206,6 +206,15 @@ async def is_shutting_down() -> bool:
         return False
 
 
+async def is_being_restarted(unit: str) -> bool:
+    """Return True if systemd is stopping the unit in order to start it again; False if it is not, or does not say."""
+    try:
+        _, jobs = await run("list-jobs", "--no-legend", "--full", "--", unit, timeout_s=ANSWER_S)
+    except ServiceError:
+        return False
+    return any(job.split()[1:3] == [unit, "restart"] for job in jobs.splitlines())
+
+
 async def reload() -> None:
     code, text = await run("daemon-reload", timeout_s=_RELOAD_S)
     if code:

@@ -36,7 +36,7 @@ class GuardFacts(NamedTuple):
     virtual_ips: tuple[VirtualIp, ...]
     lock: str = ""
     may_start: bool = False
-    """Whether the service may be started: a coordinator has a lease too, but no service. `read_facts` omits it."""
+    """Whether the service may be started: a coordinator has a lease too, but no service."""
     units: tuple[str, ...] = ()
     """The members of the service, in the order of their start."""
     shared_disk: bool = False
@@ -103,7 +103,7 @@ def read_facts(path: Path) -> GuardFacts:
         document = _document(path)
         one = typed_json.read(_OneAddress, document)
         former = [VirtualIp(*one)._asdict()] if one.address else []
-        facts = typed_json.read(GuardFacts, {"virtual_ips": former} | document, may_start=False)
+        facts = typed_json.read(GuardFacts, {"virtual_ips": former} | document)
     except (OSError, ValueError):
         return NO_FACTS
     units = facts.units if "units" in document else (facts.service,)  # earlier releases write only "service"

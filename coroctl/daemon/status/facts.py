@@ -8,8 +8,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.daemon.status.node_report import NO_REPORT, NodeReport
+from coroctl.daemon.status.node_roles import holder_of
 from coroctl.daemon.status.recent_history import RecentHistory
-from coroctl.model import Cause, Mastership, Node, NodeId, NodeStatus
+from coroctl.model import Cause, Mastership, Node, NodeId, NodeStatus, ServicePause
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -67,6 +68,15 @@ class DaemonFacts(NamedTuple):
     """The nodes that this daemon has fenced and not heard since, and when, in seconds since 1970."""
     too_old: frozenset[NodeId] = frozenset()
     """The running nodes that have no protocol version in common with this one."""
+    without_pause: frozenset[NodeId] = frozenset()
+    """The nodes whose release knows no pause."""
+
+    def pause(self, ctx: StepContext) -> ServicePause | None:
+        """Return the pause of the present master, if it has one."""
+        holder = holder_of(ctx)
+        if holder is None or not holder.serving:
+            return None
+        return self.mastership.pause if holder.node == ctx.instance.node else self.report(holder.node).pause
 
     def silent_us(self, viewer: NodeId, node: NodeId, now: int) -> int | None:
         """Return the age of a node's last heartbeat here, even if the core did not get it; None if there was none."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from coroctl.model import LinkPeers, NodeId, SelfCheck, VirtualIp, Work
+    from coroctl.model import LinkPeers, NodeId, SelfCheck, ServicePause, VirtualIp, Work
 
 FORMER_ADDRESSES = "FORMER_ADDRESSES"
 ALARMS_MAX = 16
@@ -41,6 +41,8 @@ class NodeReport(NamedTuple):
     """Since protocol version 6: the addresses from which the sender's database connects to the other nodes."""
     self_check: SelfCheck | None = None
     """Since protocol version 7. It travels with the warnings, so that no peer sees a result without its findings."""
+    pause: ServicePause | None = None
+    """Since protocol version 7."""
 
     def alarm(self, code: str) -> SharedAlarm | None:
         return next((alarm for alarm in self.alarms if alarm.code == code), None)

@@ -44,7 +44,9 @@ def status(state: State, now: int, facts: DaemonFacts) -> Json:
     work = (*facts.mastership.work, *(one for node in ctx.heard for one in facts.report(node).work))
     successor = None if any(one.is_switching for one in work) else lagging_successor(ctx)
     mastership = plain(
-        _mastership(facts, holder)._replace(replica_sync=sync, switchover_waits_for=successor, work=work)
+        _mastership(facts, holder)._replace(
+            replica_sync=sync, switchover_waits_for=successor, work=work, pause=facts.pause(ctx)
+        )
     )
     pre_vote = ctx.heartbeat.advertised.pre_vote if ctx.heartbeat.advertised else NOBODY
     return {

@@ -41,6 +41,17 @@ def value_dialog(action: ChangeKind, name: str, prio: int | None, wrong: str = "
     return ConfirmContent(title(action, name), tuple(remarks), "", Entry("New priority"), "Preview")
 
 
+def pause_dialog(name: str, wrong: str = "") -> ConfirmContent:
+    """Ask for the duration of a pause, and its reason."""
+    remarks = [
+        Remark("During a pause, the service may stop or fail without a restart or a failover."),
+        Remark("Enter a duration and, if you like, a reason: 30m schema migration"),
+    ]
+    if wrong:
+        remarks.append(Remark(wrong, tone=Tone.BAD))
+    return ConfirmContent(title(ChangeKind.PAUSE, name), tuple(remarks), "", Entry("Pause for"), "Preview")
+
+
 def waiting_dialog(action: ChangeKind, name: str) -> ConfirmContent:
     """Say that the daemon is running the preflight."""
     return ConfirmContent(title(action, name), (Remark("Running the checks ..."),))

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from coroctl_widgets.line_widget import Line
 
 LABEL: Final = len("If it fails")
-_LAST: Final = (ChangeKind.SUSPEND, ChangeKind.DRILL, ChangeKind.PRIORITY)
+_LAST: Final = (ChangeKind.SUSPEND, ChangeKind.DRILL, ChangeKind.PRIORITY, ChangeKind.PAUSE)
 """These nearly always apply, so they give way to the others."""
 
 

@@ -62,7 +62,7 @@ class ActionScreen(ModalPage[None]):
         self._cluster, self._action, self._of, self._snapshot = cluster, action, wanted.label, view.snapshot
         words = (wanted.vm, self._names[wanted.node]) if wanted.vm and wanted.node in self._names else None
         self._operation = OperationRequest(action, wanted.node, vm=wanted.vm, words=words)
-        self._phase = Phase.CHECKING if {"value", "setting"}.isdisjoint(action.arguments) else Phase.VALUE
+        self._phase = Phase.CHECKING if {"value", "setting", "seconds"}.isdisjoint(action.arguments) else Phase.VALUE
         self._wrong = ""
         """The error in the last value."""
         self._preflight: PreflightResult | None = None

@@ -1,0 +1,45 @@
+"""Report a pause, in the place of the alarms about the service that it covers. Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from coroctl.analysis.alarms.alarm import Finding, found
+from coroctl.model import Snapshot, named
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+DOWN: Final = "manager.paused/down"
+_UNREACHABLE: Final = ("manager.unreachable", "manager.unreachable/own")
+_OF_THE_SERVICE: Final = (
+    "manager.failed",
+    "manager.unreachable",
+    "manager.unserved-address",
+    "manager.commits-wait",
+    "failover.node-check",
+    "failover.replica-position",
+)
+"""On the master, the alarms with these codes follow from a service that is down."""
+
+
+def allowing_for_pause(snapshot: Snapshot, every: Iterable[Finding]) -> list[Finding]:
+    """Return the findings, and that of a pause. The service is down if the master says so, or no probe reaches it."""
+    findings = list(every)
+    pause = snapshot.mastership.pause if snapshot.mastership else None
+    master = snapshot.master
+    if pause is None or master is None:
+        return findings
+    fields = {"by": pause.by, "purpose": pause.reason, "until": pause.until}
+    problem = pause.problem
+    for finding in findings:
+        if finding.key in _UNREACHABLE:
+            problem = problem or f"no other node reaches it on {named(snapshot, master)}"
+        elif finding.key == "manager.failed/node-check":
+            problem = problem or "node_check fails"
+    if not problem:
+        return [found("manager.paused", master, **fields), *findings]
+    others = (
+        finding for finding in findings if finding.node != master or finding.key.split("/")[0] not in _OF_THE_SERVICE
+    )
+    return [found(DOWN, master, detail=problem, **fields), *others]

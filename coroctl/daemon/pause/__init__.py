@@ -1,0 +1,1 @@
+"""``coroctl pause``: a state of the master in which it leaves its service alone (docs/internals/pause-rules.md)."""
