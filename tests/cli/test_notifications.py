@@ -10,11 +10,12 @@ from coroctl.cli.main import main
 from coroctl.cli.notifications.options import Options, completed
 from coroctl.cli.notifications.verdicts import RESTLESS_LOOKS, STEADY_LOOKS, Verdicts
 from coroctl.cli.notifications.webhook import chat_message
-from coroctl.model import NodeStatus
-from tests.alarms.build import NOW, TWO, WELL, changed
+from coroctl.model import NodeStatus, Trouble
+from tests.alarms.build import NOW, SERVED, TWO, WELL, changed
 
 TEMPLATE = (Path(__file__).parents[2] / "packaging/watch.toml").read_text()
 GONE = changed(TWO, status=NodeStatus.LEFT, links=())
+WORSE = GONE._replace(mastership=SERVED._replace(alarms=(Trouble("", code="STATE_LOST"),)))
 CALM = [WELL] * STEADY_LOOKS
 
 
@@ -22,6 +23,8 @@ CALM = [WELL] * STEADY_LOOKS
     ("snapshots", "words"),
     [
         pytest.param([GONE] * 40, ["AT RISK"], id="broken at startup"),
+        pytest.param([GONE] * 20 + [WORSE] * 20, ["AT RISK"] * 2, id="it becomes critical"),
+        pytest.param([WORSE] * 20 + [GONE] * 20, ["AT RISK"], id="it is no longer critical"),
         pytest.param([*CALM, GONE] * 20, ["SERVING"], id="single looks"),
         pytest.param(CALM + [GONE, WELL] * RESTLESS_LOOKS + CALM, ["SERVING", "AT RISK", "SERVING"], id="flapping"),
     ],

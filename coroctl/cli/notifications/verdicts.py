@@ -41,6 +41,8 @@ class Verdicts:
         self._steady_looks = self._steady_looks + 1 if situation == self._last else 1
         self._last = situation
         is_steady = self._steady_looks >= STEADY_LOOKS
+        if is_steady and situation._replace(is_critical=True) == self._reported:
+            self._reported = situation  # No news: a lost node is critical only until corosync has noticed it.
         if situation == self._reported:
             if is_steady:
                 self._differing_looks = 0
