@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.daemon.netlink.rtnetlink import attributes, dump
 from coroctl.daemon.service import guard, systemctl
+from coroctl.daemon.service.unit_checks import ON_EVERY_NODE
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Sequence
@@ -60,8 +61,9 @@ class Outsider(NamedTuple):
 
     def __str__(self) -> str:
         if not self.group:
-            return f"port {self.port} is forwarded to a process outside the service's units: run it in one of them"
-        remedy = "run the server in a unit of the service (podman run --cgroups=split)"
+            remedy = f"run it in one of them, or {ON_EVERY_NODE}"
+            return f"port {self.port} is forwarded to a process outside the service's units: {remedy}"
+        remedy = f"run the server in a unit of the service (podman run --cgroups=split), or {ON_EVERY_NODE}"
         if self.unit.endswith(".service") and not self.unit.startswith(("docker", "containerd", "user@")):
             remedy = "add that unit to the key service"
         return f"port {self.port} is served by {self.unit or 'no unit'}, which is not a member of the service: {remedy}"

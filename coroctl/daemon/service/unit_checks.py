@@ -16,6 +16,7 @@ from coroctl.daemon.service.systemctl import names
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+ON_EVERY_NODE = "if it is stateless, run it on every node, with node_check (coroctl help services)"
 _ENGINE = re.compile(
     r"(?<![\w.-])(docker|podman|nerdctl|ctr)(?:-compose)?\s(?:[^;&|]*\s)?(?:run|start|up|play)\b([^;&|]*)"
 )
@@ -100,7 +101,8 @@ def _escapes(member: Member, found: Members) -> Iterator[str]:
     for command in (command.line for command in unit.commands if command.key != "ExecCondition"):
         engine = _ENGINE.search(command)
         if engine and not _IN_THE_UNIT.search(engine[0]):
-            yield f"runs a {engine[1]} container outside its control group: use podman run --cgroups=split"
+            remedy = f"{ON_EVERY_NODE}; otherwise use podman run --cgroups=split"
+            yield f"runs a {engine[1]} container outside its control group: {remedy}"
         for other in _STARTS_UNIT.findall(command):
             if other not in found.names and f"{other}.service" not in found.names:
                 yield f"starts {other}, which is not a member of the service: add it to the key service"

@@ -123,7 +123,7 @@ class TestWithoutRunning:
             ("t-needed.service", Fault.STARTS_AT_BOOT, "systemctl disable t-user.service"),
             ("srv-t2.mount", Fault.STARTS_AT_BOOT, "systemctl disable srv-t2.mount"),
             ("t-data.service", Fault.STARTS_AT_BOOT, "systemctl disable t-exporter.service"),
-            ("t-docker.service", Fault.UNGUARDED, "--cgroups=split"),
+            ("t-docker.service", Fault.UNGUARDED, "run it on every node, with node_check"),
             ("t-compose.service", Fault.UNGUARDED, "docker container"),
             ("t-podman.service", Fault.UNGUARDED, "--cgroups=split"),
             ("t-outer.service", Fault.UNGUARDED, "starts t-real"),
