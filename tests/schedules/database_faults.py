@@ -29,7 +29,11 @@ def lag(cluster: Cluster, fault: Fault) -> None:
 
 
 def position_fails(cluster: Cluster, fault: Fault) -> None:
-    copy_of(cluster, fault).fails_until = cluster.timeline.now + (fault.us or FOR_GOOD)
+    """Let `position` fail, and a master's `status`. With the word "status", that of a standby fails, too."""
+    copy = copy_of(cluster, fault)
+    copy.fails_until = cluster.timeline.now + (fault.us or FOR_GOOD)
+    if "status" in fault.extra:
+        copy.lag_unknown_until = copy.fails_until
 
 
 def position_slow(cluster: Cluster, fault: Fault) -> None:

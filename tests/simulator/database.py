@@ -14,6 +14,8 @@ from coroctl.decision.replicas.types import Commits, ConfirmedMaster, DataPositi
 from coroctl.sim.clock import MS, SECOND
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from coroctl.model import NodeId
     from tests.simulator.cluster import Cluster
     from tests.simulator.node import Node
@@ -55,6 +57,7 @@ class Copy:
         """Whether its disk was ever replaced, or an operator has let it start empty."""
         self.rebuilt_at = 0
         self.lags_until = self.fails_until = 0
+        self.lag_unknown_until = 0
         self.position_us = POSITION_US
         self.owed: set[Record] | None = None
         """What was within its reach when it was confirmed. None once it has served: a restart may lose nothing."""
@@ -221,6 +224,16 @@ class Database:
         self.written += 1
         copy.log = (*(copy.log or ()), Record(copy.opened, self.written))
 
+    def write_in_flight(self, primary: Node, reached: Collection[Node]) -> None:
+        """Write a record that only these standbys have so far, if they follow. The next beat sends it to the others."""
+        copy = self.copy(primary)
+        following = [standby for standby in reached if self.copy(standby).log == copy.log]
+        self.write(copy)
+        for standby in following:
+            self.copy(standby).log = copy.log
+        if len(following) >= copy.commits.sync:
+            self.acknowledge(primary)
+
     def beat(self) -> None:
         self.cluster.timeline.after(BEAT_US, self.beat)
         running = [one for one in self.cluster.sim_nodes.values() if one.powered and not one.all_frozen]
@@ -237,6 +250,7 @@ class Database:
             if master is not None and follows:
                 flushed[master.node].add(standby.node)
             is_known = master is not None and follows and self.has_status(self.cluster.sim_nodes[master.node])
+            is_known = is_known and self.cluster.timeline.now >= self.copy(standby).lag_unknown_until
             self.report_caught_up(standby, master.term if master is not None and is_known else 0)
         if self.unprotected or self.forgotten:
             self.note_contacts()

@@ -4,23 +4,45 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl.analysis.margin import fails_over
+from coroctl.analysis.margin import fails_over, margin
+from coroctl.daemon.status.node_report import NodeReport, SharedAlarm
 from coroctl.daemon.status.replica_report import ReplicaReport
 from coroctl.daemon.status.report import status
 from coroctl.demo.simulated import _facts
 from coroctl.model import ReplicaHealth
 from coroctl.sources.corolistener.snapshot import snapshot_of
+from tests.simulator.health import master_of
 
 if TYPE_CHECKING:
-    from coroctl.model import NodeId
+    from coroctl.model import NodeId, Snapshot
     from tests.simulator.node import Node
 
 
 def promises_failover(master: Node) -> bool:
     """Return whether operators are told that another node would take this master's place by itself."""
-    assert master.state is not None
-    facts = _facts(master)._replace(replicas=replica_reports(master))
-    return fails_over(snapshot_of(status(master.state, master.clock.read(master.cluster.timeline.now), facts)))
+    return fails_over(snapshot_at(master))
+
+
+def promises_master_without(master: Node, node: NodeId) -> bool:
+    """Return whether operators are told that there would be a master after that node's failure."""
+    if node == master.node:
+        return promises_failover(master)
+    snapshot = snapshot_at(master)
+    return bool(snapshot.quorate) and all(why.code == "commits-wait" for why in margin(snapshot).fatal.get(node, ()))
+
+
+def snapshot_at(viewer: Node) -> Snapshot:
+    """Return what `coroctl status` reads on a node, with the alarms of the other nodes' cores."""
+    assert viewer.state is not None
+    cluster = viewer.cluster
+    master = master_of(cluster)
+    reports = {
+        node: NodeReport(tuple(SharedAlarm(name) for name in sorted(alarm.name for alarm in peer.state.alarms)))
+        for node, peer in cluster.sim_nodes.items()
+        if peer is not viewer and peer.state is not None and cluster.network.hears(viewer.node, node)
+    }
+    facts = _facts(viewer)._replace(replicas=replica_reports(master) if master else {}, reports=reports)
+    return snapshot_of(status(viewer.state, viewer.clock.read(cluster.timeline.now), facts))
 
 
 def replica_reports(master: Node) -> dict[NodeId, ReplicaReport]:
@@ -29,7 +51,9 @@ def replica_reports(master: Node) -> dict[NodeId, ReplicaReport]:
         return {}
     primary, reports = database.copy(master), {}
     for node, copy in database.copies.items():
-        if copy.log is None:
+        if master.cluster.timeline.now < copy.lag_unknown_until:
+            health = ReplicaHealth.UNKNOWN
+        elif copy.log is None:
             health = ReplicaHealth.NO_COPY
         elif copy.log != primary.log:
             health = ReplicaHealth.NOT_FOLLOWING
