@@ -31,6 +31,8 @@ from coroctl.model import Manager, Stage, Trouble
 from tests.alarms.build import WELL
 from tests.maintenance.stepped import Stepped
 from tests.maintenance.test_procedure import BEGIN, COLD, END, interrupt_at, perform, rolling
+from tests.schedules import faults
+from tests.schedules.scenario import fault_of
 from tests.simulator import Cluster
 
 KINDS = {kind.command: kind for kind in ChangeKind if kind is not END}
@@ -167,6 +169,16 @@ def newest_copy_suspended(make, folder):
     return state
 
 
+def newest_copy_broken(make, _folder):
+    state = make(3, replicas=2, witness=True, replica_sync=0)
+    state.pass_time(5)
+    state.world.database.write_in_flight(state.world.sim_nodes[2], ())
+    for command in ("0 break 2 START_SERVICE for=1000", "0 service-ends 2"):
+        faults.begin(state.world, fault_of(command.split()))
+    state.pass_time(10)
+    return state
+
+
 STATES = {
     "former addresses": (former_addresses, "coroctl promote node2"),
     "failback": (partial(former_addresses, failback=True), "coroctl promote node2 --force failback"),
@@ -187,6 +199,7 @@ STATES = {
     "standby lost": (standby_lost, "coroctl accept-single-copy node2"),
     "newest copy off": (newest_copy_off, "coroctl accept-data-loss node2"),
     "newest copy suspended": (newest_copy_suspended, "node2 is online, and its data is not lost"),
+    "newest copy broken": (newest_copy_broken, "instead: coroctl accept-data-loss node2 --force unreachable"),
 }
 """How each state is made, and advice by which it is recognized."""
 

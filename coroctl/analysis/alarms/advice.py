@@ -7,7 +7,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from coroctl.analysis.takeover import obstacles
 from coroctl.catalogue.alarms import instead
+from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.row import fill
 from coroctl.model import NodeStatus, ReplicaHealth, Stage, rank
 
@@ -18,6 +20,10 @@ if TYPE_CHECKING:
     from coroctl.catalogue.row import Names
     from coroctl.model import Mastership, Node, Snapshot
 
+_HAS_FAILED = ("promotion-failed", "has-failed")
+_BETWEEN_WAITS = ("manager", "master.none", "master.none-may")
+"""These alarms replace that of a wait for data while the lease moves to the failed node and back."""
+
 
 def is_proxmox(snapshot: Snapshot) -> bool:
     return snapshot.manager is not None and snapshot.manager.name == "Proxmox VE"
@@ -26,6 +32,8 @@ def is_proxmox(snapshot: Snapshot) -> bool:
 def advised(row: AlarmRow, fields: Mapping[str, Any], snapshot: Snapshot, names: Names) -> tuple[str, str]:
     """Return the advice, and the console's action that follows it; that is empty if there is none."""
     usual = fill(row.advice, fields, names)
+    if row.key in _BETWEEN_WAITS and (failed := _failed_with_unsent_commits(snapshot)):
+        return fill(instead.FAILED_NODE_IS_RETRIED, {"advice": usual, "failed": failed.nodeid}, names), row.action
     if not row.command or snapshot.mastership is None:
         return usual, row.action
     template, more = _instead(row.command, fields, snapshot, snapshot.mastership)
@@ -69,13 +77,27 @@ def _for_a_switchover(snapshot: Snapshot, mastership: Mastership) -> tuple[str, 
     return template, {"successor": successor.nodeid, "master": mastership.master}
 
 
+def _failed_with_unsent_commits(snapshot: Snapshot) -> Node | None:
+    """Return a node whose service has failed, and for whose asynchronous commits a successor may have to wait."""
+    if snapshot.mastership is None or snapshot.mastership.replica_sync != 0:
+        return None
+    lease = snapshot.mastership.lease
+    for node in snapshot.nodes:
+        may_be_newest = node.replica is not None and (node.replica.awaited or not lease or lease.holder == node.nodeid)
+        if may_be_newest and obstacles(snapshot, node, {Takeover.HAS_FAILED}):
+            return node
+    return None
+
+
 def _for_awaited_data(snapshot: Snapshot) -> tuple[str, dict[str, Any]]:
-    """A node that is online cannot be brought back, and its data must not be given up while it has any."""
+    """A node that is online cannot be brought back. Giving up its data is advised only if its service has failed."""
     online = [one for one in snapshot.nodes if one.replica and one.replica.awaited and one.status is NodeStatus.JOINED]
     for node in online:
         if node.role is None:
             return instead.DATA_WITHOUT_DAEMON, {"awaited": node.nodeid}
         if node.replica is not None and node.replica.state is not ReplicaHealth.NO_COPY:
-            return instead.DATA_IS_ONLINE, {"awaited": node.nodeid, "why": node.reason}
+            has_failed = node.barred in _HAS_FAILED
+            template = instead.DATA_OF_FAILED_NODE if has_failed else instead.DATA_IS_ONLINE
+            return template, {"awaited": node.nodeid, "why": node.reason}
     is_all = len(online) == sum(bool(one.replica and one.replica.awaited) for one in snapshot.nodes)
     return (instead.NO_COPY, {"awaited": online[0].nodeid}) if online and is_all else ("", {})

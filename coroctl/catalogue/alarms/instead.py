@@ -37,6 +37,14 @@ NO_SUCCESSOR: Final = "the change takes effect at the next switchover; first mak
 DATA_IS_ONLINE: Final = (
     "{awaited:node} is online, and its data is not lost: fix what keeps it from becoming master[ ({why})]"
 )
+DATA_OF_FAILED_NODE: Final = (
+    "fix the service on {awaited:node}, which is retried automatically; to lose its newest commits instead:"
+    " coroctl accept-data-loss {awaited:node word} --force unreachable"
+)
+FAILED_NODE_IS_RETRIED: Final = (
+    "{advice}; if the failover then waits for {failed:node}, whose service has failed, you can give up its newest"
+    " commits: coroctl accept-data-loss {failed:node word} --force unreachable"
+)
 DATA_WITHOUT_DAEMON: Final = "{awaited:node} is online: start corolistener there, or let it reach the other nodes"
 NO_COPY: Final = (
     "{awaited:node} is online, but has no usable copy; only if its data is gone for good:"
