@@ -202,7 +202,7 @@ def _findings(daemon: Observed) -> Findings:
     master, resources, fencing = daemon.master, daemon.master.resources, daemon.vm_service.fencing
     watch = resources.service_watch
     after_pause = "" if daemon.pause.is_active else daemon.pause.problem
-    runners = (daemon.node_check, watch, daemon.reporter.hooks)
+    runners = (daemon.node_check, watch)
     return Findings(
         network=daemon.peer_network.troubles(),
         hears_unknown_node=NOBODY in daemon.peer_network.transport.drops.senders("stranger", STRANGER_US),

@@ -17,7 +17,6 @@ from typing import TYPE_CHECKING
 
 from coroctl.daemon.event_log.entries import MOST_TEXT
 from coroctl.daemon.fencing.fence_conf import check_agent
-from coroctl.daemon.programs.left_behind import LeftBehind
 from coroctl.daemon.programs.outside_program import Said, run
 from coroctl.model import Role
 
@@ -72,7 +71,6 @@ class Hooks:
         self._promoting = False
         self.is_busy = False
         """Whether programs are running, or waiting to run."""
-        self.left_behind = LeftBehind()
 
     def fire(self, hook: Hook, **details: object) -> None:
         """Queue an event. Programs get `details` as environment variables, with their names in capitals."""
