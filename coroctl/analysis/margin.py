@@ -103,10 +103,6 @@ def fails_over(snapshot: Snapshot) -> bool:
     return all(why.code in ("commits-wait", "vms-wait-for-confirmation", "vms-stranded") for why in reasons)
 
 
-def has_doubts(snapshot: Snapshot, node: Node) -> bool:
-    return bool(obstacles(snapshot, node, {Takeover.DOUBTFUL}))
-
-
 def serving_now(snapshot: Snapshot) -> Serving | None:
     """Return None if no corolistener reports a master."""
     if snapshot.mastership is None or (master := snapshot.mastership.master) is None:
@@ -240,10 +236,6 @@ def _successors(snapshot: Snapshot, serving: Serving) -> list[Node]:
     """Return the standbys in the order in which they would be elected."""
     others = (node for node in snapshot.nodes if node.nodeid in serving.eligible and node.nodeid != serving.master)
     return sorted(others, key=lambda node: rank(node.prio, node.nodeid), reverse=True)
-
-
-def would_serve(snapshot: Snapshot, node: Node) -> bool:
-    return not obstacles(snapshot, node, MAY_NOT_SERVE)
 
 
 def _lease_votes(serving: Serving) -> tuple[dict[NodeId, int], int]:

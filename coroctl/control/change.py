@@ -16,7 +16,8 @@ from coroctl.changes import ABOUT_VMS, ChangeKind, Verdict
 from coroctl.conf.settable import ADDRESS_KEYS
 from coroctl.control.config_progress import ConfigProgress, NodeReport
 from coroctl.control.drill.values import Aspect, Trial  # noqa: TC001 - typed_json reads the annotations of `Report`
-from coroctl.control.operations import OperationRequest, check_force
+from coroctl.control.handover import NOBODY_SERVES
+from coroctl.control.operations import OperationRequest, check_force, command_line
 from coroctl.control.preflight import APPLIED, FORECAST, FORECAST_S, PreflightResult, from_json
 from coroctl.control.vm_progress import VmProgress
 from coroctl.errors import CoroctlError
@@ -65,6 +66,12 @@ class Report(NamedTuple):
     trials: tuple[Trial, ...] = ()
     """The result for each node, if the change was a drill."""
     tested: tuple[Aspect, ...] = ()
+    advice: str = ""
+
+    @property
+    def master(self) -> str:
+        """The name of the node that serves; empty if none is known to."""
+        return next((node.name for node in self.nodes if node.role == "master"), "")
 
     @property
     def done(self) -> bool:
@@ -78,10 +85,9 @@ class Report(NamedTuple):
     @property
     def parts(self) -> tuple[str, str, str]:
         """The sentence's first word, the punctuation after it, and the rest."""
-        master = next(
-            (f"{node.name} serves" for node in self.nodes if node.role == "master"), "no reachable node is master"
-        )
+        master = f"{self.master} serves" if self.master else NOBODY_SERVES
         now = f". Now {master}" if self.about_master else ""
+        now += f". {self.advice}" if self.advice else ""
         match self.verdict:
             case "ok" if self.missing:
                 return "UNKNOWN", ":", f"the change is in force, but after {self.took_s:.0f} s {self.missing}{now}"
@@ -207,9 +213,19 @@ def follow(
         news(LOOK_AGAIN_S)
     took_s, moves = daemon.now() - begin, isinstance(progress, ConfigProgress) and progress.about_master()
     moves = moves and not (made and preflight.removes_this_node)  # this node cannot see who serves then
+    report = Report(outcome.verdict, in_plain_words(outcome.why), missing, progress.nodes(made=made), took_s, moves)
     if missing and (why := progress.failure()):
-        return Report(progress.failed, why, "", progress.nodes(made=True), took_s, moves)
-    return Report(outcome.verdict, in_plain_words(outcome.why), missing, progress.nodes(made=made), took_s, moves)
+        report = report._replace(verdict=progress.failed, why=why, missing="")
+    return with_way_back(report, operation, preflight)
+
+
+def with_way_back(report: Report, operation: OperationRequest, preflight: PreflightResult) -> Report:
+    """Say how to undo a suspension that has left no master. It stays, since the operator has asked for just that."""
+    is_suspended = operation.action is ChangeKind.SUSPEND and report.verdict in ("ok", "failed")
+    if not is_suspended or not report.about_master or report.master:
+        return report
+    command = command_line(OperationRequest(ChangeKind.RESUME, operation.node), preflight.name, preflight.host)
+    return report._replace(advice=f"{preflight.name} stays suspended; to let it serve again: {command}")
 
 
 def in_plain_words(why: str) -> str:
@@ -286,16 +302,19 @@ def _settle(progress: ConfigProgress | VmProgress, look: Callable[[float], objec
     """Wait for the outcome of an accepted change; return what is missing when the time is up."""
     begun = now()
     end = begun + progress.settle_s
-    while missing := progress.missing():
-        if progress.failure() or (isinstance(progress, VmProgress) and progress.start_failed()):
+    missed_at = begun
+    while True:
+        missing = progress.missing()
+        if isinstance(progress, VmProgress):
+            if not missing or progress.start_failed():
+                return missing
+            if progress.under_way():
+                end = min(now() + progress.settle_s, begun + COPIED_S)
+        elif missing:
+            missed_at = now()
+            end = max(end, begun + progress.vacancy_s())
+        elif not progress.awaits_answer() or now() >= missed_at + ANSWER_S:
+            return ""
+        if missing and (progress.failure() or now() >= end):
             return missing
-        if isinstance(progress, VmProgress) and progress.under_way():
-            end = min(now() + progress.settle_s, begun + COPIED_S)
-        left = end - now()
-        if left <= 0:
-            return missing
-        look(min(left, LOOK_AGAIN_S))
-    end = now() + ANSWER_S
-    while isinstance(progress, ConfigProgress) and progress.awaits_answer() and now() < end:
         look(LOOK_AGAIN_S)
-    return ""

@@ -56,7 +56,7 @@ class ConfigProgress:
     def take(self, status: DaemonStatus) -> list[str]:
         """Return what is new in the status, in words."""
         self._role = self._role or RoleOutcome(self._operation, self._preflight, status)
-        self._role.status = status
+        self._role.take(status)
         found = [line for line in self._said(self._role) if line not in self._lines]
         self._lines.update(found)
         return found
@@ -90,6 +90,12 @@ class ConfigProgress:
     def failure(self) -> str:
         """Return why the intended master does not serve; empty if it still may, or if any other node would do."""
         return "" if self._role is None or self._preflight.removes_this_node else self._role.failure()
+
+    def vacancy_s(self) -> float:
+        """Return how long the change may take because the role is being handed over; 0 while there is a master."""
+        if self._role is None or self._role.status.snapshot.master is not None:
+            return 0.0
+        return self._role.handover.limit_s
 
     def awaits_answer(self) -> bool:
         return self._role is not None and self._role.awaits_answer()

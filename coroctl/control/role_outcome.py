@@ -10,7 +10,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.changes import ChangeKind
-from coroctl.model import PASSING_REASONS, label, named, rank
+from coroctl.control.handover import Handover
+from coroctl.model import label, named
 from coroctl.words import lasting
 
 if TYPE_CHECKING:
@@ -23,14 +24,12 @@ if TYPE_CHECKING:
 
 PATIENT_S = 10.0
 """If the address moves later than this, the preflight announces the move, but `missing` does not wait for it."""
-_NO_OBSTACLE = frozenset({None, *PASSING_REASONS, "check-pending", "suspended", "prio-zero"})
-"""The values of `Node.barred` that are worth waiting for: the last two end when the node learns of the change."""
 _ABOUT_THE_NODE = frozenset({"joined", "eligible", "configuration", "device", "replica"})
 """The checks that fail if the node cannot take over now."""
 
 
 class RoleOutcome:
-    """The master role since a change was requested. `status` is replaced by each newer one."""
+    """The master role since a change was requested, updated by `take`."""
 
     def __init__(self, operation: OperationRequest, preflight: PreflightResult, status: DaemonStatus) -> None:
         self.status = status
@@ -42,16 +41,22 @@ class RoleOutcome:
         self._intended = operation.node if self._promotes else preflight.gains
         self._former = self._master
         """The master when the change was requested."""
+        self.handover = Handover(status.snapshot, self._intended)
+
+    def take(self, status: DaemonStatus) -> None:
+        self.status = status
+        self.handover.take(status.snapshot)
 
     def missing(self) -> str:
         """Return what the role still has to do; empty if it has come to rest, or moves too late to wait for it."""
-        snapshot, best = self.status.snapshot, self._best()
+        snapshot, best = self.status.snapshot, self.handover.best()
         if self._promotes and self._intended is not None:
             return "" if self._master == self._intended else self._not_yet(self._intended)
         if self._master is None:
             if best is not None:
                 return self._not_yet(best.nodeid) if self._former is not None or self._preflight.may_move else ""
-            return "" if self._intended is None else "no node is master yet"
+            is_expected = self._intended is not None or (self._former is not None and self.handover.failed)
+            return "no node is master yet" if is_expected else ""
         master = snapshot.node(self._master)
         # The master may report its suspension before this node has loaded the file.
         if master is None or not master.prio or master.suspended or master.barred == "suspended":
@@ -62,24 +67,24 @@ class RoleOutcome:
 
     def failure(self) -> str:
         """Return why the intended master does not serve; empty if it still may, or if any other node would do."""
-        if self._master == self._intended or self._intended is None or self.status.mastership.lease is None:
+        if self.status.mastership.lease is None:
             return ""  # Without a lease in sight, this node may be the one that is cut off.
         if self._master is None:
-            return self._obstacle() if self._best() is None else ""
-        if not self._promotes:
+            return (self.handover.failures() or self._obstacle()) if self.handover.best() is None else ""
+        if not self._promotes or self._master == self._intended:
             return ""
         if why := self._obstacle():
             return why
-        node, best = self.status.snapshot.node(self._intended), self._best()
+        node, best = self.status.snapshot.node(self._intended), self.handover.best()
         if node is not None and self._is_new_master():  # A reason that passes may hide its failed promotion.
-            return self._failed_promotion(node, "another node was elected")
+            return self.handover.why_failed([node], "another node was elected")
         if node is not None and best is not None and best is not node and self._is_known(node):
             return f"{label(node)} could not take over ({label(best)} has a higher priority now)"
         return ""
 
     def steps(self, *, loaded: bool) -> Iterator[str]:
         """Describe the present stage of the role's move. `loaded`: whether a node has loaded the change."""
-        snapshot, best = self.status.snapshot, self._best()
+        snapshot, best = self.status.snapshot, self.handover.best()
         if loaded and not (self._is_left() or self.is_stopping) and best and self._lags(best) and self.missing():
             yield f"waiting for the replica on {label(best)} to catch up"
         if loaded and self._former is not None and self._master is None:
@@ -125,12 +130,6 @@ class RoleOutcome:
             return not self.status.failback
         return self._preflight.gains is not None and self._preflight.delay_s <= PATIENT_S
 
-    def _best(self) -> Node | None:
-        """Return the first in rank of the nodes that may be master, now or within seconds."""
-        fit = (node for node in self.status.snapshot.nodes if node.prio and not node.suspended and self._is_fit(node))
-        fit = (node for node in fit if not node.storage_fenced)
-        return max(fit, key=lambda node: rank(node.prio, node.nodeid), default=None)
-
     def _is_known(self, node: Node) -> bool:
         """Whether this node and that one have both loaded the change, so that nothing is about the former file."""
         both = (node, self.status.snapshot.node(self.status.snapshot.local))
@@ -147,21 +146,13 @@ class RoleOutcome:
     def _obstacle(self) -> str:
         """Return why the intended master cannot serve; empty if nothing lasting prevents it."""
         node = self.status.snapshot.node(self._intended)
-        if node is None or (self._is_fit(node) and not (node.suspended and self._is_known(node))):
+        if node is None or (self.handover.may_serve(node) and not (node.suspended and self._is_known(node))):
             return ""
         if node.barred in ("no-systemd", "cut-off") and self._holds_lease(node):  # It was elected as the last resort.
             return ""
-        if node.barred != "promotion-failed":
-            return f"{label(node)} could not take over ({node.reason})"
-        return self._failed_promotion(node, node.reason)
-
-    def _failed_promotion(self, node: Node, otherwise: str) -> str:
-        mastership = self.status.mastership
-        alarms = mastership.alarms if node.nodeid == self.status.snapshot.local else node.alarms
-        why = next((one.about for one in alarms if one.code == "PROMOTION"), "") or otherwise
-        command = f"journalctl -u {mastership.service}"
-        hint = f"; there, see {command}" if mastership.service and command not in why else ""
-        return f"{label(node)} could not take over ({why}){hint}"
+        if node.nodeid in self.handover.failed or node.barred in ("promotion-failed", "has-failed"):
+            return self.handover.why_failed([node], "its service did not start")
+        return f"{label(node)} could not take over ({node.reason})"
 
     def _not_yet(self, nodeid: NodeId) -> str:
         node, text = self.status.snapshot.node(nodeid), f"{named(self.status.snapshot, nodeid)} is not master yet"
@@ -177,8 +168,3 @@ class RoleOutcome:
         force = " --force failback" if self.status.failback else ""
         hint = f"; coroctl promote {nodeid}{force} switches over without this delay" if postponed else ""
         return f"{text}{reason}{hint}"
-
-    def _is_fit(self, node: Node) -> bool:
-        """Whether the node is heard, and reports no obstacle that outlasts the change."""
-        is_tried_again = node.is_last_resort and node.nodeid == self._intended and not self._is_new_master()
-        return node.eligible is not None and (node.barred in _NO_OBSTACLE or is_tried_again)

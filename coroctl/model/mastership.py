@@ -50,6 +50,7 @@ class FailoverSettings(NamedTuple):
     shared_disk: bool = False
     """Whether the service mounts a block device. A witness has this from the hosts."""
     recover_stopped: bool = False
+    service_start_ms: int = 30_000
 
 
 class VirtualIp(NamedTuple):

@@ -48,7 +48,7 @@ def outcome(commands, verb, node, gains, *, checks=()):
     request = cluster.ask(NodeId(5), verb, node, value)
     for _ in range(500):
         cluster.run(20 * MS)
-        role.status = status_of(now := seen_at(cluster, 5))
+        role.take(status_of(now := seen_at(cluster, 5)))
         loaded = now["configuration"]["loaded"]["version"] > seen.version
         if request in cluster.outcomes and loaded and (not role.missing() or role.failure()):
             return role.missing() and role.failure(), now["mastership"]["master"]

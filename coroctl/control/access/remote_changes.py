@@ -12,7 +12,7 @@ import time
 from typing import TYPE_CHECKING, Final
 
 from coroctl.changes import ChangeKind, Seen
-from coroctl.control.change import EXIT_REFUSED, Report, Step, claimed_origin, in_plain_words
+from coroctl.control.change import EXIT_REFUSED, Report, Step, claimed_origin, in_plain_words, with_way_back
 from coroctl.control.config_progress import NodeReport
 from coroctl.control.preflight import PreflightResult
 from coroctl.errors import CoroctlError, HostError
@@ -72,7 +72,7 @@ class RemoteChanges:
         except CoroctlError as error:
             return ended("unknown", f"{error}; {_CHECK}")
         if report := _report(told, preflight):
-            report = report._replace(why=in_plain_words(report.why))
+            report = with_way_back(report._replace(why=in_plain_words(report.why)), operation, preflight)
             return _of_promotion(report, operation.node) if operation.action is ChangeKind.PROMOTE else report
         if command.code == EXIT_REFUSED:
             return ended("refused", _refusal(command))

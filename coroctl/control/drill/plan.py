@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.analysis.margin import has_doubts, would_serve
-from coroctl.catalogue.reasons import sentence, why_not_master
+from coroctl.analysis.takeover import MAY_NOT_SERVE, obstacles
+from coroctl.catalogue.alarms.row import Takeover
+from coroctl.catalogue.reasons import sentence
 from coroctl.changes import Check, Effect, Verdict
 from coroctl.control.drill import evidence
 from coroctl.control.drill.values import Aspect, Result, Trial
@@ -21,10 +23,10 @@ if TYPE_CHECKING:
     from coroctl.control.preflight import PreflightResult
     from coroctl.model import Node, NodeId, Snapshot
 
-FAILED_AS_MASTER = "failed as master, and is not eligible for 20 s to 5 minutes"
-_INTENDED: Final = frozenset({"suspended", "prio-zero", "no-replication", "not-selected"})
-"""The values of `Node.barred` that are no fault."""
-_NO_OBSTACLE: Final = frozenset({*PASSING_REASONS, "was-unreachable"})
+_NOT_ELECTED: Final = frozenset({Takeover.ABSENT, Takeover.BARRED})
+_AWAITED: Final = frozenset({"no-vote", "not-current"})
+_DOUBTS: Final = MAY_NOT_SERVE | {Takeover.DOUBTFUL}
+"""A drill tries such a node, since that is how a repair is tested."""
 
 
 class Plan(NamedTuple):
@@ -63,19 +65,18 @@ def plan_of(snapshot: Snapshot, home: NodeId, only: NodeId, probes: tuple[Probe,
 
 def excuse(snapshot: Snapshot, node: Node) -> Trial | None:
     """Return why the node is left out; None if it may become master."""
-    reasons = (
-        (node.nodeid == snapshot.master, Result.SKIPPED, "is master; name a standby, or no node to try all"),
-        (node.witness, Result.SKIPPED, "a witness only votes"),
-        (node.maintenance and node.maintenance.is_closed, Result.SKIPPED, "in maintenance"),
-        (node.suspended, Result.SKIPPED, sentence("suspended")),
-        (node.prio == 0, Result.SKIPPED, sentence("prio-zero")),
-        (node.barred in _INTENDED, Result.SKIPPED, sentence(node.barred or "")),
-        (node.status is NodeStatus.UNKNOWN, Result.NOT_TESTED, snapshot.reason or "its state is unknown"),
-        (node.status is not NodeStatus.JOINED, Result.NOT_TESTED, "offline"),
-        (node.barred == "promotion-failed", Result.NOT_TESTED, FAILED_AS_MASTER),
-        (not node.eligible and node.barred not in _NO_OBSTACLE, Result.NOT_TESTED, why_not_master(snapshot, node)),
-    )
-    return next((Trial(node.nodeid, label(node), result, why) for applies, result, why in reasons if applies), None)
+    left_out = partial(Trial, node.nodeid, label(node))
+    if node.nodeid == snapshot.master:
+        return left_out(Result.SKIPPED, "is master; name a standby, or no node to try all")
+    if node.maintenance and node.maintenance.is_closed:
+        return left_out(Result.SKIPPED, "in maintenance")
+    if found := obstacles(snapshot, node, {Takeover.EXCLUDED}):
+        return left_out(Result.SKIPPED, found[0].text)
+    if node.status is NodeStatus.UNKNOWN and snapshot.reason:
+        return left_out(Result.NOT_TESTED, snapshot.reason)
+    # After a start or a change, the promotion waits for the node's vote and file.
+    found = [obstacle for obstacle in obstacles(snapshot, node, _NOT_ELECTED) if obstacle.code not in _AWAITED]
+    return left_out(Result.NOT_TESTED, found[0].text) if found else None
 
 
 def priorities(snapshot: Snapshot) -> dict[NodeId, int]:
@@ -110,7 +111,7 @@ def _standbys(plan: Plan) -> Check:
     if faulty := [f"{one.name}: {one.why}" for one in plan.left_out if one.result is Result.NOT_TESTED]:
         return Check("standbys", Verdict.WARN, f"the drill will be incomplete ({'; '.join(faulty)})", safety=True)
     nodes = (node for node in plan.snapshot.nodes if node.nodeid in plan.standbys)
-    if unready := [label(it) for it in nodes if not would_serve(plan.snapshot, it) or has_doubts(plan.snapshot, it)]:
+    if unready := [label(node) for node in nodes if obstacles(plan.snapshot, node, _DOUBTS)]:
         return Check("standbys", Verdict.WARN, f"{listed(unready)} may fail: see coroctl check", safety=True)
     return Check("standbys", Verdict.PASS, f"{plural(len(plan.standbys), 'standby')} can be tested", safety=True)
 

@@ -16,6 +16,7 @@ from coroctl.control.drill.evidence import owes_test
 from coroctl.control.drill.plan import Plan, as_preflight, excuse, plan_of, priorities, to_restore
 from coroctl.control.drill.switchovers import Ended, Switchovers, probes_of
 from coroctl.control.drill.values import FAILURE_CHARS, NO_PORT, TEST_FAILED, Aspect, ClientResult, Result, Trial
+from coroctl.control.handover import who_serves
 from coroctl.control.maintenance.claim import DRILL
 from coroctl.control.maintenance.claimant import Claimant, this_run
 from coroctl.control.maintenance.procedure import present
@@ -165,9 +166,12 @@ class Drill:
             now = way.look()
         except Ended as ended:
             prios = list(priorities(plan.snapshot).items())
+            what = f"The drill could not clean up: {ended}"
             with suppress(CoroctlError):
-                prios = to_restore(plan, present(self.cluster))
-            self._advise(f"The drill could not clean up: {ended}", prios, host)
+                now = present(self.cluster)
+                prios = to_restore(plan, now)
+                what += f". Now {who_serves(now)}"
+            self._advise(what, prios, host)
             return
         if now.master != plan.home:
             who = "no node" if now.master is None else plan.name(now.master)

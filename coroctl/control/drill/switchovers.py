@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.changes import ChangeKind
 from coroctl.control.drill import evidence
 from coroctl.control.drill.values import Aspect, ClientResult, Probe, Result, Trial
+from coroctl.control.handover import Handover
 from coroctl.control.maintenance.procedure import present
 from coroctl.control.operations import OperationRequest
 from coroctl.errors import CoroctlError
@@ -76,6 +77,7 @@ class Switchovers:
         """When the first switchover since the last confirmed master was requested, and the term before it."""
         self._has_failed = False
         self._holders: dict[int, NodeId] = {}
+        self._old_alarms = {node.nodeid: evidence.failure(plan.snapshot, node.nodeid) for node in plan.snapshot.nodes}
 
     def test_first_master(self) -> None:
         """Run the test before anything moves, and learn how long it takes. Raises Ended unless it passes."""
@@ -162,12 +164,14 @@ class Switchovers:
             with suppress(CoroctlError):
                 why = self._new_alarm(present(self._drill.cluster), node) or why
             raise Ended(Result.FAILED, why)
+        was_master = report is None or report.done
+        handover = Handover(self.look(), node)
         for waited_s in self._attempts(Result.NOT_CONFIRMED):
             snapshot = self.look()
             if snapshot.master == node:
                 return
-            found, was_master = snapshot.node(node), report is None or report.done
-            if (found and found.barred == "promotion-failed") or (was_master and waited_s > 2 * PROBE_S):
+            handover.take(snapshot)
+            if node in handover.failed or (was_master and waited_s > 2 * PROBE_S):
                 raise Ended(Result.FAILED, self._why_lost(snapshot, node))
         raise Ended(Result.FAILED, (report and report.missing) or "did not become master")
 
@@ -273,7 +277,9 @@ class Switchovers:
 
     def _new_alarm(self, snapshot: Snapshot, node: NodeId) -> str:
         why = evidence.failure(snapshot, node)
-        return "" if why == evidence.failure(self._plan.snapshot, node) else why
+        if not why:
+            self._old_alarms.pop(node, None)  # If it comes again, it is a new failure with the same cause.
+        return "" if why == self._old_alarms.get(node) else why
 
     def _why_lost(self, snapshot: Snapshot, node: NodeId) -> str:
         found = snapshot.node(node)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.catalogue.row import word_for
 from coroctl.changes import Check, Effect, Verdict
 from coroctl.control.maintenance import steps
+from coroctl.control.maintenance.readiness import READY
 from coroctl.model import NodeStatus, Role, Stage
 from coroctl.words import agreeing, listed
 
@@ -23,6 +24,7 @@ RESTART: Final = "restart"
 OK_TO_STOP: Final = "ok-to-stop"
 COMMAND: Final = "command"
 JOINED: Final = "joined"
+_AWAITED: Final = Check(READY, Verdict.PASS, "the maintenance ends when the node is eligible, and its copy is current")
 _names: Final = partial(listed, most=9)
 
 
@@ -66,15 +68,18 @@ def to_return(situation: Situation, nodeid: NodeId, resumption: PreflightResult,
         )
         effects = (Effect("role", f"{name} is left out of the unfinished coroctl maintenance --all"),)
         nothing = "" if stage else f"{name} is not in maintenance{hint}"
-        return resumption._replace(checks=(restart([]),), effects=effects, nothing=nothing, loses=None, gains=None)
+        return resumption._replace(
+            checks=(restart([]), _AWAITED), effects=effects, nothing=nothing, loses=None, gains=None
+        )
     pending = f"the command of --all was started, and may still take {name} down: run that again to continue"
     checks = (
         *(one for one in resumption.checks if one.name not in (JOINED, "maintenance")),
-        _verdict(JOINED, steps.why_not_back(node), f"{name} is online", safety=True),
+        _verdict(JOINED, steps.why_not_back(situation, node), f"{name} is online", safety=True),
         *([Check(COMMAND, Verdict.FAIL, pending)] if stage is Stage.COMMAND else []),
         *_room_at_home(situation, nodeid, trips),
         *_stopped(trips),
         restart(trips, "; --leave-vms leaves them where they are"),
+        _AWAITED,
     )
     told = [one for one in resumption.effects if one.what in ("address", "manager")]
     again = "" if node.prio == 0 else ", and can be master again"
@@ -87,7 +92,7 @@ def to_return(situation: Situation, nodeid: NodeId, resumption: PreflightResult,
 def to_cancel(situation: Situation, nodeid: NodeId, marking: PreflightResult) -> PreflightResult:
     """Extend the preflight of a change to the record of a node that is not back, and so stays in maintenance."""
     name = situation.name(nodeid)
-    why = f"{steps.why_not_back(situation.node(nodeid))}, and would stay in maintenance"
+    why = f"{steps.why_not_back(situation, situation.node(nodeid))}, and would stay in maintenance"
     effect = Effect("role", stays(name))
     return marking._replace(checks=(*marking.checks, Check(JOINED, Verdict.FAIL, why)), effects=(effect,), nothing="")
 
@@ -116,7 +121,7 @@ def _reachable(
             if suspension.nothing or suspension.failing(())
             else f"; coroctl suspend {word_for(name)} keeps it out of service"
         )
-        yield Check("node", Verdict.FAIL, f"{steps.why_not_back(node)}{hint}", safety=True)
+        yield Check("node", Verdict.FAIL, f"{steps.why_not_back(situation, node)}{hint}", safety=True)
     elif trips and node.suspended:
         text = f"{name} is suspended, and its paused VMs cannot move: run coroctl resume {word_for(name)} first"
         yield Check("node", Verdict.FAIL, text, safety=True)

@@ -10,6 +10,7 @@ lease holder refuses it if the file has changed. So of two operators who act at 
 from __future__ import annotations
 
 import time
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -18,9 +19,12 @@ from coroctl.analysis.forecast.values import Outcome
 from coroctl.analysis.vms import VmList
 from coroctl.changes import ChangeKind
 from coroctl.control.change import Report, Step
-from coroctl.control.maintenance import plan, steps
+from coroctl.control.handover import who_serves
+from coroctl.control.maintenance import plan, readiness, steps
 from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
-from coroctl.control.operations import OperationRequest, check_force
+from coroctl.control.maintenance.succession import Succession
+from coroctl.control.operations import OperationRequest, check_force, command_line
+from coroctl.control.preflight import FORECAST, PORT
 from coroctl.errors import CoroctlError
 from coroctl.model import Stage, label
 from coroctl.words import agreeing, listed
@@ -72,6 +76,9 @@ class Procedure:
         self._has_asked = False
         self._shown: Situation | None = None
         """The state from which the plan was made."""
+        self._host = ""
+        self._leaving: NodeId | None = None
+        """The master that this run may have suspended, until a successor is confirmed."""
 
     def look(self) -> Situation:
         """Return the cluster's present state. Raises CoroctlError with the reason if corolistener does not tell it."""
@@ -116,10 +123,11 @@ class Procedure:
         return why
 
     def carry_out(
-        self, operation: OperationRequest, _preflight: PreflightResult, on_step: Callable[[Step], object], /
+        self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object], /
     ) -> Report:
         """Take all steps that are left. If that stops, or is interrupted, the report says how far it has come."""
         begun, self._force, self._has_asked = self.clock(), operation.force, False
+        self._host = preflight.host
         self.tell = lambda text: on_step(Step(self.clock() - begun, text))
         try:
             verdict, why = "ok", self.run(operation)
@@ -137,8 +145,19 @@ class Procedure:
         return self.take_out(operation.node)
 
     def take_out(self, node: NodeId) -> str:
-        """Empty and suspend a node whose maintenance has begun."""
-        self.follow(partial(steps.leave, nodeid=node, may_restart=plan.RESTART in self._force))
+        """Empty and suspend a node whose maintenance has begun. A master that no node replaces is resumed."""
+        leave = partial(steps.leave, nodeid=node, may_restart=plan.RESTART in self._force)
+        try:
+            # A suspended master that keeps the lease for want of a successor never shows as suspended.
+            situation = self.follow(lambda now: None if self._leaving and now.node(node).suspended else leave(now))
+            if self._leaving:
+                self.follow(Succession(situation.snapshot, self.clock).step)
+        except Stopped as error:
+            if self._leaving:
+                raise Stopped(f"{error}. {self._take_back(node)}") from None
+            raise
+        self._leaving = None
+        self.follow(leave)
         objections = []
 
         def may_stop(situation: Situation) -> Next:
@@ -150,12 +169,63 @@ class Procedure:
             return f"{name} is in maintenance, but it is NOT safe to switch it off: {objections[-1]}"
         return f"{name} is in maintenance, and may be switched off"
 
-    def bring_back(self, node: NodeId, *, despite_command: bool = False) -> str:
+    def _take_back(self, node: NodeId) -> str:
+        """Put the old master back into the election, wait for its result, and return what was done.
+
+        That is safe only because nobody has been told yet that the node is free, and no command has run on it.
+        """
+        try:
+            name = self.follow(lambda _situation: None, REFUSED_S).name(node)
+            self.tell(f"resuming {name}, because no other node has taken over")
+            self._resume(node)
+        except Stopped as error:
+            return f"The old master could NOT be resumed: {error}"
+        self._leaving = None
+        with suppress(Stopped):  # The report says who serves, and which record is left.
+            situation = self.follow(lambda now: Wait("") if now.node(node).suspended else None, REFUSED_S)
+            self.follow(Succession(situation.snapshot, self.clock).step, TIMEOUT_S)
+            self.follow(partial(steps.abandon, nodeid=node), REFUSED_S)
+        return f"{name} was resumed, and must NOT be switched off; repair the other nodes first"
+
+    def _resume(self, node: NodeId) -> None:
+        """Ask until a lease holder accepts. Only the safety checks count, since the service is down. Raises Stopped."""
+        resumption = OperationRequest(ChangeKind.RESUME, node)
+        end = self.clock() + REFUSED_S
+        while True:
+            try:
+                found = self.changes.preflight(resumption)
+            except CoroctlError as error:
+                why = str(error)
+            else:
+                force = frozenset(check.name for check in found.checks if not check.safety)
+                why = "; ".join(check.reason for check in found.failing(force))
+                if any(check.name == PORT for check in found.checks):  # Only an operator can open that port.
+                    raise Stopped("it has been fenced")
+                if not why:
+                    if found.nothing:
+                        return
+                    needed = frozenset({FORECAST, *(check.name for check in found.failing(()))}) & force
+                    report = self.changes.carry_out(resumption._replace(force=needed), found, lambda _step: None)
+                    if report.verdict in ("ok", "failed"):
+                        return
+                    why = report.why
+            if self.clock() >= end:
+                raise Stopped(why)
+            self.pause(LOOK_S)
+
+    def bring_back(
+        self, node: NodeId, comeback: readiness.Comeback | None = None, *, despite_command: bool = False
+    ) -> str:
         self.follow(partial(steps.begin_return, nodeid=node, despite_command=despite_command))
-        may_restart = plan.RESTART in self._force
-        done = self.follow(partial(steps.come_back, nodeid=node, may_restart=may_restart, with_vms=self._with_vms))
-        later = "; failback will return the master role to it in a switchover" * steps.awaits_failback(done, node)
-        return f"{done.name(node)} is in service{later}"
+        comeback = comeback or readiness.Comeback(self.clock, is_forced=readiness.READY in self._force)
+        come_back = partial(steps.come_back, may_restart=plan.RESTART in self._force, with_vms=self._with_vms)
+        done = self.follow(lambda situation: come_back(situation, node, comeback.why_wait))
+        text = f"{done.name(node)} is in service"
+        if faults := readiness.faults(done.snapshot, done.node(node)):
+            return f"{text}, but may not be able to take over: {faults[0].text}"
+        if steps.awaits_failback(done, node):
+            return f"{text}; failback will return the master role to it in a switchover"
+        return text
 
     def follow(self, next_of: Callable[[Situation], Next], timeout_s: float | None = None) -> Situation:
         """Take steps until there is none left, and return the state then. Raises Stopped if there is no progress."""
@@ -205,12 +275,21 @@ class Procedure:
         if step.operation.vm and not step.operation.cold and found.interrupts:
             return f"{step.operation.vm} cannot move live now"
         self.tell(step.text)
+        return self._request(step.operation._replace(force=force), found, situation)
+
+    def _request(self, operation: OperationRequest, found: PreflightResult, situation: Situation) -> str | None:
         had_asked, self._has_asked = self._has_asked, True
-        operation = step.operation._replace(force=force)
+        was_leaving = self._leaving
+        if _hands_over(operation, found, situation):
+            self._leaving = operation.node
         report = self.changes.carry_out(operation, found, lambda _step: None)
+        if report.verdict == "refused":
+            self._leaving = was_leaving
         self._has_asked = had_asked or report.verdict != "refused"
         if report.done and report.about_master:
-            self.tell(next((f"{one.name} is master" for one in report.nodes if one.role == "master"), "no master"))
+            self.tell(f"{report.master} is master" if report.master else "no master")
+        if self._leaving and report.missing and report.about_master and not report.master:
+            raise Stopped(f"after {report.took_s:.0f} s, {report.missing}")
         if report.verdict == "failed":
             raise Stopped(report.why)
         if report.verdict == "withdrawn":
@@ -227,7 +306,21 @@ class Procedure:
         begun = [node for node, record in marked if record.stage is not Stage.QUEUED]
         states = "".join(f". {label(node)}: {steps.standing_of(situation, node)}" for node in begun)
         states += f". Not started: {listed(queued)}" if queued else ""
+        states = f". Now {who_serves(situation.snapshot)}{states}"
+        if self._leaving and situation.snapshot.master in (None, self._leaving):
+            resumption = OperationRequest(ChangeKind.RESUME, self._leaving)
+            command = command_line(resumption, situation.name(self._leaving), self._host)
+            states += f". If no other node takes over, run {command}"
         return f"{states}. {self._advice(situation)}"
 
     def _advice(self, situation: Situation) -> str:  # noqa: ARG002
         return "Run the same command again to continue"
+
+
+def _hands_over(operation: OperationRequest, preflight: PreflightResult, situation: Situation) -> bool:
+    """Whether another node is to replace the master. If the plan names none, the operator has forced a stop."""
+    if operation.action is not ChangeKind.SUSPEND:
+        return False
+    if preflight.lacks_forecast:
+        return situation.snapshot.master == operation.node
+    return preflight.loses == operation.node and preflight.gains is not None

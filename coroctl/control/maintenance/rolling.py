@@ -13,9 +13,11 @@ import subprocess
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from coroctl.analysis.takeover import obstacles
+from coroctl.catalogue.alarms.row import Takeover
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
 from coroctl.conf.maintenance_record import value_of
-from coroctl.control.maintenance import plan, steps
+from coroctl.control.maintenance import plan, readiness, steps
 from coroctl.control.maintenance.procedure import REFUSED_S, Procedure
 from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
 from coroctl.control.operations import ALL_NODES, OperationRequest, check_force
@@ -23,6 +25,7 @@ from coroctl.errors import CoroctlError
 from coroctl.model import Maintenance, NodeId, Stage, label
 
 if TYPE_CHECKING:
+    from coroctl.analysis.takeover import Obstacle
     from coroctl.control.access.interface import Changes, ClusterAccess
     from coroctl.control.maintenance.claimant import Claimant
     from coroctl.control.preflight import PreflightResult
@@ -48,12 +51,18 @@ class Job(NamedTuple):
 
 
 def order(situation: Situation, own: NodeId | None) -> list[Node]:
-    """Return the nodes that are left: one that has begun, the standbys, the master, and last this process's own."""
+    """Return the nodes that are left: one that has begun, the standbys, the master, and last this process's own.
+
+    Of the standbys, those with a fault go first: the update may cure them, and the cluster can best do without them.
+    """
     nodes = situation.snapshot.nodes
     left = [node for node in nodes if node.maintenance and node.maintenance.rolling] or list(nodes)
-    return sorted(
-        left, key=lambda node: (not _has_begun(node), node.nodeid == own, node.nodeid == situation.snapshot.master)
-    )
+
+    def turn(node: Node) -> tuple[bool, ...]:
+        is_ready = not readiness.faults(situation.snapshot, node)
+        return not _has_begun(node), node.nodeid == own, node.nodeid == situation.snapshot.master, is_ready
+
+    return sorted(left, key=turn)
 
 
 def _has_begun(node: Node) -> bool:
@@ -90,15 +99,16 @@ class EndOfAll(Procedure):
         return results[0]._replace(name=ALL_NODES, checks=checks, effects=effects, nothing=nothing)
 
     def _planned_for(self, situation: Situation, operation: OperationRequest, node: Node) -> PreflightResult:
-        if not _is_away(node):
+        if not _is_away(situation, node):
             return Procedure.planned(self, situation, operation._replace(node=node.nodeid))
         marking = OperationRequest(ChangeKind.MARK, node.nodeid, record=value_of(node.maintenance))
         return plan.to_cancel(situation, node.nodeid, self.changes.preflight(marking))
 
     def run(self, operation: OperationRequest) -> str:
         left = []
-        for node in self.follow(lambda _situation: None).snapshot.nodes:
-            if _is_away(node) and plan.JOINED in operation.force:
+        situation = self.follow(lambda _situation: None)
+        for node in situation.snapshot.nodes:
+            if _is_away(situation, node) and plan.JOINED in operation.force:
                 self.follow(partial(steps.leave_out, nodeid=node.nodeid))
                 left.append(plan.stays(label(node)))
             else:
@@ -106,8 +116,8 @@ class EndOfAll(Procedure):
         return ". ".join(left) or "no node is in maintenance"
 
 
-def _is_away(node: Node) -> bool:
-    return _has_begun(node) and bool(steps.why_not_back(node))
+def _is_away(situation: Situation, node: Node) -> bool:
+    return _has_begun(node) and bool(steps.why_not_back(situation, node))
 
 
 class Rolling(Procedure):
@@ -125,12 +135,13 @@ class Rolling(Procedure):
         return found
 
     def planned(self, situation: Situation, operation: OperationRequest) -> PreflightResult:
-        """Check every node that is left. While one is out, the others can be judged only when their turn comes."""
+        """Check every node that is left. While one is out or has a fault, the others are judged in their turn."""
         nodes = order(situation, self._job.own)
-        judged = nodes[:1] if _has_begun(nodes[0]) else nodes
+        judged = nodes[:1] if _has_begun(nodes[0]) or _faulty(situation) else nodes
         results = [Procedure.planned(self, situation, operation._replace(node=node.nodeid)) for node in judged]
         trips = [trip for node in nodes for trip in steps.departures(situation, node.nodeid)]
-        more = [self._healthy(situation), plan.restart([*trips, *steps.returns(situation, nodes[0].nodeid)])]
+        restart = plan.restart([*trips, *steps.returns(situation, nodes[0].nodeid)])
+        more = [self._healthy(situation), _ready(situation), restart]
         checks = tuple(
             one._replace(safety=True) if one.name == plan.OK_TO_STOP else one
             for one in _merged(results, more)
@@ -146,7 +157,7 @@ class Rolling(Procedure):
             if _has_begun(node) or node.suspended:
                 why = f"{label(node)} is {'in maintenance' if _has_begun(node) else 'suspended'}"
             else:
-                why = steps.why_not_back(node) or steps.why_not_ready(node)
+                why = steps.why_not_back(situation, node)
             if why:
                 return Check("nodes", Verdict.FAIL, f"{why}: all nodes must be in service", safety=True)
         return Check("nodes", Verdict.PASS, "all nodes are in service", safety=True)
@@ -174,11 +185,25 @@ class Rolling(Procedure):
             situation = self.follow(partial(_queue, continues=bool(self._shown and _is_unfinished(self._shown))))
             while _is_unfinished(situation):
                 node = order(situation, self._job.own)[0]
+                before = None
                 if node.maintenance is None or node.maintenance.stage is not Stage.RETURNING:
+                    before = self._await_turn(node)
                     self._service(node)
-                self.tell(self.bring_back(node.nodeid, despite_command=True))
+                comeback = readiness.AfterUpdate(self.clock, before, is_forced=readiness.READY in self._force)
+                self.tell(self.bring_back(node.nodeid, comeback, despite_command=True))
                 situation = self.follow(lambda _situation: None)
-        return "all nodes are back in service"
+        faulty = _faulty(situation)
+        return f"all nodes are back in service{faulty and f', but not all are ready ({faulty})'}"
+
+    def _await_turn(self, node: Node) -> list[Obstacle] | None:
+        """Begin the node's maintenance, and return its faults; None if an earlier run may have updated it."""
+        if _has_begun(node):
+            return None
+        nodeid = node.nodeid
+        settled = self.follow(partial(_all_settled, nodeid=nodeid, is_forced=readiness.READY in self._force))
+        judged = self.follow(lambda now: _waiting(self.objection(now, nodeid)), REFUSED_S)
+        self.follow(partial(_begin, nodeid=nodeid, known=judged.closed()))
+        return readiness.faults(settled.snapshot, settled.node(nodeid))
 
     def _take(self, step: Do, situation: Situation) -> str | None:
         """The claim may have passed to another run while this process was stopped or cut off."""
@@ -193,8 +218,8 @@ class Rolling(Procedure):
             found = EndOfAll(self.cluster, self.changes).planned(situation, cancel)
         except CoroctlError:
             return super()._advice(situation)
-        if obstacles := [one.reason for one in found.failing(()) if one.safety]:
-            return f"The run can be continued or cancelled once this has cleared: {'; '.join(obstacles)}"
+        if blockers := [one.reason for one in found.failing(()) if one.safety]:
+            return f"The run can be continued or cancelled once this has cleared: {'; '.join(blockers)}"
         # The host that the operator has named may be the one that is down.
         host = f" --host {shlex.quote(found.host)}" if found.host else ""
         forced = "".join(f" --force {one.name}" for one in found.failing(()))
@@ -205,10 +230,6 @@ class Rolling(Procedure):
         """Take the node out, run the command unless it has already rebooted the node, and wait until that is back."""
         nodeid, before = node.nodeid, node.maintenance.boot if node.maintenance else ""
         if not before or self._awaited_boot(nodeid) == before:
-            if not _has_begun(node):
-                self.follow(_all_ready)
-                judged = self.follow(lambda now: _waiting(self.objection(now, nodeid)), REFUSED_S)
-                self.follow(partial(_begin, nodeid=nodeid, known=judged.closed()))
             self.tell(self.take_out(nodeid))
             before = self._awaited_boot(nodeid) if self._job.reboots else ""
             self._record(nodeid, Stage.COMMAND, before)
@@ -251,7 +272,7 @@ class Rolling(Procedure):
             nonlocal doubted
             now, name = self.clock(), situation.name(nodeid)
             last, doubted = doubted, now  # stays so if the boot ID cannot be read
-            if why := steps.why_not_back(situation.node(nodeid)):
+            if why := steps.why_not_back(situation, situation.node(nodeid)):
                 return Wait(why)
             if before and self._boot(situation, nodeid) == before:
                 return Wait(f"{name} has not rebooted yet")
@@ -288,8 +309,25 @@ def _queue(situation: Situation, *, continues: bool) -> Next:
     return steps.mark(situation.snapshot.nodes[0], Maintenance(Stage.QUEUED, rolling=True), "queueing all nodes")
 
 
-def _all_ready(situation: Situation) -> Next:
-    reasons = (steps.why_not_back(node) or steps.why_not_ready(node) for node in situation.snapshot.nodes)
+def _faulty(situation: Situation) -> str:
+    snapshot = situation.snapshot
+    nodes = (node for node in snapshot.nodes if not node.suspended)
+    return "; ".join(filter(None, (readiness.described(node, readiness.faults(snapshot, node)) for node in nodes)))
+
+
+def _ready(situation: Situation) -> Check:
+    if faulty := _faulty(situation):
+        return Check(readiness.READY, Verdict.WARN, faulty)
+    return Check(readiness.READY, Verdict.PASS, "the run stops at the first node that its update leaves with a fault")
+
+
+def _all_settled(situation: Situation, nodeid: NodeId, *, is_forced: bool) -> Next:
+    """Wait until every node can be judged, and the cluster can spare this one."""
+    snapshot = situation.snapshot
+    reasons = [readiness.unsettled(snapshot, node) for node in snapshot.nodes]
+    if not is_forced and not readiness.faults(snapshot, situation.node(nodeid)):
+        # A good copy of the data must not leave while another one is missing.
+        reasons += [readiness.described(node, obstacles(snapshot, node, {Takeover.BEHIND})) for node in snapshot.nodes]
     return _waiting(next(filter(None, reasons), ""))
 
 

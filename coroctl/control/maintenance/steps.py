@@ -5,24 +5,23 @@ Nothing is remembered between steps, so whoever asks again, on any node, continu
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.analysis.takeover import obstacles
+from coroctl.catalogue.alarms.row import Takeover
 from coroctl.changes import ChangeKind
 from coroctl.conf.maintenance_record import value_of
 from coroctl.control.operations import OperationRequest
 from coroctl.decision.vms.master.placement import preference
 from coroctl.errors import CoroctlError
-from coroctl.model import Maintenance, NodeStatus, ReplicaHealth, Role, Stage, label, named
-from coroctl.words import listed, plural, size
+from coroctl.model import Maintenance, NodeStatus, Role, Stage, label, named
+from coroctl.words import listed, plural
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Callable, Collection
 
     from coroctl.analysis.vms import VmList, VmView
     from coroctl.model import Node, NodeId, Snapshot
-
-CAUGHT_UP_BYTES: Final = 1 << 20
-"""A replica with a smaller lag has caught up. While clients write, the lag is rarely 0."""
 
 
 class Stopped(CoroctlError):
@@ -144,20 +143,37 @@ def leave(situation: Situation, nodeid: NodeId, *, may_restart: bool) -> Next:
     return Wait(f"{name} has not stepped down") if node.role not in (Role.SUSPENDED, None) else None
 
 
+def abandon(situation: Situation, nodeid: NodeId) -> Next:
+    """Remove the record of a master that was resumed, unless its VMs or a rolling run need it to continue."""
+    node = situation.node(nodeid)
+    if node.maintenance is None or node.maintenance.rolling:
+        return None
+    if moving := _under_way(situation, nodeid):
+        return moving
+    return None if situation.away_from(nodeid) else mark(node, None, f"ending the maintenance of {label(node)}")
+
+
 def begin_return(situation: Situation, nodeid: NodeId, *, despite_command: bool) -> Next:
     node = situation.node(nodeid)
     if node.maintenance is None or not node.maintenance.is_closed:
         return None
     if node.maintenance.stage is Stage.COMMAND and not despite_command:
         raise Stopped(f"changed since you looked: the command of --all was started for {label(node)}")
-    if why := why_not_back(node):
+    if why := why_not_back(situation, node):
         return Wait(why)
     record = node.maintenance._replace(stage=Stage.RETURNING, boot="")
     return mark(node, record, f"marking {label(node)} as returning to service")
 
 
-def come_back(situation: Situation, nodeid: NodeId, *, may_restart: bool, with_vms: bool) -> Next:
-    """Resume the node, move its VMs back, wait for its replica, and then remove the record."""
+def come_back(
+    situation: Situation,
+    nodeid: NodeId,
+    why_wait: Callable[[Snapshot, Node], str],
+    *,
+    may_restart: bool,
+    with_vms: bool,
+) -> Next:
+    """Resume the node, wait until it is ready, move its VMs back, and then remove the record."""
     node, name = situation.node(nodeid), situation.name(nodeid)
     if node.maintenance is None:
         return None
@@ -165,13 +181,13 @@ def come_back(situation: Situation, nodeid: NodeId, *, may_restart: bool, with_v
         raise Stopped(f"somebody has begun another maintenance of {name}")
     if node.maintenance.stage is Stage.QUEUED:
         return mark(node, None, f"removing {name} from the queue")
-    if why := why_not_back(node):
+    if why := why_not_back(situation, node):
         return Wait(why)
     if node.suspended:
         return Do(OperationRequest(ChangeKind.RESUME, nodeid), f"resuming {name}")
     if node.storage_fenced:
         raise Stopped(f"the storage port of {name} may be closed: open it and resume the node; see coroctl check")
-    if why := why_not_ready(node):
+    if why := why_wait(situation.snapshot, node):
         return Wait(why)
     if with_vms and (moving := _under_way(situation, nodeid)):
         return moving
@@ -189,26 +205,12 @@ def leave_out(situation: Situation, nodeid: NodeId) -> Next:
     return mark(node, kept, f"leaving {label(node)} in maintenance")
 
 
-def why_not_back(node: Node) -> str:
+def why_not_back(situation: Situation, node: Node) -> str:
     """Return why the node cannot be resumed; empty if it can."""
-    if node.status is not NodeStatus.JOINED:
-        return f"{label(node)} is offline"
-    if node.role is None:
-        return f"corolistener on {label(node)} is unreachable"
-    if node.current is False:
-        return f"{label(node)} has not loaded the cluster's configuration"
-    return f"{label(node)} cannot vote yet" if node.can_vote is False else ""
-
-
-def why_not_ready(node: Node) -> str:
-    """Return why a node that is not suspended could not take over now; empty if it could, or never is to."""
-    replica = node.replica
-    if replica is not None and replica.state is not ReplicaHealth.PRIMARY:
-        if replica.state is not ReplicaHealth.FOLLOWING or replica.lag_bytes is None:
-            return f"the replica on {label(node)} does not follow the master"
-        if replica.lag_bytes >= CAUGHT_UP_BYTES:
-            return f"the replica on {label(node)} is more than {size(CAUGHT_UP_BYTES)} behind"
-    return f"{label(node)} cannot be master: {node.reason}" if node.prio and node.eligible is False else ""
+    found = obstacles(situation.snapshot, node, {Takeover.ABSENT})
+    if not found:
+        return ""
+    return f"{label(node)} is offline" if found[0].code == "offline" else f"{label(node)}: {found[0].text}"
 
 
 def _under_way(situation: Situation, nodeid: NodeId) -> Wait | None:

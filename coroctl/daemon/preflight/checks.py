@@ -38,7 +38,7 @@ _CHECKED = [reason for reason, _ in ADDRESS_CHECKS]
 WITH_CARRIER = (None, *_CHECKED[_CHECKED.index(Reason.UPLINK) + 1 :])
 """A node reports only the first reason that applies, so with one of these the virtual IP's interface has carrier."""
 CURABLE = {
-    ChangeKind.PROMOTE: frozenset({Reason.PRIO_ZERO, *FAILED_BEFORE}),
+    ChangeKind.PROMOTE: frozenset({Reason.PRIO_ZERO, Reason.PROMOTION_FAILED, *FAILED_BEFORE}),
     ChangeKind.PRIORITY: frozenset({Reason.PRIO_ZERO}),
     ChangeKind.RESUME: frozenset({Reason.SUSPENDED}),
 }

@@ -244,6 +244,7 @@ def _settings(state: State, facts: DaemonFacts) -> FailoverSettings:
         checks_ports=settings.ports,
         service_first=settings.service_first,
         service_stop_ms=settings.service_stop_us // 1000,
+        service_start_ms=settings.service_start_us // 1000,
         service_kill_ms=settings.service_kill_us // 1000,
         fencing=settings.fencing.value,
         takeover_waits=settings.takeover_waits,

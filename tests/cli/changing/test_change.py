@@ -137,7 +137,8 @@ async def test_where_nobody_else_can_serve_a_failed_promotion_ends_too(
         assert await shell.type("suspend", "node3", "--yes") == 0
         assert await shell.type("suspend", "node2", "--yes") == 0
         assert await shell.type("suspend", "node1", "--yes", "--force", "successor") == 0
-        assert capsys.readouterr().out.splitlines()[-4].endswith("s. Now no reachable node is master")
+        way_back = "node1 stays suspended; to let it serve again: coroctl resume node1"
+    assert capsys.readouterr().out.splitlines()[-4].endswith(f"s. Now no reachable node is master. {way_back}")
         cluster.sim_nodes[NodeId(2)].services.broken.add(Step.START_SERVICE)
         assert await shell.type("resume", "node2", "--yes") == 1
     assert capsys.readouterr().err.endswith("journalctl -u vmmgr.service. Now no reachable node is master\n")

@@ -1,0 +1,99 @@
+"""Decide what a maintenance makes of a node's obstacles: which it waits for, and which stop a rolling run. Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from coroctl.analysis.takeover import FAULTS, obstacles
+from coroctl.catalogue.alarms.row import Takeover
+from coroctl.catalogue.row import word_for
+from coroctl.control.maintenance.steps import Stopped
+from coroctl.model import label
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from coroctl.analysis.takeover import Obstacle
+    from coroctl.model import Node, Snapshot
+
+READY: Final = "ready"
+"""The check whose override lets a maintenance go on although a node cannot take over."""
+GRACE_S: Final = 20.0
+"""How long a fault may last after the resumption. The host may still be starting."""
+REPORT_S: Final = 5.0
+"""How long a corolistener that does not report its self-check needs for one."""
+_CATCHING_UP: Final = frozenset({"lags", "lag-unknown", "stale-copy"})
+_SLOW: Final = (Takeover.BARRED, Takeover.BEHIND)
+"""These may end by themselves after minutes, for example when a database has been copied."""
+
+
+def faults(snapshot: Snapshot, node: Node) -> list[Obstacle]:
+    """Return what is wrong with a node, beyond what a healthy one goes through after a restart."""
+    return [obstacle for obstacle in obstacles(snapshot, node, FAULTS) if not _passes(obstacle)]
+
+
+def described(node: Node, found: Sequence[Obstacle]) -> str:
+    return f"{label(node)}: {found[0].text}" if found else ""
+
+
+def unsettled(snapshot: Snapshot, node: Node) -> str:
+    """Return why it is too early to judge the node; empty if it is not."""
+    found = [obstacle for obstacle in obstacles(snapshot, node, FAULTS) if _passes(obstacle)]
+    if any(fault.kind in _SLOW for fault in faults(snapshot, node)):  # Its copy may never catch up.
+        found = [obstacle for obstacle in found if obstacle.code not in _CATCHING_UP]
+    return described(node, found)
+
+
+def _passes(obstacle: Obstacle) -> bool:
+    # A resumed node reports its suspension until it has learnt of the change.
+    return obstacle.kind in (Takeover.ABSENT, Takeover.PENDING) or obstacle.code in (*_CATCHING_UP, "suspended")
+
+
+class Comeback:
+    """Judges a node that has been resumed."""
+
+    def __init__(self, clock: Callable[[], float], *, is_forced: bool) -> None:
+        self._clock = clock
+        self._is_forced = is_forced
+        self._settled_at: float | None = None
+
+    def why_wait(self, snapshot: Snapshot, node: Node) -> str:
+        """Return why its maintenance cannot end yet; empty if it can."""
+        if why := unsettled(snapshot, node):
+            return why
+        if self._settled_at is None:
+            self._settled_at = self._clock()
+        return self._judge(node, faults(snapshot, node), self._clock() - self._settled_at)
+
+    def _judge(self, node: Node, found: list[Obstacle], waited_s: float) -> str:
+        slow = [fault for fault in found if fault.kind in _SLOW]
+        if self._is_forced:
+            return described(node, slow) if waited_s < GRACE_S else ""
+        return f"{described(node, slow)} (--force {READY} goes on without it)" if slow else ""
+
+
+class AfterUpdate(Comeback):
+    """Also raises Stopped if the node has a new fault, since the same update would break the next node, too."""
+
+    def __init__(self, clock: Callable[[], float], before: Sequence[Obstacle] | None, *, is_forced: bool) -> None:
+        """`before`: its faults before the update. If they are not known, every fault may come from the update."""
+        super().__init__(clock, is_forced=is_forced)
+        self._is_known = before is not None
+        self._before = {(fault.kind, fault.code) for fault in before or ()}
+
+    def _judge(self, node: Node, found: list[Obstacle], waited_s: float) -> str:
+        if node.self_check is None and not node.witness and waited_s < REPORT_S:
+            return f"{label(node)} is checking its readiness"
+        new = [fault for fault in found if (fault.kind, fault.code) not in self._before]
+        if why := super()._judge(node, new, waited_s):
+            return why
+        if waited_s < GRACE_S:  # An old fault gets this time, too: the update may have cured it.
+            return described(node, [fault for fault in found if fault in new or fault.kind in _SLOW])
+        if not new or self._is_forced:
+            return ""
+        name = label(node)
+        what = "has a new fault" if self._is_known else "cannot take over"
+        raise Stopped(
+            f"{name} {what} after its update: {new[0].text}. Repair it, or accept that with"
+            f" coroctl maintenance {word_for(name)} --end; --force {READY} accepts it for all nodes"
+        )

@@ -1,0 +1,60 @@
+"""Decide whether a master serves well enough that a maintenance may go on, or may say who serves. Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from coroctl.analysis.takeover import alarms_of
+from coroctl.control.drill import evidence
+from coroctl.control.handover import Handover
+from coroctl.control.maintenance.steps import Stopped, Wait
+from coroctl.model import label
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from coroctl.control.maintenance.steps import Situation
+    from coroctl.model import Snapshot
+
+STEADY_S: Final = 3.0
+"""A server may start, and then fail on its settings or its data."""
+
+
+class Succession:
+    """The wait for a master, from a snapshot on."""
+
+    def __init__(self, snapshot: Snapshot, clock: Callable[[], float]) -> None:
+        self._handover = Handover(snapshot)
+        self._clock = clock
+        self._begun = clock()
+        self._doubted = clock()
+
+    def step(self, situation: Situation) -> Wait | None:
+        """Return None once a master has served for STEADY_S. Raises Stopped if none is going to."""
+        snapshot = situation.snapshot
+        handover = self._handover
+        handover.take(snapshot)
+        now = self._clock()
+        doubt = _doubt(snapshot)
+        if not doubt:
+            return Wait("") if now - self._doubted < STEADY_S else None
+        self._doubted = now
+        if snapshot.master is None and handover.failed and handover.best() is None:
+            raise Stopped(handover.failures())
+        if now - self._begun > handover.limit_s:
+            raise Stopped(f"after {now - self._begun:.0f} s, {doubt}")
+        return Wait(doubt)
+
+
+def _doubt(snapshot: Snapshot) -> str:
+    master = snapshot.node(snapshot.master)
+    if master is None:
+        return "no node is master"
+    if master.suspended:
+        return f"{label(master)} has not stepped down"
+    if not alarms_of(snapshot, master).keys().isdisjoint({"SERVICE", "SERVICE_CHECK"}):
+        return f"the service is failing on {label(master)}"
+    reports_answers = master.has_served is not None  # An earlier release does not.
+    if reports_answers and evidence.downtime(snapshot) is None:
+        return f"the service has not answered on {label(master)}"
+    return ""
