@@ -1,5 +1,7 @@
 """Quiet faults of a standby, as the daemon finds them from its sandbox and another node shows them."""
 
+import json
+
 import pytest
 
 from coroctl.lab.fencing.fencing import Mode
@@ -53,3 +55,20 @@ def test_each_fault_is_shown_until_it_is_repaired(make_lab):
     lab.treat("node1", Mode.OK)
     lab.run("node2", "coroctl", "fence", "test")
     wait_check(lab, "node1", 0)
+
+
+def test_a_node_that_was_broken_while_suspended_never_looks_ready(make_lab):
+    lab = make_lab(Wanted(listener=True, lease_ms=3000, heartbeat_ms=300))
+    wait_check(lab, "node3", 0, "node1 serves")
+
+    def standby():
+        return json.loads(lab.ask("node3", "coroctl", "status", "--json").stdout)["nodes"][1]
+
+    lab.run("node3", "coroctl", "suspend", "node2", "--yes")
+    lab.run("node2", "mv", PROGRAM, "/root/away")
+    assert standby()["self_check"] == "pending"
+    lab.run("node3", "coroctl", "resume", "node2", "--yes")
+    resumed = standby()
+    assert resumed["self_check"] == "pending" or "NOT_READY" in str(resumed["alarm_details"])
+    wait_check(lab, "node3", 1, "node2: not ready", f"{PROGRAM} is missing")
+    assert standby()["self_check"] != "pending"
