@@ -97,9 +97,9 @@ class Master:
         if service is not None and is_paused and former.may_start and former.service == config.service:
             service.resume_paused()
             return True
-        if service is not None and not (former.service == config.service and await service.resume()):
-            return False
-        return vip is not None or service is not None
+        if service is not None:
+            return former.service == config.service and await service.resume(may_restart=former.may_start)
+        return vip is not None
 
     async def _kill_former(self) -> None:
         config = self.resources.config

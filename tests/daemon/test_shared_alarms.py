@@ -79,11 +79,12 @@ def test_a_standby_reports_the_addresses_that_the_master_keeps(lease, sender, al
         (LEASE, TWO, "NO_GUARD", LEASE),
         (LEASE, TWO, "FORMER_ADDRESSES", None),
         (LEASE, TWO, "FORMER_SERVICE", None),
+        (LEASE, TWO, "RESTARTING", None),
         (LEASE, THREE, "FORMER_SERVICE", LEASE),
         (None, TWO, "NO_GUARD", None),
     ],
 )
-def test_probes_pause_while_the_master_keeps_former_settings(lease, sender, code, probed):
+def test_probes_pause_while_the_master_keeps_former_settings_or_restarts(lease, sender, code, probed):
     assert lease_to_probe(Node().state, lease, {sender: NodeReport((SharedAlarm(code),))}) == probed
 
 

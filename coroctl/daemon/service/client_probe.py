@@ -19,6 +19,7 @@ from coroctl.control.drill.values import NO_PORT
 from coroctl.daemon.netlink import rtnetlink
 from coroctl.daemon.netlink.kernel_threads import ROUTES
 from coroctl.daemon.service import service_watch
+from coroctl.daemon.status.node_report import NO_REPORT
 from coroctl.daemon.status.shared_alarms import keeps_former_settings
 from coroctl.daemon.vip.neighbours import is_answered
 from coroctl.decision import events
@@ -156,6 +157,8 @@ class ClientProbe:
 def lease_to_probe(state: State, lease: LeaseId | None, reports: PeerReports) -> LeaseId | None:
     """Return `lease`, that of a master on another node, or None while the probes pause."""
     if lease is None or keeps_former_settings(lease.node, reports) or _is_own_fault(state, lease.node):
+        return None
+    if reports.get(lease.node, NO_REPORT).alarm("RESTARTING"):  # The master knows, and a probe would blame a firewall.
         return None
     return lease
 

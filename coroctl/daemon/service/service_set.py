@@ -156,11 +156,16 @@ class ServiceSet:
 
     # The start
 
-    async def resume(self) -> bool:
-        """Return True if the service that a previous run of the daemon has started still runs, and take it over."""
+    async def resume(self, *, may_restart: bool = False) -> bool:
+        """Return True if the service that a previous run of the daemon has started still runs, and take it over.
+
+        `may_restart`: that run has not begun to end it. Then a stop is somebody else's, and may be saving data.
+        """
         with suppress(ServiceError):
             units = await systemctl.show(unit_names(self.name))
-            if any(unit.running for unit in units) and not any(is_down(Member(unit)) for unit in units):
+            stopping = [unit.Id for unit in units if may_restart and unit.ActiveState == "deactivating" and unit.Job]
+            if (stopping or any(unit.running for unit in units)) and not any(is_down(Member(unit)) for unit in units):
+                self._expected.update(stopping)
                 self._set_units(self._units or {unit.Id: False for unit in units})
                 self._permit()
                 return True

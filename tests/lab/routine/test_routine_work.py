@@ -7,29 +7,21 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from coroctl.sources.corolistener.snapshot import snapshot_of
 from tests.lab.evidence import stamp
 from tests.lab.routine import web_site
 from tests.lab.routine.jobs import JOBS
 from tests.lab.routine.monitor import Monitor
-from tests.lab.routine.web_site import MASTER, NEXT, PORT
+from tests.lab.routine.web_site import MASTER, NEXT, PORT, term
 from tests.lab.visitor import Visitor
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from tests.lab.fixtures import MakeLab
-    from tests.lab.lab import Lab
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(900)]
 
 ALARM_ENDS_S = 30
-
-
-def term(lab: Lab) -> int | None:
-    """Return the term of the lease. It also rises if the master loses the role and gets it back."""
-    mastership = snapshot_of(lab.snapshot(MASTER)).mastership
-    return mastership.lease.term if mastership and mastership.lease else None
 
 
 def test_routine_work_leaves_the_master_alone(make_lab: MakeLab, tmp_path: Path) -> None:

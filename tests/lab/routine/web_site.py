@@ -9,6 +9,7 @@ from coroctl.lab import installation
 from coroctl.lab.host.run import run
 from coroctl.lab.lifecycle import Wanted
 from coroctl.lab.plan import gateway_of, ipv6_of
+from coroctl.sources.corolistener.snapshot import snapshot_of
 from tests.lab.corolistener import wall_clock
 
 if TYPE_CHECKING:
@@ -32,7 +33,7 @@ _NODE = """\
   }}
 """
 # The lease is twice the default, since tests share the processor. Every stall of the routine work is longer than that.
-_CONF = f"""\
+CONF = f"""\
 totem {{
   version: 2
   cluster_name: shop
@@ -96,11 +97,11 @@ echo eth0 > /run/network/ifstate.eth0
 """
 
 
-def set_up(make_lab: MakeLab, folder: Path) -> Lab:
-    """Return the lab when its daemons have been started with the service installed."""
+def set_up(make_lab: MakeLab, folder: Path, *, conf: str = CONF, script: str = "", ssh: bool = False) -> Lab:
+    """Return the lab when its daemons have been started with the service installed. `script` installs more."""
     packages = installation.unpacked("routine")
-    (folder / "corosync.conf").write_text(_CONF)
-    lab = make_lab(Wanted(listener=True, ordinary=True, networks=2, conf=folder / "corosync.conf"))
+    (folder / "corosync.conf").write_text(conf)
+    lab = make_lab(Wanted(listener=True, ordinary=True, networks=2, ssh=ssh, conf=folder / "corosync.conf"))
 
     def install(name: str) -> None:
         lab.run(name, "systemctl", "stop", "corolistener", "corosync", timeout_s=90)
@@ -108,13 +109,19 @@ def set_up(make_lab: MakeLab, folder: Path) -> Lab:
         address = lab.plan.node(name).addresses[0]
         ipv4 = {"address": address, "gateway": gateway_of(address)}
         ipv6 = {f"{key}6": ipv6_of(value) for key, value in ipv4.items()}
-        lab.run(name, "sh", "-ec", _CONFIGURE.format(port=PORT, paged=_PAGED, **ipv4, **ipv6))
+        lab.run(name, "sh", "-ec", _CONFIGURE.format(port=PORT, paged=_PAGED, **ipv4, **ipv6) + script)
 
     with ThreadPoolExecutor() as pool:
         list(pool.map(install, lab.names))
     wall_clock.install(lab, "corosync", "corolistener")
     lab.make_whole("corolistener")
     return lab
+
+
+def term(lab: Lab) -> int | None:
+    """Return the term of the lease. It also rises if the master loses the role and gets it back."""
+    mastership = snapshot_of(lab.snapshot(MASTER)).mastership
+    return mastership.lease.term if mastership and mastership.lease else None
 
 
 def take_pages(lab: Lab) -> dict[str, str]:

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from coroctl.daemon.service import guard, service_watch
+from coroctl.daemon.service.service_set import ServiceSet
 from coroctl.daemon.vip.closures import Closures
 from coroctl.decision.events import ServiceLost
 from coroctl.model import VirtualIp
@@ -164,6 +165,18 @@ async def test_a_restart_excuses_no_crash_of_another_member(units):
         guard.kill_all([OTHER])
         await until(lambda: lost)
         assert lost[0].why == f"{OTHER} has ended (signal 9)"
+
+
+async def test_a_restarted_daemon_takes_over_a_service_that_somebody_else_is_stopping(units):
+    async with watched(units, server()) as (watch, _):
+        HOLD_STOP.touch()
+        systemctl("restart", "--no-block", UNIT)
+        await until(lambda: watch.is_restarting)
+    service = ServiceSet(UNIT, units.owner)
+    assert not await service.resume()
+    assert await service.resume(may_restart=True)
+    await service.find_members()
+    assert [member.name for member in await service.states()] == [UNIT]
 
 
 async def test_a_start_that_fails_gets_no_more_time(units):
