@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from coroctl.changes import IN_CONSOLE, PROCEDURES, ChangeKind
+from coroctl.changes import IN_CONSOLE, ChangeKind
 from coroctl.cli import change, main
 from coroctl.control.operations import ActionError, OperationRequest, command_line, find_node
 from coroctl.decision.actions import Step
@@ -138,7 +138,7 @@ async def test_where_nobody_else_can_serve_a_failed_promotion_ends_too(
         assert await shell.type("suspend", "node2", "--yes") == 0
         assert await shell.type("suspend", "node1", "--yes", "--force", "successor") == 0
         way_back = "node1 stays suspended; to let it serve again: coroctl resume node1"
-    assert capsys.readouterr().out.splitlines()[-4].endswith(f"s. Now no reachable node is master. {way_back}")
+        assert capsys.readouterr().out.splitlines()[-4].endswith(f"s. Now no reachable node is master. {way_back}")
         cluster.sim_nodes[NodeId(2)].services.broken.add(Step.START_SERVICE)
         assert await shell.type("resume", "node2", "--yes") == 1
     assert capsys.readouterr().err.endswith("journalctl -u vmmgr.service. Now no reachable node is master\n")
@@ -187,7 +187,9 @@ def test_no_two_changes_share_a_command_a_verb_or_a_key() -> None:
 
 
 @pytest.mark.parametrize(
-    "action", [one for one in ChangeKind if " " in one.command and one not in PROCEDURES], ids=lambda one: one.command
+    "action",
+    [one for one in ChangeKind if " " in one.command and " --" not in one.command],
+    ids=lambda one: one.command,
 )
 def test_every_change_with_two_words_is_a_command(action: ChangeKind, capsys: pytest.CaptureFixture[str]) -> None:
     command, verb = action.command.split()
