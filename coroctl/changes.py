@@ -53,7 +53,7 @@ class ChangeKind(Enum):
                 "set a node's priority: the highest becomes master")
     PROMOTE = ("promote", "promote", "promote", {"node"}, "P", Risk.MOVES,
                "make a node master by giving it the highest priority")
-    SUSPEND = ("suspend", "suspend", "suspend", {"node"}, "s", Risk.MAY_MOVE,
+    SUSPEND = ("suspend", "suspend", "suspend", {"node", "reason"}, "s", Risk.MAY_MOVE,
                "take a node out of service, and pause its VMs")
     RESUME = ("resume", "resume", "resume", {"node"}, "r", Risk.MAY_MOVE,
               "return a suspended node to service")

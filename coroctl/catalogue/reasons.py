@@ -124,8 +124,20 @@ def sentence(code: str, fields: Mapping[str, Any] | None = None, names: Names | 
     return fill(ROWS[code].sentence, values, names or {})
 
 
+def with_reason(text: str, node: Node) -> str:
+    """Add the operator's reason, if any, to a text about the node's suspension."""
+    return f"{text} ({node.suspended_reason})" if node.suspended_reason else text
+
+
 def why_not_master(snapshot: Snapshot, node: Node) -> str:
     """Return the node's reason, as the snapshot's viewer sees it."""
+    text = _cause(snapshot, node)
+    if node.suspended_reason and not (node.cause and node.cause.code == "suspended"):
+        text = f"{text}; suspended" if text else "suspended"
+    return with_reason(text, node)
+
+
+def _cause(snapshot: Snapshot, node: Node) -> str:
     if node.cause is None:  # An earlier release has sent only its sentence.
         return node.reason.replace(THIS_NODE, snapshot.viewer)
     if not snapshot.views or node.cause.code not in ROWS:

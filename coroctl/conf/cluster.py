@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from coroctl.conf.cmap_values import stored
 from coroctl.conf.document import Document
+from coroctl.conf.free_text import from_value
 from coroctl.conf.schema import IHTTPD_PORTS, LINKS, SECTIONS, Type, key_of, number
 from coroctl.model import NodeId, Stale
 
@@ -42,6 +43,7 @@ class NodeConf(NamedTuple):
     witness: bool = False
     """The node only votes: it has neither the virtual IP nor the service, and runs no VMs."""
     stale: Stale = Stale.OFF
+    suspended_reason: str = ""
 
     @property
     def address(self) -> str:
@@ -206,6 +208,7 @@ def _node(position: int, row: Mapping[str, str | int]) -> NodeConf:
         prio=_in_range("nodelist.node", "prio", _text(row, "prio")),
         replication=_text(row, "replication") == "on",
         suspended=_text(row, "suspended") == "on",
+        suspended_reason=from_value(_text(row, "suspended_reason") or ""),
         votes=1 if votes is None else votes,
         cloud_ip_dev=_text(row, "cloud_ip_dev") or None,
         maintenance=_text(row, "maintenance") or "",

@@ -238,6 +238,7 @@ SECTIONS: dict[str, dict[str, Key]] = {
         "prio": _number(0, 1_000_000, 1),
         "replication": _switch("off"),
         "suspended": _switch("off"),
+        "suspended_reason": TEXT,
         "witness": _switch("off"),
         "stale": _switch("off")._replace(choices=("on", "rejoining", "off")),
         "maintenance": TEXT,
@@ -331,9 +332,9 @@ OURS = frozenset({"corolistener", "ihttpd"})
 """The sections that only our programs use, not corosync."""
 QDEVICE_SECTIONS = ("quorum.device.net", "quorum.device.heuristics")
 """The sections that only corosync-qdevice reads."""
-OUR_NODE_KEYS = frozenset({"prio", "replication", "suspended", "maintenance", "witness", "stale", "cloud_ip_dev"})
-NODE_RECORDS = ("suspended", "maintenance", "stale")
+NODE_RECORDS = ("suspended", "suspended_reason", "maintenance", "stale")
 """The daemon records a node's state in these keys."""
+OUR_NODE_KEYS = frozenset({"prio", "replication", "witness", "cloud_ip_dev", *NODE_RECORDS})
 
 
 class Reload(Enum):

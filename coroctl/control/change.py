@@ -19,6 +19,7 @@ from coroctl.control.drill.values import Aspect, Trial  # noqa: TC001 - typed_js
 from coroctl.control.handover import NOBODY_SERVES
 from coroctl.control.operations import OperationRequest, check_force, command_line
 from coroctl.control.preflight import APPLIED, FORECAST, FORECAST_S, PreflightResult, from_json
+from coroctl.control.reason import with_warning
 from coroctl.control.vm_progress import VmProgress
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId
@@ -150,7 +151,7 @@ class ChangeClient:
         # A second run no longer has the check that the first one forced.
         if not (operation.action is ChangeKind.APPLY and found.nothing):
             check_force(found, operation.force)
-        return found
+        return with_warning(found, operation)
 
     def carry_out(
         self, operation: OperationRequest, preflight: PreflightResult, on_step: Callable[[Step], object]

@@ -108,6 +108,7 @@ def command_line(operation: OperationRequest, name: str, host: str = "") -> str:
     else:
         words.append(str(operation.node) if name in ("", unnamed(operation.node)) else name)
         words += [] if operation.value is None else [str(operation.value)]
+        words += [f"--reason={operation.reason}"] if operation.reason else []
     for check in sorted(operation.force):
         words += ["--force", check]
     return shlex.join(words)

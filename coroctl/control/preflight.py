@@ -17,6 +17,8 @@ FORECAST = "forecast"
 """The check that passes if the effects on the master role are known."""
 APPLIED = "applied"
 """This check fails if the file has the requested virtual IPs, and the master could not put them into use."""
+REASON = "reason"
+"""A daemon lists this check if it records the reason of a suspension."""
 PAUSED = "pause"
 """This check fails if a change would take the role from a paused master."""
 FORECAST_S = 3.5

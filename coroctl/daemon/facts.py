@@ -107,7 +107,7 @@ def facts_of(daemon: Observed) -> DaemonFacts:
         program=__version__,
         past=daemon.recent_history,
         fenced=fenced_by(daemon),
-        without_pause=daemon.peer_network.transport.speaking_before(7),
+        before_protocol_7=daemon.peer_network.transport.speaking_before(7),
         too_old=daemon.peer_network.transport.too_old(),
     )
 

@@ -137,7 +137,7 @@ def _member(node: NodeConf) -> Member:
     assert node.nodeid is not None
     prio = 1 if node.prio is None else node.prio
     member = Member(node.nodeid, prio, node.votes, node.suspended, node.replication, record_of(node.maintenance))
-    return member._replace(witness=node.witness, stale=node.stale)
+    return member._replace(witness=node.witness, stale=node.stale, suspended_reason=node.suspended_reason)
 
 
 def master_config_in(cluster: Cluster, node: NodeId) -> MasterConfig:

@@ -41,6 +41,8 @@ class Member(NamedTuple):
     witness: bool = False
     """The node has neither the virtual IP nor the service. Lint makes sure that its priority is 0."""
     stale: Stale = Stale.OFF
+    suspended_reason: str = ""
+    """No decision depends on this text."""
 
 
 def in_lowest_terms(votes: Iterable[tuple[NodeId, int]]) -> Weights:

@@ -127,7 +127,9 @@ class Simulated:
             assert node.state is not None
             now, settings = _clock(node), node.state.files.settings
             value = settings.largest() + 1 if operation.action is ChangeKind.PROMOTE else operation.value or 0
-            edit = Edit(operation.action, operation.node, value, text=operation.vm or operation.record)
+            edit = Edit(
+                operation.action, operation.node, value, text=operation.vm or operation.record or operation.reason
+            )
             after = None if operation.vm else edited(settings, edit)
             plan = Plan(edit, operation.node, after or settings, settings.identity)
             looked_up = LookedUp(Draft(settings=after), Fit(""), Lookup())
@@ -202,7 +204,9 @@ class _Daemon:
         asked, end = self._operation, self.now() + ANSWER_S
         with self._lock:
             at, value = _observer(self._cluster).node, COLD if asked.cold else asked.value or 0
-            request = self._cluster.ask(at, asked.action, asked.node, value, name=asked.vm or asked.record)
+            request = self._cluster.ask(
+                at, asked.action, asked.node, value, name=asked.vm or asked.record or asked.reason
+            )
         while (answer := self._cluster.outcomes.get(request)) is None and self.now() < end:
             meanwhile(None)
         return Outcome(answer.verdict.value, answer.why) if answer else Outcome("unknown", "no answer")

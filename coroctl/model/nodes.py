@@ -279,6 +279,8 @@ class Node(NamedTuple):
     """The links from that node to the others, as its corolistener reports them; None if not known."""
     self_check: SelfCheck | None = None
     """None if the node's corolistener is unreachable, or of a release that does not report it."""
+    suspended_reason: str = ""
+    """What the operator gave with ``--reason``; empty unless the node is suspended."""
 
     @property
     def is_last_resort(self) -> bool:

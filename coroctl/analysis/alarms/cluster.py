@@ -76,7 +76,7 @@ def quorum(snapshot: Snapshot) -> Iterator[Finding]:
 def allowing_for_maintenance(snapshot: Snapshot, every: Sequence[Finding]) -> list[Finding]:
     """Return the findings, with the absence of a node that was taken out of service as something expected."""
     out = {
-        node.nodeid
+        node.nodeid: node.suspended_reason
         for node in snapshot.nodes
         if node.maintenance and node.maintenance.is_closed and node.suspended and node.nodeid != snapshot.master
     }
@@ -84,8 +84,8 @@ def allowing_for_maintenance(snapshot: Snapshot, every: Sequence[Finding]) -> li
     for one in every:
         if one.node not in out or one.key not in _IN_MAINTENANCE:
             kept.append(one)
-        elif (key := _IN_MAINTENANCE[one.key]) and found(key, one.node) not in kept:
-            kept.append(found(key, one.node))
+        elif (key := _IN_MAINTENANCE[one.key]) and (expected := found(key, one.node, why=out[one.node])) not in kept:
+            kept.append(expected)
     return kept
 
 

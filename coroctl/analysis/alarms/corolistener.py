@@ -222,9 +222,10 @@ def _failover(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
     yield from (found("failover.no-uplink", one.nodeid, reason=why_not_master(snapshot, one)) for one in cut_off)
     for node in snapshot.nodes:
         if node.maintenance is not None and node.maintenance.stage is not Stage.QUEUED:
-            yield found("node.suspended/maintenance" if node.suspended else "node.suspended/unfinished", node.nodeid)
+            key = "node.suspended/maintenance" if node.suspended else "node.suspended/unfinished"
+            yield found(key, node.nodeid, why=node.suspended_reason)
         elif node in others and is_suspended(node):
-            yield found("node.suspended", node.nodeid)
+            yield found("node.suspended", node.nodeid, why=node.suspended_reason)
     if 0 < (mastership.replica_sync or 0) <= len(snapshot.missing_copies) and not margin(snapshot).costs_quorum:
         yield found("failover.too-few-copies", nodes=snapshot.missing_copies)
 

@@ -133,7 +133,7 @@ ROWS = (
         "check power and network of {node:node}, then systemctl status corosync and /etc/corosync/authkey on it"),
     Row("node/witness", DEGRADED, "{node:node}, the witness, is offline",
         "check power and network of {node:node}, then systemctl status corosync on it; until then, do not stop a host"),
-    Row("node/maintenance", DEGRADED, "{node:node} is in maintenance, and offline",
+    Row("node/maintenance", DEGRADED, "{node:node} is in maintenance[ ({why})], and offline",
         "when the work is done, start {node:node}, then run coroctl maintenance {node:node word} --end",
         explains="node.suspended/maintenance daemon/maintenance flapping token.lost host/member",
         command="maintenance", on=ANY_NODE),

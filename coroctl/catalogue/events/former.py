@@ -70,6 +70,8 @@ def change_of(what: str) -> dict[str, str | int]:
     if found is None or found["verb"] == "restore":  # its number is that of a file
         return {}
     fields = {key: value if key == "verb" else int(value) for key, value in found.groupdict().items() if value}
+    if found["verb"] == "suspend" and (why := what.partition(": ")[2]):
+        return {**fields, "why": why}
     stage = re.match(r"mark \d+ \(([a-z]+)", what)
     return {**fields, "stage": stage[1]} if stage else fields
 

@@ -135,7 +135,7 @@ IN_HISTORY: Final = {
         Row("changed/set", INFO, f"{{setting}} was set to {{value}}{_BY}"),
         Row("addresses-changed", INFO, "{who} has changed its virtual IPs to: {addresses}"),
         Row("changed/promote", INFO, f"{{node:node}} was promoted{_BY}"),
-        Row("changed/suspend", WARNING, f"{{node:node}} was suspended{_BY}"),
+        Row("changed/suspend", WARNING, f"{{node:node}} was suspended{_BY}[: {{why}}]"),
         Row("changed/resume", INFO, f"{{node:node}} was resumed{_BY}"),
         Row("changed/mark", INFO, f"the maintenance record of {{node:node}} was updated{_BY}", bookkeeping=True),
         Row("changed/single-copy", WARNING, f"a single copy on {{node:node}} was accepted{_BY}"),

@@ -16,6 +16,7 @@ from coroctl.control.maintenance.plan import RESTART
 from coroctl.control.maintenance.procedure import TIMEOUT_S, Procedure
 from coroctl.control.maintenance.rolling import EndOfAll, Job, Rolling
 from coroctl.control.operations import OperationRequest, find_node
+from coroctl.control.reason import checked
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, Role, Snapshot, label
 from coroctl.words import plain
@@ -32,6 +33,7 @@ _INSTEAD = {
 
 def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("node", metavar="NODE", nargs="?", help="name or node ID; without one, show the progress")
+    parser.add_argument("--reason", default="", metavar="TEXT", help="why; shown in the status and the events")
     parser.add_argument("--end", action="store_true", help="resume the node, and move its VMs back")
     parser.add_argument("--leave-vms", action="store_true", help="with --end: leave the VMs where they are")
     parser.add_argument("--cold", action="store_true", help="restart the VMs that cannot be migrated live")
@@ -52,7 +54,11 @@ def _check_usage(args: argparse.Namespace) -> None:
         (has_command and not args.run.strip(), "the command of --run is empty"),
         (args.no_reboot and not has_command, "--no-reboot needs --run"),
         (args.leave_vms and not args.end, "--leave-vms needs --end"),
-        ((args.end or args.cold or args.yes) and not args.all and args.node is None, "give a NODE, or --all"),
+        (args.reason and args.end, "--end takes no --reason"),
+        (
+            (args.end or args.cold or args.yes or args.reason) and not args.all and args.node is None,
+            "give a NODE, or --all",
+        ),
     )
     for applies, text in mistakes:
         if applies:
@@ -61,6 +67,7 @@ def _check_usage(args: argparse.Namespace) -> None:
 
 def run(args: argparse.Namespace) -> int:
     _check_usage(args)
+    args.reason = checked(args.reason)
     with procedures.followed(args) as (cluster, snapshot):
         if procedures.is_foreign(snapshot):
             instead = _INSTEAD.get(snapshot.manager.name if snapshot.manager else "", "see coroctl ok-to-stop NODE")
@@ -77,7 +84,9 @@ def _operation(args: argparse.Namespace, snapshot: Snapshot) -> OperationRequest
     words += ["--run", args.run] if args.run else []
     words += ["--no-reboot"] * args.no_reboot + ["--leave-vms"] * args.leave_vms
     words += ["--timeout", f"{args.timeout:.0f}"] if args.timeout != TIMEOUT_S else []
-    return OperationRequest(action, NodeId(0) if args.all else find_node(snapshot, args.node), words=tuple(words))
+    words += [f"--reason={args.reason}"] if args.reason else []
+    node = NodeId(0) if args.all else find_node(snapshot, args.node)
+    return OperationRequest(action, node, words=tuple(words), reason=args.reason)
 
 
 def _way(args: argparse.Namespace, cluster: ClusterAccess) -> tuple[Procedure, Snapshot]:
@@ -114,6 +123,7 @@ def _show(procedure: Procedure, *, as_json: bool) -> int:
                 "name": node.name,
                 "stage": node.maintenance.stage.value,
                 "rolling": node.maintenance.rolling,
+                "reason": node.suspended_reason,
                 "vms_here": here,
                 "vms_to_return": [vm.name for vm in situation.away_from(node.nodeid)],
                 "may_be_switched_off": is_out and not objection,

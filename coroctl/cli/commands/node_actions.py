@@ -7,6 +7,7 @@ import argparse
 from coroctl.changes import ENDS_A_WAIT, ChangeKind
 from coroctl.cli import change
 from coroctl.control.operations import OperationRequest, find_node
+from coroctl.control.reason import checked
 from coroctl.model import NodeId, Snapshot
 
 OVER_SSH = True
@@ -18,12 +19,17 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("node", metavar="NODE", help="name or node ID")
     if "value" in action.arguments:
         parser.add_argument("value", metavar="N", type=change.prio, help="0 (never master) to 1000000")
+    if "reason" in action.arguments:
+        parser.add_argument("--reason", default="", metavar="TEXT", help="why; shown in the status and the events")
     change.configure_options(parser, action)
 
 
 def run(args: argparse.Namespace) -> int:
     value = getattr(args, "value", None)
-    return change.perform(args, lambda snapshot: OperationRequest(args.asks_for, _node(snapshot, args), value))
+    reason = checked(getattr(args, "reason", ""))
+    return change.perform(
+        args, lambda snapshot: OperationRequest(args.asks_for, _node(snapshot, args), value, reason=reason)
+    )
 
 
 def _node(snapshot: Snapshot, args: argparse.Namespace) -> NodeId:

@@ -15,6 +15,7 @@ from coroctl.changes import ChangeKind, Seen
 from coroctl.control.change import EXIT_REFUSED, Report, Step, claimed_origin, in_plain_words, with_way_back
 from coroctl.control.config_progress import NodeReport
 from coroctl.control.preflight import PreflightResult
+from coroctl.control.reason import NOT_RECORDED, with_warning
 from coroctl.errors import CoroctlError, HostError
 from coroctl.sources.corolistener.client import TOO_OLD, ProtocolError, Rejected
 from coroctl.sources.remote.node_command import NodeCommand, NotInstalled, as_object
@@ -53,6 +54,8 @@ class RemoteChanges:
     ) -> Report:
         """Make the change, unless the cluster is no longer as `preflight` has seen it."""
         begin, host = time.monotonic(), self._hosts[_unforced(operation)]
+        if NOT_RECORDED in preflight.checks:  # The host may not know the option.
+            operation = operation._replace(reason="")
 
         def ended(verdict: str, why: str) -> Report:
             return Report(verdict, why, "", (), time.monotonic() - begin, about_master=False)
@@ -133,6 +136,8 @@ def words(operation: OperationRequest, *options: str) -> list[str]:
 def _preflight(host: Host, operation: OperationRequest) -> PreflightResult:
     with NodeCommand(host, words(operation, "--dry-run"), change=True) as command:
         told = as_object(b"".join(command.output()))
+    if told is None and operation.reason and "unrecognized arguments: --reason" in command.reason:
+        return with_warning(_preflight(host, operation._replace(reason="")), operation)
     if told is None and "invalid choice" in command.reason:
         raise CoroctlError(f"coroctl on {host.answer.host} {TOO_OLD}")
     if told is None and command.code == EXIT_REFUSED:
@@ -165,7 +170,7 @@ def _guards(host: Host, operation: OperationRequest, confirmed: PreflightResult,
 
 def _essence(preflight: PreflightResult) -> object:
     """Return what the operator has agreed to, without the sentences, whose figures change all the time."""
-    verdicts = [(check.name, check.verdict) for check in preflight.checks]
+    verdicts = [(check.name, check.verdict) for check in preflight.checks if check != NOT_RECORDED]
     return preflight.name, preflight.loses, preflight.gains, preflight.difference, bool(preflight.nothing), verdicts
 
 

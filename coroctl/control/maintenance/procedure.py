@@ -25,6 +25,7 @@ from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
 from coroctl.control.maintenance.succession import Succession
 from coroctl.control.operations import OperationRequest, check_force, command_line
 from coroctl.control.preflight import FORECAST, PORT
+from coroctl.control.reason import NOT_RECORDED
 from coroctl.errors import CoroctlError
 from coroctl.model import Stage, label
 from coroctl.words import agreeing, listed
@@ -77,6 +78,7 @@ class Procedure:
         self._shown: Situation | None = None
         """The state from which the plan was made."""
         self._host = ""
+        self._reason = ""
         self._leaving: NodeId | None = None
         """The master that this run may have suspended, until a successor is confirmed."""
 
@@ -98,7 +100,7 @@ class Procedure:
         if operation.action is ChangeKind.MAINTENANCE_END:
             resumption = self.changes.preflight(OperationRequest(ChangeKind.RESUME, node))
             return plan.to_return(situation, node, resumption, with_vms=self._with_vms)
-        suspension = self.changes.preflight(OperationRequest(ChangeKind.SUSPEND, node))
+        suspension = self.changes.preflight(OperationRequest(ChangeKind.SUSPEND, node, reason=operation.reason))
         found = plan.to_leave(situation, node, suspension, self.objection(situation, node))
         if isinstance(first := steps.begin(situation, node, situation.closed()), Do):
             known = {one.name for one in found.checks}
@@ -128,6 +130,7 @@ class Procedure:
         """Take all steps that are left. If that stops, or is interrupted, the report says how far it has come."""
         begun, self._force, self._has_asked = self.clock(), operation.force, False
         self._host = preflight.host
+        self._reason = "" if NOT_RECORDED in preflight.checks else operation.reason
         self.tell = lambda text: on_step(Step(self.clock() - begun, text))
         try:
             verdict, why = "ok", self.run(operation)
@@ -146,7 +149,8 @@ class Procedure:
 
     def take_out(self, node: NodeId) -> str:
         """Empty and suspend a node whose maintenance has begun. A master that no node replaces is resumed."""
-        leave = partial(steps.leave, nodeid=node, may_restart=plan.RESTART in self._force)
+        self.follow(partial(steps.explain, nodeid=node, reason=self._reason))
+        leave = partial(steps.leave, nodeid=node, may_restart=plan.RESTART in self._force, reason=self._reason)
         try:
             # A suspended master that keeps the lease for want of a successor never shows as suspended.
             situation = self.follow(lambda now: None if self._leaving and now.node(node).suspended else leave(now))

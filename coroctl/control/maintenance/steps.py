@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.analysis.takeover import obstacles
 from coroctl.catalogue.alarms.row import Takeover
+from coroctl.catalogue.reasons import with_reason
 from coroctl.changes import ChangeKind
 from coroctl.conf.maintenance_record import value_of
 from coroctl.control.operations import OperationRequest
@@ -128,7 +129,7 @@ def begin(situation: Situation, nodeid: NodeId, known: Collection[NodeId]) -> Ne
     return mark(node, record, f"marking {label(node)} as in maintenance")
 
 
-def leave(situation: Situation, nodeid: NodeId, *, may_restart: bool) -> Next:
+def leave(situation: Situation, nodeid: NodeId, *, may_restart: bool, reason: str = "") -> Next:
     """Move the VMs away, and then suspend the node, which hands over if it is master."""
     node, name = situation.node(nodeid), situation.name(nodeid)
     if nodeid not in situation.closed():
@@ -139,8 +140,16 @@ def leave(situation: Situation, nodeid: NodeId, *, may_restart: bool) -> Next:
         return _move(situation, trips[0], may_restart=may_restart)
     if not node.suspended:
         hands_over = ", which hands over the master role" if situation.snapshot.master == nodeid else ""
-        return Do(OperationRequest(ChangeKind.SUSPEND, nodeid), f"suspending {name}{hands_over}")
+        return Do(OperationRequest(ChangeKind.SUSPEND, nodeid, reason=reason), f"suspending {name}{hands_over}")
     return Wait(f"{name} has not stepped down") if node.role not in (Role.SUSPENDED, None) else None
+
+
+def explain(situation: Situation, nodeid: NodeId, reason: str) -> Next:
+    """Give a node that was suspended before its maintenance the new reason."""
+    node = situation.node(nodeid)
+    if not node.suspended or reason in ("", node.suspended_reason):
+        return None
+    return Do(OperationRequest(ChangeKind.SUSPEND, nodeid, reason=reason), f"recording the reason for {label(node)}")
 
 
 def abandon(situation: Situation, nodeid: NodeId) -> Next:
@@ -247,7 +256,7 @@ def standing_of(situation: Situation, node: Node) -> str:
     here, away = len(situation.active_on(node.nodeid)), len(situation.away_from(node.nodeid))
     is_closed, is_online = node.maintenance.is_closed, node.status is NodeStatus.JOINED
     parts = (
-        "in maintenance" if is_closed else "returning to service",
+        with_reason("in maintenance", node) if is_closed else "returning to service",
         "suspended" if node.suspended else "not suspended yet" * is_closed,
         "" if is_online else "offline",
         "its command was started" * (node.maintenance.stage is Stage.COMMAND),

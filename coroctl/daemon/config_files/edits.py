@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 from coroctl.changes import LARGEST_PRIO, ChangeKind
 from coroctl.conf.cluster import Cluster, read_cluster
 from coroctl.conf.document import Document, Section
+from coroctl.conf.free_text import to_value
 from coroctl.conf.maintenance_record import OFF, record_of
 from coroctl.conf.schema import NODE_RECORDS
 from coroctl.conf.settable import RECORDS, value_in, with_setting, with_value
@@ -46,8 +47,7 @@ def edited(data: bytes, edit: Edit, file: str = "corosync.conf", above: int = 0)
         case ChangeKind.PRIORITY | ChangeKind.PROMOTE:
             document = _with_priority(document, edit)
         case ChangeKind.SUSPEND | ChangeKind.RESUME:
-            word = "on" if edit.verb is ChangeKind.SUSPEND else "off"
-            document = document.set_in(_section(document, edit.node), "suspended", word)
+            document = _with_suspension(document, edit)
         case ChangeKind.SET:
             document = with_setting(document, edit.text)
         case ChangeKind.MARK:
@@ -141,6 +141,15 @@ def _with_priority(document: Document, edit: Edit) -> Document:
     for node, prio in prios.items():
         document = document.set_in(_section(document, node), "prio", str(prio))
     return document
+
+
+def _with_suspension(document: Document, edit: Edit) -> Document:
+    word = "on" if edit.verb is ChangeKind.SUSPEND else "off"
+    document = document.set_in(_section(document, edit.node), "suspended", word)
+    section = _section(document, edit.node)
+    if edit.text:
+        return document.set_in(section, "suspended_reason", to_value(edit.text))
+    return document.remove_in(section, "suspended_reason")
 
 
 def _marked(document: Document, edit: Edit) -> Document:

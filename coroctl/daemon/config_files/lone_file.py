@@ -28,7 +28,7 @@ def reduced(document: Document, survivor: NodeId, lost: Set[NodeId], version: in
     for node in reversed(cluster.nodes):
         if node.nodeid != survivor:
             document = document.remove_section(document.sections(_NODE)[node.position])
-    document = _without(document, _NODE, "suspended", "maintenance", "stale", "quorum_votes")
+    document = _without(document, _NODE, "suspended", "suspended_reason", "maintenance", "stale", "quorum_votes")
     if read_cluster(document).nodes[0].prio == 0:
         document = _with(document, 0, "prio", "1")
     if any(node.replication for node in cluster.nodes):

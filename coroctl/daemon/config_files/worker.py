@@ -289,6 +289,8 @@ def _actor(edit: Edit, node: NodeId) -> str:
             what = f"{edit.verb.value} of node {edit.node} to {edit.value}"
         case ChangeKind.NODE_ADD | ChangeKind.MARK:
             what = f"{edit.verb.value} {edit.node} ({edit.text})"
+        case ChangeKind.SUSPEND if edit.text:
+            what = f"{edit.verb.value} {edit.node}: {edit.text}"
         case ChangeKind.SINGLE_COPY:  # by its mark, as in marks.MARKS
             what = f"{('single-copy', 'synchronous', 'two-copies')[edit.value]} {edit.node}"
         case ChangeKind.SET:

@@ -140,7 +140,7 @@ class ChangeRequests:
         if request.edit.verb in OF_A_PAUSE:
             return await self._pause(request, author)
         waiting = self._daemon.answer_to(request.id)
-        signed = request.edit._replace(actor=author.text)
+        signed = self._storable(request.edit)._replace(actor=author.text)
         self._daemon.core.post_event(Asked(request._replace(edit=signed, despite_failback=FAILBACK in forced)))
         return await asyncio.shield(waiting)
 
@@ -154,6 +154,7 @@ class ChangeRequests:
     async def _look(self, edit: Edit, seen: Seen | None, within_s: float) -> PreflightResult:
         """Do the slow lookups first, so that the checks use the state as it is afterwards."""
         daemon, wanted, until = self._daemon, self._wanted(edit), asyncio.get_running_loop().time() + within_s
+        edit = self._storable(edit)
         if edit.verb is ChangeKind.PROMOTE:
             edit = edit._replace(value=self._state().files.settings.largest() + 1)
         draft, fit, vm, prediction = Draft(), NO_FIT, Lookup(), NOT_ASKED
@@ -187,6 +188,12 @@ class ChangeRequests:
         finally:
             if asking is not None:
                 asking.cancel()
+
+    def _storable(self, edit: Edit) -> Edit:
+        """Drop a suspension's reason while a node is of an earlier release, which would never remove it again."""
+        if edit.verb is ChangeKind.SUSPEND and self._daemon.facts().before_protocol_7:
+            return edit._replace(text="")
+        return edit
 
     def _plan(self, edit: Edit, draft: Draft) -> Plan:
         return Plan(edit, self._node(edit), draft.settings or self._state().files.settings, self._wanted(edit))

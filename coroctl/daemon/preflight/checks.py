@@ -14,7 +14,7 @@ from coroctl.catalogue import reasons
 from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.row import word_for
 from coroctl.changes import ChangeKind, Check, Verdict
-from coroctl.control.preflight import PORT
+from coroctl.control.preflight import PORT, REASON
 from coroctl.daemon.preflight import replica_checks
 from coroctl.daemon.preflight.observed import master_of, reason_of, surveyed_holder
 from coroctl.daemon.preflight.votes import afterwards, changes_list, margin, now, quorum_at_risk, votes_in_words
@@ -195,6 +195,11 @@ def _keeps_maintenance(subject: Subject) -> Iterator[Check]:
         names = ", ".join(map(subject.label, changed))
         text = f"this changes the maintenance of {names} without any of its steps; see coroctl maintenance"
         yield Check("maintenance", Verdict.FAIL, text)
+
+
+def _reason(subject: Subject) -> Iterator[Check]:
+    if subject.plan.verb is ChangeKind.SUSPEND and subject.plan.edit.text:
+        yield Check(REASON, Verdict.PASS, f"shown until {subject.name} is resumed: {subject.plan.edit.text}")
 
 
 def _joined(subject: Subject) -> Iterator[Check]:
@@ -411,6 +416,7 @@ def set_up(subject: Subject) -> Iterator[Check]:
 SAFETY: tuple[Finder, ...] = (quorate_here, _holder, _current, _file, _members, _own_files, _idle, view)
 ROLE: tuple[Finder, ...] = (
     set_up,
+    _reason,
     _joined,
     _eligible,
     _configuration,

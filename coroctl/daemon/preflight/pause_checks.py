@@ -33,7 +33,7 @@ def _master(subject: Subject) -> Iterator[Check]:
     is_restarting = Alarm.SERVICE in subject.ctx.alarms if is_here else "SERVICE" in subject.warnings(subject.node)
     if holder is None or not holder.serving:
         wrong = "no node is master at the moment, and only a master can be paused"
-    elif subject.node in subject.facts.without_pause:
+    elif subject.node in subject.facts.before_protocol_7:
         wrong = f"the master {subject.name} runs an earlier release, which cannot pause: upgrade coroctl there"
     else:
         wrong = RESTARTING if is_restarting else ""
@@ -44,7 +44,7 @@ def _cautions(subject: Subject) -> Iterator[Check]:
     settings = subject.ctx.files.settings
     if pause := _present(subject):
         yield Check(PAUSED, Verdict.WARN, f"already {_described(pause)}; this replaces that pause")
-    if earlier := sorted((subject.facts.without_pause & subject.ctx.heard.keys()) - {subject.node}):
+    if earlier := sorted((subject.facts.before_protocol_7 & subject.ctx.heard.keys()) - {subject.node}):
         names = listed(map(subject.label, earlier))
         text = f"the earlier release on {names} does not show the pause, and reports a stopped service as a failure"
         yield Check("releases", Verdict.WARN, text)

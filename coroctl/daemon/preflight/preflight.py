@@ -111,7 +111,7 @@ def _nothing(subject: Subject) -> str:
     match plan.verb:
         case ChangeKind.PRIORITY if member is not None and member.prio == plan.edit.value:
             return f"{name} already has priority {plan.edit.value}"
-        case ChangeKind.SUSPEND if member is not None and member.suspended:
+        case ChangeKind.SUSPEND if member and member.suspended and plan.edit.text in ("", member.suspended_reason):
             return f"{name} is already suspended"
         case ChangeKind.RESUME if member is not None and not member.suspended and plan.node not in ctx.decided.fenced:
             return f"{name} is not suspended"

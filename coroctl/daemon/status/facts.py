@@ -68,8 +68,8 @@ class DaemonFacts(NamedTuple):
     """The nodes that this daemon has fenced and not heard since, and when, in seconds since 1970."""
     too_old: frozenset[NodeId] = frozenset()
     """The running nodes that have no protocol version in common with this one."""
-    without_pause: frozenset[NodeId] = frozenset()
-    """The nodes whose release knows no pause."""
+    before_protocol_7: frozenset[NodeId] = frozenset()
+    """The nodes whose release knows neither a pause nor the reason of a suspension."""
 
     def pause(self, ctx: StepContext) -> ServicePause | None:
         """Return the pause of the present master, if it has one."""

@@ -144,6 +144,7 @@ def _node(ctx: StepContext, facts: DaemonFacts, node: NodeId, holder: Holder | N
         replica=replica_of(ctx, facts.replicas, node),
         maintenance=member.maintenance if member else None,
         suspended=member.suspended if member else None,
+        suspended_reason=member.suspended_reason if member and member.suspended else "",
         storage_fenced=node in ctx.decided.fenced,
         replication=member.replica if member else None,
         barred=plain(_barred(ctx, node)),

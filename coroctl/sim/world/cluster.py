@@ -273,7 +273,7 @@ def edited(settings: Settings, edit: Edit) -> Settings | None:
         case ChangeKind.PRIORITY | ChangeKind.PROMOTE if row is not None and not (row.witness and edit.value):
             members[edit.node] = row._replace(prio=edit.value)
         case ChangeKind.SUSPEND | ChangeKind.RESUME if row is not None:
-            members[edit.node] = row._replace(suspended=edit.verb is ChangeKind.SUSPEND)
+            members[edit.node] = row._replace(suspended=edit.verb is ChangeKind.SUSPEND, suspended_reason=edit.text)
         case ChangeKind.MARK if row is not None and edit.text == Stage.QUEUED.value:
             queued = record_of(edit.text)
             members = {node: one._replace(maintenance=one.maintenance or queued) for node, one in members.items()}

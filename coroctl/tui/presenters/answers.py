@@ -14,7 +14,7 @@ from coroctl.analysis.forecast import ok_to_stop
 from coroctl.analysis.forecast.values import Question
 from coroctl.analysis.margin import fails_over
 from coroctl.analysis.standing import Standing, shown_role, standing
-from coroctl.catalogue.reasons import why_not_master
+from coroctl.catalogue.reasons import why_not_master, with_reason
 from coroctl.model import NodeStatus, Role, label, rank
 from coroctl.tui.presenters import band, links, overview, resources, what_if
 from coroctl.words import date, elapsed, listed, plural
@@ -113,7 +113,8 @@ def role(view: View, node: Node) -> Note:
     if node.role is Role.MASTER:
         return Note(f"master: {_takeover(view, node) or _precedence(snapshot, node)}", Tone.HOLD)
     if shown_role(snapshot, node) is Role.SUSPENDED:
-        why = "in maintenance" if node.maintenance and node.maintenance.is_closed else why_not_master(snapshot, node)
+        is_out = node.maintenance and node.maintenance.is_closed
+        why = with_reason("in maintenance", node) if is_out else why_not_master(snapshot, node)
         return Note(
             f"suspended: {why.removeprefix('suspended ') or 'by an operator'}; it cannot become master", Tone.WARN
         )

@@ -11,7 +11,7 @@ from coroctl.analysis.margin import fails_over
 from coroctl.analysis.standing import Standing, shown_role, shown_state, standing
 from coroctl.analysis.takeover import obstacles
 from coroctl.catalogue.alarms.row import Takeover
-from coroctl.catalogue.reasons import why_not_master
+from coroctl.catalogue.reasons import why_not_master, with_reason
 from coroctl.catalogue.replicas import lag
 from coroctl.model import Availability, NodeStatus, ReplicaHealth, Role, label
 from coroctl.tui.presenters import history, links, resources
@@ -222,7 +222,8 @@ def _details(node: Node, view: View, can_fail_over: bool) -> str:
     if state is Standing.NO_QUORUM and node.role is Role.SUSPENDED and not shown_role(snapshot, node):
         return "waiting for quorum"
     if node.cause and node.cause.code == "suspended":
-        return "in maintenance" if node.maintenance and node.maintenance.is_closed else "by an operator"
+        is_out = node.maintenance and node.maintenance.is_closed
+        return with_reason("in maintenance" if is_out else "by an operator", node)
     return why_not_master(snapshot, node)
 
 
