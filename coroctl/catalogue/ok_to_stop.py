@@ -46,6 +46,7 @@ _ANSWERS: Final = {
     "may-have-failed": "{nodes:nodes} {nodes:verb does/do} not answer over ssh, and may have just failed",
     "views-differ": "{node:node} reports a different membership",
     "two-managers": "a cluster manager runs beside corolistener, and its resources were not examined",
+    "master-paused": "{node:node} is paused until {until:day} by {by}; another node would start the service",
     "other-maintenance": "{nodes:nodes} {nodes:verb is/are} {state}, and quorum would depend on {nodes:verb it/them}",
     "other-shutdown": "the cluster manager is stopping or restarting on {nodes:nodes}",
     "change-in-progress": "a change is in progress: {change}",

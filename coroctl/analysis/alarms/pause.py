@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms.alarm import Finding, found
-from coroctl.model import Snapshot, named
+from coroctl.model import Snapshot
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -34,7 +34,7 @@ def allowing_for_pause(snapshot: Snapshot, every: Iterable[Finding]) -> list[Fin
     problem = pause.problem
     for finding in findings:
         if finding.key in _UNREACHABLE:
-            problem = problem or f"no other node reaches it on {named(snapshot, master)}"
+            problem = problem or "no other node reaches it"
         elif finding.key == "manager.failed/node-check":
             problem = problem or "node_check fails"
     if not problem:

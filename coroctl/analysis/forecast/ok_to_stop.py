@@ -171,6 +171,8 @@ def _losses(forecast: Forecast) -> Iterator[Note]:
 
 
 def _unfinished(snapshot: Snapshot, asked: Question) -> Iterator[Note]:
+    if snapshot.mastership is not None and (pause := snapshot.mastership.pause) and snapshot.master in asked.gone:
+        yield Note("master-paused", {"node": snapshot.master, "by": pause.by, "until": pause.until})
     if snapshot.mastership is not None and snapshot.mastership.change:
         yield Note("change-in-progress", {"change": snapshot.mastership.change})
     if snapshot.vm_summary is not None and snapshot.vm_summary.recovery:

@@ -115,6 +115,8 @@ class Procedure:
         if any(map(situation.active_on, forecast.question.stopped)):  # they are moved first
             outcome = Outcome.RECOVERS if forecast.outcome is Outcome.DEGRADED else forecast.outcome
             forecast = forecast._replace(moves=(), outcome=outcome)
+        if snapshot.mastership is not None:  # A pause has a check of its own, which can be forced alone.
+            snapshot = snapshot._replace(mastership=snapshot.mastership._replace(pause=None))
         found = ok_to_stop.answer(snapshot, forecast)
         if found.verdict is ok_to_stop.Verdict.YES:
             return ""

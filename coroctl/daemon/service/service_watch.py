@@ -232,11 +232,16 @@ class ServiceWatch:
         service, config = self._service, self._config
         while config.ports:
             found = await asyncio.to_thread(listeners.outsiders, service.found, config.addresses, config.ports)
+            found = [outsider for outsider in found if outsider.group or await self._is_forwarded(outsider.port)]
             self.unguarded = str(found[0]) if found else ""
             with suppress(ServiceError):  # the next round tries again
                 for unit in await listeners.started_by(service.found, found):
                     service.adopt(unit)
             await asyncio.sleep(LISTENERS_S)
+
+    async def _is_forwarded(self, port: int) -> bool:
+        """Return whether a port without a listener answers. If it does not, the service is merely stopped."""
+        return "" in await asyncio.gather(*(_error_at(address, port) for address in self._config.addresses))
 
     async def _addresses(self) -> None:
         """Look for a virtual IP without a listener. The other nodes may have no route on which to probe it."""
