@@ -285,6 +285,7 @@ def test_on_proxmox_no_alarm_advises_a_change_of_the_file(key):
         "accept-data-loss",
         "vm move",
         "vm adopt",
+        "pause",
     }
 
 

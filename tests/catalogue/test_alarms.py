@@ -24,6 +24,7 @@ EXAMPLES = {
     "verb": ["a"],
     "text": "so",
     "int": 7,
+    "day": 1_800_000_000,
     "node": 2,
     "nodes": [2, 3],
     "sides": [[1], [2, 3]],

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Protocol
 import pytest
 from textual.events import Key
 
-from coroctl.changes import IN_CONSOLE, PROCEDURES, ChangeKind, Check, Effect, Seen, Verdict
+from coroctl.changes import IN_CONSOLE, OF_A_PAUSE, PROCEDURES, ChangeKind, Check, Effect, Seen, Verdict
 from coroctl.control.change import Report, Step
 from coroctl.control.config_progress import NodeReport
 from coroctl.control.operations import OperationRequest
@@ -243,7 +243,24 @@ def test_picture_of_the_end(snap_compare: Compare, stand: Stand, size: tuple[int
 # By keys alone
 
 
-@pytest.mark.parametrize("wanted", [one for one in IN_CONSOLE if one not in PROCEDURES])
+@pytest.mark.parametrize(
+    ("keys", "asked"),
+    [
+        (("H", *"2h new schema", "enter"), (ChangeKind.PAUSE, 7200, "new schema")),
+        (("U",), (ChangeKind.PAUSE_END, 0, "")),
+    ],
+)
+async def test_a_pause_and_its_end_by_their_keys(stand: Stand, keys, asked) -> None:
+    async with stand.console().run_test(size=(80, 24)) as pilot:
+        await stand.show(pilot)
+        await pilot.press(*keys)
+        await ends(pilot, "What will happen")
+        await pilot.press(*"node2", "enter")
+        await ends(pilot, "done after 1.47 s")
+    assert [(request.action, request.seconds, request.reason) for request in stand.operator.asked] == [asked]
+
+
+@pytest.mark.parametrize("wanted", [one for one in IN_CONSOLE if one not in PROCEDURES | OF_A_PAUSE])
 async def test_every_action_by_its_key(stand: Stand, wanted: ChangeKind) -> None:
     async with stand.console().run_test(size=(80, 24)) as pilot:
         await stand.show(pilot)
@@ -535,6 +552,7 @@ async def test_the_menu_offers_what_makes_sense_for_the_node(stand: Stand) -> No
             ChangeKind.ACCEPT_DATA_LOSS,
             ChangeKind.SINGLE_COPY,
             *PROCEDURES,
+            *OF_A_PAUSE,
         }
 
 

@@ -16,13 +16,16 @@ def configure(parser: argparse.ArgumentParser) -> None:
     text = f"how long from now, such as 90s or 2h; default: {pause.DEFAULT_DURATION}"
     parser.add_argument("--for", dest="duration", metavar="TIME", help=text)
     parser.add_argument("--reason", default="", metavar="TEXT", help="why; shown in the warning and the events")
-    parser.add_argument("--end", action="store_true", help=ChangeKind.PAUSE_END.help)
+    parser.add_argument(
+        "--end", dest="asks_for", action="store_const", const=ChangeKind.PAUSE_END, help=ChangeKind.PAUSE_END.help
+    )
     change.configure_options(parser, ChangeKind.PAUSE)
 
 
 def run(args: argparse.Namespace) -> int:
-    if args.end and (args.duration is not None or args.reason):
+    ends = args.asks_for is ChangeKind.PAUSE_END
+    if ends and (args.duration is not None or args.reason):
         raise ActionError("--end takes neither --for nor --reason")
     duration = pause.DEFAULT_DURATION if args.duration is None else args.duration
-    operation = pause.END if args.end else pause.request(duration, args.reason)
+    operation = pause.END if ends else pause.request(duration, args.reason)
     return change.perform(args, lambda _: operation)

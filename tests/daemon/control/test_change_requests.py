@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from coroctl.changes import IN_CONSOLE, PROCEDURES, ChangeKind, Verdict
+from coroctl.changes import IN_CONSOLE, OF_A_PAUSE, PROCEDURES, ChangeKind, Verdict
 from coroctl.cli.change import preflight_lines, report_lines
 from coroctl.control.change import ChangeClient, Step, in_plain_words
 from coroctl.control.operations import ActionError, OperationRequest
@@ -555,7 +555,9 @@ async def test_whatever_is_asked_what_was_foretold_happens(tmp_path: Path, seed:
                 ):
                     await asyncio.sleep(0)
             at, node = random.choice([ONE, TWO, THREE]), random.choice([ONE, TWO, THREE])
-            action = random.choice((*(one for one in IN_CONSOLE if one not in PROCEDURES), ChangeKind.RESTORE))
+            action = random.choice(
+                (*(one for one in IN_CONSOLE if one not in PROCEDURES | OF_A_PAUSE), ChangeKind.RESTORE)
+            )
             prio = random.choice([0, 5, 40, 300]) if action is ChangeKind.PRIORITY else None
             operation = OperationRequest(action, node, prio)
             if action is ChangeKind.RESTORE:
