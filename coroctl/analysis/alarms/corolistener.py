@@ -26,6 +26,8 @@ _FAILED_AS_MASTER = ("corolistener.promotion", "corolistener.service")
 _NO_UPLINK = ("uplink", "ping")
 _HELD = "database.lone-commits"
 _NOT_FOLLOWING = ("failover.replica-not-following", "failover.replica-no-copy", _HELD)
+_GRAVE = (_HELD, "manager.restarting")
+"""Critical rows that travel as warnings, so that their text is the detail."""
 
 
 def presence(snapshot: Snapshot) -> Iterator[Finding]:
@@ -83,7 +85,7 @@ def _reported(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
             key = "corolistener/warning" if trouble in mastership.warnings else "corolistener"
             yield found(key, node, detail=trouble.text, which=which, reported=True)
             continue
-        detail = trouble.about or (trouble.what if row.impact > Impact.CRITICAL or row.key == _HELD else "")
+        detail = trouble.about or (trouble.what if row.impact > Impact.CRITICAL or row.key in _GRAVE else "")
         if row.key in _FAILED_AS_MASTER and _is_past_failure(mastership, node):
             yield found(f"{row.key}/standby", node, detail=detail, reported=True)
         elif row.key != "corolistener.not-staged" or not offline.issuperset(trouble.nodes or (node,)):
