@@ -72,7 +72,7 @@ ROWS = (
         explains="failover.node-check"),
     Row("manager.paused/down", IMPAIRED,
         "the service is down on {node:node} during a pause until {until:day} by {by}[ ({purpose})]: {detail}",
-        "start or repair it, then: coroctl pause --end", action="pause --end"),
+        "start or repair it on {node:node}, then: coroctl pause --end", action="pause --end", on=ANY_NODE),
     Row("manager.paused", LAST_SPARE, "monitoring is paused until {until:day} by {by}[ ({purpose})]",
         "when the work is done: coroctl pause --end", action="pause --end", on=ANY_NODE),
     Row("manager.unreachable", OUTAGE, _UNREACHABLE, UNREACHABLE,
