@@ -139,7 +139,8 @@ def test_after_the_last_node_was_suspended_no_report_says_that_it_serves() -> No
         ask = OperationRequest(ChangeKind.SUSPEND, NodeId(number))
         told.append(feed.carry_out(ask, feed.preflight(ask), lambda _: None).sentence.partition(". ")[2])
     feed.stop()
-    assert told == ["", "Now node2 serves", "Now no reachable node is master"]
+    way_back = "node2 stays suspended; to let it serve again: coroctl resume node2"
+    assert told == ["", "Now node2 serves", f"Now no reachable node is master. {way_back}"]
 
 
 def test_a_report_has_the_steps_of_its_own_action_and_what_every_node_has_loaded_then() -> None:

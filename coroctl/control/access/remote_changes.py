@@ -136,7 +136,8 @@ def words(operation: OperationRequest, *options: str) -> list[str]:
 def _preflight(host: Host, operation: OperationRequest) -> PreflightResult:
     with NodeCommand(host, words(operation, "--dry-run"), change=True) as command:
         told = as_object(b"".join(command.output()))
-    if told is None and operation.reason and "unrecognized arguments: --reason" in command.reason:
+    # An earlier release takes an unknown option with a blank for the node, so its error may name either.
+    if told is None and operation.reason and "unrecognized arguments" in command.reason:
         return with_warning(_preflight(host, operation._replace(reason="")), operation)
     if told is None and "invalid choice" in command.reason:
         raise CoroctlError(f"coroctl on {host.answer.host} {TOO_OLD}")
