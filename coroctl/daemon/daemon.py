@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
 import secrets
 import signal
 import threading
@@ -38,7 +37,7 @@ from coroctl.daemon.node_config import master_config_in
 from coroctl.daemon.node_info.drills import Drills
 from coroctl.daemon.node_info.node_info import NodeInfo
 from coroctl.daemon.node_info.setting_trials import SettingTrials
-from coroctl.daemon.pause import health
+from coroctl.daemon.pause import daemon_restart, health
 from coroctl.daemon.pause import requests as pause_requests
 from coroctl.daemon.pause.keeper import PauseKeeper
 from coroctl.daemon.peers.peer_network import PeerNetwork
@@ -550,9 +549,7 @@ class Daemon:
 
     async def _leave(self) -> None:
         if self.pause.is_active and await systemctl.is_being_restarted(guard.DAEMON):
-            # A clean stop would hand over, and closing the parts would use up the lease that the next run needs (L15).
-            await self._event_log.close()
-            os._exit(0)
+            await daemon_restart.exit_with_lease(self.core_loop, self._event_log)  # A clean stop would hand over.
         await self.vm_service.leave()
         self.core_loop.post_event(events.Stop())
 
