@@ -46,4 +46,5 @@ def _problem(name: str, value: object) -> str:
             except ArgumentTypeError as error:
                 return f"webhook: {error}"
             return ""
-    return f"unknown option {quoted(name)}; the options are exec, webhook and verdict"
+        case _:
+            return f"unknown option {quoted(name)}; the options are exec, webhook and verdict"
