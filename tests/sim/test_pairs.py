@@ -8,13 +8,13 @@ import pytest
 
 from tests.schedules.pairs import BETTER, MASTER, NOBODY, SETUPS, WRONG, Failure, Outcome, Run, first_failures, outcomes
 
-COMMON = ("power", "service", "suspended", "node-check")
+COMMON = ("power@master", "service@master", "service@better", "suspended@better", "node-check@worse")
 
 
 def rows():
     for setup, failback in product(SETUPS, (False, True)):
         for first in first_failures(setup):
-            tier = pytest.mark.slow if first.fault in COMMON else pytest.mark.long(piece="searches")
+            tier = pytest.mark.slow if str(first) in COMMON else pytest.mark.long(piece="searches")
             name = f"{setup}-{'failback' if failback else 'stay'}-{first}"
             yield pytest.param(setup, failback, first, marks=tier, id=name)
 
