@@ -16,7 +16,7 @@ from coroctl.daemon.service.standby import Standby
 from coroctl.daemon.service.systemctl import ANSWER_S, ServiceError
 from coroctl.daemon.service.unit_keeper import UnitKeeper
 from coroctl.daemon.state.run_record import RunRecord
-from coroctl.daemon.state.runtime_file import NO_FACTS, GuardFacts, RunFileError, read_facts
+from coroctl.daemon.state.runtime_file import NO_FACTS, GuardFacts, RunFile, RunFileError, read_facts
 from coroctl.daemon.vip.group import AddressGroup
 from coroctl.daemon.vip.live_change import LiveChange
 from coroctl.decision.events import MountBusy, SharedDisk
@@ -54,6 +54,7 @@ class Master:
     ) -> None:
         self._make = partial(master_resources.make, post_event=post_event, note=note, closures=self._closures)
         self._post_event = post_event
+        self._run_file = RunFile(run_file)
         self._former = read_facts(run_file)
         """What the daemon's previous run has left."""
         master_resources.clear_former(self._former, config)
@@ -93,12 +94,13 @@ class Master:
             await self._kill_former()
         if vip is not None and not await vip.present():
             return False
-        # Without `may_start`, that run had begun to end the service, and only a promotion may permit a start again.
-        if service is not None and is_paused and former.may_start and former.service == config.service:
+        # Once that run or the guard has begun to end the service, only a promotion may permit a start or a mount again.
+        may_start = former.may_start and self._run_file.has_permit
+        if service is not None and is_paused and may_start and former.service == config.service:
             service.resume_paused()
             return True
         if service is not None:
-            return former.service == config.service and await service.resume(may_restart=former.may_start)
+            return former.service == config.service and await service.resume(may_restart=may_start)
         return vip is not None
 
     async def _kill_former(self) -> None:

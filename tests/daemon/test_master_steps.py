@@ -6,6 +6,7 @@ import asyncio
 import shutil
 import tempfile
 import threading
+from contextlib import closing
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -15,6 +16,7 @@ from coroctl.conf.schema import Applies, keys_that
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.master import Master
 from coroctl.daemon.service import drop_ins, systemctl
+from coroctl.daemon.service.guard import PERMIT
 from coroctl.daemon.service.lock_files import SERVICE_LOCK
 from coroctl.daemon.service.supervisors import GuardLink
 from coroctl.daemon.service.systemctl import ServiceError
@@ -175,6 +177,24 @@ async def test_a_restarted_daemon_knows_the_disk_and_the_units_of_its_previous_r
     master.write_run(run)
     assert read_facts(tmp_path / "run.json").units == units
     guard.close()
+
+
+@pytest.mark.parametrize("is_killed", [False, True])
+async def test_a_paused_service_is_taken_over_unless_the_guard_has_killed_it(tmp_path, monkeypatch, is_killed):
+    async def show(names):
+        return [systemctl.Unit(Id=name, ActiveState="inactive") for name in names]
+
+    monkeypatch.setattr(systemctl, "show", show)
+    run_file = RunFile(tmp_path / "run.json")
+    run_file.write(RuntimeState(1, 1, None, 0, 0, 0), GuardFacts("db.service", (), "", True, ("db.service",)))
+    run_file.permit(may_start=True)
+    if is_killed:
+        (tmp_path / PERMIT).unlink()
+    config = master_config((), "db.service", lock_dir=str(tmp_path))
+    with closing(GuardLink(tmp_path / "guard")) as guard:
+        master = Master(config, unposted, tmp_path / "run.json", guard, unheard, unasked, Tasks())
+        assert await master.serving(is_paused=True) is not is_killed
+    assert (tmp_path / PERMIT).exists() is not is_killed
 
 
 async def test_former_units_are_freed_when_the_role_has_moved_although_the_first_reload_fails(tmp_path, monkeypatch):

@@ -69,6 +69,11 @@ class RunFile:
         except OSError as error:
             raise RunFileError(f"{self._path}: {error.strerror}") from error
 
+    @property
+    def has_permit(self) -> bool:
+        """Whether the file of `permit` is there. The guard removes it at a kill, but never writes the run file."""
+        return self._path.with_name(PERMIT).exists()
+
     def permit(self, *, may_start: bool) -> None:
         """Create or remove the file that members other than services need for their start. Raises RunFileError.
 
