@@ -271,7 +271,7 @@ class ServiceWatch:
         passed_at = self.failing_since or now_us()
         while members.restarts.awaited is not None:
             asked_at = time.monotonic()
-            why = await self._own_failure(ATTEMPT_S)
+            why = await self._own_failure(ATTEMPT_S) or self._unchecked_absence()
             self.failing_since = passed_at if why else 0
             if not why:
                 passed_at = now_us()
@@ -284,6 +284,14 @@ class ServiceWatch:
                 if awaited.name not in members.missing and await self._is_still_overdue():
                     await self._report(f"{self._overdue()}: {why}", hung=bool(self._config.listener.service_check_fall))
             await asyncio.sleep(AGAIN_S)
+
+    def _unchecked_absence(self) -> str:
+        """Without a port or a check, as with a UDP server, only its units show whether the service works."""
+        awaited = self._members.restarts.awaited
+        has_check = self._config.ports or self._config.listener.service_check
+        if has_check or awaited is None or awaited.name not in self._members.missing:
+            return ""
+        return f"{awaited.name} does not run"
 
     async def _is_still_overdue(self) -> bool:
         if self._overdue():

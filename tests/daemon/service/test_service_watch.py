@@ -15,9 +15,11 @@ import pytest
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.programs import outside_program
 from coroctl.daemon.service import service_watch
+from coroctl.daemon.service.members import Member
 from coroctl.daemon.service.service_watch import CheckUnusableError, check_failure, lasting_failure
+from coroctl.daemon.service.systemctl import Unit
 from coroctl.daemon.vip.closures import Closures
-from coroctl.decision.events import ServiceLost
+from coroctl.decision.events import ServiceLost, ServiceRestarted
 from tests.daemon.master_configs import changed, master_config
 from tests.daemon.test_hooks import put
 from tests.daemon.vip.namespaces import in_namespace
@@ -131,6 +133,27 @@ async def test_a_failure_behind_a_closed_switch_counts_only_if_it_repeats() -> N
         watch = service_watch.ServiceWatch(service, config, lost, lambda: Closures(past=tuple(past)))
         watch.watch(on=True)
         assert await events.get() == ServiceLost(f"{url}: HTTP Error 503: Status", hung=True)
+
+
+async def test_without_a_port_or_a_check_a_unit_that_does_not_run_is_an_interruption(monkeypatch) -> None:
+    monkeypatch.setattr(service_watch, "BRIEF_S", 0)
+    events = asyncio.Queue()
+    shown = set()
+
+    async def states() -> list[Member]:
+        """The unit starts until that has been reported."""
+        shown.add(watch.interruption)
+        return [Member(Unit(Id="dns.service", ActiveState="active" if any(shown) else "activating"))]
+
+    config = master_config((), "dns.service")
+    watch = service_watch.ServiceWatch(SimpleNamespace(states=states), config, events.put_nowait, Closures)
+    watch.watch(on=True)
+    try:
+        assert await asyncio.wait_for(events.get(), 60) == ServiceRestarted("dns.service")
+        assert "dns.service is starting" in shown
+        assert not watch.interruption
+    finally:
+        watch.watch(on=False)
 
 
 async def test_a_page_of_nobody(address: str) -> None:
