@@ -18,6 +18,7 @@ from coroctl.demo import simulated
 from coroctl.demo.records import RecordingCluster
 from coroctl.model import ReplicaHealth, Trouble
 from coroctl.sim.clock import SECOND
+from tests.alarms.build import changed
 from tests.maintenance.test_drill import Drilled
 from tests.maintenance.test_procedure import BEGIN, END, interrupt_at, ran, rolling
 from tests.safety import must_hold
@@ -41,6 +42,7 @@ every_fault = pytest.mark.parametrize(
 class Breakable(Drilled):
     def __init__(self):
         self.unready = set()
+        self.warning = Trouble("no program", code="NOT_READY")
         super().__init__()
         self.home = self.master()
         self.standbys = [node for node in self.world.sim_nodes if node != self.home and not self.node(node).witness]
@@ -48,9 +50,8 @@ class Breakable(Drilled):
     def latest(self):
         """Like a real node, a suspended one reports nothing about its readiness."""
         update = super().latest()
-        warning = Trouble("no program", code="NOT_READY")
         nodes = tuple(
-            node._replace(alarms=(warning,)) if node.nodeid in self.unready and not node.suspended else node
+            node._replace(alarms=(self.warning,)) if node.nodeid in self.unready and not node.suspended else node
             for node in update.snapshot.nodes
         )
         return update._replace(snapshot=update.snapshot._replace(nodes=nodes))
@@ -203,6 +204,25 @@ def test_a_successor_that_crashes_right_after_its_start_does_not_count(make):
     cluster = make(witness=True)
     assert cluster.do(BEGIN, 2, on_step=crash).verdict == "failed"
     assert cluster.master() == 2
+
+
+def test_a_successor_counts_although_its_service_check_cannot_be_run(make):
+    cluster = make()
+    cluster.warning = Trouble("/etc/check is writable by its group", code="SERVICE_CHECK")
+    cluster.unready.update(cluster.standbys)
+    report = cluster.do(BEGIN, 1)
+    assert report.done, report.why
+
+
+def test_a_run_is_refused_while_a_storage_port_may_be_closed(make, tmp_path):
+    cluster = make()
+    run = rolling(cluster, tmp_path)
+    situation = run.look()
+    fenced = changed(3, situation.snapshot, storage_fenced=True, eligible=False, barred="suspended")
+    found = run.planned(situation._replace(snapshot=fenced), OperationRequest(BEGIN, 0))
+    assert "node3 is fenced from its storage: all nodes must be in service" in [
+        check.reason for check in found.failing(())
+    ]
 
 
 def test_an_explicit_suspension_stays_and_says_how_to_undo_it(make):

@@ -156,6 +156,8 @@ class Rolling(Procedure):
                 continue
             if _has_begun(node) or node.suspended:
                 why = f"{label(node)} is {'in maintenance' if _has_begun(node) else 'suspended'}"
+            elif node.storage_fenced:
+                why = f"{label(node)} is fenced from its storage"
             else:
                 why = steps.why_not_back(situation, node)
             if why:

@@ -52,7 +52,7 @@ def _doubt(snapshot: Snapshot) -> str:
         return "no node is master"
     if master.suspended:
         return f"{label(master)} has not stepped down"
-    if not alarms_of(snapshot, master).keys().isdisjoint({"SERVICE", "SERVICE_CHECK"}):
+    if "SERVICE" in alarms_of(snapshot, master):
         return f"the service is failing on {label(master)}"
     reports_answers = master.has_served is not None  # An earlier release does not.
     if reports_answers and evidence.downtime(snapshot) is None:
