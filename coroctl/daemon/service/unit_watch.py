@@ -109,7 +109,9 @@ class UnitWatch:
         is_new_run = unit.InvocationID not in ("", before.InvocationID)
         # With a short RestartSec=, the next run has begun before any look can see the crash.
         is_automatic = unit.automatic_restarts > before.automatic_restarts
-        if is_automatic and await ending_of(before.InvocationID) is Ending.CRASHED:
+        # A socket or Upholds= starts a crashed unit at once, too, but NRestarts does not count that.
+        may_be_triggered = is_new_run and bool(unit.TriggeredBy or unit.UpheldBy) and name not in self._endings
+        if (is_automatic or may_be_triggered) and await ending_of(before.InvocationID) is Ending.CRASHED:
             self._crash = f"{name} has ended (it failed, and systemd restarted it)"
         if is_new_run:
             self._endings.pop(name, None)

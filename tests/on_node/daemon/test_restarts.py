@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import socket
 import sys
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -156,6 +157,28 @@ async def test_an_end_that_nobody_asked_systemd_for_gets_no_time(units, signal, 
         systemctl("kill", f"--signal={signal}", UNIT)
         await until(lambda: lost)
         assert lost[0].why.startswith(f"{UNIT} has ended")
+
+
+@pytest.mark.parametrize("starter", ["t-a.socket", "t-app.target"])
+async def test_a_crash_counts_although_another_unit_starts_the_member_again(units, starter):
+    files = server(exit_code=143)
+    has_socket = starter.endswith(".socket")
+    files[starter] = "[Socket]\nListenStream=@t-a\n" if has_socket else f"[Unit]\nUpholds={UNIT}\n"
+    async with watched(units, files, f"{starter} {UNIT}") as (watch, lost):
+        systemctl("restart", UNIT)
+        await watch._members.refresh()
+        await until(lambda: not watch.is_restarting)
+        assert not lost
+
+        if has_socket:
+            with socket.socket(socket.AF_UNIX) as client:
+                client.connect("\0t-a")  # stays in the queue, since the server never accepts it
+        crashed = systemctl("show", "--property=InvocationID", UNIT)
+        systemctl("kill", "--signal=KILL", UNIT)
+        while systemctl("show", "--property=InvocationID", UNIT) == crashed:  # The watch must not look meanwhile.
+            continue
+        await until(lambda: lost)
+        assert lost[0].why == f"{UNIT} has ended (it failed, and systemd restarted it)"
 
 
 async def test_a_restart_excuses_no_crash_of_another_member(units):
