@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 
+from coroctl.daemon.state.runtime_file import RUN_FILE
 from tests.lab.readiness.faults import Fault, Outcome
 from tests.lab.readiness.pair import MASTER, STANDBY, Pair, within
 
@@ -18,8 +19,9 @@ def try_fault(pair: Pair, fault: Fault) -> None:
     outcome, text = _warning(pair) or _drill(pair) or _power_cut(pair)
     print(f"\nquiet fault {fault.name}: {outcome} after {time.monotonic() - made:.0f} s: {' '.join(text.split())}")
     if outcome is not Outcome.WARNED:
-        # This releases what the undo changes, and ends the standby's wait after a failed start.
+        # This releases what the undo changes, and makes the standby forget a failed start, as a reboot would.
         pair.lab.run(STANDBY, "systemctl", "stop", "corolistener", timeout_s=90)
+        pair.lab.run(STANDBY, "rm", "-f", RUN_FILE)
         pair.lab.run(STANDBY, "sh", "-ec", fault.undo)
         pair.lab.make_whole("corolistener")
         assert within(SERVED_S, lambda: not pair.lab.ask(STANDBY, "coroctl", "node", "drilled", STANDBY).returncode)

@@ -141,13 +141,15 @@ def test_clients_behind_dnat_count_as_served(cluster, master):
 def test_a_slow_restart_by_an_operator_moves_nothing(cluster, master):
     leases, folder = cluster.leases(), "/run/systemd/system/vmmgr.service.d"
     lab, marks = cluster.lab, cluster.marks()
-    lab.run(master, "coroctl", "conf", "set", "service_check_fall", "100", "--yes")
+    lab.run(master, "coroctl", "conf", "set", "service_start_s", "90", "--yes")
     slow = "[Service]\\nExecStartPre=/bin/sleep 45\\nTimeoutStartSec=90\\n"
     cluster.shell(master, f"mkdir -p {folder}; printf '{slow}' > {folder}/slow.conf; systemctl daemon-reload")
     rules(cluster, master, "iifname eth0 tcp dport 1500 drop")  # Timeouts are repeated sooner than refusals.
-    lab.run(master, "systemctl", "restart", "vmmgr", timeout_s=90)
+    lab.run(master, "systemctl", "--no-block", "restart", "vmmgr")
+    cluster.wait_output(cluster.best(without=master), "does not answer during a restart", "coroctl", "check")
+    cluster.wait_line(master, "service-restarted", since=marks, timeout_s=90)
     rules(cluster, master)
     cluster.shell(master, f"rm {folder}/slow.conf; systemctl daemon-reload")
     cluster.wait_output(master, "OK", "coroctl", "check")
-    assert cluster.lines(cluster.best(without=master), "unreachable", since=marks)
+    assert not cluster.lines(master, "alarm", "what=service", since=marks)
     assert cluster.leases() == leases
