@@ -27,6 +27,8 @@ TYPED = {
     "coroctl conf lint": "0 errors",
     "coroctl explain CODE": "margin",
     "coroctl ok-to-stop NODE": "may be stopped",
+    "coroctl pause": "done",
+    "coroctl pause --end": "done",
     "coroctl drill NODE": "(back)  passed",
     "coroctl promote NODE": "is master",
     "coroctl maintenance NODE": "is in maintenance, and may be switched off",
@@ -77,7 +79,7 @@ def test_the_common_commands_work_on_a_node_and_check_from_outside(make_lab, tmp
     node = next(name for name in ("node2", "node1") if lab.roles("node3")[lab.plan.node(name).nodeid] != "M")
     for command, printed in TYPED.items():
         words = shlex.split(command.replace("NODE", node).replace("CODE", "margin"))
-        words += ["--yes"] * (words[1] in ("drill", "promote", "maintenance", "suspend", "resume"))
+        words += ["--yes"] * (words[1] in ("pause", "drill", "promote", "maintenance", "suspend", "resume"))
         words += ["--ignore", "starved"] * (words[1] == "check")
         answer = lab.ask("node3", "env", "-C", "/root", *words, timeout_s=120)
         assert (answer.returncode, printed in answer.stdout) == (0, True), answer
