@@ -16,6 +16,7 @@ from tests.alarms.build import NOW, SERVED, TWO, WELL, changed
 TEMPLATE = (Path(__file__).parents[2] / "packaging/watch.toml").read_text()
 GONE = changed(TWO, status=NodeStatus.LEFT, links=())
 WORSE = GONE._replace(mastership=SERVED._replace(alarms=(Trouble("", code="STATE_LOST"),)))
+MINOR = WELL._replace(mastership=SERVED._replace(warnings=(Trouble("", code="EDIT_OVERWRITTEN"),)))
 CALM = [WELL] * STEADY_LOOKS
 
 
@@ -25,6 +26,8 @@ CALM = [WELL] * STEADY_LOOKS
         pytest.param([GONE] * 40, ["AT RISK"], id="broken at startup"),
         pytest.param([GONE] * 20 + [WORSE] * 20, ["AT RISK"] * 2, id="it becomes critical"),
         pytest.param([WORSE] * 20 + [GONE] * 20, ["AT RISK"], id="it is no longer critical"),
+        pytest.param([MINOR] * 20 + CALM, ["SERVING"] * 2, id="a reported warning is over"),
+        pytest.param(CALM + [MINOR] * 20 + CALM, ["SERVING"], id="an unreported warning is over"),
         pytest.param([*CALM, GONE] * 20, ["SERVING"], id="single looks"),
         pytest.param(CALM + [GONE, WELL] * RESTLESS_LOOKS + CALM, ["SERVING", "AT RISK", "SERVING"], id="flapping"),
     ],

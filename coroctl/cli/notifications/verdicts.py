@@ -23,6 +23,8 @@ class _Situation(NamedTuple):
     master: NodeId | None
     is_critical: bool
     """A standing warning must not hide a critical alarm, although both can be AT RISK."""
+    is_all_clear: bool
+    """The last message must not be one about work or a warning that is long over."""
 
 
 class Verdicts:
@@ -37,13 +39,14 @@ class Verdicts:
     def take(self, snapshot: Snapshot, alarms: Sequence[Alarm]) -> ClusterVerdict | None:
         """Return the verdict if a message about it is due. Each call is one look."""
         verdict = judge(snapshot, folded(alarms))
-        situation = _Situation(verdict.word, snapshot.master, code_of(alarms) == CRITICAL)
+        is_all_clear = verdict.work is None and not alarms
+        situation = _Situation(verdict.word, snapshot.master, code_of(alarms) == CRITICAL, is_all_clear)
         self._steady_looks = self._steady_looks + 1 if situation == self._last else 1
         self._last = situation
         is_steady = self._steady_looks >= STEADY_LOOKS
         if is_steady and situation._replace(is_critical=True) == self._reported:
             self._reported = situation  # No news: a lost node is critical only until corosync has noticed it.
-        if situation == self._reported:
+        if self._reported in (situation, situation._replace(is_all_clear=True)):
             if is_steady:
                 self._differing_looks = 0
             return None
