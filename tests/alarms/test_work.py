@@ -134,6 +134,12 @@ def test_a_drill_and_a_maintenance_give_their_word():
     assert (band.word, band.since, band.next, codes(out)) == ("MAINTENANCE", "asked by ann", "", ["node.suspended"])
 
 
+def test_a_maintenance_with_a_reason_is_named_once():
+    out = changed(TWO, maintenance=Maintenance(Stage.OUT), suspended=True, suspended_reason="new kernel")
+    said = str(view_of(during(out, Work("maintenance", TWO, "ann"))).verdict)
+    assert said.count("in maintenance") == said.count("new kernel") == 1
+
+
 def test_the_advice_for_an_election_waits_until_it_persists():
     young = GAP._replace(mastership=GAP.mastership._replace(since=NOW - 2))
     assert headline(view_of(during(young, SWITCHOVER._replace(age_s=10)))).next

@@ -146,10 +146,12 @@ def _worded(work: Work, snapshot: Snapshot) -> Progress:
     if work.kind == "switchover" or work.command == "promote":
         return Progress("SWITCHING", f"switchover to {name}", work.node, work.by, switches=True)
     if work.kind == "maintenance" or work.command == "node mark":
-        is_out = any(one.suspended for one in snapshot.nodes if one.nodeid == work.node)
-        return Progress(
-            "MAINTENANCE", f"{name} is {'in' if is_out else 'entering or leaving'} maintenance", work.node, work.by
-        )
+        node = snapshot.node(work.node)
+        text = f"{name} is entering or leaving maintenance"
+        if node is not None and node.suspended:
+            reason = f" ({node.suspended_reason})" if node.suspended_reason else ""
+            text = f"{name} is in maintenance{reason}"
+        return Progress("MAINTENANCE", text, work.node, work.by)
     if work.kind == "join":
         return Progress("JOINING", f"{name} is joining", work.node, work.by)
     if work.kind == "drill":
