@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.analysis.alarms.sides import current
 from coroctl.analysis.margin import can_lose
+from coroctl.catalogue.reasons import with_reason
 from coroctl.model import ON_TIME_S, PASSING_REASONS, Node, NodeId, NodeStatus, Snapshot, Work, named
 
 if TYPE_CHECKING:
@@ -149,8 +150,7 @@ def _worded(work: Work, snapshot: Snapshot) -> Progress:
         node = snapshot.node(work.node)
         text = f"{name} is entering or leaving maintenance"
         if node is not None and node.suspended:
-            reason = f" ({node.suspended_reason})" if node.suspended_reason else ""
-            text = f"{name} is in maintenance{reason}"
+            text = with_reason(f"{name} is in maintenance", node)
         return Progress("MAINTENANCE", text, work.node, work.by)
     if work.kind == "join":
         return Progress("JOINING", f"{name} is joining", work.node, work.by)
