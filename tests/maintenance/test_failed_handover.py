@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from coroctl.changes import ChangeKind
@@ -286,3 +288,63 @@ def test_a_node_that_was_not_ready_goes_first_and_does_not_stop_the_run(make, tm
     cluster.unready.add(3)
     assert cluster.roll(tmp_path, cluster.repair).done
     assert ran(tmp_path) == ["node3", "node2", "node1"]
+
+
+@pytest.mark.parametrize("kind", ["three-hosts", "failback", "database"])
+def test_a_run_that_cures_failed_standbys_stops_at_once_and_its_advice_works(make, tmp_path, kind):
+    cluster = make(**KINDS[kind])
+    why = cluster.roll(tmp_path, cluster.break_start).why
+    assert "node1: still in service, but marked for maintenance" in why
+    assert "run coroctl drill node" in why
+    assert cluster.do(END, 0, EndOfAll(cluster)).done
+    plan = rolling(cluster, tmp_path, reboots=False).preflight(OperationRequest(BEGIN, 0))
+    checks = "\n".join(check.reason for check in plan.checks)
+    assert "the run will stop before node1; then run coroctl drill" in checks, checks
+    why = cluster.roll(tmp_path, cluster.repair).why
+    assert "gave up" not in why
+    [advised] = re.findall(r"run coroctl drill node(\d), and then the same command again", why)
+    assert cluster.run(int(advised))[0] == "ok"
+    assert cluster.roll(tmp_path, cluster.repair).done
+    assert ran(tmp_path) == ["node2", "node3", "node2", "node3", "node1"]
+
+
+@pytest.fixture
+def displaced(make):
+    """Failback is on, and node3 is master, because the two nodes that outrank it have failed."""
+    cluster = make(failback=True, failback_delay_us=10 * SECOND)
+    cluster.break_start(1, 2)
+    cluster.world.sim_nodes[1].deliver(ServiceLost("crashed"))
+    cluster.pass_time(30)
+    assert cluster.master() == 3
+    return cluster
+
+
+@pytest.mark.parametrize(
+    ("node", "repaired", "rows", "last"),
+    [
+        (1, (1,), "1 passed", 1),
+        (2, (2,), "2 passed", 2),
+        (0, (1, 2), "2 passed, 1 passed", 1),
+        (0, (2,), "2 passed, 1 failed, 2 passed", 2),
+        (1, (), "1 failed, 3 passed", 3),
+    ],
+)
+def test_a_drill_ends_on_the_node_that_failback_would_choose(displaced, node, repaired, rows, last):
+    for number in repaired:
+        displaced.repair(number)
+    assert displaced.run(node) == ("failed" if "failed" in rows else "ok", rows)
+    plan = str(displaced.found.effects)
+    assert f"to node{node or 1}, and stays there, because failback prefers it" in plan
+    assert f"is interrupted {'once' if node else '2 times'}" in plan
+    assert displaced.report.why.endswith(f"Now node{last} is master")
+    displaced.pass_time(40)
+    assert displaced.state() == (last, displaced.before[1])
+
+
+def test_failback_does_not_get_a_node_whose_failure_only_the_drill_has_seen(displaced):
+    displaced.repair(1)
+    displaced.probes_say(lambda master, _node: master != 1)
+    assert displaced.run(1) == ("failed", "1 failed, 3 passed")
+    assert "the role to node1. To restore the priorities later: coroctl priority node3" in displaced.report.why
+    displaced.pass_time(40)
+    assert displaced.master() == 3

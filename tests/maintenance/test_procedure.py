@@ -82,7 +82,7 @@ def test_the_master_is_emptied_switched_off_and_filled_again(cluster):
 def test_an_interrupted_run_keeps_the_node_closed_and_continues_after_a_failover(cluster):
     report = perform(cluster, BEGIN, 2, on_step=interrupt_at("moving wiki"))
     assert report.verdict == "unknown"
-    assert "node2: in maintenance, not suspended yet, 1 VM still there, 2 VMs to return" in report.why
+    assert "node2: still in service, but marked for maintenance, 1 VM still there, 2 VMs to return" in report.why
     assert "in maintenance" in move(cluster, "web3", 2).why
     assert "machines" in {one.name for one in cluster.preflight(OperationRequest(ChangeKind.SUSPEND, 2)).failing(())}
 

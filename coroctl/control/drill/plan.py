@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.analysis.takeover import MAY_NOT_SERVE, obstacles
+from coroctl.analysis.takeover import MAY_NOT_SERVE, alarms_of, obstacles
 from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.reasons import sentence
 from coroctl.changes import Check, Effect, Verdict
@@ -17,7 +17,7 @@ from coroctl.model import PASSING_REASONS, NodeStatus, label, named, rank
 from coroctl.words import listed, plural
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
 
     from coroctl.control.drill.values import Probe
     from coroctl.control.preflight import PreflightResult
@@ -33,9 +33,9 @@ class Plan(NamedTuple):
     snapshot: Snapshot
     """The cluster before the drill."""
     home: NodeId
-    """The node that was master before the drill, and to which the service returns."""
+    """The node that was master before the drill."""
     standbys: tuple[NodeId, ...]
-    """In the order in which a failover would choose them."""
+    """In the order in which a failover would choose them, except that one that is to stay master comes last."""
     left_out: tuple[Trial, ...]
     probes: tuple[Probe, ...]
     """What the nodes say of that master."""
@@ -43,6 +43,19 @@ class Plan(NamedTuple):
 
     def name(self, nodeid: NodeId) -> str:
         return named(self.snapshot, nodeid)
+
+    def last_master(self, served: Iterable[NodeId]) -> NodeId:
+        """Return where the drill ends if these standbys have served. Failback would undo any other choice."""
+        proven = [node for node in served if self.has_test or not evidence.owes_test(self.snapshot, node)]
+        return self.preferred([self.home, *proven])
+
+    def preferred(self, nodes: Sequence[NodeId]) -> NodeId:
+        """Return which of the nodes has the role in the end, if the first has it when the priorities are restored."""
+        settings = self.snapshot.mastership.settings if self.snapshot.mastership else None
+        if settings is None or not settings.failback:
+            return nodes[0]
+        before = priorities(self.snapshot)
+        return max(nodes, key=lambda node: rank(before[node], node))
 
     def trusted(self, probes: Sequence[Probe]) -> list[Probe]:
         """Leave out the nodes that did not reach the first master either: the fault is their own.
@@ -60,7 +73,9 @@ def plan_of(snapshot: Snapshot, home: NodeId, only: NodeId, probes: tuple[Probe,
     nodes.sort(key=lambda node: rank(node.prio, node.nodeid), reverse=True)
     excuses = {node.nodeid: excuse(snapshot, node) for node in nodes}
     standbys = tuple(nodeid for nodeid, found in excuses.items() if found is None)
-    return Plan(snapshot, home, standbys, tuple(filter(None, excuses.values())), probes, has_test)
+    plan = Plan(snapshot, home, standbys, tuple(filter(None, excuses.values())), probes, has_test)
+    last = plan.last_master(standbys)
+    return plan._replace(standbys=tuple(sorted(standbys, key=lambda node: node == last)))
 
 
 def excuse(snapshot: Snapshot, node: Node) -> Trial | None:
@@ -83,14 +98,30 @@ def priorities(snapshot: Snapshot) -> dict[NodeId, int]:
     return {node.nodeid: 1 if node.prio is None else node.prio for node in snapshot.nodes if not node.witness}
 
 
-def to_restore(plan: Plan, now: Snapshot) -> list[tuple[NodeId, int]]:
-    """Return the priorities to set, in an order in which the first master keeps its lead.
+def unproven_heir(plan: Plan, now: Snapshot, last: NodeId, tried: Iterable[NodeId]) -> NodeId | None:
+    """Return the node that has not passed, but would take the role from `last` by failback.
+
+    A promotion ends a node's time as the last resort, and the daemons do not count a failure that only the drill sees.
+    """
+    nodes = filter(None, map(now.node, tried))
+    heir = plan.preferred([last, *(node.nodeid for node in nodes if _is_candidate(now, node))])
+    return None if heir == last else heir
+
+
+def _is_candidate(snapshot: Snapshot, node: Node) -> bool:
+    if alarms_of(snapshot, node).keys() & {"HAS_FAILED", "WAS_UNREACHABLE"}:  # A passing reason may hide these.
+        return False
+    return node.eligible is not None and node.barred in (None, *PASSING_REASONS)
+
+
+def to_restore(plan: Plan, now: Snapshot, last: NodeId) -> list[tuple[NodeId, int]]:
+    """Return the priorities to set, in an order in which the master `last` keeps its lead.
 
     A promotion beyond the largest priority lowers all of them. Only an operator sets one to 0, and that stays.
     """
     before, present = priorities(plan.snapshot), priorities(now)
     changed = [(node, prio) for node, prio in before.items() if prio and present.get(node) not in (prio, 0, None)]
-    return sorted(changed, key=lambda one: 0 if one[0] != plan.home else present[plan.home] - one[1])
+    return sorted(changed, key=lambda one: 0 if one[0] != last else present[last] - one[1])
 
 
 def as_preflight(plan: Plan, only: NodeId, promotion: PreflightResult, claim: Check) -> PreflightResult:
@@ -151,8 +182,15 @@ def _effects(plan: Plan) -> Iterator[Effect]:
         yield Effect("role", f"stays on {plan.name(plan.home)}")
         return
     route = ", then to ".join(map(plan.name, plan.standbys))
-    yield Effect("role", f"moves to {route}, and back to {plan.name(plan.home)}; after a failure, back at once")
-    yield Effect("manager", f"is interrupted {len(plan.standbys) + 1} times, and clients lose their connections")
+    switchovers = len(plan.standbys)
+    if plan.last_master(plan.standbys) == plan.home:
+        switchovers += 1
+        end = f"back to {plan.name(plan.home)}"
+    else:
+        end = "stays there, because failback prefers it"
+    yield Effect("role", f"moves to {route}, and {end}; after a failure, back at once")
+    times = "once" if switchovers == 1 else f"{switchovers} times"
+    yield Effect("manager", f"is interrupted {times}, and clients lose their connections")
     yield from (Effect("role", f"{one.name} is skipped: {one.why}") for one in plan.left_out)
     tested = {Aspect.SWITCHOVER, *(Aspect.PROBES for one in plan.probes if one.served)}
     if plan.has_test:

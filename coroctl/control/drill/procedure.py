@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.changes import ChangeKind
 from coroctl.control.change import Report, Step
 from coroctl.control.drill.evidence import owes_test
-from coroctl.control.drill.plan import Plan, as_preflight, excuse, plan_of, priorities, to_restore
+from coroctl.control.drill.plan import Plan, as_preflight, excuse, plan_of, priorities, to_restore, unproven_heir
 from coroctl.control.drill.switchovers import Ended, Switchovers, probes_of
 from coroctl.control.drill.values import FAILURE_CHARS, NO_PORT, TEST_FAILED, Aspect, ClientResult, Result, Trial
 from coroctl.control.handover import who_serves
@@ -110,9 +110,13 @@ class Drill:
             return Report("refused", str(error), "", (), self.clock() - begun, about_master=False)
         trials = (*self._trials, *self._plan.left_out)
         verdict, why = _conclusion(trials)
-        why = ". ".join((why, *(self._undone or [f"Now {self._plan.name(self._plan.home)} is master"])))
+        why = ". ".join((why, *(self._undone or [f"Now {self._plan.name(self._last_master)} is master"])))
         verdict = "failed" if self._undone else verdict
         return Report(verdict, why, "", (), self.clock() - begun, about_master=False, trials=trials, tested=tested)
+
+    @property
+    def _last_master(self) -> NodeId:
+        return self._plan.last_master(trial.node for trial in self._trials if trial.has_served)
 
     def _insist_ready(self, way: Switchovers) -> None:
         try:
@@ -158,43 +162,53 @@ class Drill:
 
     def _put_back(self, way: Switchovers, host: str) -> None:
         plan = self._plan
+        last = self._last_master
         try:
             self._insist_alone()
-            self.tell(f"switching back to {plan.name(plan.home)}")
-            self._trials.append(self._told_of(self._return(way))._replace(is_return=True))
-            self._restore(way)
+            if last != plan.home and last == self._trials[-1].node == way.look().master:
+                self.tell(f"{plan.name(last)} stays master, because failback prefers it")
+            else:
+                self.tell(f"switching back to {plan.name(last)}")
+                self._trials.append(self._told_of(self._return(way, last))._replace(is_return=True))
+            self._restore(way, last, host)
             now = way.look()
         except Ended as ended:
             prios = list(priorities(plan.snapshot).items())
             what = f"The drill could not clean up: {ended}"
             with suppress(CoroctlError):
                 now = present(self.cluster)
-                prios = to_restore(plan, now)
+                prios = to_restore(plan, now, last)
                 what += f". Now {who_serves(now)}"
             self._advise(what, prios, host)
             return
-        if now.master != plan.home:
+        if now.master != last:
             who = "no node" if now.master is None else plan.name(now.master)
-            self._advise(f"The service is NOT back: {who} is master", to_restore(plan, now), host)
+            self._advise(f"The service is NOT back: {who} is master", to_restore(plan, now, last), host)
 
-    def _return(self, way: Switchovers) -> Trial:
+    def _return(self, way: Switchovers, last: NodeId) -> Trial:
         """After a failure, a third node may take over meanwhile, and outbid the promotion with its own priority."""
-        home = self._plan.home
-        trial, now = way.trial(home), way.look()
-        node = now.node(home)
-        return way.trial(home) if trial.result is Result.FAILED and node and not excuse(now, node) else trial
+        trial, now = way.trial(last), way.look()
+        node = now.node(last)
+        return way.trial(last) if trial.result is Result.FAILED and node and not excuse(now, node) else trial
 
     def _insist_alone(self) -> None:
         with suppress(CoroctlError):
             if self._claimant.has_rival():
                 raise Ended(Result.NOT_TESTED, "another drill or maintenance run has taken over")
 
-    def _restore(self, way: Switchovers) -> None:
-        """Restore the priorities. If the role could not return, a master that works keeps its lead."""
+    def _restore(self, way: Switchovers, last: NodeId, host: str) -> None:
+        """Restore the priorities. A master that works keeps its lead if the role is not back, or would not stay."""
         now, failed = way.look(), {one.node for one in self._trials if one.result is Result.FAILED}
         self.tell("restoring the priorities")
-        for node, prio in to_restore(self._plan, now):
-            if node != now.master or node in (self._plan.home, *failed):
+        tried = (trial.node for trial in self._trials if trial.result is not Result.NOT_TESTED)
+        heir = unproven_heir(self._plan, now, last, tried)
+        for node, prio in to_restore(self._plan, now, last):
+            if heir is not None and node == last == now.master:
+                kept = f"Now {self._plan.name(last)} is master, and keeps its raised priority"
+                self._advise(
+                    f"{kept}, or failback would move the role to {self._plan.name(heir)}", [(node, prio)], host
+                )
+            elif node != now.master or node in (last, *failed):
                 way.change(OperationRequest(ChangeKind.PRIORITY, node, prio), frozenset({"forecast"}))
 
     def _advise(self, what: str, prios: Sequence[tuple[NodeId, int]], host: str) -> None:

@@ -69,8 +69,13 @@ class Trial(NamedTuple):
     why: str
     downtime_ms: int | None = None
     is_return: bool = False
-    """Whether this is the switch back to the master from before the drill."""
+    """Whether this is the switch back to a node that has served before."""
     test: ClientResult | None = None
+
+    @property
+    def has_served(self) -> bool:
+        """Whether the trial ran to its end without a failure, even if no other node could probe."""
+        return self.result is Result.PASSED or self.downtime_ms is not None
 
     @property
     def title(self) -> str:

@@ -13,10 +13,13 @@ import subprocess
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from coroctl.analysis.forecast import ok_to_stop
 from coroctl.analysis.takeover import obstacles
 from coroctl.catalogue.alarms.row import Takeover
+from coroctl.catalogue.row import word_for
 from coroctl.changes import ChangeKind, Check, Effect, Verdict
 from coroctl.conf.maintenance_record import value_of
+from coroctl.control.drill.evidence import owes_test
 from coroctl.control.maintenance import plan, readiness, steps
 from coroctl.control.maintenance.procedure import REFUSED_S, Procedure
 from coroctl.control.maintenance.steps import Do, Next, Situation, Stopped, Wait
@@ -74,11 +77,12 @@ def _is_unfinished(situation: Situation) -> bool:
 
 
 def _merged(results: list[PreflightResult], more: list[Check]) -> tuple[Check, ...]:
-    """Return each check once, with its worst verdict."""
+    """Return each check once, with its worst verdict. Of equal ones, that in `more` counts: it covers all nodes."""
     worst: dict[str, Check] = {}
     for check in (*(check for one in results for check in one.checks), *more):
         known = worst.setdefault(check.name, check)
-        if list(Verdict).index(check.verdict) > list(Verdict).index(known.verdict):
+        is_worse = list(Verdict).index(check.verdict) > list(Verdict).index(known.verdict)
+        if is_worse or (check.verdict is known.verdict and check in more):
             worst[check.name] = check
     return tuple(worst.values())
 
@@ -142,6 +146,7 @@ class Rolling(Procedure):
         trips = [trip for node in nodes for trip in steps.departures(situation, node.nodeid)]
         restart = plan.restart([*trips, *steps.returns(situation, nodes[0].nodeid)])
         more = [self._healthy(situation), _ready(situation), restart]
+        more += self._stop_ahead(situation, nodes[1:], results[0].host)
         checks = tuple(
             one._replace(safety=True) if one.name == plan.OK_TO_STOP else one
             for one in _merged(results, more)
@@ -149,6 +154,22 @@ class Rolling(Procedure):
         )
         effects = tuple(Effect(*one) for one in self._effects(situation, nodes, len(trips)) if one[1])
         return results[0]._replace(name=ALL_NODES, checks=checks, effects=effects, nothing="", loses=None, gains=None)
+
+    def _stop_ahead(self, situation: Situation, later: list[Node], host: str) -> list[Check]:
+        for node in later:
+            if heir := self._failed_successor(situation, node.nodeid):
+                stops = "unless its reboot clears that, the run stops" if self._job.reboots else "the run will stop"
+                text = f"{situation.name(heir)} failed when it was last tried: {stops} before {label(node)}"
+                drill = _drill(situation, heir, host)
+                return [Check("successor", Verdict.WARN, f"{text}; then run {drill}, and this command again")]
+        return []
+
+    def _failed_successor(self, situation: Situation, nodeid: NodeId) -> NodeId | None:
+        """If the node is master, and its role would go to one that has failed, return that one."""
+        if nodeid != situation.snapshot.master:
+            return None
+        [forecast] = self.cluster.forecast(situation.snapshot, [ok_to_stop.question({nodeid})])
+        return next((note.fields["node"] for note in forecast.unknowns if note.code == "successor-failed"), None)
 
     def _healthy(self, situation: Situation) -> Check:
         for node in situation.snapshot.nodes:
@@ -203,9 +224,15 @@ class Rolling(Procedure):
             return None
         nodeid = node.nodeid
         settled = self.follow(partial(_all_settled, nodeid=nodeid, is_forced=readiness.READY in self._force))
-        judged = self.follow(lambda now: _waiting(self.objection(now, nodeid)), REFUSED_S)
+        judged = self.follow(partial(self._may_stop, nodeid=nodeid), REFUSED_S)
         self.follow(partial(_begin, nodeid=nodeid, known=judged.closed()))
         return readiness.faults(settled.snapshot, settled.node(nodeid))
+
+    def _may_stop(self, situation: Situation, nodeid: NodeId) -> Next:
+        why = self.objection(situation, nodeid)
+        if why and self._failed_successor(situation, nodeid):  # That never ends by waiting.
+            raise Stopped(why)
+        return _waiting(why)
 
     def _take(self, step: Do, situation: Situation) -> str | None:
         """The claim may have passed to another run while this process was stopped or cut off."""
@@ -218,6 +245,7 @@ class Rolling(Procedure):
             if self._claimant.has_rival():
                 return "Another run has taken over, and coroctl maintenance shows its progress"
             found = EndOfAll(self.cluster, self.changes).planned(situation, cancel)
+            heir = self._failed_successor(situation, order(situation, self._job.own)[0].nodeid)
         except CoroctlError:
             return super()._advice(situation)
         if blockers := [one.reason for one in found.failing(()) if one.safety]:
@@ -225,7 +253,10 @@ class Rolling(Procedure):
         # The host that the operator has named may be the one that is down.
         host = f" --host {shlex.quote(found.host)}" if found.host else ""
         forced = "".join(f" --force {one.name}" for one in found.failing(()))
-        again = f"Run the same command again{host and f', with{host},'} to continue"
+        run = "Run"
+        if heir is not None:
+            run = f"Once {situation.name(heir)} is repaired, run {_drill(situation, heir, found.host)}, and then"
+        again = f"{run} the same command again{host and f', with{host},'} to continue"
         return f"{again}, or cancel with coroctl{host} maintenance --all --end{forced}"
 
     def _service(self, node: Node) -> None:
@@ -295,6 +326,13 @@ class Rolling(Procedure):
         if not boot:
             raise Stopped(f"{situation.name(nodeid)} does not report its boot ID, so a reboot cannot be detected")
         return boot
+
+
+def _drill(situation: Situation, nodeid: NodeId, host: str) -> str:
+    """Return the command that proves the node's repair."""
+    remote = f" --host {shlex.quote(host)}" if host else ""
+    test = " --test COMMAND" if owes_test(situation.snapshot, nodeid) else ""
+    return f"coroctl{remote} drill {word_for(situation.name(nodeid))}{test}"
 
 
 def _begin(situation: Situation, nodeid: NodeId, known: list[NodeId]) -> Next:

@@ -255,9 +255,10 @@ def standing_of(situation: Situation, node: Node) -> str:
         return "in service, waiting for its turn"
     here, away = len(situation.active_on(node.nodeid)), len(situation.away_from(node.nodeid))
     is_closed, is_online = node.maintenance.is_closed, node.status is NodeStatus.JOINED
+    stage = "in maintenance" if node.suspended or not is_online else "still in service, but marked for maintenance"
     parts = (
-        with_reason("in maintenance", node) if is_closed else "returning to service",
-        "suspended" if node.suspended else "not suspended yet" * is_closed,
+        with_reason(stage, node) if is_closed else "returning to service",
+        "suspended" if node.suspended else "",
         "" if is_online else "offline",
         "its command was started" * (node.maintenance.stage is Stage.COMMAND),
         f"{plural(here, 'VM')} still there" if here and is_closed else "",
