@@ -108,9 +108,10 @@ class RecentHistory:
         self.alarms[action.alarm] = (wall, action.detail)
 
     def step_failed(self, step: Step, why: str) -> None:
-        """Keep the cause of a failed promotion current. The core raises that alarm only once until the node serves."""
-        if Alarm.PROMOTION in self.alarms and step in (Step.ADD_ADDRESS, Step.START_SERVICE, Step.CHECK_PORTS):
-            self.alarms[Alarm.PROMOTION] = (self.alarms[Alarm.PROMOTION][0], why)
+        """Keep the cause of a failure as master current. The core raises each alarm only once until the node serves."""
+        if step in (Step.ADD_ADDRESS, Step.START_SERVICE, Step.CHECK_PORTS):
+            for alarm in self.alarms.keys() & {Alarm.PROMOTION, Alarm.SERVICE}:
+                self.alarms[alarm] = (self.alarms[alarm][0], why)
 
     def master(self) -> NodeId | None:
         return self.service.lease_id.node if self.service is not None and self.unserved_at is None else None
