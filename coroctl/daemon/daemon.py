@@ -28,7 +28,7 @@ from coroctl.daemon.core_loop import Adapters, CoreLoop
 from coroctl.daemon.corosync_events import Connected, Corosync, CorosyncEvent, Gone, Links, Reloaded, View
 from coroctl.daemon.downtime_meter import DowntimeMeter
 from coroctl.daemon.event_log.cluster_events import ClusterEvents
-from coroctl.daemon.facts import facts_of, report_of
+from coroctl.daemon.facts import facts_of, report_of, self_check
 from coroctl.daemon.file_in_force import FileInForce
 from coroctl.daemon.inventory.vm_service import VmService
 from coroctl.daemon.master import Master
@@ -43,7 +43,7 @@ from coroctl.daemon.pause.keeper import PauseKeeper
 from coroctl.daemon.peers.peer_network import PeerNetwork
 from coroctl.daemon.peers.tcp_protocol import PULL_S, About, Question, Reply
 from coroctl.daemon.readiness.watch import Readiness, is_unmet_need
-from coroctl.daemon.readiness.wiring import begin_checks, expects_to_serve, follow_checks, self_check
+from coroctl.daemon.readiness.wiring import begin_checks, expects_to_serve, follow_checks
 from coroctl.daemon.realtime import DAEMON_PRIORITY, Realtime, favour_session
 from coroctl.daemon.replica.single_copy import AutomaticSingleCopy
 from coroctl.daemon.replica.watch import ReplicaWatch

@@ -8,7 +8,6 @@ from coroctl import __version__
 from coroctl.catalogue.alarms import named_nodes, reported
 from coroctl.daemon.clock import now_us
 from coroctl.daemon.node_config import WAITING, master_config_in
-from coroctl.daemon.readiness.wiring import self_check
 from coroctl.daemon.replica.single_copy_timer import effective_after_s
 from coroctl.daemon.status import fenced_nodes
 from coroctl.daemon.status.facts import DaemonFacts, is_told_of_a_disk, votes_of
@@ -17,7 +16,7 @@ from coroctl.daemon.status.node_warnings import DeadMan, Findings, raised
 from coroctl.daemon.status.service_record import last_served
 from coroctl.daemon.status.shared_alarms import for_heartbeat, served_ips
 from coroctl.decision.lease_types import NOBODY
-from coroctl.model import LinkPeers, Mastership, Node, NodeId, NodeStatus, Trouble, VirtualIp
+from coroctl.model import LinkPeers, Mastership, Node, NodeId, NodeStatus, SelfCheck, Trouble, VirtualIp
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -241,3 +240,11 @@ def dead_man_of(resources: MasterResources) -> DeadMan:
     if vip is None:
         return DeadMan.NONE
     return DeadMan.NFTABLES if vip.dead_man is not None else DeadMan.LIFETIME
+
+
+def self_check(daemon: Observed) -> SelfCheck:
+    """Return how far the checks have come. `node_check` is done when it has passed, or has made the node ineligible."""
+    state = daemon.core_loop.state
+    if daemon.node_check.owes_success and state is not None and state.environment.check is None:
+        return SelfCheck.PENDING
+    return daemon.readiness.state

@@ -59,6 +59,7 @@ ROUTES = {
     "dialogs": {
         "ActionScreen": "P",
         "DrillScreen": "R",
+        "PauseScreen": "H",
         "ChoiceScreen": "m",
         "TasksScreen": "question_mark",
         "TimeDialog": "h t",

@@ -13,7 +13,6 @@ from coroctl.daemon.readiness.watch import unmet
 from coroctl.daemon.service.members import Members
 from coroctl.decision.actions import Alarm
 from coroctl.decision.lease_types import Reason
-from coroctl.model import SelfCheck
 from coroctl.words import listed
 
 if TYPE_CHECKING:
@@ -45,14 +44,6 @@ def follow_checks(daemon: Observed, state: State) -> None:
             daemon.node_check.run_again()
     if is_wanted and state.role_change.serving:
         daemon.readiness.has_served()
-
-
-def self_check(daemon: Observed) -> SelfCheck:
-    """Return how far the checks have come. `node_check` is done when it has passed, or has made the node ineligible."""
-    state = daemon.core_loop.state
-    if daemon.node_check.owes_success and state is not None and state.environment.check is None:
-        return SelfCheck.PENDING
-    return daemon.readiness.state
 
 
 def expects_to_serve(report: NodeReport) -> bool:
