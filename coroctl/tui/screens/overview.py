@@ -13,6 +13,7 @@ from textual.containers import Horizontal, Vertical
 from textual.events import DescendantFocus
 
 from coroctl.analysis import workloads
+from coroctl.changes import ChangeKind
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, label
 from coroctl.tui.forecasts import Forecaster
@@ -244,7 +245,9 @@ class Overview(NodeActing):
         self._at_stake = what_if.is_at_stake([known.get(one) for one in asked if one.lost], before=self._at_stake)
         keys = {"actions": "Commands"} if self.offers_commands else {}
         if node is not None:
-            keys |= {**action_words(self.offers(), view.alarms), "what-if": "What if", "open": "Details"}
+            # The menu and the node's screen name the pause. Here it would displace the forecast's age.
+            actions = [action for action in self.offers() if action is not ChangeKind.PAUSE]
+            keys |= {**action_words(actions, view.alarms), "what-if": "What if", "open": "Details"}
             keys |= {"ssh": "Log in"} if snapshot.views or node.nodeid != snapshot.local else {}
             notes = answers.of_node(view, node, known, self.vm_list)
             self._answers.show(
