@@ -333,8 +333,9 @@ def hand_over(ctx: StepContext, node: NodeId) -> None:
             pause_us = min(claim.last_hand_over.pause_us * 2 or pause_us, LONGEST_PAUSE_US)
         claim = claim._replace(last_hand_over=HandOver(node, pause_us, ctx.now + pause_us))
     ctx.claim = claim._replace(handed_to=node, clean=ctx.now >= claim.service_from)
-    if ctx.environment.unfit is Reason.NO_POSITION and ctx.files.settings.failback:
+    if ctx.environment.unfit is Reason.NO_POSITION and ctx.files.settings.failback and claim.former_has_stopped:
         # That reason ends once another node serves, so failback would interrupt the service again and again.
+        # A node that was elected to a vacant role, as after a cold start, has interrupted nothing yet.
         last_resort.begin(ctx, Reason.HAS_FAILED)
     log(ctx, LogEvent.HAND_OVER, node if node != NOBODY else "to nobody in particular")
     promotion.demote(ctx, release=True)
