@@ -44,6 +44,7 @@ every_fault = pytest.mark.parametrize(
 class Breakable(Drilled):
     def __init__(self):
         self.unready = set()
+        self.has_served = None
         self.warning = Trouble("no program", code="NOT_READY")
         super().__init__()
         self.home = self.master()
@@ -56,7 +57,13 @@ class Breakable(Drilled):
             node._replace(alarms=(self.warning,)) if node.nodeid in self.unready and not node.suspended else node
             for node in update.snapshot.nodes
         )
+        nodes = tuple(node._replace(has_served=self.has_served) for node in nodes)
         return update._replace(snapshot=update.snapshot._replace(nodes=nodes))
+
+    def report_no_answer(self):
+        """Report no downtime, like a real daemon whose service_check has not passed."""
+        self.has_served = True
+        self.world._measure = lambda *_: None
 
     def run(self, node):
         self.drill = self.timed(Drill(self, timeout_s=15, claimant=self.claimant()))
@@ -197,6 +204,13 @@ def test_a_slow_start_within_its_limit_is_not_taken_back(make):
     assert cluster.master() == 2
 
 
+def test_a_successor_that_serves_only_after_the_limit_is_not_called_broken(make):
+    cluster = make()
+    cluster.world.sim_nodes[2].services.slow[Step.CHECK_PORTS] = 100 * SECOND  # like a start that reports progress
+    why = cluster.do(BEGIN, 1).why
+    assert "node1 was resumed, and must NOT be switched off. Now node2 serves" in why
+
+
 def test_a_successor_that_crashes_right_after_its_start_does_not_count(make):
     def crash(step):
         if step.text == "node3 is master":
@@ -212,8 +226,16 @@ def test_a_successor_counts_although_its_service_check_cannot_be_run(make):
     cluster = make()
     cluster.warning = Trouble("/etc/check is writable by its group", code="SERVICE_CHECK")
     cluster.unready.update(cluster.standbys)
+    cluster.report_no_answer()
     report = cluster.do(BEGIN, 1)
     assert report.done, report.why
+
+
+def test_a_successor_whose_service_never_answers_does_not_count(make):
+    cluster = make()
+    cluster.report_no_answer()
+    why = cluster.do(BEGIN, 1).why
+    assert "the service has not answered on node2. node1 was resumed" in why
 
 
 def test_a_run_is_refused_while_a_storage_port_may_be_closed(make, tmp_path):
@@ -266,6 +288,42 @@ def test_a_run_stops_at_the_first_broken_node_also_when_it_is_repeated(make, tmp
     cluster.unready.clear()
     assert cluster.roll(tmp_path, cluster.repair).done
     assert ran(tmp_path) == ["node2", "node3", "node1"]
+
+
+@pytest.mark.parametrize("kind", ["three-hosts", "failback", "database"])
+def test_a_run_spares_the_old_master_if_an_updated_node_fails_to_take_over(make, tmp_path, kind):
+    cluster = make(**KINDS[kind])
+    first_heir = max(cluster.standbys, key=lambda node: (cluster.node(node).prio, -node))
+    report = cluster.roll(tmp_path, lambda node: cluster.break_start(*{node} & {first_heir}))
+    assert (report.verdict, ran(tmp_path)) == ("failed", ["node2", "node3"])
+    assert f"node{first_heir} has a new fault after its update" in report.why
+    assert "node1 was resumed" in report.why
+    cluster.pass_time(10)
+    assert cluster.master() is not None
+    assert not cluster.node(1).suspended
+    cluster.repair(first_heir)
+    cluster.run(first_heir)
+    assert cluster.roll(tmp_path, cluster.repair).done
+    assert ran(tmp_path) == ["node2", "node3", "node1"]
+
+
+def test_a_forced_run_updates_the_old_master_although_an_updated_node_has_failed(make, tmp_path):
+    cluster = make()
+    report = cluster.roll(tmp_path, lambda node: cluster.break_start(*{node} & {2}), force={"ready"})
+    assert (report.verdict, ran(tmp_path)) == ("ok", ["node2", "node3", "node1"])
+
+
+@pytest.mark.parametrize(("lasts_s", "updated"), [(10_000, ["node2", "node3"]), (25, ["node2", "node3", "node1"])])
+def test_a_run_stops_at_a_fault_that_shows_late_unless_it_passes(make, tmp_path, lasts_s, updated):
+    def update(node):
+        if node == 3:
+            cluster.unready.add(2)
+            cluster.world.timeline.after(lasts_s * SECOND, cluster.unready.clear)
+
+    cluster = make()
+    report = cluster.roll(tmp_path, update)
+    assert ran(tmp_path) == updated
+    assert report.done or "node2 has a new fault after its update: not ready" in report.why
 
 
 def test_a_forced_run_goes_on_and_names_the_broken_node(make, tmp_path):

@@ -157,7 +157,7 @@ class Procedure:
             # A suspended master that keeps the lease for want of a successor never shows as suspended.
             situation = self.follow(lambda now: None if self._leaving and now.node(node).suspended else leave(now))
             if self._leaving:
-                self.follow(Succession(situation.snapshot, self.clock).step)
+                self._await_successor(situation)
         except Stopped as error:
             if self._leaving:
                 raise Stopped(f"{error}. {self._take_back(node)}") from None
@@ -175,6 +175,10 @@ class Procedure:
             return f"{name} is in maintenance, but it is NOT safe to switch it off: {objections[-1]}"
         return f"{name} is in maintenance, and may be switched off"
 
+    def _await_successor(self, situation: Situation) -> None:
+        """Return once the old master is no longer needed. Raises Stopped."""
+        self.follow(Succession(situation.snapshot, self.clock).step)
+
     def _take_back(self, node: NodeId) -> str:
         """Put the old master back into the election, wait for its result, and return what was done.
 
@@ -182,16 +186,19 @@ class Procedure:
         """
         try:
             name = self.follow(lambda _situation: None, REFUSED_S).name(node)
-            self.tell(f"resuming {name}, because no other node has taken over")
+            self.tell(f"resuming {name}, because a takeover has failed")
             self._resume(node)
         except Stopped as error:
             return f"The old master could NOT be resumed: {error}"
         self._leaving = None
+        is_replaced = False
         with suppress(Stopped):  # The report says who serves, and which record is left.
             situation = self.follow(lambda now: Wait("") if now.node(node).suspended else None, REFUSED_S)
-            self.follow(Succession(situation.snapshot, self.clock).step, TIMEOUT_S)
+            situation = self.follow(Succession(situation.snapshot, self.clock).step, TIMEOUT_S)
+            is_replaced = situation.snapshot.master != node
             self.follow(partial(steps.abandon, nodeid=node), REFUSED_S)
-        return f"{name} was resumed, and must NOT be switched off; repair the other nodes first"
+        advice = "" if is_replaced else "; repair the other nodes first"
+        return f"{name} was resumed, and must NOT be switched off{advice}"
 
     def _resume(self, node: NodeId) -> None:
         """Ask until a lease holder accepts. Only the safety checks count, since the service is down. Raises Stopped."""

@@ -7,14 +7,15 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.takeover import FAULTS, obstacles
 from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.row import word_for
-from coroctl.control.maintenance.steps import Stopped
+from coroctl.control.maintenance.steps import Stopped, Wait
 from coroctl.model import label
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from coroctl.analysis.takeover import Obstacle
-    from coroctl.model import Node, Snapshot
+    from coroctl.control.maintenance.steps import Situation
+    from coroctl.model import Node, NodeId, Snapshot
 
 READY: Final = "ready"
 """The check whose override lets a maintenance go on although a node cannot take over."""
@@ -49,6 +50,11 @@ def _passes(obstacle: Obstacle) -> bool:
     return obstacle.kind in (Takeover.ABSENT, Takeover.PENDING) or obstacle.code in (*_CATCHING_UP, "suspended")
 
 
+def _new(found: Sequence[Obstacle], before: Sequence[Obstacle]) -> list[Obstacle]:
+    known = {(fault.kind, fault.code) for fault in before}
+    return [fault for fault in found if (fault.kind, fault.code) not in known]
+
+
 class Comeback:
     """Judges a node that has been resumed."""
 
@@ -79,12 +85,12 @@ class AfterUpdate(Comeback):
         """`before`: its faults before the update. If they are not known, every fault may come from the update."""
         super().__init__(clock, is_forced=is_forced)
         self._is_known = before is not None
-        self._before = {(fault.kind, fault.code) for fault in before or ()}
+        self._before = before or ()
 
     def _judge(self, node: Node, found: list[Obstacle], waited_s: float) -> str:
         if node.self_check is None and not node.witness and waited_s < REPORT_S:
             return f"{label(node)} is checking its readiness"
-        new = [fault for fault in found if (fault.kind, fault.code) not in self._before]
+        new = _new(found, self._before)
         if why := super()._judge(node, new, waited_s):
             return why
         if waited_s < GRACE_S:  # An old fault gets this time, too: the update may have cured it.
@@ -96,4 +102,39 @@ class AfterUpdate(Comeback):
         raise Stopped(
             f"{name} {what} after its update: {new[0].text}. Repair it, or accept that with"
             f" coroctl maintenance {word_for(name)} --end; --force {READY} accepts it for all nodes"
+        )
+
+
+class UpdatedNodes:
+    """Keeps judging the nodes that a run has finished: a bad release may show only later, as at a switchover."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._accepted: dict[NodeId, list[Obstacle]] = {}
+        self._faulty_since: float | None = None
+
+    def accept(self, snapshot: Snapshot, node: Node) -> None:
+        """Take note that the node is back in service, with the faults that it has now."""
+        self._accepted[node.nodeid] = faults(snapshot, node)
+
+    def step(self, situation: Situation) -> Wait | None:
+        """Return None if none of them has a new fault. Raises Stopped if one has, unless that may still pass."""
+        for nodeid, accepted in self._accepted.items():
+            node = situation.node(nodeid)
+            # After a switchover, a copy can take minutes to follow the new master, which is no fault of the update.
+            found = [fault for fault in faults(situation.snapshot, node) if fault.kind is not Takeover.BEHIND]
+            if new := _new(found, accepted):
+                return self._wait_for(node, new)
+        self._faulty_since = None
+        return None
+
+    def _wait_for(self, node: Node, new: list[Obstacle]) -> Wait:
+        if self._faulty_since is None:
+            self._faulty_since = self._clock()
+        has_failed = any(fault.kind is Takeover.HAS_FAILED for fault in new)
+        if not has_failed and self._clock() - self._faulty_since < GRACE_S:
+            return Wait(described(node, new))
+        raise Stopped(
+            f"{label(node)} has a new fault after its update: {new[0].text}."
+            " Repair it before you continue, since that updates the remaining nodes"
         )

@@ -129,7 +129,9 @@ class Rolling(Procedure):
         self, cluster: ClusterAccess, changes: Changes | None, timeout_s: float, job: Job, claimant: Claimant
     ) -> None:
         super().__init__(cluster, changes, timeout_s)
-        self._job, self._claimant = job, claimant
+        self._job = job
+        self._claimant = claimant
+        self._updated = readiness.UpdatedNodes(lambda: self.clock())
 
     def preflight(self, operation: OperationRequest) -> PreflightResult:
         claim = self._claimant.check(self.pause, self.tell)  # First, because it may wait.
@@ -215,6 +217,8 @@ class Rolling(Procedure):
                 comeback = readiness.AfterUpdate(self.clock, before, is_forced=readiness.READY in self._force)
                 self.tell(self.bring_back(node.nodeid, comeback, despite_command=True))
                 situation = self.follow(lambda _situation: None)
+                if readiness.READY not in self._force:
+                    self._updated.accept(situation.snapshot, situation.node(node.nodeid))
         faulty = _faulty(situation)
         return f"all nodes are back in service{faulty and f', but not all are ready ({faulty})'}"
 
@@ -224,9 +228,15 @@ class Rolling(Procedure):
             return None
         nodeid = node.nodeid
         settled = self.follow(partial(_all_settled, nodeid=nodeid, is_forced=readiness.READY in self._force))
+        self.follow(self._updated.step)
         judged = self.follow(partial(self._may_stop, nodeid=nodeid), REFUSED_S)
         self.follow(partial(_begin, nodeid=nodeid, known=judged.closed()))
         return readiness.faults(settled.snapshot, settled.node(nodeid))
+
+    def _await_successor(self, situation: Situation) -> None:
+        """The switchover is the first start of the new release. If it fails anywhere, the old master keeps its own."""
+        super()._await_successor(situation)
+        self.follow(self._updated.step)
 
     def _may_stop(self, situation: Situation, nodeid: NodeId) -> Next:
         why = self.objection(situation, nodeid)
@@ -248,11 +258,11 @@ class Rolling(Procedure):
             heir = self._failed_successor(situation, order(situation, self._job.own)[0].nodeid)
         except CoroctlError:
             return super()._advice(situation)
-        if blockers := [one.reason for one in found.failing(()) if one.safety]:
+        if blockers := [check.reason for check in found.failing(()) if check.safety]:
             return f"The run can be continued or cancelled once this has cleared: {'; '.join(blockers)}"
         # The host that the operator has named may be the one that is down.
         host = f" --host {shlex.quote(found.host)}" if found.host else ""
-        forced = "".join(f" --force {one.name}" for one in found.failing(()))
+        forced = "".join(f" --force {check.name}" for check in found.failing(()))
         run = "Run"
         if heir is not None:
             run = f"Once {situation.name(heir)} is repaired, run {_drill(situation, heir, found.host)}, and then"

@@ -52,9 +52,11 @@ def _doubt(snapshot: Snapshot) -> str:
         return "no node is master"
     if master.suspended:
         return f"{label(master)} has not stepped down"
-    if "SERVICE" in alarms_of(snapshot, master):
+    alarms = alarms_of(snapshot, master)
+    if "SERVICE" in alarms:
         return f"the service is failing on {label(master)}"
-    reports_answers = master.has_served is not None  # An earlier release does not.
+    # An earlier release reports no answer, and neither does a master that cannot run service_check. Its ports are open.
+    reports_answers = master.has_served is not None and "SERVICE_CHECK" not in alarms
     if reports_answers and evidence.downtime(snapshot) is None:
         return f"the service has not answered on {label(master)}"
     return ""
