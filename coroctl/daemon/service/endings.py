@@ -34,7 +34,12 @@ _EVIDENCE = {
 
 
 def has_crashed(unit: Unit) -> bool:
-    """Return True if the main process failed before any stop began. Such a crash need not wait for the journal."""
+    """Return True if the main process failed before any stop began. Such a crash need not wait for the journal.
+
+    A start that the start limit has refused counts, too: systemd logs it under the ID of the run that was stopped.
+    """
+    if unit.ActiveState == "failed" and unit.Result == "start-limit-hit":
+        return True
     exited_at = int(unit.ExecMainExitTimestampMonotonic or 0)
     stopping_at = int(unit.ActiveExitTimestampMonotonic or 0)
     return unit.ActiveState == "failed" and unit.RemainAfterExit == "no" and 0 < exited_at <= stopping_at

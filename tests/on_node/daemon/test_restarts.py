@@ -202,6 +202,14 @@ async def test_a_restarted_daemon_takes_over_a_service_that_somebody_else_is_sto
     assert [member.name for member in await service.states()] == [UNIT]
 
 
+async def test_a_restart_that_the_start_limit_refuses_gets_no_more_time(units):
+    files = server(more="[Unit]\nStartLimitIntervalSec=1h\nStartLimitBurst=1")
+    async with watched(units, files, service_stop_s=3600, service_start_s=3600) as (_, lost):
+        systemctl("restart", UNIT)
+        await until(lambda: lost)
+        assert lost[0].why.startswith(f"{UNIT} has ended (start-limit-hit")
+
+
 async def test_a_start_that_fails_gets_no_more_time(units):
     files = server(more=f"ExecStartPre=test ! -e {HOLD_START}")
     async with watched(units, files, service_stop_s=3600, service_start_s=3600) as (watch, lost):
