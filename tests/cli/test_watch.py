@@ -157,6 +157,7 @@ class Taker(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         body = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         self.server.logins.append(self.headers["Authorization"])
+        self.server.agent = self.headers["User-Agent"]
         self.send_response(self.server.codes.pop(0) if self.server.codes else 200)
         self.send_header("Location", self.server.location)
         self.end_headers()
@@ -189,6 +190,7 @@ async def test_a_webhook_gets_each_alarm_and_its_end(capsys: pytest.CaptureFixtu
     await asyncio.wait({task})
     receiver.shutdown()
     receiver.server_close()
+    assert receiver.agent.startswith("coroctl/")
     assert refused["alerts"] == failed["alerts"] == begun["alerts"]
     assert (begun["version"], begun["status"], over["status"]) == ("4", "firing", "resolved")
     [alert] = [one for one in begun["alerts"] if one["labels"]["alertname"] == "node"]

@@ -21,6 +21,7 @@ from urllib.error import HTTPError
 from urllib.parse import unquote_to_bytes, urlsplit
 from urllib.request import HTTPRedirectHandler, Request, build_opener
 
+from coroctl import __version__
 from coroctl.words import plain
 
 if TYPE_CHECKING:
@@ -134,13 +135,13 @@ class Webhook:
         """Note what has changed, and begin a post if the receiver lacks something and no post is in progress."""
         before = self._standing
         self._standing = {
-            (one.alarm.code, one.alarm.severity.value, one.where, one.alarm.text): one for one in standing
+            (entry.alarm.code, entry.alarm.severity.value, entry.where, entry.alarm.text): entry for entry in standing
         }
         if is_old:
             return
-        self._untold |= {key: one for key, one in self._standing.items() if key not in before}
+        self._untold |= {key: entry for key, entry in self._standing.items() if key not in before}
         self._ended = {key: end for key, end in self._ended.items() if key not in self._standing}
-        self._ended |= {key: (one, time.time()) for key, one in before.items() if key not in self._standing}
+        self._ended |= {key: (entry, time.time()) for key, entry in before.items() if key not in self._standing}
         for key in list(self._ended)[:-MOST_ENDED]:
             del self._ended[key]
             self._untold.pop(key, None)
@@ -150,7 +151,8 @@ class Webhook:
 
     async def _deliver(self, cluster: str) -> None:
         while self._untold or self._ended:
-            firing, dropped = self._standing | self._untold, self._dropped
+            firing = self._standing | self._untold
+            dropped = self._dropped
             ended = {key: end for key, end in self._ended.items() if key not in firing}
             body = message({"cluster": cluster, "instance": self._host}, firing.values(), ended.values(), dropped)
             lines = [f"{cluster or self._host}: {raised_line(alarm)}" for alarm in self._untold.values()]
@@ -159,7 +161,7 @@ class Webhook:
                 lines[MOST_LINES:] = [f"and {len(lines) - MOST_LINES} more"]
             if not await self._receiver.accepts(body | chat_message(lines)):
                 return
-            self._untold = {key: one for key, one in self._untold.items() if firing.get(key) != one}
+            self._untold = {key: entry for key, entry in self._untold.items() if firing.get(key) != entry}
             self._ended = {key: end for key, end in self._ended.items() if ended.get(key) != end}
             self._dropped -= dropped
 
@@ -176,7 +178,8 @@ def message(
     labels: Mapping[str, str], firing: Iterable[Standing], ended: Iterable[tuple[Standing, float]], dropped: int
 ) -> Json:
     """Return what Alertmanager would post (version 4 of its format). `labels`: those of all alarms."""
-    alerts = [_alert(labels, one, _NEVER) for one in firing] + [_alert(labels, one, _time(at)) for one, at in ended]
+    alerts = [_alert(labels, standing, _NEVER) for standing in firing]
+    alerts += [_alert(labels, standing, _time(at)) for standing, at in ended]
     return {
         "version": "4",
         "receiver": "coroctl",
@@ -191,14 +194,14 @@ def message(
     }
 
 
-def _alert(labels: Mapping[str, str], one: Standing, ends: str) -> Json:
-    alarm = one.alarm
-    labels = {**labels, "alertname": alarm.code, "severity": alarm.severity.value, "node": one.where}
+def _alert(labels: Mapping[str, str], standing: Standing, ends: str) -> Json:
+    alarm = standing.alarm
+    labels = {**labels, "alertname": alarm.code, "severity": alarm.severity.value, "node": standing.where}
     return {
         "status": "firing" if ends == _NEVER else "resolved",
         "labels": {name: value for name, value in labels.items() if value},
         "annotations": {"summary": alarm.text, "description": alarm.todo},
-        "startsAt": _time(one.since),
+        "startsAt": _time(standing.since),
         "endsAt": ends,
         "generatorURL": "",
         "fingerprint": blake2b(json.dumps([labels, alarm.text]).encode(), digest_size=8).hexdigest(),
@@ -206,7 +209,7 @@ def _alert(labels: Mapping[str, str], one: Standing, ends: str) -> Json:
 
 
 def _common(maps: Iterable[Mapping[str, str]]) -> Mapping[str, str]:
-    return dict(set.intersection(*(set(one.items()) for one in maps)))
+    return dict(set.intersection(*(set(mapping.items()) for mapping in maps)))
 
 
 def _time(seconds: float) -> str:
@@ -229,7 +232,8 @@ def _post(url: str, body: Json) -> None:
     if not address.isascii():  # urllib would put the name into the Host header as it is
         host, colon, port = address.partition(":")
         address = f"{host.encode('idna').decode()}{colon}{port}"
-    headers = {"Content-Type": "application/json"}
+    # Some proxies refuse urllib's own User-Agent.
+    headers = {"Content-Type": "application/json", "User-Agent": f"coroctl/{__version__}"}
     if login:
         user, _, password = login.partition(":")
         headers["Authorization"] = f"Basic {b64encode(unquote_to_bytes(os.fsencode(f'{user}:{password}'))).decode()}"
