@@ -17,7 +17,8 @@ def test_which_restarts_are_deferred(tmp_path, installed):
     if installed:
         (tmp_path / "corolistener").touch()
     units = (*ROOT.glob("packaging/systemd/*.service"), *ROOT.glob("coroctl/recipes/*/coroctl-*.service"))
-    ours = ["corosync.service", *(unit.name for unit in units)]
+    ours = ["corosync.service", *(unit.name for unit in units if unit.name != "coroctl-watch.service")]
+    others = ["corosync-qnetd.service", "coroctl-watch.service"]
     text = (ROOT / "packaging/needrestart.conf").read_text().replace("@BIN@", str(tmp_path))
-    said = subprocess.check_output(["perl", "-E", DEFERRED, text, *ours, "corosync-qnetd.service"], text=True)
+    said = subprocess.check_output(["perl", "-E", DEFERRED, text, *ours, *others], text=True)
     assert said.split() == (ours if installed else [])
