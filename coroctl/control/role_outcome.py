@@ -49,7 +49,8 @@ class RoleOutcome:
 
     def missing(self) -> str:
         """Return what the role still has to do; empty if it has come to rest, or moves too late to wait for it."""
-        snapshot, best = self.status.snapshot, self.handover.best()
+        snapshot = self.status.snapshot
+        best = self.handover.best()
         if self._promotes and self._intended is not None:
             return "" if self._master == self._intended else self._not_yet(self._intended)
         if self._master is None:
@@ -75,7 +76,8 @@ class RoleOutcome:
             return ""
         if why := self._obstacle():
             return why
-        node, best = self.status.snapshot.node(self._intended), self.handover.best()
+        node = self.status.snapshot.node(self._intended)
+        best = self.handover.best()
         if node is not None and self._is_new_master():  # A reason that passes may hide its failed promotion.
             return self.handover.why_failed([node], "another node was elected")
         if node is not None and best is not None and best is not node and self._is_known(node):
@@ -84,7 +86,8 @@ class RoleOutcome:
 
     def steps(self, *, loaded: bool) -> Iterator[str]:
         """Describe the present stage of the role's move. `loaded`: whether a node has loaded the change."""
-        snapshot, best = self.status.snapshot, self.handover.best()
+        snapshot = self.status.snapshot
+        best = self.handover.best()
         if loaded and not (self._is_left() or self.is_stopping) and best and self._lags(best) and self.missing():
             yield f"waiting for the replica on {label(best)} to catch up"
         if loaded and self._former is not None and self._master is None:

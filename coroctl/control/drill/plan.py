@@ -121,7 +121,7 @@ def to_restore(plan: Plan, now: Snapshot, last: NodeId) -> list[tuple[NodeId, in
     """
     before, present = priorities(plan.snapshot), priorities(now)
     changed = [(node, prio) for node, prio in before.items() if prio and present.get(node) not in (prio, 0, None)]
-    return sorted(changed, key=lambda one: 0 if one[0] != last else present[last] - one[1])
+    return sorted(changed, key=lambda change: 0 if change[0] != last else present[last] - change[1])
 
 
 def as_preflight(plan: Plan, only: NodeId, promotion: PreflightResult, claim: Check) -> PreflightResult:

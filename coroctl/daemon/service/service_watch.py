@@ -205,7 +205,10 @@ class ServiceWatch:
             task.cancel()
         self._tasks = ()
         self.failing_since = 0
-        self.problem = self.unguarded = self.unserved = self.interruption = ""
+        self.problem = ""
+        self.unguarded = ""
+        self.unserved = ""
+        self.interruption = ""
 
     async def _report(self, why: str, *, hung: bool = False) -> None:
         """Ask systemd about a shutdown: it may stop the service before corolistener-leaving.service tells of one."""
