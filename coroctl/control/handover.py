@@ -80,9 +80,8 @@ class Handover:
 
     def why_failed(self, nodes: list[Node], otherwise: str) -> str:
         text = "; ".join(f"{label(node)} could not take over ({self._alarm(node) or otherwise})" for node in nodes)
-        service = self._snapshot.mastership.service if self._snapshot.mastership else ""
-        command = f"journalctl -u {service}"
-        return f"{text}; there, see {command}" if service and command not in text else text
+        command = self._snapshot.mastership.journal_command if self._snapshot.mastership else ""
+        return f"{text}; there, see {command}" if command and "journalctl -u" not in text else text
 
     def _alarm(self, node: Node) -> str:
         mastership = self._snapshot.mastership

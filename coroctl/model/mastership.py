@@ -180,6 +180,11 @@ class Mastership(NamedTuple):
     pause: ServicePause | None = None
 
     @property
+    def journal_command(self) -> str:
+        """The command that shows the journal of the service's units; empty if there is no service."""
+        return " -u ".join(("journalctl", *self.service.split())) if self.service else ""
+
+    @property
     def more_ips(self) -> str:
         """What follows the first virtual IP in a short text, such as `` (+2)``; empty if it is the only one."""
         return f" (+{len(self.virtual_ips) - 1})" if len(self.virtual_ips) > 1 else ""

@@ -2,7 +2,7 @@
 
 import pytest
 
-from coroctl.analysis.alarms import State, alarms, judge
+from coroctl.analysis.alarms import State, alarms, all_alarms, judge
 from coroctl.analysis.alarms.verdict import CRITICAL, WARNING, code_of
 from coroctl.model import ServicePause, Trouble
 from coroctl.words import clock
@@ -29,9 +29,17 @@ def paused(snapshot, problem, **more):
 def test_one_warning_says_who_why_and_until_when(snapshot, state):
     found = alarms(snapshot, NOW)
     verdict = judge(snapshot, found)
-    assert ([alarm.code for alarm in found], code_of(found), verdict.state) == (["manager.paused"], WARNING, state)
+    code = "manager.down-in-pause" if state is State.DOWN else "manager.paused"
+    assert ([alarm.code for alarm in found], code_of(found), verdict.state) == ([code], WARNING, state)
+    assert "manager.paused" in {alarm.code for alarm in all_alarms(snapshot, NOW)}
     assert f"until {clock(NOW + 600)} by ann on n2 (migration)" in verdict.reason
     assert ("serves" in verdict.reason) is (state is State.AT_RISK)
+
+
+def test_ignoring_the_pause_does_not_hide_an_outage():
+    snapshot = paused(WELL, "app.service is stopped")
+    kept = [alarm for alarm in all_alarms(snapshot, NOW) if alarm.code != "manager.paused"]
+    assert (code_of(kept), judge(snapshot, kept).state) == (WARNING, State.DOWN)
 
 
 def test_other_faults_stay_critical():

@@ -152,7 +152,7 @@ async def test_it_is_refused_if_it_could_not_be_kept(master, tmp_path):
 async def test_a_standby_passes_the_request_to_the_master(tmp_path):
     async with simulated(tmp_path) as cluster:
         operation = pause.request("1h30m", " Größe ")
-        assert "that ends the pause" in effects(await looked(cluster, THREE, operation))["role"]
+        assert "the pause ends" in effects(await looked(cluster, THREE, operation))["role"]
         assert (await looked(cluster, THREE, pause.END)).nothing == "there is no pause"
         cluster.served[THREE].told = PAUSED
         assert (await changed(cluster, THREE, operation)).done

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from coroctl.model import Mastership, Node, Snapshot
 
 _HAS_FAILED = ("promotion-failed", "has-failed")
-_BETWEEN_WAITS = ("manager", "master.none", "master.none-may")
+_BETWEEN_WAITS = ("manager", "master.none", "master.none-may", "manager.fails-everywhere")
 """These alarms replace that of a wait for data while the lease moves to the failed node and back."""
 
 

@@ -6,8 +6,9 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.analysis.margin import margin
+from coroctl.analysis.takeover import obstacles
 from coroctl.catalogue.alarms import reported_row
-from coroctl.catalogue.alarms.row import Impact
+from coroctl.catalogue.alarms.row import Impact, Takeover
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, Stage, Stale, label, rank
 
@@ -23,6 +24,7 @@ Reports = dict[tuple[NodeId | None, str], Finding]
 _TAKEOVER, _UNREACHABLE = "corolistener.takeover", "corolistener.unreachable"
 _UNSERVED = "manager.unserved-address"
 _FAILED_AS_MASTER = ("corolistener.promotion", "corolistener.service")
+_STEPS_OF_A_TURN = ("manager", "master.none", "master.none-may")
 _NO_UPLINK = ("uplink", "ping")
 _HELD = "database.lone-commits"
 _NOT_FOLLOWING = ("failover.replica-not-following", "failover.replica-no-copy", _HELD)
@@ -65,7 +67,9 @@ def mastership(snapshot: Snapshot) -> Iterator[Finding]:
         yield found("lease", lease.holder, age_ms=lease.age_ms, lease_ms=lease.lease_ms)
     if snapshot.quorate:
         if mastership.master is None:
-            yield _no_master(snapshot, mastership, reports)
+            vacancy = _no_master(snapshot, mastership, reports)
+            yield vacancy
+            yield from _fails_everywhere(snapshot, mastership, reports, vacancy)
         yield from _failover(snapshot, mastership)
         yield from _voters(snapshot, raised)
 
@@ -195,6 +199,26 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
     best = max(suspended, key=lambda node: rank(node.prio, node.nodeid), default=holder)
     case = "/all-suspended" if suspended and suspended == online else "/suspended" if suspended else ""
     return found(f"master.none-may{case}", best.nodeid, reasons=_reasons(snapshot, online))
+
+
+def _fails_everywhere(
+    snapshot: Snapshot, mastership: Mastership, reports: Reports, vacancy: Finding
+) -> Iterator[Finding]:
+    """Yield the standing cause while failed nodes take turns (S6). The `vacancy` is only the step of the moment."""
+    online = [node for node in snapshot.nodes if node.role is not None]
+    if vacancy.key not in _STEPS_OF_A_TURN or any(map(is_suspended, online)):
+        return
+    candidates = [node.nodeid for node in online if not obstacles(snapshot, node, {Takeover.EXCLUDED})]
+    failures = {node: report for (node, key), report in reports.items() if key in _FAILED_AS_MASTER}
+    if candidates and all(node in failures for node in candidates):
+        yield found(
+            "manager.fails-everywhere",
+            candidates[0],
+            nodes=candidates,
+            other=vacancy.node,
+            detail=failures[candidates[0]].fields["detail"],
+            journal=mastership.journal_command or "coroctl events",
+        )
 
 
 def is_suspended(node: Node) -> bool:

@@ -10,7 +10,7 @@ from coroctl.model import Snapshot
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-DOWN: Final = "manager.paused/down"
+DOWN: Final = "manager.down-in-pause"
 _UNREACHABLE: Final = ("manager.unreachable", "manager.unreachable/own")
 _OF_THE_SERVICE: Final = (
     "manager.failed",
@@ -37,9 +37,11 @@ def allowing_for_pause(snapshot: Snapshot, every: Iterable[Finding]) -> list[Fin
             problem = problem or "no other node reaches it"
         elif finding.key == "manager.failed/node-check":
             problem = problem or "node_check fails"
+    paused = found("manager.paused", master, **fields)
     if not problem:
-        return [found("manager.paused", master, **fields), *findings]
+        return [paused, *findings]
     others = (
         finding for finding in findings if finding.node != master or finding.key.split("/")[0] not in _OF_THE_SERVICE
     )
-    return [found(DOWN, master, detail=problem, **fields), *others]
+    # The outage has a code of its own, so that `check --ignore manager.paused` does not hide it.
+    return [found(DOWN, master, detail=problem, **fields), paused, *others]

@@ -73,9 +73,11 @@ def run(args: argparse.Namespace) -> int:
     program = chosen.program and chosen.program.absolute()  # programs run in the folder /
     if program is not None:
         found = programs(program)
-        problems = map(objection, found) if found else [f"{program} is no program, and no folder with programs"]
+        missing = f"{program} is no program, and no folder with programs; arguments are not allowed"
+        problems = map(objection, found) if found else [missing]
         if problem := next(filter(None, problems), ""):
-            raise CoroctlError(f"--exec: {problem}")
+            where = "--exec" if args.exec else f"{args.options}: exec"
+            raise CoroctlError(f"{where}: {problem}")
     with closing(Systemd()) as systemd:
         systemd.ready()  # not earlier, so that `systemctl start` fails on a wrong option
     asyncio.run(report(target.of(args).feed(), program, chosen.webhook, only_verdict=chosen.verdict))

@@ -117,6 +117,9 @@ class UpdatedNodes:
         """Take note that the node is back in service, with the faults that it has now."""
         self._accepted[node.nodeid] = faults(snapshot, node)
 
+    def includes(self, nodeid: NodeId) -> bool:
+        return nodeid in self._accepted
+
     def step(self, situation: Situation) -> Wait | None:
         """Return None if none of them has a new fault. Raises Stopped if one has, unless that may still pass."""
         for nodeid, accepted in self._accepted.items():

@@ -267,7 +267,10 @@ class Rolling(Procedure):
         if heir is not None:
             run = f"Once {situation.name(heir)} is repaired, run {_drill(situation, heir, found.host)}, and then"
         again = f"{run} the same command again{host and f', with{host},'} to continue"
-        return f"{again}, or cancel with coroctl{host} maintenance --all --end{forced}"
+        advice = f"{again}, or cancel with coroctl{host} maintenance --all --end{forced}"
+        if heir is not None and self._updated.includes(heir):
+            return f"Your command may be the cause, and continuing runs it on the master, too. {advice}"
+        return advice
 
     def _service(self, node: Node) -> None:
         """Take the node out, run the command unless it has already rebooted the node, and wait until that is back."""

@@ -58,20 +58,23 @@ def _works(subject: Subject) -> Iterator[Check]:
     """No more than a warning: a script ends its pause right after a start, or because it has failed."""
     pause = _present(subject)
     if pause is not None and pause.problem:
-        yield Check("manager", Verdict.WARN, f"the service was down at the last check: {pause.problem}")
+        text = (
+            f"the service was down at the last check: {pause.problem}. Start all its units first, or that counts as"
+            " a failure: they are killed and restarted, and if no restart is left, the role moves"
+        )
+        yield Check("manager", Verdict.WARN, text)
 
 
 def _effects(subject: Subject) -> Iterator[Effect]:
-    if not subject.node:
+    holder = surveyed_holder(subject.ctx)
+    if not subject.node or holder is None or not holder.serving:
         return
     name = subject.name
     service = subject.facts.mastership.service or "the service"
     duration = lasting(subject.plan.edit.value)
     yield Effect("manager", f"for {duration}, you may stop and start {service}; corolistener does not restart it")
     yield Effect("address", f"stays on {name}, even if the service, node_check or the probes fail")
-    yield Effect(
-        "role", f"if {name} is lost, another node still takes over and starts the service; that ends the pause"
-    )
+    yield Effect("role", f"if {name} is lost, the pause ends: any eligible node takes over and starts the service")
 
 
 def _end_effects(subject: Subject) -> Iterator[Effect]:

@@ -1,0 +1,47 @@
+"""What the verdict says while nodes whose service has failed take turns."""
+
+import pytest
+
+from coroctl.analysis.alarms import alarms, all_alarms, judge
+from coroctl.model import Lease, Role, Trouble
+from tests.alarms.build import ALL, NOW, ONE, SERVED, THREE, TWO, WELL, changed
+
+FAILURE = (Trouble("a promotion failed", code="PROMOTION", about="app.service has ended (exit code 1)"),)
+
+
+def vacant(holder, failed=ALL, starts=False):
+    lease = Lease(holder, 9, 2000, 150, 1850) if holder else None
+    mastership = SERVED._replace(master=None, lease=lease, service="db.service app.service", alarms=FAILURE)
+    snapshot = changed(ONE, WELL._replace(mastership=mastership), role=Role.SLAVE)
+    for node in failed:
+        snapshot = changed(node, snapshot, alarms=() if node == ONE else FAILURE)
+        if not (starts and node == holder):
+            snapshot = changed(node, snapshot, eligible=False, barred="promotion-failed")
+    return snapshot
+
+
+@pytest.mark.parametrize(
+    ("snapshot", "step"),
+    [(vacant(TWO), "master.none-may"), (vacant(TWO, starts=True), "manager"), (vacant(None), "master.none")],
+)
+def test_the_failure_leads_at_every_step_of_a_turn(snapshot, step):
+    found = alarms(snapshot, NOW)
+    verdict = judge(snapshot, found)
+    assert [alarm.code for alarm in found] == ["manager.fails-everywhere"]
+    assert verdict.trouble == "the service fails on n1, n2 and n3: app.service has ended (exit code 1)"
+    assert verdict.next.text.startswith("on n1, read journalctl -u db.service -u app.service; repair any one node")
+    assert {step, "corolistener.promotion"} <= {alarm.code for alarm in all_alarms(snapshot, NOW)}
+
+
+def test_a_node_that_is_never_master_does_not_count():
+    snapshot = changed(THREE, vacant(THREE, (ONE, TWO)), prio=0, eligible=False, barred="prio-zero")
+    assert judge(snapshot, alarms(snapshot, NOW)).trouble.startswith("the service fails on n1 and n2: ")
+
+
+@pytest.mark.parametrize(
+    ("untried", "code"),
+    [({}, "manager"), ({"role": Role.SUSPENDED, "suspended": True, "eligible": False}, "master.none-may")],
+)
+def test_a_node_that_has_not_failed_is_the_way_out(untried, code):
+    snapshot = changed(THREE, vacant(THREE, (ONE, TWO)), **untried)
+    assert alarms(snapshot, NOW)[0].code == code
