@@ -9,7 +9,7 @@ from coroctl.decision.actions import Alarm
 from coroctl.decision.lease_types import LeaseId, Reason
 from coroctl.decision.settings import SECOND
 from coroctl.decision.state import Environment, Peer
-from coroctl.model import Trouble, VirtualIp
+from coroctl.model import ServicePause, Trouble, VirtualIp
 from tests.decision.build import THREE, TWO, Node, advertised
 
 NOW = 100 * SECOND
@@ -86,6 +86,12 @@ def test_a_standby_reports_the_addresses_that_the_master_keeps(lease, sender, al
 )
 def test_probes_pause_while_the_master_keeps_former_settings_or_restarts(lease, sender, code, probed):
     assert lease_to_probe(Node().state, lease, {sender: NodeReport((SharedAlarm(code),))}) == probed
+
+
+@pytest.mark.parametrize(("problem", "probed"), [("", LEASE), ("app.service is stopped", None)])
+def test_probes_pause_while_a_paused_master_reports_its_service_as_down(problem, probed):
+    report = NodeReport(pause=ServicePause("ann", "", 0, problem))
+    assert lease_to_probe(Node().state, LEASE, {TWO: report}) == probed
 
 
 @pytest.mark.parametrize("fault", [{"cut_off": True}, {"ping": False}, {"carrier": False}])
