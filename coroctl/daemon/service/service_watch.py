@@ -232,7 +232,11 @@ class ServiceWatch:
 
     async def _listeners(self) -> None:
         """Verify that the members serve the ports. A unit that one of them has started is killed with them."""
-        service, config = self._service, self._config
+        service = self._service
+        config = self._config
+        # A restarted daemon serves before it has asked for the members. Until then, each would look like an outsider.
+        while config.ports and not service.found.names:
+            await asyncio.sleep(AGAIN_S)
         while config.ports:
             found = await asyncio.to_thread(listeners.outsiders, service.found, config.addresses, config.ports)
             found = [outsider for outsider in found if outsider.group or await self._is_forwarded(outsider.port)]

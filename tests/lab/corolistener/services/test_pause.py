@@ -19,7 +19,7 @@ def restart_daemon(cluster, master):
     marks = cluster.marks()
     cluster.lab.run(master, "systemctl", "restart", "corolistener", timeout_s=60)
     cluster.wait_line(master, "renewed-after-restart", since=marks)
-    cluster.wait_output(master, "schema migration", "coroctl", "check")
+    assert "guard.unguarded" not in cluster.wait_output(master, "schema migration", "coroctl", "check", "-v")
 
 
 def test_a_pause_outlasts_restarts_of_the_daemon_and_ends_with_the_master(cluster):
