@@ -3,7 +3,7 @@
 import pytest
 
 from coroctl.analysis.alarms import alarms, all_alarms, judge
-from coroctl.model import Lease, Role, Trouble
+from coroctl.model import Lease, NodeStatus, Role, Trouble
 from tests.alarms.build import ALL, NOW, ONE, SERVED, THREE, TWO, WELL, changed
 
 FAILURE = (Trouble("a promotion failed", code="PROMOTION", about="app.service has ended (exit code 1)"),)
@@ -45,3 +45,15 @@ def test_a_node_that_is_never_master_does_not_count():
 def test_a_node_that_has_not_failed_is_the_way_out(untried, code):
     snapshot = changed(THREE, vacant(THREE, (ONE, TWO)), **untried)
     assert alarms(snapshot, NOW)[0].code == code
+
+
+@pytest.mark.parametrize(
+    "other_cause",
+    [{"status": NodeStatus.LEFT, "role": None}, {"role": None}, {"eligible": False, "barred": "uplink"}],
+    ids=["offline", "no daemon", "no uplink"],
+)
+def test_earlier_failures_hide_no_other_cause(other_cause):
+    snapshot = changed(THREE, vacant(TWO), **other_cause)
+    codes = [alarm.code for alarm in alarms(snapshot, NOW)]
+    assert "master.none-may" in codes
+    assert "manager.fails-everywhere" not in codes

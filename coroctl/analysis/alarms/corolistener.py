@@ -205,10 +205,13 @@ def _fails_everywhere(
     snapshot: Snapshot, mastership: Mastership, reports: Reports, vacancy: Finding
 ) -> Iterator[Finding]:
     """Yield the standing cause while failed nodes take turns (S6). The `vacancy` is only the step of the moment."""
-    online = [node for node in snapshot.nodes if node.role is not None]
-    if vacancy.key not in _STEPS_OF_A_TURN or any(map(is_suspended, online)):
+    if vacancy.key not in _STEPS_OF_A_TURN:
         return
-    candidates = [node.nodeid for node in online if not obstacles(snapshot, node, {Takeover.EXCLUDED})]
+    hosts = [node for node in snapshot.nodes if not node.witness and node.prio != 0]
+    # A failure may be long repaired. It is the cause only if nothing else keeps any node from serving.
+    if any(obstacles(snapshot, node, {Takeover.ABSENT, Takeover.EXCLUDED, Takeover.BARRED}) for node in hosts):
+        return
+    candidates = [node.nodeid for node in hosts]
     failures = {node: report for (node, key), report in reports.items() if key in _FAILED_AS_MASTER}
     if candidates and all(node in failures for node in candidates):
         yield found(
