@@ -273,7 +273,7 @@ def test_an_interrupted_handover_says_how_to_get_the_service_back(make, tmp_path
     cluster = make()
     cluster.break_start(2, 3)
     procedure = rolling(cluster, tmp_path, reboots=False)
-    report = cluster.do(BEGIN, 0, procedure, on_step=interrupt_at("resuming node1"))
+    report = cluster.do(BEGIN, 0, procedure, on_step=interrupt_at("resuming the old master node1"))
     assert "If no other node takes over, run coroctl resume node1" in report.why
     for _ in range(16):  # The failed nodes take turns.
         cluster.pass_time(0.5)
@@ -305,6 +305,23 @@ def test_a_run_spares_the_old_master_if_an_updated_node_fails_to_take_over(make,
     cluster.run(first_heir)
     assert cluster.roll(tmp_path, cluster.repair).done
     assert ran(tmp_path) == ["node2", "node3", "node1"]
+
+
+def test_a_continued_run_still_watches_the_nodes_of_the_earlier_one(make, tmp_path):
+    cluster = make()
+    cluster.break_start(2)
+    assert "node3 has a new fault" in cluster.roll(tmp_path, lambda node: cluster.unready.update({node} & {3})).why
+    cluster.unready.clear()
+    assert "node2 has a new fault" in cluster.roll(tmp_path, cluster.repair).why
+    assert ran(tmp_path) == ["node2", "node3"]
+
+
+def test_a_fence_device_that_was_faulty_before_does_not_stop_the_run(make, tmp_path):
+    cluster = make()
+    cluster.warning = Trouble("no answer", code="CANNOT_FENCE", nodes=(2,))
+    cluster.unready.add(3)
+    report = cluster.roll(tmp_path, cluster.repair)
+    assert report.done, report.why
 
 
 def test_a_forced_run_updates_the_old_master_although_an_updated_node_has_failed(make, tmp_path):
@@ -361,6 +378,7 @@ def test_a_run_that_cures_failed_standbys_stops_at_once_and_its_advice_works(mak
     assert "the run will stop before node1; then run coroctl drill" in checks, checks
     why = cluster.roll(tmp_path, cluster.repair).why
     assert "gave up" not in why
+    assert "Your command may be the cause" not in why
     [advised] = re.findall(r"run coroctl drill node(\d), and then the same command again", why)
     assert cluster.run(int(advised))[0] == "ok"
     assert cluster.roll(tmp_path, cluster.repair).done

@@ -186,7 +186,7 @@ class Procedure:
         """
         try:
             name = self.follow(lambda _situation: None, REFUSED_S).name(node)
-            self.tell(f"resuming {name}, because a takeover has failed")
+            self.tell(f"resuming the old master {name}")
             self._resume(node)
         except Stopped as error:
             return f"The old master could NOT be resumed: {error}"

@@ -113,20 +113,24 @@ class UpdatedNodes:
         self._accepted: dict[NodeId, list[Obstacle]] = {}
         self._faulty_since: float | None = None
 
-    def accept(self, snapshot: Snapshot, node: Node) -> None:
-        """Take note that the node is back in service, with the faults that it has now."""
-        self._accepted[node.nodeid] = faults(snapshot, node)
+    def take_finished(self, snapshot: Snapshot) -> None:
+        """Add the nodes that have left the queue, also in an earlier run, and accept the faults that they have now."""
+        for node in snapshot.nodes:
+            if node.maintenance is None:
+                self._accepted.setdefault(node.nodeid, faults(snapshot, node))
 
-    def includes(self, nodeid: NodeId) -> bool:
-        return nodeid in self._accepted
+    def new_faults(self, situation: Situation, nodeid: NodeId) -> list[Obstacle]:
+        """Return what has gone wrong on a finished node since then, unless a switchover explains it."""
+        if nodeid not in self._accepted:
+            return []
+        found = _new(faults(situation.snapshot, situation.node(nodeid)), self._accepted[nodeid])
+        # A copy can take minutes to follow a new master, and that master's fence device may have been faulty before.
+        return [fault for fault in found if fault.kind is not Takeover.BEHIND and fault.code != "cannot-fence"]
 
     def step(self, situation: Situation) -> Wait | None:
         """Return None if none of them has a new fault. Raises Stopped if one has, unless that may still pass."""
-        for nodeid, accepted in self._accepted.items():
-            node = situation.node(nodeid)
-            # After a switchover, a copy can take minutes to follow the new master, which is no fault of the update.
-            found = [fault for fault in faults(situation.snapshot, node) if fault.kind is not Takeover.BEHIND]
-            if new := _new(found, accepted):
+        for node in situation.snapshot.nodes:
+            if new := self.new_faults(situation, node.nodeid):
                 return self._wait_for(node, new)
         self._faulty_since = None
         return None
@@ -139,5 +143,5 @@ class UpdatedNodes:
             return Wait(described(node, new))
         raise Stopped(
             f"{label(node)} has a new fault after its update: {new[0].text}."
-            " Repair it before you continue, since that updates the remaining nodes"
+            " Repair it first: continuing updates the remaining nodes"
         )

@@ -209,6 +209,8 @@ class Rolling(Procedure):
         with self._claimant.held(self.pause):
             situation = self.follow(partial(_queue, continues=bool(self._shown and _is_unfinished(self._shown))))
             while _is_unfinished(situation):
+                if readiness.READY not in self._force:
+                    self._updated.take_finished(situation.snapshot)
                 node = order(situation, self._job.own)[0]
                 before = None
                 if node.maintenance is None or node.maintenance.stage is not Stage.RETURNING:
@@ -217,8 +219,6 @@ class Rolling(Procedure):
                 comeback = readiness.AfterUpdate(self.clock, before, is_forced=readiness.READY in self._force)
                 self.tell(self.bring_back(node.nodeid, comeback, despite_command=True))
                 situation = self.follow(lambda _situation: None)
-                if readiness.READY not in self._force:
-                    self._updated.accept(situation.snapshot, situation.node(node.nodeid))
         faulty = _faulty(situation)
         return f"all nodes are back in service{faulty and f', but not all are ready ({faulty})'}"
 
@@ -268,7 +268,7 @@ class Rolling(Procedure):
             run = f"Once {situation.name(heir)} is repaired, run {_drill(situation, heir, found.host)}, and then"
         again = f"{run} the same command again{host and f', with{host},'} to continue"
         advice = f"{again}, or cancel with coroctl{host} maintenance --all --end{forced}"
-        if heir is not None and self._updated.includes(heir):
+        if heir is not None and self._updated.new_faults(situation, heir):
             return f"Your command may be the cause, and continuing runs it on the master, too. {advice}"
         return advice
 
