@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from coroctl.analysis.takeover import obstacles
 from coroctl.catalogue.alarms import instead
+from coroctl.catalogue.alarms.failover import ELECTION_STEPS
 from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.row import fill
 from coroctl.model import NodeStatus, ReplicaHealth, Stage, rank
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
     from coroctl.model import Mastership, Node, Snapshot
 
 _HAS_FAILED = ("promotion-failed", "has-failed")
-_BETWEEN_WAITS = ("manager", "master.none", "master.none-may", "manager.fails-everywhere")
+_BETWEEN_WAITS = (*ELECTION_STEPS, "manager.fails-everywhere")
 """These alarms replace that of a wait for data while the lease moves to the failed node and back."""
 
 

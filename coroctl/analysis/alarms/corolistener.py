@@ -8,6 +8,7 @@ from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.analysis.margin import margin
 from coroctl.analysis.takeover import obstacles
 from coroctl.catalogue.alarms import reported_row
+from coroctl.catalogue.alarms.failover import ELECTION_STEPS
 from coroctl.catalogue.alarms.row import Impact, Takeover
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, Stage, Stale, label, rank
@@ -24,7 +25,6 @@ Reports = dict[tuple[NodeId | None, str], Finding]
 _TAKEOVER, _UNREACHABLE = "corolistener.takeover", "corolistener.unreachable"
 _UNSERVED = "manager.unserved-address"
 _FAILED_AS_MASTER = ("corolistener.promotion", "corolistener.service")
-_STEPS_OF_A_TURN = ("manager", "master.none", "master.none-may")
 _NO_UPLINK = ("uplink", "ping")
 _HELD = "database.lone-commits"
 _NOT_FOLLOWING = ("failover.replica-not-following", "failover.replica-no-copy", _HELD)
@@ -205,7 +205,7 @@ def _fails_everywhere(
     snapshot: Snapshot, mastership: Mastership, reports: Reports, vacancy: Finding
 ) -> Iterator[Finding]:
     """Yield the standing cause while failed nodes take turns (S6). The `vacancy` is only the step of the moment."""
-    if vacancy.key not in _STEPS_OF_A_TURN:
+    if vacancy.key not in ELECTION_STEPS:
         return
     hosts = [node for node in snapshot.nodes if not node.witness and node.prio != 0]
     # A failure may be long repaired. It is the cause only if nothing else keeps any node from serving.
@@ -218,7 +218,7 @@ def _fails_everywhere(
             "manager.fails-everywhere",
             candidates[0],
             nodes=candidates,
-            other=vacancy.node,
+            other=vacancy.node,  # so that it also explains the step of a holder that is no candidate
             detail=failures[candidates[0]].fields["detail"],
             journal=mastership.journal_command or "coroctl events",
         )

@@ -150,7 +150,7 @@ class Procedure:
         return self.take_out(operation.node)
 
     def take_out(self, node: NodeId) -> str:
-        """Empty and suspend a node whose maintenance has begun. A master that no node replaces is resumed."""
+        """Empty and suspend a node whose maintenance has begun. A master that is still needed is resumed."""
         self.follow(partial(steps.explain, nodeid=node, reason=self._reason))
         leave = partial(steps.leave, nodeid=node, may_restart=plan.RESTART in self._force, reason=self._reason)
         try:
@@ -201,7 +201,10 @@ class Procedure:
         return f"{name} was resumed, and must NOT be switched off{advice}"
 
     def _resume(self, node: NodeId) -> None:
-        """Ask until a lease holder accepts. Only the safety checks count, since the service is down. Raises Stopped."""
+        """Ask until a lease holder accepts. Raises Stopped.
+
+        Only the safety checks count, since this may be the only node whose service works.
+        """
         resumption = OperationRequest(ChangeKind.RESUME, node)
         end = self.clock() + REFUSED_S
         while True:

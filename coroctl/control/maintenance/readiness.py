@@ -50,7 +50,7 @@ def _passes(obstacle: Obstacle) -> bool:
     return obstacle.kind in (Takeover.ABSENT, Takeover.PENDING) or obstacle.code in (*_CATCHING_UP, "suspended")
 
 
-def _new(found: Sequence[Obstacle], before: Sequence[Obstacle]) -> list[Obstacle]:
+def _not_among(found: Sequence[Obstacle], before: Sequence[Obstacle]) -> list[Obstacle]:
     known = {(fault.kind, fault.code) for fault in before}
     return [fault for fault in found if (fault.kind, fault.code) not in known]
 
@@ -90,7 +90,7 @@ class AfterUpdate(Comeback):
     def _judge(self, node: Node, found: list[Obstacle], waited_s: float) -> str:
         if node.self_check is None and not node.witness and waited_s < REPORT_S:
             return f"{label(node)} is checking its readiness"
-        new = _new(found, self._before)
+        new = _not_among(found, self._before)
         if why := super()._judge(node, new, waited_s):
             return why
         if waited_s < GRACE_S:  # An old fault gets this time, too: the update may have cured it.
@@ -108,8 +108,7 @@ class AfterUpdate(Comeback):
 class UpdatedNodes:
     """Keeps judging the nodes that a run has finished: a bad release may show only later, as at a switchover."""
 
-    def __init__(self, clock: Callable[[], float]) -> None:
-        self._clock = clock
+    def __init__(self) -> None:
         self._accepted: dict[NodeId, list[Obstacle]] = {}
         self._faulty_since: float | None = None
 
@@ -123,23 +122,23 @@ class UpdatedNodes:
         """Return what has gone wrong on a finished node since then, unless a switchover explains it."""
         if nodeid not in self._accepted:
             return []
-        found = _new(faults(situation.snapshot, situation.node(nodeid)), self._accepted[nodeid])
+        found = _not_among(faults(situation.snapshot, situation.node(nodeid)), self._accepted[nodeid])
         # A copy can take minutes to follow a new master, and that master's fence device may have been faulty before.
         return [fault for fault in found if fault.kind is not Takeover.BEHIND and fault.code != "cannot-fence"]
 
-    def step(self, situation: Situation) -> Wait | None:
+    def step(self, situation: Situation, now: float) -> Wait | None:
         """Return None if none of them has a new fault. Raises Stopped if one has, unless that may still pass."""
         for node in situation.snapshot.nodes:
             if new := self.new_faults(situation, node.nodeid):
-                return self._wait_for(node, new)
+                return self._wait_or_stop(node, new, now)
         self._faulty_since = None
         return None
 
-    def _wait_for(self, node: Node, new: list[Obstacle]) -> Wait:
+    def _wait_or_stop(self, node: Node, new: list[Obstacle], now: float) -> Wait:
         if self._faulty_since is None:
-            self._faulty_since = self._clock()
+            self._faulty_since = now
         has_failed = any(fault.kind is Takeover.HAS_FAILED for fault in new)
-        if not has_failed and self._clock() - self._faulty_since < GRACE_S:
+        if not has_failed and now - self._faulty_since < GRACE_S:
             return Wait(described(node, new))
         raise Stopped(
             f"{label(node)} has a new fault after its update: {new[0].text}."

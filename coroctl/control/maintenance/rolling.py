@@ -131,7 +131,7 @@ class Rolling(Procedure):
         super().__init__(cluster, changes, timeout_s)
         self._job = job
         self._claimant = claimant
-        self._updated = readiness.UpdatedNodes(lambda: self.clock())
+        self._updated = readiness.UpdatedNodes()
 
     def preflight(self, operation: OperationRequest) -> PreflightResult:
         claim = self._claimant.check(self.pause, self.tell)  # First, because it may wait.
@@ -209,7 +209,7 @@ class Rolling(Procedure):
         with self._claimant.held(self.pause):
             situation = self.follow(partial(_queue, continues=bool(self._shown and _is_unfinished(self._shown))))
             while _is_unfinished(situation):
-                if readiness.READY not in self._force:
+                if readiness.READY not in self._force:  # A forced run watches no finished node.
                     self._updated.take_finished(situation.snapshot)
                 node = order(situation, self._job.own)[0]
                 before = None
@@ -228,7 +228,7 @@ class Rolling(Procedure):
             return None
         nodeid = node.nodeid
         settled = self.follow(partial(_all_settled, nodeid=nodeid, is_forced=readiness.READY in self._force))
-        self.follow(self._updated.step)
+        self._judge_updated_nodes()
         judged = self.follow(partial(self._may_stop, nodeid=nodeid), REFUSED_S)
         self.follow(partial(_begin, nodeid=nodeid, known=judged.closed()))
         return readiness.faults(settled.snapshot, settled.node(nodeid))
@@ -236,7 +236,11 @@ class Rolling(Procedure):
     def _await_successor(self, situation: Situation) -> None:
         """The switchover is the first start of the new release. If it fails anywhere, the old master keeps its own."""
         super()._await_successor(situation)
-        self.follow(self._updated.step)
+        self._judge_updated_nodes()
+
+    def _judge_updated_nodes(self) -> None:
+        """Return once no finished node has a new fault. Raises Stopped."""
+        self.follow(lambda situation: self._updated.step(situation, self.clock()))
 
     def _may_stop(self, situation: Situation, nodeid: NodeId) -> Next:
         why = self.objection(situation, nodeid)

@@ -27,11 +27,15 @@ def _described(pause: ServicePause) -> str:
     return f"paused until {time_of_day(pause.until)} by {pause.by}" + (f" ({pause.reason})" if pause.reason else "")
 
 
-def _master(subject: Subject) -> Iterator[Check]:
+def _has_master(subject: Subject) -> bool:
     holder = surveyed_holder(subject.ctx)
+    return holder is not None and holder.serving
+
+
+def _master(subject: Subject) -> Iterator[Check]:
     is_here = subject.node == subject.ctx.instance.node
     is_restarting = Alarm.SERVICE in subject.ctx.alarms if is_here else "SERVICE" in subject.warnings(subject.node)
-    if holder is None or not holder.serving:
+    if not _has_master(subject):
         wrong = "no node is master at the moment, and only a master can be paused"
     elif subject.node in subject.facts.before_protocol_7:
         wrong = f"the master {subject.name} runs an earlier release, which cannot pause: upgrade coroctl there"
@@ -66,8 +70,7 @@ def _works(subject: Subject) -> Iterator[Check]:
 
 
 def _effects(subject: Subject) -> Iterator[Effect]:
-    holder = surveyed_holder(subject.ctx)
-    if not subject.node or holder is None or not holder.serving:
+    if not subject.node or not _has_master(subject):
         return
     name = subject.name
     service = subject.facts.mastership.service or "the service"

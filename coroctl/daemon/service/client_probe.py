@@ -159,8 +159,7 @@ def lease_to_probe(state: State, lease: LeaseId | None, reports: PeerReports) ->
     if lease is None or keeps_former_settings(lease.node, reports) or _is_own_fault(state, lease.node):
         return None
     report = reports.get(lease.node, NO_REPORT)
-    is_down_in_pause = report.pause is not None and bool(report.pause.problem)
-    if report.alarm("RESTARTING") or is_down_in_pause:  # The master knows, and a probe would blame a firewall.
+    if report.alarm("RESTARTING") or report.is_down_in_pause:  # The master knows, and a probe would blame a firewall.
         return None
     return lease
 

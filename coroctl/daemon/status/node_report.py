@@ -44,6 +44,10 @@ class NodeReport(NamedTuple):
     pause: ServicePause | None = None
     """Since protocol version 7."""
 
+    @property
+    def is_down_in_pause(self) -> bool:
+        return self.pause is not None and bool(self.pause.problem)
+
     def alarm(self, code: str) -> SharedAlarm | None:
         return next((alarm for alarm in self.alarms if alarm.code == code), None)
 

@@ -133,8 +133,7 @@ def _hands_over_by_choice(ctx: StepContext, reports: Reports) -> bool:
     has_failed = Alarm.SERVICE in ctx.alarms or any(
         reports.get(one, NO_REPORT).alarm("UNREACHABLE") for one in ctx.heard
     )
-    pause = reports.get(ctx.instance.node, NO_REPORT).pause
-    has_failed = has_failed or (pause is not None and bool(pause.problem))
+    has_failed = has_failed or reports.get(ctx.instance.node, NO_REPORT).is_down_in_pause
     must_leave = ctx.instance.stopping or ctx.instance.node in ctx.decided.fenced
     is_fit = ctx.environment.unfit in (None, Reason.SUSPENDED, Reason.PRIO_ZERO)
     return ctx.claim.handed_to != NOBODY and is_fit and not (has_failed or must_leave)
