@@ -79,6 +79,11 @@ class Alarm(NamedTuple):
     """Whether it is likely to end by itself within seconds, so that its advice can wait."""
 
     @property
+    def headline(self) -> str:
+        """What is wrong, in a few words."""
+        return self.text
+
+    @property
     def code(self) -> str:
         """The alarm's code, such as ``failover`` or ``corolistener.state-lost``. It never changes, unlike the texts."""
         return f"{self.kind.value}.{self.which}" if self.which else self.kind.value

@@ -13,7 +13,7 @@ from coroctl.words import clock, date, elapsed
 from coroctl_widgets import Headline, Tone, Votes
 
 if TYPE_CHECKING:
-    from coroctl.analysis.alarms import ClusterVerdict
+    from coroctl.analysis.alarms import Alarm, ClusterVerdict
     from coroctl.analysis.history.incidents.values import Incident, Step
     from coroctl.model import NodeId, Snapshot
     from coroctl.tui.view import View
@@ -81,6 +81,11 @@ def headline(view: View | None, place: str = "", key: str = "", *, at_stake: boo
         *view.label,
         via=_via(snapshot),
     )
+
+
+def shown_alarm(view: View) -> Alarm | None:
+    """Return the alarm that the band shows, so that no list repeats it."""
+    return view.alarms[0] if view.alarms else None
 
 
 def _tone(view: View) -> Tone:
