@@ -11,6 +11,7 @@ from coroctl.model import NodeStatus, label
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
+    from coroctl.analysis.service_errors import ServiceError
     from coroctl.control.access.interface import ClusterAccess, Log
     from coroctl.model import NodeId, Snapshot
     from coroctl.tui.presenters.log import Logged
@@ -31,6 +32,8 @@ class Tail(NamedTuple):
     silent: tuple[str, ...] = ()
     """The nodes that do not send their logs."""
     error: str = ""
+    service_errors: tuple[ServiceError, ...] = ()
+    """The service's last error on each node that has one."""
 
 
 def followed(snapshot: Snapshot) -> dict[NodeId, str]:

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from coroctl.analysis.alarms import Alarm, ClusterVerdict, Kind
     from coroctl.analysis.history.snapshot_diff import Observation
     from coroctl.analysis.history.values import Story
+    from coroctl.analysis.service_errors import ServiceError
     from coroctl.model import NodeId, Snapshot
     from coroctl.sources.feed import Update
 
@@ -46,6 +47,8 @@ class View(NamedTuple):
     """The user's own name for the cluster, and its colour."""
     moments: tuple[Moment, ...] = ()
     """Each state that this console has seen. They continue the time lines from where the records end."""
+    service_errors: tuple[ServiceError, ...] = ()
+    """The service's last error on each node that has one, if this user may read its journal."""
 
 
 class Current:
@@ -60,6 +63,7 @@ class Current:
         self._samples = LinkSamples()
         self._places = Places()
         self._takeovers = Takeovers()
+        self._service_errors: tuple[ServiceError, ...] = ()
         self._see(notices)
 
     def take(self, update: Update, age: float) -> View:
@@ -76,8 +80,14 @@ class Current:
         moments, moment = self.view.moments if self.view else (), moment_of(view)
         if not moments or moments[-1]._replace(at=now) != moment:
             moments = (*moments, moment)[-KEPT:]
-        self.view = view._replace(moments=moments)
+        self.view = view._replace(moments=moments, service_errors=self._service_errors)
         return self.view
+
+    def take_errors(self, errors: Iterable[ServiceError]) -> None:
+        """Replace the service's errors, in the present view and in later ones."""
+        self._service_errors = tuple(errors)
+        if self.view is not None:
+            self.view = self.view._replace(service_errors=self._service_errors)
 
     def recall(self, story: Story | None, why: str) -> None:
         """Replace what the nodes have recorded, or the reason why nothing is known of that."""

@@ -1,0 +1,53 @@
+"""The service's own last error on a node, and the alarms that it belongs to. Pure.
+
+Its text comes from the service's journal, which not every user may read. So it never becomes part of a snapshot, an
+alarm or an event: each client fetches it with its user's rights.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from coroctl.analysis.alarms import Alarm
+    from coroctl.model import NodeId
+
+FAILED_SERVICE: Final = frozenset(
+    {
+        "manager.fails-everywhere",
+        "manager.failed",
+        "manager.restarting",
+        "manager.down-in-pause",
+        "corolistener.promotion",
+        "corolistener.promotion/standby",
+        "corolistener.service",
+        "corolistener.service/standby",
+        "failover.has-failed",
+    }
+)
+"""The keys of the alarms that a failed start or a crash of the service raises."""
+
+
+class ServiceError(NamedTuple):
+    node: NodeId
+    at: float
+    """When the unit failed, in seconds since 1970 by that node's clock."""
+    unit: str
+    text: str
+    """One line without control characters."""
+
+
+def failed_nodes(alarm: Alarm) -> tuple[NodeId, ...]:
+    """Return the nodes on which the alarm says that the service has failed; none if it is about something else."""
+    if alarm.finding.key not in FAILED_SERVICE or alarm.node is None:
+        return ()
+    return tuple(alarm.finding.fields.get("nodes") or (alarm.node,))
+
+
+def error_of(alarm: Alarm, errors: Iterable[ServiceError]) -> ServiceError | None:
+    """Return the error that belongs to an alarm: that of the node which its advice names, or else the newest."""
+    nodes = failed_nodes(alarm)
+    fitting = [error for error in errors if error.node in nodes]
+    return max(fitting, key=lambda error: (error.node == alarm.node, error.at), default=None)
