@@ -71,7 +71,9 @@ class HistoryScreen(Page):
         Binding("end,G", "now", "Now", show=False, key_display="End", id="now"),
     ]
 
-    def __init__(self, view: View | None, follower: Follower, *, at_failure: bool = False) -> None:
+    def __init__(
+        self, view: View | None, follower: Follower, *, at: float | None = None, at_failure: bool = False
+    ) -> None:
         super().__init__(view)
         self._cluster, self._look_back, self._unusual = follower.cluster, follower.look_back, follower.unusual
         self._panels = HistoryPanels(self._unusual.added)
@@ -82,6 +84,9 @@ class HistoryScreen(Page):
         """None until the history has been read up to `_awaited`, the last event before the screen was opened."""
         self._awaited = history.unread(view.history) if view else 0.0
         self._at_failure, self._has_moved = at_failure, False
+        if at is not None:
+            self._cursor = Cursor(at)
+            self._has_moved = True
         self._shown: object = None
         self._drawn: Incident | None = None
 

@@ -51,12 +51,15 @@ class LogScreen(Page):
         now: float,
         moment: Moment | None = None,
         *,
+        at: float | None = None,
         only_problems: bool = False,
     ) -> None:
         """`now`: in seconds since 1970. Without a `moment`, follow the first log, or the problems of all nodes."""
         super().__init__(view)
         self._brief = Brief(now)
         self._logs = {(one.name, one.whose): one for one in cluster.logs(view.snapshot if view else None)}
+        if at is not None:
+            moment = Moment(at, "journal", None)
         self._moment = moment
         self._only_problems = only_problems
         widest = (("journal", "all nodes"), ("journal", "this node")) if only_problems else ()
