@@ -187,7 +187,8 @@ class Drill:
 
     def _return(self, way: Switchovers, last: NodeId) -> Trial:
         """After a failure, a third node may take over meanwhile, and outbid the promotion with its own priority."""
-        trial, now = way.trial(last), way.look()
+        trial = way.trial(last)
+        now = way.look()
         node = now.node(last)
         return way.trial(last) if trial.result is Result.FAILED and node and not excuse(now, node) else trial
 
