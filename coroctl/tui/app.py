@@ -33,6 +33,8 @@ from coroctl_widgets import Note, Tone
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
+    from textual.widget import Widget
+
     from coroctl.analysis.alarms import NextStep
     from coroctl.control.access.interface import ClusterAccess
     from coroctl.model import Node
@@ -44,6 +46,7 @@ TICK_S = 1.0
 LAG_S = 1.5
 """Seconds by which an action's own effects may be seen after its result. Any later change outdates that."""
 PLACES = {
+    "cluster": "Cluster",
     "history": "History",
     "links": "Links",
     "machines": "VMs",
@@ -131,10 +134,18 @@ class ClusterApp(TerminalApp):
 
     def action_open(self, place: str, node: Node | None = None) -> None:
         """Open a screen over the overview, or in place of another one. `node`: instead of the selected one."""
-        if self.screen is self._overview:
-            self.push_screen(self._screen_of(place, node))
-        elif isinstance(self.screen, Page):
-            self.switch_screen(self._screen_of(place, node))
+        if not isinstance(self.screen, Page) or PLACES.get(place) == self.screen.PLACE:
+            return
+        screen = None if place == "cluster" else self._screen_of(place, node)
+        with self.batch_update():
+            while self.screen is not self._overview:
+                self.pop_screen()
+            if screen is not None:
+                self.push_screen(screen)
+
+    def fixed_line(self) -> Widget | None:
+        """Return a new widget of one line that a screen shows above its keys, if the application has one."""
+        return None
 
     def action_problems(self) -> None:
         self.action_open("problems")
@@ -147,9 +158,7 @@ class ClusterApp(TerminalApp):
         if action == "reconnect":
             return any(hasattr(one, "retry") for one in self.shown_clusters())
         if action == "open" and self.screen_stack:
-            place, view = str(parameters[0]), self._current.view
-            is_open = isinstance(self.screen, Page) and PLACES[place] == self.screen.PLACE
-            return not is_open and place in _places(view)
+            return parameters[0] in self.places
         return super().check_action(action, parameters)
 
     def _screen_of(self, place: str, node: Node | None) -> Page:

@@ -10,7 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, ClassVar, TypeVar
 
 from textual.await_complete import AwaitComplete
-from textual.binding import BindingsMap
+from textual.binding import Binding, BindingsMap
 from textual.screen import Screen
 
 from coroctl_widgets import ConfirmDialog, LiveTable
@@ -18,12 +18,18 @@ from coroctl_widgets import ConfirmDialog, LiveTable
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from textual.binding import Binding
     from textual.dom import DOMNode
     from textual.message import Message
 
 T = TypeVar("T")
 _DECISIONS = (ConfirmDialog.Accepted, ConfirmDialog.Dismissed, LiveTable.RowSelected)
+NO_KEY = "unbound_"
+"""Begins the name of a key that no terminal sends."""
+
+
+def unbound(action: str, description: str, id: str) -> Binding:  # noqa: A002 - Textual's name for it
+    """Return a binding that has a key only if the user gives it one."""
+    return Binding(NO_KEY + id, action, description, show=False, id=id)
 
 
 class UserKeysScreen(Screen[T]):

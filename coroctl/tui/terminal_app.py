@@ -19,6 +19,7 @@ from textual.binding import Binding
 from textual.message import Message
 
 from coroctl.tui import screenshot
+from coroctl.tui.keymap import NO_KEY
 from coroctl.tui.profile import Profile, look
 from coroctl.tui.screens.page import key_of
 from coroctl.tui.terminal import clipboard, query, tty, unfinished
@@ -116,6 +117,8 @@ class TerminalApp(App[None]):
     def get_key_display(self, binding: Binding) -> str:
         """Return a key as the last line and the help show it."""
         key = binding.key.partition(",")[0]
+        if key.startswith(NO_KEY):
+            return ""
         return _NAMES.get(key) or super().get_key_display(binding)
 
     @abstractmethod

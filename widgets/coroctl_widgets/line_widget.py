@@ -33,13 +33,27 @@ class Dressed(Protocol):
     look: Look
 
 
-def rule(name: str, right: Iterable[Piece], width: int) -> Line:
-    """Return a title: its name, a thin line, and the pieces at its right end."""
+def rule(name: str, right: Iterable[Piece], width: int, *, is_focused: bool = False) -> Line:
+    """Return a title: its name, a line, and the pieces at its right end. The focused panel's line is heavy."""
     right = tuple(Piece(neutral(text), styles) for text, styles in right if text)
     used = sum(cells(piece.text) for piece in right)
     name = fit(name, min(cells(neutral(name)), max(width - used - 4, 1)))
     dashes = max(width - cells(name) - used - 1 - bool(right), 0)
-    return (Piece(f"{name} ", (STRONG,)), Piece("─" * dashes, (LINE,)), Piece(" " * bool(right)), *right)
+    title = Piece(f"{name} ", (Tone.PRESS.value if is_focused else STRONG,))
+    line = Piece("━" * dashes, (Tone.PRESS.value,)) if is_focused else Piece("─" * dashes, (LINE,))
+    return (title, line, Piece(" " if right else ""), *right)
+
+
+def key_at(line: Line, x: int) -> str:
+    """Return the key that a line shows in this column, or whose word it shows there; empty if there is none."""
+    end = 0
+    before = Piece("")
+    for piece in line:
+        end += cells(piece.text)
+        if x < end:
+            return next((part.text.strip() for part in (piece, before) if Tone.PRESS.value in part.styles), "")
+        before = piece if piece.text.strip() else before
+    return ""
 
 
 class LineWidget(Widget):
@@ -83,6 +97,13 @@ class LineWidget(Widget):
         regions = [Region(0, y, width, 1) for y, old in self._painted.items() if y < height and self.line(y) != old]
         if regions:
             self.refresh(*regions)
+
+    def press_shown(self, shown: str) -> None:
+        """Press the key that is displayed like this, if it is bound."""
+        for key, active in self.screen.active_bindings.items():
+            if shown and self.app.get_key_display(active.binding) == shown:
+                self.app.simulate_key(key)
+                return
 
     def watch_has_focus(self, has_focus: bool) -> None:
         super().watch_has_focus(has_focus)

@@ -6,12 +6,15 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from textual.reactive import reactive
 
-from coroctl_widgets.line_widget import LineWidget, Piece, Tone, rule
+from coroctl_widgets.line_widget import LineWidget, Piece, Tone, key_at, rule
 from coroctl_widgets.look import inked
 from coroctl_widgets.text import cells, fit, neutral, wrap
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
+
+    from textual import events
+    from textual.widget import Widget
 
     from coroctl_widgets.line_widget import Line
 
@@ -65,6 +68,9 @@ class Notes(LineWidget):
     def on_resize(self) -> None:
         self.watch_value()
 
+    def on_click(self, event: events.Click) -> None:
+        self.press_shown(key_at(self.line(event.y), event.x))
+
     def line(self, y: int) -> Line:
         return (Piece(" " * MARGIN), *self._lines[y]) if y < len(self._lines) else ()
 
@@ -116,7 +122,23 @@ class Heading(LineWidget):
     def __init__(self, title: str, *right: Note, id: str | None = None) -> None:  # noqa: A002 - Textual's name for it
         super().__init__(id=id)
         self.title = title
+        self._panel: Widget | None = None
         self.set_reactive(Heading.value, right)
+
+    def marks(self, panel: Widget) -> None:
+        """Stand out while this widget has the focus, and give it the focus on a click. Call it before mounting."""
+        self._panel = panel
+
+    def on_mount(self) -> None:
+        if self._panel is not None:
+            self.watch(self._panel, "has_focus", self.repaint, init=False)
+
+    def on_click(self, event: events.Click) -> None:
+        title, line, *right = self.line(0)
+        key = key_at((Piece(title.text + line.text), *right), event.x)
+        if self._panel is not None and self._panel.focusable:
+            self.screen.set_focus(self._panel)
+        self.press_shown(key)
 
     def show(self, title: str, *right: Note) -> None:
         """Replace the title and the right end."""
@@ -127,6 +149,6 @@ class Heading(LineWidget):
         self.repaint()
 
     def line(self, y: int) -> Line:
-        return (
-            () if y else rule(self.title, (Piece(one.text, (one.tone.value,)) for one in self.value), self.size.width)
-        )
+        right = (Piece(note.text, (note.tone.value,)) for note in self.value)
+        is_focused = self._panel is not None and self._panel.has_focus
+        return () if y else rule(self.title, right, self.size.width, is_focused=is_focused)

@@ -59,8 +59,8 @@ class ModalPage(ModalScreen[T], CopyingScreen[T]):
 
     @property
     def _band(self) -> int:
-        """The height of the band; 0 on a terminal so small that the dialog needs those lines."""
-        height = next((band.outer_size.height for band in self._below.query(Band)), 0) if self._below else 0
+        """The lines down to the end of the band; 0 on a terminal so small that the dialog needs those lines."""
+        height = next((band.region.bottom for band in self._below.query(Band)), 0) if self._below else 0
         return height if self.app.size.height - height >= LEAST_HEIGHT else 0
 
     def render(self) -> RenderableType:

@@ -297,7 +297,7 @@ class Overview(NodeActing):
             log=ALL,
             gaps=3 + bool(others),
         )
-        room = self.size.height - self.band.needed - FOOT - top
+        room = self.room - top
         given = share(room, wanted, log_first=self._log.only_problems)
         if (given, top) != (self._heights, self._nodes_title.styles.margin.top):
             self._heights = given

@@ -6,6 +6,7 @@ import asyncio
 from abc import abstractmethod
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar
 
+from textual import on
 from textual.binding import Binding
 from textual.containers import Vertical, VerticalScroll
 
@@ -18,6 +19,7 @@ from coroctl.tui.presenters.band import headline
 from coroctl.tui.screens.copying import CopyingScreen
 from coroctl_widgets import Band, Keys, Note, Notes, Tone
 from coroctl_widgets.band import Form
+from coroctl_widgets.tabs import Tab, TabBar
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -35,6 +37,8 @@ WIDE, HIGH = 100, 32
 """The smallest terminal with large letters."""
 LEAST_WIDTH, LEAST_HEIGHT = 60, 18
 """On a smaller terminal there is only the band."""
+TABS = {"cluster": "Cluster", "history": "History", "log": "Log", "configuration": "Config"}
+"""The label of each tab, by the name of its binding."""
 ALWAYS = (("cancel-search", "back", "quit"), ("help", "palette"))
 """The keys to leave and to get help, with which the last line ends."""
 
@@ -51,8 +55,8 @@ def hints(screen: Screen[Any], words: Mapping[str, str], width: int) -> tuple[No
     """Return the end of a title: the keys of the bindings with these IDs, each with its word, while they fit."""
     active = {one.binding.id: one.binding for one in reversed(screen.active_bindings.values())}
     found: list[Note] = []
-    for name in (name for name in words if name in active):
-        key = "   " * bool(found) + screen.app.get_key_display(active[name])
+    for name in (name for name in words if name in active and screen.app.get_key_display(active[name])):
+        key = ("   " if found else "") + screen.app.get_key_display(active[name])
         more = [*found, Note(key, Tone.PRESS), Note(f" {words[name]}", Tone.DIM)]
         if sum(len(one.text) for one in more) > width - len(" ── "):
             break
@@ -75,17 +79,21 @@ class Page(CopyingScreen[None]):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,backspace,q", "leave", "Back", id="back"),
         Binding("m", "menu", "Actions", id="actions"),
-        Binding("h", "app.open('history')", "History", id="history"),
-        Binding("l", "app.open('links')", "Links", id="links"),
-        Binding("v", "app.open('machines')", "VMs", id="machines"),
-        Binding("v", "app.open('resources')", "Resources", id="resources"),
-        Binding("o,O", "app.open('log')", "Log", id="log"),
-        Binding("a", "app.open('alarms')", "Alarms", id="alarms"),
-        Binding("c", "app.open('configuration')", "Config", id="configuration"),
-        Binding("w", "app.open('what_if')", "What if", id="what-if"),
+        Binding("1", "app.open('cluster')", "Cluster", show=False, id="cluster"),
+        Binding("2,h", "app.open('history')", "History", show=False, id="history"),
+        Binding("3,o,O", "app.open('log')", "Log", show=False, id="log"),
+        Binding("4,c", "app.open('configuration')", "Config", show=False, id="configuration"),
+        Binding("left", "turn(-1)", "Previous tab", show=False, id="previous-tab"),
+        Binding("right", "turn(1)", "Next tab", show=False, id="next-tab"),
+        Binding("l", "app.open('links')", "Links", show=False, id="links"),
+        Binding("v", "app.open('machines')", "VMs", show=False, id="machines"),
+        Binding("v", "app.open('resources')", "Resources", show=False, id="resources"),
+        Binding("a", "app.open('alarms')", "Alarms", show=False, id="alarms"),
+        Binding("w", "app.open('what_if')", "What if", show=False, id="what-if"),
         Binding("exclamation_mark", "problems", "Problems", show=False, key_display="!", id="problems"),
         Binding("x", "app.next_step", "Next step", show=False, id="next-step"),
-        Binding("tab", "app.focus_next", "Next panel", show=False, id="next-part"),
+        Binding("tab", "app.focus_next", "Panel", show=False, id="next-part"),
+        Binding("shift+tab", "app.focus_previous", "Previous panel", show=False, id="previous-part"),
         Binding("colon,ctrl+p", "app.tasks", "Help", show=False, id="palette"),
         Binding("ctrl+r", "app.reconnect", "Reconnect ssh", show=False, id="reconnect"),
         Binding("question_mark", "app.tasks", "Help", key_display="?", id="help"),
@@ -95,7 +103,7 @@ class Page(CopyingScreen[None]):
     Page { layout: vertical; }
     Page #body { padding: 0 1; }
     Page.-wide #body { padding: 0 2; }
-    Page.-tiny #body { display: none; }
+    Page.-tiny #body, Page.-tiny #tabs { display: none; }
     """
 
     def __init__(self, view: View | None) -> None:
@@ -103,17 +111,52 @@ class Page(CopyingScreen[None]):
         self._view = view
         # Widgets are kept, not queried: a last update may arrive while the screen is being removed.
         self.band = Band(id="band")
+        self._tabs = TabBar(id="tabs")
+        self.footer = Keys(order=self.FOOTER, kept=ALWAYS, id="keys")
+        self._foot_lines = 2
         self._at_stake = False
         """Whether this screen shows a forecast in which something does not survive a single failure."""
         self.ended = Notes(id="ended")
         """How the last action has ended, until the next key."""
 
     def compose(self) -> ComposeResult:
+        yield self._tabs
         yield self.band
         with Vertical(id="body"):
             yield from self.parts()
             yield self.ended
-            yield Keys(order=self.FOOTER, kept=ALWAYS, id="keys")
+            if (line := getattr(self.app, "fixed_line", lambda: None)()) is not None:
+                self._foot_lines += 1
+                yield line
+            yield self.footer
+
+    @property
+    def room(self) -> int:
+        """The lines that are left for `parts`."""
+        return self.app.size.height - 1 - self.band.needed - self._foot_lines
+
+    @property
+    def tab(self) -> str:
+        """The tab that this screen is, or from which it was opened."""
+        stack = self.app.screen_stack
+        below = stack[: stack.index(self)] if self in stack else stack
+        labels = [screen.PLACE for screen in (*below, self) if isinstance(screen, Page)]
+        return next((name for label in reversed(labels) for name in TABS if TABS[name] == label), "cluster")
+
+    def action_turn(self, by: int) -> None:
+        names = list(TABS)
+        self._open_tab(names[(names.index(self.tab) + by) % len(names)])
+
+    @on(TabBar.Clicked)
+    def _follow_click(self, message: TabBar.Clicked) -> None:
+        self._open_tab(message.name)
+
+    def _open_tab(self, name: str) -> None:
+        self.app.call_next(self.app.run_action, f"open({name!r})")
+
+    def _show_tabs(self) -> None:
+        tabs = [Tab(name, label, key_of(self, name)) for name, label in TABS.items()]
+        self._tabs.show(tabs, self.tab, f"{key_of(self, 'previous-tab')} {key_of(self, 'next-tab')}")
 
     @abstractmethod
     def parts(self) -> ComposeResult:
@@ -121,6 +164,7 @@ class Page(CopyingScreen[None]):
 
     def on_mount(self) -> None:
         self._suit_the_size()
+        self._show_tabs()
         self.show_age(self._view)
         if self._view is not None:
             self.show(self._view)
