@@ -145,6 +145,7 @@ def _mastership(daemon: Observed) -> Mastership:
         virtual_ips=ips,
         downtime=daemon.service_record.downtime,
         service=config.service,
+        has_service_check=bool(config.listener.service_check),
         dead_man=dead_man_of(daemon.master.resources).value,
         warnings=warnings_of(daemon),
         membership_ms=(daemon.view and daemon.view.membership_ms) or None,
@@ -173,6 +174,7 @@ def report_of(daemon: Observed) -> NodeReport:
         sources,
         self_check(daemon),
         daemon.pause.report,
+        __version__,
     )
 
 

@@ -178,6 +178,8 @@ class Mastership(NamedTuple):
     """After how long without its only standby a master commits alone; 0 if the key is unset, or cannot be relied on."""
     work: tuple[Work, ...] = ()
     pause: ServicePause | None = None
+    has_service_check: bool = False
+    """Whether `service_check` is set; False also if the corolistener is of a release that does not report it."""
 
     @property
     def journal_command(self) -> str:

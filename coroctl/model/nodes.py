@@ -281,6 +281,8 @@ class Node(NamedTuple):
     """None if the node's corolistener is unreachable, or of a release that does not report it."""
     suspended_reason: str = ""
     """What the operator gave with ``--reason``; empty unless the node is suspended."""
+    release: str = ""
+    """The version of the node's running corolistener; empty if it is unreachable, or does not report it."""
 
     @property
     def is_last_resort(self) -> bool:

@@ -348,6 +348,7 @@ def node_report(version: int) -> Codec[NodeReport]:
         sources=Several(Text(ID_MAX), NODES_MAX),
         self_check=optional(Choice(*SelfCheck)) if version >= 7 else Absent(None),
         pause=optional(PAUSE) if version >= 7 else Absent(None),
+        release=Text(ID_MAX) if version >= 7 else Absent(""),
     )
     return record if version >= 7 else WithoutWarnings(WARNINGS_SINCE_7, record)
 

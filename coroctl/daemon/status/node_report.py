@@ -43,6 +43,8 @@ class NodeReport(NamedTuple):
     """Since protocol version 7. It travels with the warnings, so that no peer sees a result without its findings."""
     pause: ServicePause | None = None
     """Since protocol version 7."""
+    release: str = ""
+    """Since protocol version 7."""
 
     @property
     def is_down_in_pause(self) -> bool:

@@ -139,6 +139,7 @@ def _node(ctx: StepContext, facts: DaemonFacts, node: NodeId, holder: Holder | N
         attachments=known.attachments if heard else (),
         own_links=known.own_links if own else facts.report(node).links if heard else None,
         self_check=known.self_check if own else facts.report(node).self_check if heard else None,
+        release=facts.program if own else facts.report(node).release if heard else "",
         hears=_hears(ctx, facts, node),
         fenced_at=None if heard else _fenced_at(ctx, facts, node),
         replica=replica_of(ctx, facts.replicas, node),

@@ -90,7 +90,7 @@ def snapshot_of(status: Json) -> Snapshot:
         availability=Availability.ANSWERED if connected else Availability.DOWN,
         reason="" if connected else f"corosync does not run on this node (corolistener lost it {lost_s:.0f} s ago)",
         cluster_name=status["cluster_name"],
-        nodes=tuple(_node(row) for row in status["nodes"]),
+        nodes=tuple(_node(row, status) for row in status["nodes"]),
         quorate=corosync["quorate"] if connected else None,
         local=NodeId(status["node"]),
         transport=corosync["transport"],
@@ -113,13 +113,16 @@ def status_of(status: Json) -> DaemonStatus:
         raise ProtocolError(_UNSUPPORTED) from None
 
 
-def _node(row: Json) -> Node:
+def _node(row: Json, status: Json) -> Node:
     """Read a node. The fields named here have another form on the socket (`status.report.NODE_ELSEWHERE`)."""
     loaded = row["configuration"] or {}
+    # A daemon of an earlier release reports only its own version, and only at the top.
+    release = status.get("program", "") if row["nodeid"] == status["node"] else row.get("release", "")
     return read(
         Node,
         row,
         address=next(iter(row["addresses"]), ""),
+        release=read(str, release),
         config_version=loaded.get("version"),
         config_sha256=loaded.get("digest", ""),
         eligible=None if row.get("may_be") is None else row["may_be"] == "master" or _awaits_selection(row),
