@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from enum import Enum
 
-from coroctl.model import Node, NodeStatus, Role, Snapshot
+from coroctl.model import Availability, Node, NodeStatus, Role, Snapshot
 from coroctl.words import moment
 
 
@@ -52,10 +52,28 @@ def shown_role(snapshot: Snapshot, node: Node) -> Role | None:
     return None if node.role is Role.SUSPENDED and not by_operator else node.role
 
 
+def known_state(snapshot: Snapshot, node: Node) -> Standing:
+    """Return `standing`, except that a node without quorum calls no other offline: it may itself be cut off."""
+    state = standing(snapshot, node)
+    if state is not Standing.OFFLINE or snapshot.quorate is not False:
+        return state
+    own = snapshot.view_of(node.nodeid)
+    return state if own is not None and own.availability is Availability.DOWN else Standing.UNREACHABLE
+
+
 def shown_state(snapshot: Snapshot, node: Node) -> Standing:
     """Return the state for a table whose role column already shows a suspension."""
-    state = standing(snapshot, node)
+    state = known_state(snapshot, node)
     return Standing.ONLINE if state is Standing.SUSPENDED else state
+
+
+def release_of(snapshot: Snapshot, node: Node) -> str:
+    """Return the release that the node's corolistener runs and, if ssh has found another one installed, that too."""
+    own = snapshot.view_of(node.nodeid)
+    installed = own.version if own else ""
+    if installed and installed != node.release:
+        return f"{node.release} ({installed} installed)" if node.release else f"{installed} installed"
+    return node.release or ("unknown" if node.role is None else "not reported")
 
 
 def last_served(node: Node) -> str:

@@ -61,13 +61,13 @@ DEAD = (link(0, connected=False),)
 @pytest.mark.parametrize(
     ("known", "role", "state", "details"),
     [
-        ({}, "standby", "● online", "ready to take over"),
-        ({"role": Role.MASTER}, "★ MASTER", "● online", "since 22:12:20"),
-        ({"role": None, "links": DEAD, "heard_ms": 1200}, "-", "? unreachable", "last seen 1 s ago"),
-        ({"role": None, "heard_ms": 4000}, "-", "? no heartbeat", "last seen 4 s ago"),
-        ({"role": None, "status": NodeStatus.LEFT, "heard_ms": 17_000}, "-", "○ offline", "last seen 17 s ago"),
-        ({"role": None, "status": NodeStatus.LEFT, "fenced_at": NOW}, "-", "○ fenced", "fenced at 22:13:20"),
-        ({"role": Role.MASTER, "status": NodeStatus.LEFT}, "★ MASTER", "○ non-member", "reachable, but not in"),
+        ({}, "slave", "● online", ""),
+        ({"role": Role.MASTER}, "★ master", "● online", "since 22:12:20"),
+        ({"role": None, "links": DEAD, "heard_ms": 1200}, "-", "? unreachable", "seen 1 s ago"),
+        ({"role": None, "heard_ms": 4000}, "-", "? no heartbeat", "seen 4 s ago"),
+        ({"role": None, "status": NodeStatus.LEFT, "heard_ms": 17_000}, "-", "○ offline", "seen 17 s ago"),
+        ({"role": None, "status": NodeStatus.LEFT, "fenced_at": NOW}, "-", "○ fenced", "at 22:13:20"),
+        ({"role": Role.MASTER, "status": NodeStatus.LEFT}, "★ master", "○ non-member", "but reachable"),
         (
             {"role": Role.SUSPENDED, "eligible": False, "cause": Cause("suspended")},
             "‖ suspended",
@@ -78,20 +78,20 @@ DEAD = (link(0, connected=False),)
             {"role": Role.SUSPENDED, "eligible": False, "cause": Cause("not-quorate")},
             "-",
             "‖ no quorum",
-            "waiting for quorum",
+            "",
         ),
         (
             {"role": Role.SUSPENDED, "eligible": False, "cause": Cause("hears-too-few")},
             "-",
             "‖ no quorum",
-            "waiting for quorum",
+            "",
         ),
     ],
 )
 def test_role_state_and_details_agree(known: dict[str, object], role: str, state: str, details: str) -> None:
     shown = changed(TWO, **known)
     assert (cell(shown, 1, "role")[0], cell(shown, 1, "status")[0]) == (role, state)
-    assert cell(shown, 1, "why")[0].startswith(details)
+    assert cell(shown, 1, "why")[0] == details
 
 
 def test_without_quorum_an_older_daemon_is_not_shown_as_suspended() -> None:
@@ -183,9 +183,9 @@ def test_the_band_has_the_verdict(shown: Snapshot, state: str, tone: Tone) -> No
 
 def test_why_a_node_does_not_serve_is_said_with_names_and_in_few_words() -> None:
     shown = shortened(changed(TWO, cause=Cause("standby", {"holder": 1})))
-    assert facts(shown, shown.nodes[1])[0].text.endswith("online, standby: n1 holds the lease")
-    started = changed(TWO, eligible=False, cause=Cause("holdoff"))
-    assert cell(shortened(started), 1, "why")[0] == "corolistener has just started"
+    assert facts(shown, shown.nodes[1])[0].text.endswith("online, slave: n1 holds the lease")
+    started = changed(TWO, eligible=False, barred="holdoff", cause=Cause("holdoff"))
+    assert cell(shortened(started), 1, "why")[0] == "just started"
 
 
 def test_the_band_does_not_flicker_while_data_are_fresh() -> None:
@@ -208,9 +208,9 @@ def test_the_band_says_who_serves_and_since_when_or_what_to_do() -> None:
 def test_nobody_is_ready_to_take_over_if_the_next_failure_ends_the_majority() -> None:
     two = WELL._replace(nodes=WELL.nodes[:2], quorum=Quorum(2, 2, 2, 2, ("Quorate",), "1.a"))
     for shown in (two, changed(THREE, status=NodeStatus.LEFT)):
-        assert cell(shown, 1, "why")[0] == "can be promoted"
+        assert cell(shown, 1, "why")[0] == "only if promoted"
         assert "take over" not in role_of(view(shown), shown.nodes[1]).text
-    assert cell(WELL, 1, "why")[0] == "ready to take over"
+    assert (cell(WELL, 1, "service")[0], cell(WELL, 1, "why")[0]) == ("  ready", "")
     assert role_of(view(WELL), WELL.nodes[1]).text == "standby: n1 was elected; ready to take over"
 
 

@@ -6,14 +6,14 @@ from itertools import dropwhile
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.alarms.cluster import described
-from coroctl.analysis.standing import last_served, shown_role
+from coroctl.analysis.standing import last_served, release_of, shown_role
 from coroctl.analysis.takeover import FAULTS, obstacles
 from coroctl.analysis.workloads import labels, name_of
 from coroctl.catalogue.reasons import why_not_master
-from coroctl.model import Availability, ReplicaHealth, Role, label
+from coroctl.model import Availability, ReplicaHealth, Role, label, rank
 from coroctl.tui.presenters.history import entry
 from coroctl.tui.presenters.overview import node_state, over_ssh, replica_lag
-from coroctl.words import brief, elapsed, moment, plural, role_name
+from coroctl.words import brief, elapsed, listed, moment, plural
 from coroctl_widgets import Note, Tone, spark
 
 if TYPE_CHECKING:
@@ -59,6 +59,7 @@ def facts(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:
         found.append(line("serves", ", ".join(one.with_prefix for one in snapshot.mastership.virtual_ips)))
     if any(one.has_served is not None for one in snapshot.nodes) and not node.witness and node.role is not Role.MASTER:
         found.append(line("served", f"until {last_served(node)}" if node.has_served else last_served(node)))
+    found += _release(snapshot, node)
     found += _configuration(snapshot, node)
     if (own := snapshot.view_of(node.nodeid)) and own.availability is not Availability.ANSWERED:
         found.append(line("host", over_ssh(own), Tone.WARN))
@@ -106,7 +107,7 @@ def _failures(snapshot: Snapshot, node: Node) -> Iterator[Note]:
 
 def _status(snapshot: Snapshot, node: Node) -> Note:
     state, role = node_state(snapshot, node), shown_role(snapshot, node)
-    text = ", ".join(filter(None, (state.text, "witness" if node.witness else role and role_name(role.value))))
+    text = ", ".join(filter(None, (state.text, "witness" if node.witness else role and role.value)))
     return line(
         "state",
         f"{text}: {why_not_master(snapshot, node)}" if node.reason and node.reason not in text else text,
@@ -126,6 +127,46 @@ def _votes(snapshot: Snapshot, node: Node) -> Note:
     may = "would try to take over: " if is_standby and obstacles(snapshot, node, FAULTS) else may
     may = "the last resort: " if node.is_last_resort else may
     return line("election", f"{may}priority {priority}, votes {votes}, node ID {node.nodeid}")
+
+
+def failback(snapshot: Snapshot, node: Node) -> str:
+    """Return whether a slave with a higher priority than the master takes the service back; empty for other nodes."""
+    mastership = snapshot.mastership
+    master = snapshot.node(snapshot.master)
+    if mastership is None or master is None or node.role is not Role.SLAVE or (node.prio or 0) <= (master.prio or 0):
+        return ""
+    # A switchover is also under way if an operator has raised a priority, whatever `failback` says.
+    successors = {mastership.switchover_waits_for, *(work.node for work in mastership.work if work.is_switching)}
+    if node.nodeid in successors:
+        return "a switchover to it is under way"
+    if mastership.settings is None:
+        return "whether it takes the service back is unknown"
+    if not mastership.settings.failback:
+        # A new master gives itself the highest priority. After that, it yields to a higher one (L13).
+        return "no failback, unless its priority was raised after the election"
+    rivals = (other for other in snapshot.nodes if other.eligible)
+    best = max((node, *rivals), key=lambda other: rank(other.prio, other.nodeid))
+    if best.nodeid != node.nodeid:
+        return f"failback prefers {label(best)}"
+    if not node.eligible or node.barred:
+        return "no failback until it is eligible"
+    delay_ms = mastership.settings.failback_delay_ms
+    return f"takes the service back once eligible for {elapsed(delay_ms / 1000)}" if delay_ms else "takes it back now"
+
+
+def _release(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:
+    """Return the node's release, compared with those of the others. Without corolistener there is none."""
+    if not snapshot.is_for_corolistener:
+        return ()
+    text = release_of(snapshot, node)
+    others = [other for other in snapshot.nodes if other.release != node.release]
+    if not node.release:
+        return (line("release", text, Tone.DIM),)
+    if not others:
+        return (line("release", f"{text}, as on all nodes"),)
+    if different := [label(other) for other in others if other.release]:
+        return (line("release", f"{text}; different on {listed(different, 3)}", Tone.WARN),)
+    return (line("release", f"{text}; unknown on {listed(map(label, others), 3)}"),)
 
 
 def _configuration(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:

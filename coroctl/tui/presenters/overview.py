@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.alarms import Severity
 from coroctl.analysis.alarms.cluster import current_version
 from coroctl.analysis.margin import fails_over
-from coroctl.analysis.standing import Standing, shown_role, shown_state, standing
-from coroctl.analysis.takeover import obstacles
+from coroctl.analysis.service_state import NodeService, ServiceState, service_on
+from coroctl.analysis.standing import Standing, known_state, shown_role, shown_state, standing
+from coroctl.analysis.takeover import alarms_of, obstacles
 from coroctl.catalogue.alarms.row import Takeover
-from coroctl.catalogue.reasons import why_not_master, with_reason
+from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
 from coroctl.model import Availability, NodeStatus, ReplicaHealth, Role, label
 from coroctl.tui.presenters import history, links, resources
@@ -35,6 +36,9 @@ MANY: Final = 16
 """With more nodes there is a map of them, and the table lists those with problems first."""
 FEW: Final = 5
 """Beside resources, more nodes than these may not fit, so those with problems come first."""
+NARROW: Final = 76
+"""The room for the columns on a terminal that is 80 wide."""
+GAP: Final = 2
 
 _OBSTACLE_BY_KIND = {
     Takeover.HAS_FAILED: "failed as master",
@@ -47,6 +51,70 @@ _OBSTACLE_BY_CODE = {
     "DRILL_FAILED": "failed its drill",
     **dict.fromkeys(("DIFFERS", "SETTINGS_DIFFER"), "differs from master"),
     **dict.fromkeys(("lag-unknown", "REPLICA_POSITION"), "lag unknown"),
+}
+_DETAILS: Final = {
+    **_OBSTACLE_BY_CODE,
+    **dict.fromkeys(("offline", "prio-zero", "promotion-failed"), ""),  # Another column says it.
+    **dict.fromkeys(("starting", "holdoff"), "just started"),
+    **dict.fromkeys(("not-current", "stale", "conflict", "CONFLICT", "MINORITY"), "config differs"),
+    **dict.fromkeys(("disk", "STORE", "VOTE_DISK"), "cannot save state"),
+    **dict.fromkeys(("cut-off", "CUT_OFF"), "no service network"),
+    **dict.fromkeys(("no-guard", "NO_GUARD"), "guard not running"),
+    **dict.fromkeys(("no-systemd", "NO_SYSTEMD"), "systemd is silent"),
+    **dict.fromkeys(("check-failed", "NODE_CHECK", "UNUSABLE_CHECK"), "node_check fails"),
+    **dict.fromkeys(("unreachable", "was-unreachable", "WAS_UNREACHABLE"), "was unreachable"),
+    **dict.fromkeys(("has-failed", "HAS_FAILED"), "last resort"),
+    **dict.fromkeys(("no-copy", "REPLICA_NO_COPY", "no-replication"), "no copy of data"),
+    **dict.fromkeys(("cannot-fence", "FENCE_AGENT"), "cannot fence"),
+    **dict.fromkeys(("lacks-for-vm", "NO_HYPERVISOR"), "cannot run all VMs"),
+    "PROMOTION": "during promotion",
+    "SERVICE": "while master",
+    "DRILL_FAILED": "in its last drill",
+    "LONE_COMMITS": "data has diverged",
+    "BAD_UNIT": "unit cannot run",
+    "NOT_ENDED": "stop not confirmed",
+    "STILL_MOUNTED": "disk not released",
+    "no-vote": "cannot vote yet",
+    "untrusted": "state new or lost",
+    "stopping": "daemon is stopping",
+    "leftovers": "cleaning up",
+    "backoff": "lost an election",
+    "handed-over": "just handed over",
+    "not-quorate": "no quorum",
+    "hears-too-few": "too few heartbeats",
+    "uplink": "interface is down",
+    "ping": "ping_target fails",
+    "not-selected": "for node_check",
+    "no-position": "lag unknown",
+    "behind": "not caught up",
+}
+"""An obstacle in as many words as fit into the table. They are read after the Service column."""
+_DETAILS_BY_KIND: Final = {
+    **_OBSTACLE_BY_KIND,
+    **dict.fromkeys((Takeover.WOULD_FAIL, Takeover.GUESSED), "fails a check"),
+    Takeover.DOUBTFUL: "with a warning",
+}
+_UNHEARD: Final = {
+    "never-heard": "not seen yet",
+    "not-heard": "",
+    "one-way": "one-way heartbeats",
+    "old-release": "release too old",
+    "other-key": "uses another key",
+}
+_SERVICE_SIGNS: Final = {
+    ServiceState.ANSWERS: ("●", Tone.GOOD),
+    ServiceState.RUNNING: ("●", Tone.NORMAL),
+    ServiceState.SERVING: ("●", Tone.NORMAL),
+    ServiceState.NO_ANSWER: ("✗", Tone.BAD),
+    ServiceState.STARTING: ("▸", Tone.WARN),
+    ServiceState.STOPPING: ("▸", Tone.WARN),
+    ServiceState.WAITING: ("·", Tone.NORMAL),
+    ServiceState.FAILED: ("✗", Tone.BAD),
+    ServiceState.PAUSED: ("‖", Tone.WARN),
+    ServiceState.READY: (" ", Tone.NORMAL),
+    ServiceState.NOT_READY: ("!", Tone.WARN),
+    ServiceState.UNKNOWN: ("?", Tone.DIM),
+    ServiceState.NONE: (" ", Tone.DIM),
 }
 _SIGNS: Final = {
     Standing.FENCED: ("○", Tone.BAD),
@@ -63,8 +131,8 @@ _COUNTED: Final = {Standing.NO_HEARTBEAT: "without heartbeat", Standing.NO_QUORU
 """What follows a number of nodes, where that is not the state's own word."""
 ROLES: Final = {
     None: Cell("-", Tone.DIM),
-    Role.MASTER: Cell("★ MASTER", Tone.HOLD),
-    Role.SLAVE: Cell("standby"),
+    Role.MASTER: Cell("★ master", Tone.HOLD),
+    Role.SLAVE: Cell("slave"),
     Role.SUSPENDED: Cell("‖ suspended", Tone.WARN),
 }
 _WORKS: Final = ("online", "active", "idle")
@@ -79,26 +147,35 @@ _NO_VMS: Final[Mapping[NodeId, int]] = {}
 def columns(snapshot: Snapshot | None) -> tuple[Column, ...]:
     """Return the node table's columns. Those for names and addresses are as wide as their contents."""
     nodes = snapshot.nodes if snapshot else ()
-    names = min(max([10, *(len(label(node)) for node in nodes)]), 40)
+    names = min(max([6, *(len(label(node)) for node in nodes)]), 40)
     addresses = min(max([10, *(len(node.address) for node in nodes)]), 39)
     manager = _manager(snapshot)
     runs = resources.title(manager) if manager else "VMs"
     roles = [len(ROLES[shown_role(snapshot, node)].text) for node in nodes if snapshot]
-    role = max([8, *roles]) if snapshot is None or snapshot.is_for_corolistener else 0
-    return (
+    has_roles = snapshot is None or snapshot.is_for_corolistener
+    role = max([8, *roles]) if has_roles else 0
+    states = [len(node_state(snapshot, node).text) for node in nodes if snapshot]
+    services = [len(_service(service_on(snapshot, node)).text) for node in nodes if snapshot]
+    first = (
         Column("name", "Name", min(names, 24), Align.NAME, grow=1, most=names),
         Column("role", manager.name, 13) if manager else Column("role", "Role", role),
-        Column("status", "State", max([11, *(len(node_state(snapshot, node).text) for node in nodes if snapshot)])),
+        Column("status", "State", max([9, *states])),
+        Column("service", "Service", max([10, *services]) if has_roles else 0),
         Column("lag", "Lag", 8 if any(node.replica for node in nodes) else 0, Align.RIGHT, drop=1),
+    )
+    priority = Column("prio", "Prio", max([4, *(len(str(node.prio or 0)) for node in nodes)]), Align.RIGHT)
+    room = NARROW - sum(column.width + GAP for column in (*first, priority) if column.width)
+    return (
+        *first,
         Column("vms", runs, max(len(runs), 4), Align.RIGHT, drop=1 if manager else 5),
-        Column("prio", "Prio", 4, Align.RIGHT, drop=2),
+        priority if has_roles else priority._replace(width=0),
         Column("links", "Links", 5, Align.RIGHT, drop=3),
         Column("latency", "Latency", 7, drop=4),
         Column("course", "", COURSE, drop=7),
         Column("load", "Load", GAUGE + len(" 100%"), drop=6),
         Column("address", "Address", addresses, drop=9),
         Column("config", "Config", 8, Align.RIGHT, drop=8),
-        Column("why", "Details", 18, grow=4, drop=1),
+        Column("why", "Details", min(max(room, 18), 21), grow=4, drop=1),
     )
 
 
@@ -124,21 +201,25 @@ def rows(view: View, vms: Mapping[NodeId, int] = _NO_VMS) -> list[Row]:
 def _urgency(snapshot: Snapshot, node: Node) -> tuple[int, bool]:
     manager = _manager(snapshot)
     is_ordinary = manager.condition_of(node.nodeid) in _WORKS if manager else node.role is not Role.MASTER
-    return list(Standing).index(standing(snapshot, node)), is_ordinary
+    is_broken = _service(service_on(snapshot, node)).tone in (Tone.BAD, Tone.WARN)
+    return list(Standing).index(standing(snapshot, node)), is_ordinary and not is_broken
 
 
 def _is_notable(snapshot: Snapshot, node: Node) -> bool:
-    return standing(snapshot, node) is not Standing.ONLINE or node.role is Role.MASTER
+    return _sign(snapshot, node)[1] is not Tone.GOOD
 
 
 def _cells(
     node: Node, view: View, can_fail_over: bool, current: int | None, vms: Mapping[NodeId, int], linked: Cell
 ) -> tuple[Cell, ...]:
     snapshot = view.snapshot
+    service = service_on(snapshot, node)
+    summary = (node_role(snapshot, node), node_state(snapshot, node), _service(service))
+    trouble = next((tone for tone in (Tone.BAD, Tone.WARN) if any(cell.tone is tone for cell in summary)), None)
+    is_doubted = service.state is ServiceState.READY and service.obstacle is not None
     return (
-        Cell(label(node), Tone.STRONG if node.role is Role.MASTER else Tone.NORMAL),
-        node_role(snapshot, node),
-        node_state(snapshot, node),
+        Cell(label(node), trouble or (Tone.STRONG if node.role is Role.MASTER else Tone.NORMAL)),
+        *summary,
         replica_lag(node),
         Cell(str(vms.get(node.nodeid, 0)) if vms and node.status is NodeStatus.JOINED else "-"),
         Cell("-", Tone.DIM) if node.prio is None else Cell(str(node.prio)),
@@ -151,8 +232,14 @@ def _cells(
         _load(node),
         Cell(node.address or "-", Tone.DIM),
         _config(node, snapshot, current),
-        Cell(_details(node, view, can_fail_over), Tone.DIM),
+        Cell(_details(node, view, service, can_fail_over), trouble or (Tone.WARN if is_doubted else Tone.DIM)),
     )
+
+
+def _service(service: NodeService) -> Cell:
+    sign, tone = _SERVICE_SIGNS[service.state]
+    is_intended = service.obstacle is not None and service.obstacle.kind is Takeover.EXCLUDED
+    return Cell(f"  {service.state.value}") if is_intended else Cell(f"{sign} {service.state.value}", tone)
 
 
 def node_state(snapshot: Snapshot, node: Node) -> Cell:
@@ -204,27 +291,59 @@ def _load(node: Node) -> Cell:
     return Cell(text, Tone.WARN if share >= BUSY else Tone.NORMAL, rank=share)
 
 
-def _details(node: Node, view: View, can_fail_over: bool) -> str:
-    """Return a few words about the node's state or role."""
-    snapshot, state = view.snapshot, standing(view.snapshot, node)
+def _details(node: Node, view: View, service: NodeService, can_fail_over: bool) -> str:
+    """Return a few words that add to the node's role, state and service, and repeat none of them."""
+    snapshot = view.snapshot
+    state = standing(snapshot, node)
     if node.fenced_at is not None:
-        return f"fenced at {brief(node.fenced_at, view.now)}"
+        return f"at {brief(node.fenced_at, view.now)}"
     if (own := snapshot.view_of(node.nodeid)) and own.availability is not Availability.ANSWERED:
         return over_ssh(own)
     if state is Standing.NON_MEMBER:
-        return f"reachable, but not in {snapshot.viewer}'s corosync membership"
-    if node.role is None and node.heard_ms is not None and node.heard_ms >= 1000:
-        return f"last seen {elapsed(node.heard_ms / 1000)} ago"
-    if node.role is Role.MASTER and snapshot.mastership is not None and snapshot.mastership.since is not None:
-        return f"since {brief(snapshot.mastership.since, view.now)}"
-    if node.eligible and snapshot.master not in (None, node.nodeid):
-        return readiness(node, snapshot, can_fail_over)
-    if state is Standing.NO_QUORUM and node.role is Role.SUSPENDED and not shown_role(snapshot, node):
-        return "waiting for quorum"
-    if node.cause and node.cause.code == "suspended":
-        is_out = node.maintenance and node.maintenance.is_closed
-        return with_reason("in maintenance" if is_out else "by an operator", node)
-    return why_not_master(snapshot, node)
+        return "but reachable"
+    if node.role is None:
+        return _of_unheard(snapshot, node)
+    if node.role is Role.MASTER:
+        return _of_master(view, service)
+    if node.storage_fenced:
+        return "storage fenced"
+    if node.suspended or shown_role(snapshot, node) is Role.SUSPENDED:
+        return _of_suspended(snapshot, node)
+    return "" if state is Standing.NO_QUORUM else _of_slave(snapshot, node, service, can_fail_over)
+
+
+def _of_unheard(snapshot: Snapshot, node: Node) -> str:
+    if node.heard_ms is not None and node.heard_ms >= 1000:
+        return f"seen {elapsed(node.heard_ms / 1000, exact=node.heard_ms < 60_000)} ago"
+    return _UNHEARD.get(node.cause.code if node.cause else "", why_not_master(snapshot, node))
+
+
+def _of_master(view: View, service: NodeService) -> str:
+    mastership = view.snapshot.mastership
+    if mastership is not None and (pause := mastership.pause) is not None:
+        return "monitoring paused" if pause.problem else f"by {pause.by}"
+    # After "failed" or "stopping", the time of the promotion would be read as the time of that.
+    if mastership is None or mastership.since is None or _service(service).tone in (Tone.BAD, Tone.WARN):
+        return ""
+    return f"since {brief(mastership.since, view.now)}"
+
+
+def _of_suspended(snapshot: Snapshot, node: Node) -> str:
+    if node.maintenance and node.maintenance.is_closed:
+        return node.suspended_reason or "in maintenance"
+    return node.suspended_reason or ("by an operator" if shown_role(snapshot, node) is Role.SUSPENDED else "suspended")
+
+
+def _of_slave(snapshot: Snapshot, node: Node, service: NodeService, can_fail_over: bool) -> str:
+    if "LONE_COMMITS" in alarms_of(snapshot, node):
+        return _DETAILS["LONE_COMMITS"]
+    if snapshot.mastership is not None and snapshot.mastership.switchover_waits_for == node.nodeid:
+        return "master once caught up"
+    if (obstacle := service.obstacle) is not None:
+        return _DETAILS.get(obstacle.code, _DETAILS_BY_KIND.get(obstacle.kind, obstacle.text))
+    if service.state is ServiceState.READY and snapshot.master is not None and not can_fail_over:
+        return "only if promoted"
+    return ""
 
 
 def readiness(standby: Node, snapshot: Snapshot, can_fail_over: bool) -> str:
@@ -270,7 +389,7 @@ def count(snapshot: Snapshot, width: int = 200) -> tuple[Note, ...]:
     if snapshot.availability is not Availability.ANSWERED or not snapshot.nodes:
         return ()
     manager = _manager(snapshot)
-    counts = Counter(standing(snapshot, node) for node in snapshot.nodes)
+    counts = Counter(known_state(snapshot, node) for node in snapshot.nodes)
     while manager and manager.facts and len(manager.summary) > width - 16 - 13 * len(counts):
         manager = manager._replace(facts=manager.facts[:-1])
     before = (Note(f"{manager.summary}   ", Tone.DIM),) if manager and manager.facts else ()
@@ -286,8 +405,11 @@ def dots(snapshot: Snapshot) -> tuple[Dot, ...]:
 
 
 def _sign(snapshot: Snapshot, node: Node) -> tuple[str, Tone]:
-    if (state := standing(snapshot, node)) is not Standing.ONLINE:
+    if (state := known_state(snapshot, node)) is not Standing.ONLINE:
         return _SIGNS[state]
+    sign, tone = _SERVICE_SIGNS[service_on(snapshot, node).state]
+    if tone is Tone.BAD:
+        return sign, tone
     return ("★", Tone.HOLD) if node.role is Role.MASTER else ("●", Tone.GOOD)
 
 
