@@ -18,6 +18,7 @@ from coroctl.analysis.history.story import story_of
 from coroctl.analysis.history.values import Past
 from coroctl.cli import target
 from coroctl.cli.account import COLLECT, Account, account_of, as_json, as_markdown, as_text
+from coroctl.cli.manual import pager
 from coroctl.errors import CoroctlError
 from coroctl.sources.history import files, zones
 from coroctl.words import listed, plain
@@ -57,7 +58,7 @@ def run(args: argparse.Namespace) -> int:
         print(as_markdown(account), end="")
     else:
         width = min(shutil.get_terminal_size().columns, WIDEST) if sys.stdout.isatty() else sys.maxsize
-        print("\n".join(as_text(account, max(width, 60))))
+        pager.show_if_long("\n".join(as_text(account, max(width, 60))) + "\n")
     return 0
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import os
 import shutil
 import signal
@@ -25,6 +26,15 @@ def show(text: str) -> None:
         print(text, end="", flush=True)
 
 
+def show_if_long(text: str) -> None:
+    """Like `show`, but print a text that fits the screen, whatever the pager would do with it."""
+    columns, rows = shutil.get_terminal_size()
+    if sum(max(math.ceil(len(line) / columns), 1) for line in text.splitlines()) < rows:
+        print(text, end="", flush=True)
+    else:
+        show(text)
+
+
 def _is_terminal() -> bool:
     return sys.stdout is not None and sys.stdout.isatty() and os.environ.get("TERM", "") not in {"", "dumb"}
 
@@ -40,7 +50,7 @@ def _page(command: str, text: str) -> int:
     environment = {**os.environ, "LESS": f"-R {os.environ.get('LESS', '-FX')}"}
     if sys.stdout.encoding == "utf-8":
         environment.setdefault("LESSCHARSET", "utf-8")
-    if os.environ.get("SUDO_USER"):  # Permission to read the manual as root is no permission to open a shell.
+    if os.environ.get("SUDO_USER"):  # Permission to read a text as root is no permission to open a shell.
         environment["LESSSECURE"] = "1"
     data = text.encode(sys.stdout.encoding, "backslashreplace")
     # Ctrl-C is the pager's: it ends a search. If coroctl ended, the shell and the pager would share the terminal.
