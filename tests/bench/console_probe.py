@@ -148,7 +148,7 @@ def tree(folder: str, size: str) -> None:
     for left in reversed(range(STARTS)):
         console = OnAPty((sys.executable, "-P", "-c", program, "console"), size)
         found["first frame, s"].append(console.until(FIRST_FRAME) - console.begin)
-        found["first verdict, s"].append(console.until(b"MASTER") - console.begin)
+        found["first verdict, s"].append(console.until(b"slave") - console.begin)
         if left:
             console.close()
     console.drain(STARTED_S)

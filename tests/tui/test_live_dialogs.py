@@ -42,7 +42,7 @@ async def opened(stand, key, words, *, read_only=False):
     async with stand.console(read_only=read_only).run_test(size=(80, 24)) as pilot:
         await until(pilot, lambda: stand.feed.publish)
         stand.feed.say(WELL)
-        await shows(pilot, "MASTER")
+        await shows(pilot, "★ master")
         await pilot.press("j", key)
         await shows(pilot, words)
         yield pilot

@@ -151,7 +151,8 @@ def failback(snapshot: Snapshot, node: Node) -> str:
     if not node.eligible or node.barred:
         return "no failback until it is eligible"
     delay_ms = mastership.settings.failback_delay_ms
-    return f"takes the service back once eligible for {elapsed(delay_ms / 1000)}" if delay_ms else "takes it back now"
+    delay = elapsed(delay_ms / 1000, exact=delay_ms % 60_000 != 0)
+    return f"takes the service back once eligible for {delay}" if delay_ms else "takes the service back at once"
 
 
 def _release(snapshot: Snapshot, node: Node) -> tuple[Note, ...]:

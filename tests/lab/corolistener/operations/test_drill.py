@@ -165,7 +165,7 @@ def test_a_console_whose_terminal_hangs_up_puts_the_service_back(cluster):
     with over_ssh(cluster, stdin=inner, stdout=inner, stderr=inner) as console:
         os.close(inner)
         with os.fdopen(outer, "r+b", buffering=0) as terminal:
-            for awaited, keys in ((b"MASTER", b"R"), (b"confirm", b"all\r"), (b"switching", b"")):
+            for awaited, keys in ((b"slave", b"R"), (b"confirm", b"all\r"), (b"switching", b"")):
                 seen = b""
                 while awaited not in seen:
                     seen += terminal.read(65536)

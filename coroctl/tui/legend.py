@@ -1,0 +1,29 @@
+"""The console's words and signs, as the help explains them. Each line fits into its dialog at 80 columns."""
+
+from typing import Final
+
+LEGEND: Final = (
+    "SERVING   the service is up, and one node can fail safely",
+    "QUORATE   the cluster has quorum (shown where corolistener does not run)",
+    "AT RISK   something is broken, or the next failure causes downtime",
+    "DOWN      no node serves the virtual IP",
+    "NO QUORUM no reachable node is part of a majority",
+    "UNKNOWN   the state of the cluster cannot be determined",
+    "SWITCHING, CHANGING, DRILL, MAINTENANCE, JOINING   work in progress",
+    "{next:9} the first thing to do; the key opens the action or its details",
+    "██████ ██████┃░░░░░░   votes: two present, one missing; ┃ marks quorum",
+    "★ master  runs the service",
+    "slave     does not run it; the manual calls a slave a standby",
+    "● answers the service's ports or its service_check respond",
+    "● running the service has started; no answer is checked, or known yet",
+    "× failed  the service failed there, and has not worked there since",
+    "ready     the slave reports nothing that keeps it from serving",
+    "● online   ○ offline   ? unreachable from here, but it may be running",
+    "‖ suspended or paused   ▸ starting or stopping   · waiting",
+    "graphs: × no sample   ━━╌╌ load per CPU    * the local node",
+    "time lines: ○╌ offline   ‖╌ suspended   ╳ downtime   ! warning",
+    "PAST      the cluster as it was; actions are off",
+    "[x]       fails in the forecast; a forecast changes nothing",
+    "2/2       links up / total    v7>8  version 7 is loaded, the file has 8",
+)
+"""``{next}`` stands for the key that opens the next step."""
