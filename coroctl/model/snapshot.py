@@ -185,6 +185,16 @@ class Snapshot(NamedTuple):
         return self.mastership is not None or any(node.prio is not None or node.role is not None for node in self.nodes)
 
     @property
+    def has_no_cluster(self) -> bool:
+        """Whether corosync does not run here, and lists no nodes, or only the one of Debian's example file."""
+        if self.views or self.is_for_corolistener:
+            return False
+        is_example = self.cluster_name == "debian" and [node.address for node in self.nodes] == ["127.0.0.1"]
+        if not self.nodes and self.configuration is not None and self.configuration.sha256:
+            return False  # A file that names no nodes may be damaged, and its owner needs to hear that.
+        return (is_example or not self.nodes) and self.availability in (Availability.DOWN, Availability.UNUSABLE)
+
+    @property
     def has_manager(self) -> bool:
         """Whether Pacemaker or Proxmox VE is in use here, even if it cannot be read."""
         return self.manager is not None or any(gap.what == "manager" for gap in self.gaps)

@@ -631,6 +631,7 @@ complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 
 complete -c coroctl -n '_shtab_coroctl_using status' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using status' -l json -d 'print JSON (see coroctl help json)'
 complete -c coroctl -n '_shtab_coroctl_using status' -l all -d 'show a line for each cluster of config.toml'
+complete -c coroctl -n '_shtab_coroctl_using status' -s v -l verbose -d 'add releases, configuration, token, ring, key and lease'
 complete -c coroctl -n '_shtab_coroctl_using status' -l host -x -d 'use the cluster of that host; repeat to name several of its nodes'
 complete -c coroctl -n '_shtab_coroctl_using status' -l cluster -x -d 'use the cluster of that name in config.toml'
 complete -c coroctl -n '_shtab_coroctl_using status' -l ssh -d 'on a node: also read the other nodes'

@@ -51,6 +51,10 @@ def line(snapshot: Snapshot, begin: str) -> str:
     return found
 
 
+def node_table(snapshot: Snapshot) -> list[str]:
+    return "\n".join(status.lines(snapshot)).split("\n\n")[1].splitlines()
+
+
 def test_the_verdict_comes_first() -> None:
     reserve = "the failure of one node can stop the service"
     assert status.lines(WELL)[0].startswith("VMmanager: AT RISK, 2 of 2 votes present, but link 1 ")
@@ -104,10 +108,22 @@ def test_how_the_token_does() -> None:
 
 
 def test_nodes_in_columns() -> None:
-    header, one, two = (text.split() for text in status.lines(WELL)[-3:])
-    assert header == ["ID", "NAME", "ADDRESS", "STATE", "ROLE", "PRIO", "VOTES", "LINKS", "CONFIG"]
-    assert one == ["1", "n1", "10.0.0.1", "online", "-", "100", "1", "1/2", "7"]
-    assert two == ["2", "n2", "10.0.0.1", "online", "-", "100", "1", "1/2", "7"]
+    header, one, two = (text.split() for text in node_table(WELL))
+    assert header == [
+        "ID",
+        "NAME",
+        "ADDRESS",
+        "STATE",
+        "ROLE",
+        "SERVICE",
+        "PRIO",
+        "VOTES",
+        "LINKS",
+        "CONFIG",
+        "RELEASE",
+    ]
+    assert one == ["1", "n1", "10.0.0.1", "online", "-", "unknown", "100", "1", "1/2", "7", "unknown"]
+    assert two == ["2", "n2", "10.0.0.1", "online", "-", "unknown", "100", "1", "1/2", "7", "unknown"]
 
 
 def test_every_gap_has_its_reason() -> None:
@@ -170,7 +186,7 @@ def test_who_is_master_and_what_it_rests_on() -> None:
 
 
 def test_why_each_node_is_not_master() -> None:
-    header, one, two = status.lines(RULED)[-3:]
+    header, one, two = node_table(RULED)
     assert header.endswith("  WHY NOT MASTER")
     assert one.endswith("  node 2 holds the lease")
     assert two.endswith("  -")
@@ -190,7 +206,7 @@ def test_what_is_wrong_is_in_capitals() -> None:
 
 def test_a_node_whose_file_differs_is_marked() -> None:
     differs = RULED._replace(nodes=(ONE._replace(current=False), TWO))
-    assert status.lines(differs)[-2].split()[9:11] == ["7", "!"]
+    assert node_table(differs)[1].split()[10:12] == ["7", "!"]
 
 
 @pytest.mark.parametrize("text", ["\x1b[31mred", "a\u202eb", "tab\tand\nline"])
@@ -198,6 +214,7 @@ def test_nothing_that_the_daemon_tells_reaches_the_terminal_raw(text: str) -> No
     mastership = TOLD._replace(
         address=text,
         device=text,
+        service=text,
         dead_man=text,
         warnings=(Trouble(text),),
         alarms=(Trouble(text, text),),
@@ -205,10 +222,20 @@ def test_nothing_that_the_daemon_tells_reaches_the_terminal_raw(text: str) -> No
         transitions=(Transition(0, 1, text, text, 1),),
         dropped=((text, 1),),
     )
-    printed = "\n".join(status.lines(RULED._replace(mastership=mastership, nodes=(ONE._replace(reason=text),))))
+    printed = "\n".join(
+        status.lines(RULED._replace(mastership=mastership, nodes=(ONE._replace(reason=text, release=text),)))
+    )
     assert not any(letter in printed for letter in "\x1b\u202e\t")
 
 
 @pytest.mark.parametrize(("has_served", "words"), [(False, "never"), (None, "unknown")])
 def test_never_served_is_said_only_where_it_is_known(has_served, words):
     assert last_served(Node(NodeId(2), "n2", "", NodeStatus.LEFT, has_served=has_served)) == words
+
+
+def test_plain_status_has_the_service_above_the_nodes_and_no_internals() -> None:
+    snapshot = RULED._replace(token=Token(3650, 47, 1, None))
+    first, nodes, rest = "\n".join(status.lines(snapshot, verbose=False)).split("\n\n")
+    assert "  service   vmmgr.service is running on n2\n" in first
+    assert [row.split()[4] for row in nodes.splitlines()] == ["ROLE", "slave", "master"]
+    assert not {"token", "ring", "config", "lease", "dead-man"} & {row.split()[0] for row in rest.splitlines()}

@@ -279,7 +279,8 @@ def test_an_answer_that_nobody_understands_is_a_gap() -> None:
 def test_where_people_see_it() -> None:
     shown = PLAIN._replace(manager=recorded("standby"))
     assert "  cluster   Pacemaker: DC node2, fencing on" in status.lines(shown)
-    assert [line.split()[-1] for line in status.lines(shown)[-8:-4]] == ["PACEMAKER", "online", "standby", "online"]
+    nodes = "\n".join(status.lines(shown)).split("\n\n")[1].splitlines()
+    assert [line.split()[-1] for line in nodes] == ["PACEMAKER", "online", "standby", "online"]
     position = [column.label for column in overview.columns(shown)].index("Pacemaker")
     assert [row.cells[position].text for row in overview.rows(view(shown))] == ["online", "standby", "online"]
     two = shown.node(TWO)

@@ -14,15 +14,17 @@ from coroctl.analysis.alarms.link_states import link_states
 from coroctl.analysis.alarms.verdict import spare_nodes
 from coroctl.analysis.alarms.verdict import to_json as verdict_to_json
 from coroctl.analysis.margin import some_can_fail
-from coroctl.analysis.standing import last_served, shown_role, shown_state
+from coroctl.analysis.service_state import ServiceState, service_on
+from coroctl.analysis.standing import last_served, release_of, shown_role, shown_state
 from coroctl.analysis.workloads import Workload, last_change, node_facts, state_of, tally, workloads
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
-from coroctl.cli import snapshot_output
+from coroctl.cli import snapshot_output, target
+from coroctl.cli.node_list import exit_code, print_reasons
 from coroctl.cli.text import optional, table
-from coroctl.model import Availability, Lease, Mastership, Node, NodeId, Role, Snapshot, View
+from coroctl.model import Availability, Lease, Mastership, Node, NodeId, Role, Snapshot, Source, View, label
 from coroctl.sources.snapshot_json import to_json
-from coroctl.words import moment, plain, plural, reason_on, role_name
+from coroctl.words import moment, plain, plural, reason_on
 
 if TYPE_CHECKING:
     from coroctl.typed_json import Json
@@ -32,6 +34,20 @@ _DEAD_MAN = {
     "lifetime": "only the virtual IP's lifetime: NOT SAFE against a frozen process",
     "none": "none: this node has no virtual IP",
 }
+_SERVICE = {
+    ServiceState.ANSWERS: "answers",
+    ServiceState.NO_ANSWER: "does not answer",
+    ServiceState.FAILED: "has failed",
+    ServiceState.PAUSED: "is not monitored",
+}
+"""What follows the service's name, where that is not "is" and the state's own word."""
+_NO_CLUSTER = (
+    "NO CLUSTER: this host is not part of a cluster",
+    "  next      run coroctl on a cluster node,",
+    "            or read a cluster over ssh: coroctl status --host NODE",
+    "            or try the demo: coroctl demo --simulated",
+)
+_NUMBERS = ("ID", "PRIO", "VOTES", "LINKS", "CONFIG")
 
 OVER_SSH = True
 
@@ -39,14 +55,30 @@ OVER_SSH = True
 def configure(parser: argparse.ArgumentParser) -> None:
     snapshot_output.configure(parser)
     parser.add_argument("--all", action="store_true", help="show a line for each cluster of config.toml")
+    parser.add_argument(
+        "-v", "--verbose", action="store_true", help="add releases, configuration, token, ring, key and lease"
+    )
 
 
 def run(args: argparse.Namespace) -> int:
-    return _of_all(args) if args.all else snapshot_output.answer(args, lines, as_json)
+    if args.all:
+        return _of_all(args)
+    where = target.of(args)
+    snapshot = where.snapshot()
+    if args.json:
+        print(json.dumps(as_json(snapshot), indent=2))
+    elif snapshot.has_no_cluster:
+        print("\n".join(_NO_CLUSTER))
+        if not args.verbose:  # The reason would point to corosync, which this host does not need.
+            return exit_code(snapshot)
+    elif snapshot.source is not Source.SSH:  # Otherwise nothing is known but the reasons.
+        print("\n".join(lines(snapshot, verbose=args.verbose)))
+    print_reasons(snapshot)
+    return exit_code(snapshot)
 
 
 def _of_all(args: argparse.Namespace) -> int:
-    from coroctl.cli import all_clusters, target
+    from coroctl.cli import all_clusters
 
     liked = all_clusters.settings(args)
     found = all_clusters.read(liked.clusters, target.of(args).timeout_s)
@@ -71,35 +103,37 @@ def as_json(snapshot: Snapshot) -> Json:
     }
 
 
-def lines(snapshot: Snapshot) -> list[str]:
+def lines(snapshot: Snapshot, *, verbose: bool = True) -> list[str]:
+    """Return the verdict, the service and the nodes, and then the alarms and what else is known."""
     found = alarms(snapshot, time.time())
     verdict = judge(snapshot, found)
     subsystems = snapshot.manager.subsystems if snapshot.manager else ()
-    facts = [
+    first = [
         ("next", plain(verdict.next.text) if verdict.next and not found[0].is_early else ""),
-        ("seen from", _asked(snapshot)),
-        ("votes", _votes(snapshot, spare_nodes(snapshot, found))),
+        *_service(snapshot),
+    ]
+    facts = [
+        *((alarm.severity.name, plain(f"{alarm.text} [{alarm.code}]")) for alarm in found),
+        *(("ongoing", plain(alarm.text)) for alarm in under_way(snapshot, time.time())),
+        ("change", _change(snapshot)),
+        ("votes", _votes(snapshot, spare_nodes(snapshot, found), verbose=verbose)),
         ("qdevice", plain(f"{device.name}: {described(device)}") if (device := snapshot.qdevice) else ""),
-        ("token", str(snapshot.token) if snapshot.token else ""),
-        ("ring", snapshot.quorum.ring_id if snapshot.quorum else ""),
-        ("transport", snapshot.transport),
-        ("config", _configuration(snapshot)),
-        ("key", _key(snapshot)),
         ("cluster", plain(snapshot.manager.summary) if snapshot.manager else ""),
         ("changed", plain(last_change(snapshot.manager, time.time()))),
         ("resources", plain(", ".join(text for text, _ in tally(workloads(snapshot.manager))))),
         *(("storage", plain(f"{one.name} {one.health}: {one.summary}")) for one in subsystems),
-        *_mastership(snapshot),
-        *(("ongoing", plain(one.text)) for one in under_way(snapshot, time.time())),
-        *((one.severity.name, plain(f"{one.text} [{one.code}]")) for one in found),
+        ("seen from", _asked(snapshot)),
+        *((*_of_corosync(snapshot), *_of_corolistener(snapshot)) if verbose else ()),
     ]
     return [
         f"{plain(snapshot.cluster_name) or '(no cluster name)'}: {plain(str(verdict))}",
-        *(f"  {name:<10}{text}" for name, text in facts if text),
+        *_labelled(first),
         "",
-        *_nodes(snapshot),
+        *_nodes(snapshot, verbose=verbose),
+        "",
+        *_labelled(facts),
         *_attributes(snapshot),
-        *_hosts(snapshot),
+        *_hosts(snapshot, verbose=verbose),
         *_resources(snapshot),
         *(
             f"unknown: {gap.what}: {plain(reason_on(gap.reason, snapshot.viewer))}"
@@ -109,13 +143,17 @@ def lines(snapshot: Snapshot) -> list[str]:
     ]
 
 
+def _labelled(facts: list[tuple[str, str]]) -> list[str]:
+    return [f"  {name:<10}{text}" for name, text in facts if text]
+
+
 def _asked(snapshot: Snapshot) -> str:
     local = snapshot.node(snapshot.local)
     where = f"{plain(local.name) or 'node'} ({local.nodeid}), " if local else ""
     return f"{where}source {snapshot.source.value}{', over ssh' if local and snapshot.views else ''}"
 
 
-def _votes(snapshot: Snapshot, spare: int | None) -> str:
+def _votes(snapshot: Snapshot, spare: int | None, *, verbose: bool) -> str:
     quorum = snapshot.quorum
     if quorum is None:
         return ""
@@ -123,7 +161,7 @@ def _votes(snapshot: Snapshot, spare: int | None) -> str:
     if spare is not None:
         which = plural(spare, "node") if spare else "not every node" if some_can_fail(snapshot) else "no node"
         text += f", {which} can fail safely"
-    return f"{text}, flags {' '.join(quorum.flags)}" if quorum.flags else text
+    return f"{text}, flags {' '.join(quorum.flags)}" if quorum.flags and verbose else text
 
 
 def _configuration(snapshot: Snapshot) -> str:
@@ -147,33 +185,43 @@ def _key(snapshot: Snapshot) -> str:
     return "; ".join(f"{key} on {', '.join(names)}" for key, names in nodes.items())
 
 
-def _nodes(snapshot: Snapshot) -> list[str]:
-    ours, why, manager = snapshot.is_for_corolistener, snapshot.mastership is not None, snapshot.manager
-    header = ("ID", "NAME", "ADDRESS", "STATE", *(("ROLE", "PRIO") if ours else ()), "VOTES", "LINKS", "CONFIG")
+def _nodes(snapshot: Snapshot, *, verbose: bool) -> list[str]:
+    if not snapshot.nodes:
+        return ["no nodes"]
     tallies = link_states(snapshot).tallies
-    lags = any(node.replica for node in snapshot.nodes)
-    header += ("LAG",) if lags else ()
-    served = any(node.has_served is not None for node in snapshot.nodes)
-    header += ("LAST SERVED",) if served else ()
-    rows = [
-        (
-            str(node.nodeid),
-            plain(node.name) or "-",
-            " ".join(node.addresses) or "-",
-            shown_state(snapshot, node).value,
-            *((_role(snapshot, node), optional(node.prio)) if ours else ()),
-            optional(node.votes),
-            str(tallies[node.nodeid]),
-            _config(node),
-            *((lag(node.replica) if node.replica else "-",) if lags else ()),
-            *((last_served(node),) if served else ()),
-            *((plain(manager.condition_of(node.nodeid)) or "-",) if manager else ()),
-            *((plain(why_not_master(snapshot, node)) or "-",) if why else ()),
-        )
-        for node in snapshot.nodes
-    ]
-    heading = (*header, *((manager.name.upper(),) if manager else ()), *(("WHY NOT MASTER",) if why else ()))
-    return table(heading, rows, right=(0, 5, 6, 7, 8) if ours else (0, 4, 5, 6)) if rows else ["no nodes"]
+    rows = [_node(snapshot, node, str(tallies[node.nodeid]), verbose=verbose) for node in snapshot.nodes]
+    return _filled_table(rows)
+
+
+def _filled_table(rows: list[dict[str, str]]) -> list[str]:
+    """Format rows that have their cells by heading. A column that is empty throughout is left out."""
+    header = [name for name in rows[0] if any(row[name] for row in rows)]
+    numbers = [index for index, name in enumerate(header) if name in _NUMBERS]
+    return table(header, [[plain(row[name]) or "-" for name in header] for row in rows], right=numbers)
+
+
+def _node(snapshot: Snapshot, node: Node, links: str, *, verbose: bool) -> dict[str, str]:
+    has_roles = snapshot.is_for_corolistener
+    has_room = verbose or not has_roles
+    knows_past = any(other.has_served is not None for other in snapshot.nodes)
+    manager = snapshot.manager
+    return {
+        "ID": str(node.nodeid),
+        "NAME": node.name or "-",
+        "ADDRESS": " ".join(node.addresses if has_room else node.addresses[:1]) or "-",
+        "STATE": shown_state(snapshot, node).value,
+        "ROLE": _role(snapshot, node) if has_roles else "",
+        "SERVICE": service_on(snapshot, node).state.value if has_roles else "",
+        "PRIO": optional(node.prio) if has_roles else "",
+        "VOTES": optional(node.votes) if has_room else "",
+        "LINKS": links,
+        "CONFIG": _config(node) if has_room else "",
+        "RELEASE": release_of(snapshot, node) if verbose and has_roles else "",
+        "LAG": lag(node.replica) if node.replica else "",
+        "LAST SERVED": last_served(node) if verbose and knows_past else "",
+        **({manager.name.upper(): manager.condition_of(node.nodeid) or "-"} if manager else {}),
+        "WHY NOT MASTER": why_not_master(snapshot, node) if verbose or not node.eligible else "",
+    }
 
 
 def _attributes(snapshot: Snapshot) -> list[str]:
@@ -185,7 +233,7 @@ def _attributes(snapshot: Snapshot) -> list[str]:
     return ["", *table(header, [[plain(one.get(key.lower(), "-")) for key in header] for one in facts])]
 
 
-def _hosts(snapshot: Snapshot) -> list[str]:
+def _hosts(snapshot: Snapshot, *, verbose: bool) -> list[str]:
     """Return the table of the hosts that are read over ssh, after an empty line."""
     if not snapshot.views:
         return []
@@ -197,15 +245,15 @@ def _hosts(snapshot: Snapshot) -> list[str]:
             optional(view.node),
             plain(view.version) or "-",
             "-" if view.skew_ms is None else f"{round(view.skew_ms / 1000, 1) + 0:+.1f} s",
-            plain(_membership(view) if view.availability is Availability.ANSWERED else unread(view)),
+            plain(_membership(view, verbose=verbose) if view.availability is Availability.ANSWERED else unread(view)),
         )
         for view in snapshot.views
     ]
     return ["", *table(("HOST", "ID", "COROCTL", "CLOCK", "ITS OWN VIEW"), rows, right=(1, 3))]
 
 
-def _membership(view: View) -> str:
-    ring = f", ring {view.quorum.ring_id}" if view.quorum and view.quorum.ring_id else ""
+def _membership(view: View, *, verbose: bool) -> str:
+    ring = f", ring {view.quorum.ring_id}" if verbose and view.quorum and view.quorum.ring_id else ""
     words = f"{'quorate' if view.quorate else 'no quorum'}, {plural(len(view.members), 'member')}{ring}"
     return f"{words} (outdated)" if view.outdated else words
 
@@ -213,14 +261,10 @@ def _membership(view: View) -> str:
 def _resources(snapshot: Snapshot) -> list[str]:
     """Return the table of Pacemaker's resources or Proxmox VE's guests, after an empty line."""
     rows = [_resource(one) for one in workloads(snapshot.manager)]
-    if not rows:
-        return []
-    header = [name for name in rows[0] if any(row[name] for row in rows)]
-    return ["", *table(header, [[plain(row[name]) or "-" for name in header] for row in rows])]
+    return ["", *_filled_table(rows)] if rows else []
 
 
 def _resource(one: Workload) -> dict[str, str]:
-    """Return the cells by their heading. A column that is empty throughout is left out."""
     resource = one.resource
     return {
         "RESOURCE": resource.name,
@@ -240,7 +284,7 @@ def _role(snapshot: Snapshot, node: Node) -> str:
     role = shown_role(snapshot, node)
     if node.witness and role is not Role.SUSPENDED:
         return "witness"
-    return role_name(role.value) if role else "-"
+    return role.value if role else "-"
 
 
 def _config(node: Node) -> str:
@@ -248,24 +292,55 @@ def _config(node: Node) -> str:
     return f"{optional(node.config_version)} !" if node.current is False else optional(node.config_version)
 
 
-def _mastership(snapshot: Snapshot) -> list[tuple[str, str]]:
-    """Return pairs of a name and a text. The most important come last, next to the list of nodes."""
+def _of_corosync(snapshot: Snapshot) -> list[tuple[str, str]]:
+    return [
+        ("token", str(snapshot.token) if snapshot.token else ""),
+        ("ring", snapshot.quorum.ring_id if snapshot.quorum else ""),
+        ("transport", snapshot.transport),
+        ("config", _configuration(snapshot)),
+    ]
+
+
+def _of_corolistener(snapshot: Snapshot) -> list[tuple[str, str]]:
     mastership = snapshot.mastership
     if mastership is None:
         return []
     stalls = f"corolistener was delayed {plural(mastership.stalls, 'time')}, by up to {mastership.longest_stall_ms} ms"
     return [
-        ("master", _master(snapshot, mastership)),
-        *(("also", plain(f"{one.with_prefix} on {one.device}")) for one in mastership.virtual_ips[1:]),
+        ("key", _key(snapshot)),
         ("lease", _lease(snapshot, mastership.lease)),
         ("dead-man", _DEAD_MAN.get(mastership.dead_man, plain(mastership.dead_man))),
         ("delays", stalls if mastership.stalls else ""),
-        ("change", plain(mastership.change) or _switchover(snapshot, mastership.switchover_waits_for)),
     ]
 
 
-def _switchover(snapshot: Snapshot, node: NodeId | None) -> str:
-    return "" if node is None else f"the switchover to {name(snapshot, node)} waits for its replica to catch up"
+def _change(snapshot: Snapshot) -> str:
+    mastership = snapshot.mastership
+    if mastership is None:
+        return ""
+    if mastership.change or mastership.switchover_waits_for is None:
+        return plain(mastership.change)
+    return f"the switchover to {name(snapshot, mastership.switchover_waits_for)} waits for its replica to catch up"
+
+
+def _service(snapshot: Snapshot) -> list[tuple[str, str]]:
+    mastership = snapshot.mastership
+    if mastership is None:
+        return []
+    return [
+        ("service", plain(f"{mastership.service} {_condition(snapshot)}") if mastership.service else "none configured"),
+        ("master", _master(snapshot, mastership)),
+        *(("also", plain(f"{ip.with_prefix} on {ip.device}")) for ip in mastership.virtual_ips[1:]),
+    ]
+
+
+def _condition(snapshot: Snapshot) -> str:
+    """Return what the service does, in words that follow its name."""
+    master = snapshot.node(snapshot.master)
+    if master is None:
+        return "is not served by any node" if snapshot.would_know_master else "may run on a node that is unreachable"
+    state = service_on(snapshot, master).state
+    return f"{_SERVICE.get(state, f'is {state.value}')} on {label(master)}"
 
 
 def _master(snapshot: Snapshot, mastership: Mastership) -> str:

@@ -322,7 +322,7 @@ def test_the_key_is_exchanged_on_all_nodes(cluster: Cluster) -> None:
     [new] = key_lines(cluster, master)
     for name in cluster.lab.names:
         assert key_lines(cluster, name) == [new]
-    assert f"key       {after[0]}\n" in cluster.lab.run(master, "coroctl", "status")
+    assert f"key       {after[0]}\n" in cluster.lab.run(master, "coroctl", "status", "-v")
     cluster.checker.prove(f"the keys were {before}, are {after}")
     assert cluster.settle() == master
     assert cluster.leases() == leases
