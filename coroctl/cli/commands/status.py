@@ -203,6 +203,7 @@ def _filled_table(rows: list[dict[str, str]]) -> list[str]:
 def _node(snapshot: Snapshot, node: Node, links: str, *, verbose: bool) -> dict[str, str]:
     has_roles = snapshot.is_for_corolistener
     has_room = verbose or not has_roles
+    needs_reason = snapshot.mastership is not None and (verbose or not node.eligible)
     knows_past = any(other.has_served is not None for other in snapshot.nodes)
     manager = snapshot.manager
     return {
@@ -220,7 +221,7 @@ def _node(snapshot: Snapshot, node: Node, links: str, *, verbose: bool) -> dict[
         "LAG": lag(node.replica) if node.replica else "",
         "LAST SERVED": last_served(node) if verbose and knows_past else "",
         **({manager.name.upper(): manager.condition_of(node.nodeid) or "-"} if manager else {}),
-        "WHY NOT MASTER": why_not_master(snapshot, node) if verbose or not node.eligible else "",
+        "WHY NOT MASTER": why_not_master(snapshot, node) if needs_reason else "",
     }
 
 
