@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import threading
 from itertools import chain
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, runtime_checkable
 
+from coroctl.control.access.interface import has_service
 from coroctl.model import NodeStatus, label
 
 if TYPE_CHECKING:
@@ -36,6 +37,14 @@ class Tail(NamedTuple):
     """The service's last error on each node that has one."""
 
 
+@runtime_checkable
+class KnowsErrors(Protocol):
+    """A log that also has the service's errors."""
+
+    @property
+    def service_errors(self) -> tuple[ServiceError, ...]: ...
+
+
 def followed(snapshot: Snapshot) -> dict[NodeId, str]:
     """Return all nodes or, of too many, the master, this node and the first that are online."""
     first = (snapshot.master, snapshot.local)
@@ -52,12 +61,15 @@ class LiveLog:
         self._basis: object = None
         self._stopped = threading.Event()
         self._now = 0.0
+        self._has_vms = False
 
     def follow(self, view: View) -> None:
         """Begin to read, or begin again if the nodes or the way to them have changed."""
-        snapshot, self._now = view.snapshot, view.now
+        snapshot = view.snapshot
+        self._now = view.now
+        self._has_vms = bool(snapshot.vm_summary and snapshot.vm_summary.managed)
         nodes = followed(snapshot)
-        if self._basis != (basis := (nodes, len(snapshot.nodes), snapshot.mastership is None)):
+        if self._basis != (basis := (nodes, len(snapshot.nodes), snapshot.mastership is None, has_service(snapshot))):
             self.stop()
             self._basis, self._stopped = basis, threading.Event()
             work = (snapshot, nodes, self._stopped)
@@ -88,10 +100,11 @@ class LiveLog:
             for found in chain([excerpt.now()], excerpt.more()):
                 if stopped.is_set():
                     return
-                if fresh := [*logged((line.text for line in found if line), names, self._now)]:
+                if fresh := [*logged((line.text for line in found if line), names, self._now, has_vms=self._has_vms)]:
                     lines = newest((*lines, *fresh), KEPT)
                 silent = sorted(file.silent) if isinstance(file, MergedLog) else ()
-                self._publish(Tail(lines, tuple(names[node] for node in silent)), stopped)
+                errors = file.service_errors if isinstance(file, KnowsErrors) else ()
+                self._publish(Tail(lines, tuple(names[node] for node in silent), service_errors=errors), stopped)
 
     def _publish(self, tail: Tail, stopped: threading.Event) -> None:
         if tail != self.tail and not stopped.is_set():

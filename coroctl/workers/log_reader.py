@@ -13,7 +13,7 @@ import sys
 import time
 from typing import TYPE_CHECKING
 
-from coroctl.sources.logs.journal import JOURNAL, MOST_LINES, Journal
+from coroctl.sources.logs.journal import JOURNAL, MOST_LINES, Journal, OwnJournalctl
 from coroctl.workers.resource_limits import allow_processor_time, become_humble, say, say_often
 from coroctl_widgets.logfile import times
 from coroctl_widgets.logfile.excerpt import Excerpt
@@ -44,16 +44,21 @@ def main() -> int:
             return 0
         matcher = None if asked["grep"] is None else Matcher(Pattern(asked["grep"], asked["invert"]))
         read = asked["lines"] + 1 if matcher is None else MOST_LINES
-        file = Journal(read) if asked["path"] == JOURNAL else LogFile(asked["path"], links=False)
+        journal = None
+        if asked["path"] == JOURNAL:
+            journal = Journal(OwnJournalctl(), read, with_service=asked.get("service", False))
+        file = journal or LogFile(asked["path"], links=False)
         say(PULSE)
         say_often(PULSE, PULSE_S)
         last, since, context, follow = asked["lines"], asked["since"], asked["context"], asked["follow"]
         excerpt = Excerpt(file, last=last, since=since, matcher=matcher, context=context, follow=follow)
         _tell(excerpt.now(), file.changed_s)
+        told = _tell_error(journal, None)
         say(json.dumps({"lines": [], "cut": excerpt.cut, "last": not follow}).encode())
         for found in excerpt.more() if follow else ():
             allow_processor_time(CPU_S)
             _tell(found, time.time())
+            told = _tell_error(journal, told)
     except PatternError as error:
         _fail(str(error))
     except OSError as error:
@@ -61,6 +66,14 @@ def main() -> int:
     except MemoryError:
         _fail("the search takes too much memory")
     return 0
+
+
+def _tell_error(journal: Journal | None, told: object) -> object:
+    """Print the service's last error if it differs from the one that was `told`, and return it."""
+    error = journal.service_error if journal else None
+    if error != told:
+        say(json.dumps({"lines": [], "service_error": error}).encode())
+    return error
 
 
 def _tell_condensed(name: str, since: float, most: int, path: str) -> None:

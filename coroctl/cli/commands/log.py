@@ -1,7 +1,8 @@
 """``coroctl log``: print the end of a log or all matching lines, and optionally new lines, as plain text.
 
 This node's logs are read with the user's rights; other nodes' logs come from their corolisteners, merged by time.
-Over ssh, the default is the journal of all nodes.
+Over ssh, the default is the journal of all nodes. A terminal gets the console's sentences, and a script the lines as
+they were written.
 """
 
 from __future__ import annotations
@@ -15,11 +16,12 @@ from itertools import chain
 from typing import TYPE_CHECKING
 
 from coroctl.cli import target
+from coroctl.control.access.interface import has_service
 from coroctl.control.operations import find_node
-from coroctl.model import Node, NodeId, Snapshot
+from coroctl.model import Node, NodeId, Snapshot, label
 from coroctl.sources.corolistener.client import Client, Json
 from coroctl.sources.corolistener.snapshot import snapshot_of
-from coroctl.sources.logs.journal import JOURNAL, MOST_LINES
+from coroctl.sources.logs.journal import JOURNAL, MOST_LINES, WITHHELD, is_readable, service_units
 from coroctl.sources.logs.known_logs import NAMES, LogUnreadable, choose_log, known_logs, open_log
 from coroctl.sources.logs.merge import MOST, LogSource, MergedLog
 from coroctl.words import plain
@@ -30,6 +32,7 @@ from coroctl_widgets.logfile.levels import Weight, weigh
 from coroctl_widgets.logfile.matching import Matcher, Pattern, PatternError
 
 if TYPE_CHECKING:
+    from coroctl.tui.presenters.log import Brief
     from coroctl_widgets.logfile.file import LogFile
 
 OVER_SSH = True
@@ -39,7 +42,7 @@ _COLOURS = {Weight.BAD: "\x1b[31m", Weight.WARN: "\x1b[33m", Weight.NORMAL: ""}
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
-    known = "corolistener, corosync, journal or a file; default: the first that can be read"
+    known = "corolistener, corosync, journal (with the service's lines) or a file"
     parser.add_argument("file", nargs="?", metavar="LOG", help=known)
     parser.add_argument("-f", "--follow", action="store_true", help="print new lines until Ctrl-C")
     parser.add_argument(
@@ -56,6 +59,8 @@ def configure(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument("--all-nodes", action="store_true", help="merge the logs of all nodes by time")
     parser.epilog = (
+        "The default is the first of these logs that can be read; on a terminal, the journal if there is a service. "
+        "A terminal shows sentences; --grep searches the lines as they were written, which a pipe gets. "
         f"Reads the journal's newest {MOST_LINES} lines about the cluster. Other nodes send the same three logs, "
         f"at most the newest {MOST} lines of each. Exit code 1 if a node does not send its log. "
         "Over ssh, the default is the journal of all nodes."
@@ -68,15 +73,11 @@ def run(args: argparse.Namespace) -> int:
     last = args.n if args.n is not None else None if chosen else LAST
     if (cluster := target.of(args)).hosts and (args.file or JOURNAL) in NAMES:
         return _print_over_ssh(args, cluster, last)
-    path = (
-        args.file
-        if cluster.hosts
-        else next((log.path for log in known_logs() if log.name == args.file), args.file) or choose_log()
-    )
+    if args.node or args.all_nodes:
+        return _print_through_daemon(args, last)
+    path = args.file if cluster.hosts else _own_path(args.file)
+    brief = _own_sentences() if sys.stdout.isatty() and args.file in (None, *NAMES) else None
     try:
-        if args.node or args.all_nodes:
-            wanted, client = _wanted(args, args.file or NAMES[0], last), Client()
-            return _print_nodes(args, client, snapshot_of(client.snapshot()), wanted, last)
         with _opened(path, cluster, MOST_LINES if chosen or last is None else last) as file:
             matcher = None if args.grep is None else Matcher(Pattern(args.grep, args.invert))
             since = _moment(args.since, file.changed_s)
@@ -85,12 +86,48 @@ def run(args: argparse.Namespace) -> int:
             if args.follow and isinstance(file, ConvertedFile):
                 raise LogUnreadable(path, "--follow needs an uncompressed file in UTF-8, with LF or CRLF line ends")
             excerpt = Excerpt(file, last=last, since=since, matcher=matcher, context=args.context, follow=args.follow)
-            _print(excerpt, args.follow)
+            _print(excerpt, args.follow, brief)
     except BrokenPipeError:
         raise
     except OSError as error:
         raise LogUnreadable(path, error.strerror or str(error)) from None
     return 0
+
+
+def _own_path(name: str | None) -> str:
+    if name:
+        return next((log.path for log in known_logs() if log.name == name), name)
+    if sys.stdout.isatty() and service_units():
+        if is_readable():
+            return JOURNAL
+        _complain(WITHHELD)
+    return choose_log()
+
+
+def _own_sentences() -> Brief:
+    from coroctl.sources.query import node_list
+
+    snapshot = node_list()
+    own = snapshot.node(snapshot.local)
+    return _sentences(snapshot, label(own) if own else os.uname().nodename)
+
+
+def _sentences(snapshot: Snapshot, whose: str) -> Brief:
+    from coroctl.tui.presenters.log import Brief
+
+    brief = Brief(time.time())
+    brief.names = {node.nodeid: label(node) for node in snapshot.nodes}
+    brief.node = whose
+    return brief
+
+
+def _print_through_daemon(args: argparse.Namespace, last: int | None) -> int:
+    wanted = _wanted(args, args.file or NAMES[0], last)
+    client = Client()
+    snapshot = snapshot_of(client.snapshot())
+    if has_service(snapshot) and (args.file == JOURNAL or (args.file is None and sys.stdout.isatty())):
+        wanted = {**wanted, "name": f"{JOURNAL}.log", "service": True}
+    return _print_nodes(args, client, snapshot, wanted, last)
 
 
 def _opened(path: str, cluster: target.Target, lines: int) -> LogFile:
@@ -104,7 +141,7 @@ def _opened(path: str, cluster: target.Target, lines: int) -> LogFile:
 def _print_over_ssh(args: argparse.Namespace, cluster: target.Target, last: int | None) -> int:
     from coroctl.sources.remote.logs import RemoteLogs
 
-    wanted = _wanted(args, args.file or JOURNAL, last)
+    wanted = {**_wanted(args, args.file or JOURNAL, last), "service": True}
     cluster.remote.first_host()
     return _print_nodes(args, RemoteLogs(cluster.remote.host), cluster.snapshot(examines=False), wanted, last)
 
@@ -117,17 +154,21 @@ def _print_nodes(
     with MergedLog(source, names, wanted, _complain) as log:
         for node in sorted(log.cut) if last is None or last > MOST else ():
             _complain(f"{names[node]} sent only the newest {MOST} lines")
-        _print(Excerpt(log, last=last, follow=args.follow), args.follow)
+        whose = next(iter(names.values())) if len(names) == 1 else ""
+        brief = _sentences(snapshot, whose) if sys.stdout.isatty() else None
+        _print(Excerpt(log, last=last, follow=args.follow), args.follow, brief)
         return 1 if log.silent else 0
 
 
-def _print(excerpt: Excerpt, follow: bool) -> None:
+def _print(excerpt: Excerpt, follow: bool, brief: Brief | None) -> None:
     """Print lines with control characters escaped; in colours, if the terminal has them and the user wants them."""
     colours = sys.stdout.isatty() and not os.environ.get("NO_COLOR") and os.environ.get("TERM", "dumb") != "dumb"
     for found in chain([excerpt.now()], excerpt.more() if follow else ()):
         for line in found:
             text = "--" if line is None else plain(line.text.expandtabs())
-            colour = _COLOURS[weigh(text)] if colours else ""
+            colour = _COLOURS[brief.weigh(text) if brief else weigh(text)] if colours else ""
+            if brief and line:
+                text = plain(brief(text))  # A sentence has its fields unescaped.
             print(f"{colour}{text}\x1b[0m" if colour else text)
         sys.stdout.flush()
 

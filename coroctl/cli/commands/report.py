@@ -27,7 +27,7 @@ incidents.txt is the place to start. evidence/ has the log lines that coroctl kn
 `coroctl why --logs evidence/* corosync.conf` reads again. journal/ has the newest lines of corosync,
 sbd and Proxmox VE's cluster services. The state of Pacemaker or Proxmox VE is in the status.
 {HIDDEN} stands for a secret, a comment, the value of an unknown key, or the output of a check,
-a hook, a fence agent or the program of replica_position.
+a hook, a fence agent or the program of replica_position. The service's own journal is left out.
 """
 
 

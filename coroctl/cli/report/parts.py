@@ -23,6 +23,7 @@ from coroctl.cli.report.secrets import in_cib, in_fence_conf
 from coroctl.conf.document import Document
 from coroctl.conf.schema import default_of
 from coroctl.errors import CoroctlError
+from coroctl.sources.logs.service_lines import SERVICE_LINE
 from coroctl.sources.managers.pacemaker.status import CIB
 from coroctl.sources.query import CONF
 from coroctl.sources.run_command import output
@@ -131,7 +132,9 @@ class Contents:
     def _journal(self, log: Log) -> str:
         past = self._story.past
         with log.open(log.path) as file:
-            entries = map(EntryParser(past.until).parse, (line.text for line in lines.forward(file, 0)))
+            # The service's lines can hold secrets of any form, and may quote one of the PROGRAMS.
+            public = (line.text for line in lines.forward(file, 0) if not SERVICE_LINE.match(line.text))
+            entries = map(EntryParser(past.until).parse, public)
             recent = (one for one in entries if one and one.at >= past.since)
             return _text([one.line for one in recent if PROGRAMS.fullmatch(one.program)])
 

@@ -44,6 +44,11 @@ def whose_log(snapshot: Snapshot, nodes: Mapping[NodeId, str]) -> str:
     return "all nodes" if len(nodes) == len(snapshot.nodes) else f"{len(nodes)} of {len(snapshot.nodes)} nodes"
 
 
+def has_service(snapshot: Snapshot | None) -> bool:
+    """Return True if corolistener runs a service, whose lines then belong in the journal."""
+    return bool(snapshot and snapshot.mastership and snapshot.mastership.service)
+
+
 class Changes(Protocol):
     """Makes changes. Both methods block."""
 

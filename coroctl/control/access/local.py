@@ -8,7 +8,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from coroctl.control.access.interface import Log, whose_log
+from coroctl.control.access.interface import Log, has_service, whose_log
 from coroctl.control.change import ChangeClient
 from coroctl.errors import CoroctlError
 from coroctl.model import label
@@ -133,7 +133,7 @@ class LocalCluster(Watch):
             names = {node.nodeid: label(node) for node in snapshot.nodes if node.heard_ms is not None}
             groups = [(name, {node: name}) for node, name in names.items() if node != snapshot.local]
             found += [
-                Log(name, whose, f"{name} of {whose}, the newest lines", partial(self._fetched, name, nodes))
+                Log(name, whose, f"{name} of {whose}, the newest lines", partial(self._fetched, snapshot, name, nodes))
                 for whose, nodes in (*groups, ("all nodes", names))
                 for name, _ in known
             ]
@@ -145,16 +145,21 @@ class LocalCluster(Watch):
 
         if snapshot.mastership is not None:
             return Log(
-                JOURNAL, whose_log(snapshot, nodes), JOURNAL, partial(self._fetched, JOURNAL, nodes, lines=lines)
+                JOURNAL,
+                whose_log(snapshot, nodes),
+                JOURNAL,
+                partial(self._fetched, snapshot, JOURNAL, nodes, lines=lines),
             )
         return (
             Log(JOURNAL, "this node", JOURNAL, partial(open_log, lines=lines)) if is_readable() else self.logs(None)[0]
         )
 
-    def _fetched(self, name: str, nodes: Mapping[NodeId, str], _title: str, lines: int = 0) -> LogFile:
+    def _fetched(
+        self, snapshot: Snapshot, name: str, nodes: Mapping[NodeId, str], _title: str, lines: int = 0
+    ) -> LogFile:
         from coroctl.sources.logs.merge import MOST, MergedLog
 
-        wanted = {"name": f"{name}.log", "lines": lines or MOST, "follow": True}
+        wanted = {"name": f"{name}.log", "lines": lines or MOST, "follow": True, "service": has_service(snapshot)}
         return MergedLog(self._client, nodes, wanted, patience_s=PATIENCE_S)
 
     def shell_command(self, snapshot: Snapshot, node: Node) -> list[str]:

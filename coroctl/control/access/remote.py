@@ -137,7 +137,7 @@ class RemoteCluster(RemoteFeed):
         from coroctl.sources.logs.merge import MergedLog
         from coroctl.sources.remote.logs import RemoteLogs
 
-        wanted = {"name": f"{name}.log", "lines": lines, "follow": True}
+        wanted = {"name": f"{name}.log", "lines": lines, "follow": True, "service": True}
         return MergedLog(RemoteLogs(self.host), nodes, wanted, patience_s=PATIENCE_S)
 
     def _open_log(self, name: str, node: NodeId | None, title: str, path: str) -> LogFile:

@@ -10,24 +10,25 @@ import asyncio
 import grp
 import os
 import socket
-from contextlib import suppress
+from contextlib import aclosing, suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.changes import OF_SETTINGS, ChangeKind
 from coroctl.conf.diff import concealed
 from coroctl.daemon.control import protocol, refusals
 from coroctl.daemon.control.connection import Connection
+from coroctl.daemon.control.journal_rights import may_read_journal
 from coroctl.daemon.control.pace import PIECE_S, Pace
 from coroctl.daemon.control.protocol import Call, Refused, Verb
 from coroctl.daemon.control.rate_limits import LIMITS, Limits, Usage
 from coroctl.daemon.control.subscriptions import Events, Rendered, SnapshotPublisher, send_log
 from coroctl.daemon.control.unix_sockets import Actor, SocketFiles, actor_of, may_open
-from coroctl.daemon.event_log.log_query import LogName
+from coroctl.daemon.event_log.log_query import LogName, LogWanted
 from coroctl.daemon.worker_thread import Tasks, on_thread
 from coroctl.errors import CoroctlError
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Coroutine
+    from collections.abc import AsyncGenerator, Awaitable, Callable, Coroutine
     from pathlib import Path
 
     from coroctl.daemon.control.change_requests import ChangeRequests
@@ -251,13 +252,25 @@ class Sockets:
             self._following_logs.discard(connection)
             connection.streaming = False
 
-        pieces = self._node_info.log(node, wanted)
+        pieces = self._permitted_log(connection.actor, node, wanted)
         task = self._work(connection, call, lambda: send_log(connection, call.id, pieces))
         connection.streaming = wanted.follow
         if wanted.follow:
             self._following_logs.add(connection)
         self._followers[connection] = task
         task.add_done_callback(ended)
+
+    async def _permitted_log(self, actor: Actor, node: NodeId | None, wanted: LogWanted) -> AsyncGenerator[bytes, None]:
+        """Yield a log's pieces, without the service's lines unless the client could read them by itself."""
+        if wanted.service and actor.uid != 0:
+            # A user's groups here say nothing about another node. root has the cluster's key, and can ask any.
+            is_here = node in (None, self._node_info.node)
+            if not (is_here and await on_thread("journal rights", lambda: may_read_journal(actor))):
+                wanted = wanted._replace(service=False)
+                yield b'{"lines": [], "service_withheld": true}'
+        async with aclosing(self._node_info.log(node, wanted)) as pieces:
+            async for piece in pieces:
+                yield piece
 
     async def _conf(self, connection: Connection, node: NodeId | None) -> dict[str, Any]:
         """Return a node's corosync.conf. Only root gets the secrets in it."""

@@ -60,6 +60,11 @@ class LogWanted(NamedTuple):
     follow: bool = False
     steps: bool = False
     """Of the events, return only the steps of role changes. An earlier release ignores this, and sends all kinds."""
+    service: bool = False
+    """Add the service's lines and its last error to the journal. The daemon that has the client checks its rights.
+
+    An earlier release neither heeds nor relays this, so nobody gets those lines through it unchecked.
+    """
 
 
 def log_wanted(row: Mapping[str, Any]) -> LogWanted:
@@ -80,6 +85,7 @@ def log_wanted(row: Mapping[str, Any]) -> LogWanted:
         0 if row.get("context") is None else whole_number(row, "context", 0, MOST_CONTEXT),
         flag(row, "follow"),
         flag(row, "steps"),
+        flag(row, "service") and name is LogName.JOURNAL,
     )
 
 

@@ -67,7 +67,7 @@ class NodeInfo:
         """`log`: corolistener's log. `watched`: whether a client sees loads."""
         self._event_log = event_log
         self._pace = pace or Pace()
-        self._node = node
+        self.node = node
         self._log = log
         self._loaded = loaded
         self._pull = others.pull
@@ -87,8 +87,8 @@ class NodeInfo:
 
     async def log(self, node: NodeId | None, wanted: LogWanted) -> AsyncGenerator[bytes, None]:
         """Yield JSON objects (docs/reference/sockets.md), the last one with "last". CoroctlError if they break off."""
-        node = node or self._node
-        here = node == self._node
+        node = node or self.node
+        here = node == self.node
         source = self._read(wanted) if here else self._pull.log(node, wanted, PEER_S)
         with (self._own if here else self._routed)[wanted.follow]:
             async with aclosing(source):
@@ -111,18 +111,18 @@ class NodeInfo:
                     async for piece in pieces:
                         found.extend(text for _, text in json.loads(piece)["lines"])
 
-        await asyncio.gather(*map(fetch, {self._node, *self._network.heard()}))
+        await asyncio.gather(*map(fetch, {self.node, *self._network.heard()}))
         return found
 
     async def hosts(self, nodes: Collection[NodeId]) -> dict[str, Any]:
         """Return data about each node's host, or why it is unknown; in bounded time."""
-        return {"hosts": await asyncio.gather(*(self._host(node) for node in nodes or (self._node,)))}
+        return {"hosts": await asyncio.gather(*(self._host(node) for node in nodes or (self.node,)))}
 
     async def conf(self, node: NodeId | None) -> dict[str, Any]:
         """Return the file that the node has loaded, in bounded time. Raises CoroctlError if that fails."""
         own = self._loaded()
-        if node in (None, self._node):
-            return _as_conf(self._node, own.identity, own.data)
+        if node in (None, self.node):
+            return _as_conf(self.node, own.identity, own.data)
         assert node is not None
         loaded_file = await self._pull.loaded(node, PEER_S)
         pulled = await self._pull.pull(node, loaded_file.loaded, own.identity, PEER_S)
@@ -132,7 +132,7 @@ class NodeInfo:
 
     async def fit(self, node: NodeId) -> Fit:
         """Return the state of the service on a node that is to become master, in bounded time."""
-        if node == self._node:
+        if node == self.node:
             return await fit_of(self._service())
         try:
             return await self._pull.fit(node, FIT_S)
@@ -164,7 +164,7 @@ class NodeInfo:
 
     async def _host(self, node: NodeId) -> dict[str, Any]:
         try:
-            if node == self._node:
+            if node == self.node:
                 return {"node": node, "host": await self._host_meter.now()}
             return {"node": node, "host": await self._pull.look(node, About.HOST, PEER_S)}
         except CoroctlError as error:
@@ -207,7 +207,7 @@ class NodeInfo:
 
     def _subject(self) -> dict[str, object]:
         cluster = self._loaded().cluster
-        own = next((node for node in cluster.nodes if node.nodeid == self._node), None)
+        own = next((node for node in cluster.nodes if node.nodeid == self.node), None)
         return {"addresses": own.addresses if own else (), "manager": cluster.listener.service or ""}
 
 

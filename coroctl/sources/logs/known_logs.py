@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from coroctl.conf.document import Document
 from coroctl.conf.files import load
 from coroctl.errors import ConfigError, CoroctlError
-from coroctl.sources.logs.journal import JOURNAL, MOST_LINES, Journal, journal_folders
+from coroctl.sources.logs.journal import JOURNAL, MOST_LINES, Journal, OwnJournalctl, journal_folders
 from coroctl.sources.query import CONF
 from coroctl_widgets.logfile.converted_file import open_file
 
@@ -53,4 +53,4 @@ def choose_log(conf: str = CONF) -> str:
 
 def open_log(path: str, lines: int = MOST_LINES) -> LogFile:
     """Open a log; of the journal, only the newest `lines`. Raises OSError."""
-    return Journal(lines) if path == JOURNAL else open_file(path)
+    return Journal(OwnJournalctl(), lines, with_service=True) if path == JOURNAL else open_file(path)

@@ -9,9 +9,12 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Protocol
 
 from coroctl.analysis.history.lines.merger import Merger, NodeLine
+from coroctl.analysis.service_errors import ServiceError
 from coroctl.errors import CoroctlError, without_host
 from coroctl.model import NodeId
 from coroctl.sources.corolistener.client import Json
+from coroctl.sources.logs.journal import WITHHELD
+from coroctl.words import plain
 from coroctl_widgets.logfile.memory_file import MemoryFile
 
 TAIL = 1000
@@ -75,10 +78,17 @@ class MergedLog(MemoryFile):
         """Nodes that do not send their logs now."""
         self.cut: set[NodeId] = set()
         """Nodes whose logs have more lines than they send."""
+        self._errors: dict[NodeId, ServiceError] = {}
+        self._has_told_withheld = False
         end = time.monotonic() + patience_s
         while self._unread and time.monotonic() < end:
             self._listen(HOLD_S / 2)
         super().__init__(self._text(float("inf")))
+
+    @property
+    def service_errors(self) -> tuple[ServiceError, ...]:
+        """The service's last error on each node that has sent one."""
+        return tuple(sorted(self._errors.values()))
 
     def receive(self, timeout_s: float) -> bytes:
         self._listen(min(timeout_s, AGAIN_S if self._merger.is_empty else HOLD_S / 2))
@@ -126,18 +136,44 @@ class MergedLog(MemoryFile):
             if not news:
                 return
             log.heard = time.monotonic()
-            self.silent.discard(log.node)
             for said in news:
+                if said.get("service_withheld"):  # It comes from this node, even if the other one is silent.
+                    log.is_withheld = True
+                    continue
+                self.silent.discard(log.node)
+                self._take_error(log.node, said)
                 self._merger.take(log.new(NodeLine(log.node, *line) for line in said["lines"]), log.heard)
                 if "cut" in said:
                     self._unread.discard(log.node)
+                    self._note_withheld(log)
                 if said.get("cut"):
                     self.cut.add(log.node)
                 if said.get("last"):
                     self._disconnect(log)
                     break
 
+    def _take_error(self, node: NodeId, page: Json) -> None:
+        match page:
+            case {"service_error": {"at": float(at), "unit": str(unit), "text": str(text)}}:
+                self._errors[node] = ServiceError(node, at, plain(unit), plain(text))
+            case {"service_error": _}:
+                self._errors.pop(node, None)
+
+    def _note_withheld(self, log: NodeLog) -> None:
+        if log.is_withheld and not self._has_told_withheld:
+            self._has_told_withheld = True
+            self._remark(log.node, WITHHELD, WITHHELD)
+
+    def _remark(self, node: NodeId, complaint: str, line: str) -> None:
+        if self._complain is not None:
+            self._complain(complaint)
+        else:
+            # With the present time, the line stands at the end of the log, where it is seen.
+            text = f"{time.strftime('%Y-%m-%dT%H:%M:%S%z')} --- {line} ---"
+            self._merger.take([NodeLine(node, time.time(), text)], time.monotonic())
+
     def _fail(self, log: NodeLog, why: str) -> None:
+        self._errors.pop(log.node, None)  # The service may run again unseen.
         self._disconnect(log)
         self._unread.discard(log.node)
         now = time.monotonic()
@@ -148,12 +184,7 @@ class MergedLog(MemoryFile):
             return
         self.silent.add(log.node)
         name = self._names[log.node]
-        if self._complain is not None:
-            self._complain(f"{name} does not send its log: {why}")
-        else:
-            # With the present time, the line stands at the end of the log, where it is seen.
-            text = f"{time.strftime('%Y-%m-%dT%H:%M:%S%z')} --- {name} did not send its log: {why} ---"
-            self._merger.take([NodeLine(log.node, time.time(), text)], now)
+        self._remark(log.node, f"{name} does not send its log: {why}", f"{name} did not send its log: {why}")
 
     def _disconnect(self, log: NodeLog) -> None:
         if log.stream is not None:
@@ -169,6 +200,8 @@ class NodeLog:
         self.node = node
         self.stream: LogStream | None = None
         self.failures = 0
+        self.is_withheld = False
+        """Whether this user does not get the service's lines."""
         self.heard = 0.0
         """When the node has last sent something, by time.monotonic()."""
         self._newest: float | None = None

@@ -102,6 +102,14 @@ class Host:
         """Run journalctl with matches, and with those of its options that node.sh permits."""
         return self._request("follow-journal" if "--follow" in arguments else "journal", arguments)
 
+    def journal_head(self, lines: int, arguments: Sequence[str]) -> Reply:
+        """As `journal` with --follow, but the host sends only so many lines, however fast they come."""
+        return self._request("journal-head", (str(lines), *arguments))
+
+    def service_units(self) -> Reply:
+        """List the members of corolistener's service."""
+        return self._request("service-units", ())
+
     def file(self, path: str, last_bytes: int = 1 << 20) -> Reply:
         """Read a file, or the end of a larger one."""
         return self._request("file", (str(last_bytes), path))

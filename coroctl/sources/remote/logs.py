@@ -14,7 +14,8 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.conf.document import Document
 from coroctl.errors import CoroctlError, without_host
-from coroctl.sources.logs.journal import JOURNAL, MATCHES, MOST_LINES
+from coroctl.sources.logs.journal import JOURNAL, MOST_LINES, Journal
+from coroctl.sources.logs.journalctl import following
 from coroctl.sources.logs.known_logs import COROLISTENER_LOGS, DEFAULT_COROSYNC_LOG
 from coroctl.sources.query import CONF
 from coroctl.sources.remote.node_command import output_of
@@ -24,7 +25,7 @@ from coroctl_widgets.logfile.matching import Matcher, Pattern
 from coroctl_widgets.logfile.memory_file import MemoryFile
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Sequence
 
     from coroctl.model import NodeId
     from coroctl.sources.corolistener.client import Json
@@ -32,7 +33,6 @@ if TYPE_CHECKING:
     from coroctl.sources.remote.reply import Reply
     from coroctl_widgets.logfile.lines import Line
 
-_OPTIONS: Final = "--no-hostname", "--output=short-iso-precise", "--quiet"
 FILE_BYTES: Final = 1 << 20
 """How much of a file's end is read."""
 LOOK_S: Final = 1.0
@@ -97,11 +97,14 @@ class Pages:
         matcher = None if grep is None else Matcher(Pattern(grep, wanted["invert"]))
         name, last, context = wanted["name"].removesuffix(".log"), wanted["lines"], wanted.get("context", 0)
         read = last + 1 if grep is None else MOST_LINES
-        with RemoteJournal(host, read) if name == JOURNAL else RemoteFile(host, path_of(host, name)) as file:
+        journal = None
+        if name == JOURNAL:
+            journal = Journal(RemoteJournalctl(host), read, with_service=wanted.get("service", False))
+        with journal or RemoteFile(host, path_of(host, name)) as file:
             excerpt = Excerpt(file, last=last, since=since, matcher=matcher, context=context, follow=follow)
-            self._send({"lines": _timed(excerpt.now()), "cut": excerpt.cut, "last": not follow})
+            self._send({**_page(excerpt.now(), journal), "cut": excerpt.cut, "last": not follow})
             for found in excerpt.more() if follow else ():
-                self._send({"lines": _timed(found)})
+                self._send(_page(found, journal))
 
     def _send(self, page: Json | CoroctlError) -> None:
         self._pages.append(page)
@@ -109,34 +112,27 @@ class Pages:
             os.write(self._writable, b".")
 
 
-def _timed(found: Iterable[Line | None]) -> list[tuple[float | None, str | None]]:
+def _page(found: Iterable[Line | None], journal: Journal | None) -> Json:
     now = time.time()
-    return [(None, None) if line is None else (times.of_line(line.data, now), line.text) for line in found]
+    lines = [(None, None) if line is None else (times.of_line(line.data, now), line.text) for line in found]
+    return {"lines": lines, "service_error": journal.service_error if journal else None}
 
 
-class RemoteJournal(MemoryFile):
-    """The newest lines about the cluster in a node's journal, and those that it gets."""
+class RemoteJournalctl:
+    """Implements `logs.journalctl.Journalctl` with the rights of the account on the host. Raises CoroctlError."""
 
-    def __init__(self, host: Host, lines: int) -> None:
-        said = output_of(host.journal([*_OPTIONS, f"--lines={max(lines, 1)}", "--show-cursor", *MATCHES]))
-        text, found, cursor = said.rpartition(b"-- cursor: ")
+    def __init__(self, host: Host) -> None:
         self._host = host
-        self._after = [f"--after-cursor={cursor.decode('ascii', 'replace').strip()}"] if found else []
-        self._follower: Reply | None = None
-        super().__init__(text if found else said)
 
-    def receive(self, timeout_s: float) -> bytes:
-        if self._follower is None:
-            self._follower = self._host.journal([*_OPTIONS, "--follow", "--no-tail", *self._after, *MATCHES])
-        data = self._follower.read(timeout_s)
-        if data is None:
-            raise OSError("journalctl has ended")
-        return data
+    def read(self, arguments: Sequence[str]) -> bytes:
+        return output_of(self._host.journal(["--quiet", *arguments]))
 
-    def close(self) -> None:
-        super().close()
-        if self._follower is not None:
-            self._follower.close()
+    def follow(self, arguments: Sequence[str], cursor: str, most: int = 0) -> Reply:
+        words = ["--quiet", *following(cursor), *arguments]
+        return self._host.journal_head(most, words) if most else self._host.journal(words)
+
+    def service_units(self) -> list[str]:
+        return output_of(self._host.service_units()).decode("ascii", "replace").split()
 
 
 class RemoteFile(MemoryFile):

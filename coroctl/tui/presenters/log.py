@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from coroctl.analysis.history.lines.readable import readable, severity
+from coroctl.analysis.history.lines.readable import Readable, readable, severity
+from coroctl.analysis.service_runs import is_access
 from coroctl.catalogue.row import Severity
 from coroctl.model import NodeId
+from coroctl.sources.logs.service_lines import SERVICE_LINE
 from coroctl.words import exact
 from coroctl_widgets.logfile.levels import Weight, weigh
 from coroctl_widgets.text import Align, fit
@@ -27,8 +30,18 @@ AHEAD_S: Final = 5.0
 MOST_TEXT: Final = 1000
 _MARK: Final = re.compile(r"(?:\S+ +\| )?-- .* --")
 """journalctl puts remarks of its own between the entries, such as ``-- No entries --``."""
-_ROUTINE: Final = re.compile(r"PMTUD link change for|Global data MTU changed|Resetting MTU for link|\) best link: ")
-"""What knet logs at every change of a link. Only the log screen shows it."""
+_ROUTINE: Final = re.compile(
+    r"PMTUD link change for|Global data MTU changed|Resetting MTU for link|\) best link: |MTU manually set to"
+    r"|\[SERV *\] Service engine (?:un)?loaded|\[QB *\] (?:server name|withdrawing server)|Corosync built-in features"
+    r"|\[TOTEM *\] (?:Configuring link|Configured link number|Initializing transport|totemknet initialized)"
+    r"|\[QUORUM\] (?:Sync (?:members|joined|left)|Using quorum provider)|\.so has been loaded from"
+    r"|systemd\[1\]: \S+ Consumed .* CPU time"
+    r"|\[WD *\] (?:Watchdog not enabled by|resource \w+ missing a recovery key|no resources configured)"
+)
+"""Bookkeeping at every start, reload or change of a link. Only the full log shows it."""
+_OF_VMS: Final = re.compile(r" \d+ (?:(?:no-)?hypervisor|inventory(?:-snapshot)?) [\w-]+=")
+IN_A_ROW: Final = 3
+"""Between two lines of the cluster, so many of the service's lines are kept, and as many of its problems."""
 _HOST: Final = re.compile(r"\b(?:host|link|rx|heartbeat): host: (\d+)(?: link: (\d+))?(?= is | has )")
 _WEIGHTS: Final = {Severity.CRITICAL: Weight.BAD, Severity.WARNING: Weight.WARN}
 
@@ -40,6 +53,7 @@ class Logged(NamedTuple):
     weight: Weight
     place: float
     """The time by which it is sorted. A clock that is ahead does not keep a node's lines at the end."""
+    is_service: bool = False
 
     @property
     def is_problem(self) -> bool:
@@ -48,21 +62,40 @@ class Logged(NamedTuple):
 
 def weight(line: str, names: Mapping[NodeId, str], now: float) -> Weight:
     """Return whether a line is a problem. Its words decide only if nothing else is known of it."""
+    if own := SERVICE_LINE.match(line):
+        return Weight.NORMAL if is_access(own["text"]) else weigh(own["text"])
     if line.endswith(" ---") and " did not send its log: " in line:
         return Weight.WARN
     found = severity(line, names, now)
     return weigh(line) if found is None else _WEIGHTS.get(found, Weight.NORMAL)
 
 
-def logged(lines: Iterable[str], names: Mapping[NodeId, str], now: float) -> Iterator[Logged]:
-    """Yield lines that have just arrived. One without a time stays behind the line before it."""
+def parts_of(line: str, names: Mapping[NodeId, str], now: float) -> Readable:
+    """Return a line's time, node and sentence. The service's text stays as it is, whatever it looks like."""
+    if own := SERVICE_LINE.match(line):
+        head = readable(f"{line[: own.start('unit')]}service[0]: -", names, now)
+        return head._replace(text=f"{own['unit'].removesuffix('.service')}: {own['text']}")
+    return readable(line, names, now)
+
+
+def logged(lines: Iterable[str], names: Mapping[NodeId, str], now: float, *, has_vms: bool = True) -> Iterator[Logged]:
+    """Yield lines that have just arrived, without bookkeeping. One without a time stays behind the line before it."""
     place = now
-    for line in (one[:MOST_TEXT] for one in lines if not (_MARK.fullmatch(one) or _ROUTINE.search(one))):
-        parts = readable(line, names, now)
+    for line in (whole[:MOST_TEXT] for whole in lines):
+        is_service = SERVICE_LINE.match(line) is not None
+        if not is_service and _is_bookkeeping(line, has_vms=has_vms):
+            continue
+        parts = parts_of(line, names, now)
         place = place if parts.at is None else min(parts.at, now + AHEAD_S)
-        text = parts.text.removeprefix(f"--- {parts.who} ").removesuffix(" ---")
-        text = _HOST.sub(lambda found: _named(found, names), text)
-        yield Logged(parts.at, parts.who, text, weight(line, names, now), place)
+        text = parts.text
+        if not is_service:
+            text = text.removeprefix(f"--- {parts.who} ").removeprefix("--- ").removesuffix(" ---")
+            text = _HOST.sub(lambda found: _named(found, names), text)
+        yield Logged(parts.at, parts.who, text, weight(line, names, now), place, is_service)
+
+
+def _is_bookkeeping(line: str, *, has_vms: bool) -> bool:
+    return bool(_MARK.fullmatch(line) or _ROUTINE.search(line) or (not has_vms and _OF_VMS.search(line)))
 
 
 def _named(host: re.Match[str], names: Mapping[NodeId, str]) -> str:
@@ -71,9 +104,23 @@ def _named(host: re.Match[str], names: Mapping[NodeId, str]) -> str:
 
 def newest(lines: Iterable[Logged], most: int) -> tuple[Logged, ...]:
     """Return the newest lines by time, behind as many earlier problems: a talkative node displaces none of them."""
-    distinct = {(int(one.place), one.who, one.text): one for one in lines}  # knet repeats itself
-    found = sorted(distinct.values(), key=lambda one: one.place)
-    return (*[one for one in found[:-most] if one.is_problem][-most:], *found[-most:])
+    distinct = {(int(line.place), line.who, line.text): line for line in lines}  # knet repeats itself
+    found = _thinned(sorted(distinct.values(), key=lambda line: line.place))
+    return (*[line for line in found[:-most] if line.is_problem][-most:], *found[-most:])
+
+
+def _thinned(lines: list[Logged]) -> list[Logged]:
+    """Return only the last of the service's lines in a row, so that an access log leaves the cluster's in sight."""
+    kept = []
+    in_a_row: Counter[tuple[str, bool]] = Counter()
+    for line in reversed(lines):
+        if line.is_service:
+            in_a_row[line.who, line.is_problem] += 1
+        else:
+            in_a_row.clear()
+        if in_a_row[line.who, line.is_problem] <= IN_A_ROW:
+            kept.append(line)
+    return kept[::-1]
 
 
 class Brief:
@@ -82,12 +129,14 @@ class Brief:
     def __init__(self, now: float) -> None:
         self.now = now
         self.names: Mapping[NodeId, str] = {}
+        self.node = ""
+        """Whose lines they are, if they do not say so."""
 
     def weigh(self, line: str) -> Weight:
         return weight(line, self.names, self.now)
 
     def __call__(self, line: str) -> str:
-        parts = readable(line, self.names, self.now)
+        parts = parts_of(line, self.names, self.now)
         when = "" if parts.at is None else exact(parts.at, self.now)
         width = min(max([LEAST_NAME, *map(len, self.names.values())]), MOST_NAME)
-        return f"{when:<{TIME}}  {fit(parts.who, width, Align.NAME)}  {parts.text}"
+        return f"{when:<{TIME}}  {fit(parts.who or self.node, width, Align.NAME)}  {parts.text}"

@@ -178,6 +178,19 @@ journal() {
     ${sudo_journal-} journalctl --no-pager "$@"
 }
 
+# journal_head LINES ARGUMENT...: head would hold the lines back until it has all.
+journal_head() {
+    left=$1
+    shift
+    journal "$@" | while [ $((left -= 1)) -ge 0 ] && IFS= read -r line; do printf '%s\n' "$line"; done
+}
+
+service_units() {
+    for file in run/systemd/system/*.d/50-corolistener.conf; do
+        [ ! -e "$file" ] || basename "${file%.d/*}"
+    done
+}
+
 machine() {
     grep ^cpu /proc/stat
     for file in loadavg meminfo uptime; do echo ==; cat /proc/$file; done
@@ -261,6 +274,8 @@ while read -r id verb words; do
     qnetd) start job send_bytes qnetd ;;
     journal) prepare_journal; start job send_bytes journal ;;
     follow-journal) prepare_journal; start job send_lines journal ;;
+    journal-head) prepare_journal; start job send_lines journal_head ;;
+    service-units) start job send_lines service_units ;;
     coroctl) start job send_bytes run_coroctl ;;
     follow-coroctl) start job send_lines run_coroctl ;;
     change) prepare_change; start job send_lines run_change ;;

@@ -1,0 +1,192 @@
+"""Find in a journal's entries the run of the service that has failed, and its own error. Pure.
+
+A wrong quotation misleads more than a missing one. So only a unit's latest run counts, and of that only the end.
+"""
+
+from __future__ import annotations
+
+import re
+from enum import Enum, auto
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from coroctl.words import plain
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+LAST_WORDS_S: Final = 5.0
+"""What a service has logged earlier than this before its end, it has survived."""
+LAG_S: Final = 1.0
+"""journald may stamp a process's last output later than systemd's message about its exit."""
+ATTEMPT_S: Final = 30.0
+"""A member that starts this long after the failure of another belongs to a later attempt."""
+MOST_TEXT: Final = 300
+ERR: Final = 3
+INFO: Final = 6
+"""Priorities of syslog."""
+
+_ACCESS: Final = re.compile(
+    r'HTTP/[\d.]+"? +(?:- )?\d{3}\b|\b(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS) +"?/'
+    r'|(?i:method)"?[=:] ?"?(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)\b'
+)
+_FRAME: Final = re.compile(
+    r"\s+(?:at |File \"|from |\.\.\. \d+ |[\^~]+$)|\t|Traceback \(most recent|During handling of|The above exception"
+    r"|goroutine \d+|[\w./*()-]+\(.*\)$|Node\.js v\d|note: run with|\W*$"
+)
+"""The parts of a stack trace, other than its exception."""
+_ASIDE: Final = re.compile(
+    r"\b(?:INFO|DEBUG|NOTICE|WARN(?:ING)?|HINT|DETAIL|STATEMENT|CONTEXT)\b|Warning: "
+    r'|(?i:[\[:](?:info|debug|note|notice|warn|warning)\]|level"?[=:] ?"?(?:info|debug|warn)|^warning\b)'
+    r"|FATAL: +(?:terminating connection|the database system is|.*authentication failed|role |no pg_hba)"
+    r"|\b(?:0|no|without) (?:errors?|failed)\b"
+)
+"""Lines that call themselves less than an error, and PostgreSQL's errors that end only one session."""
+_SUMMARY: Final = re.compile(
+    r"test failed|still could not bind|contains errors|could not start server|could not create any|examine the log"
+    r"|fatal errors found|errors?(?:\(s\))? found in|action '\w+' failed|may have more information|failed to boot"
+    r"|\] aborting$|^(?:exiting|aborting|exit status \d+)\W*$",
+    re.IGNORECASE,
+)
+"""Lines that follow the real error, and say less."""
+_FATAL: Final = re.compile(
+    r"(?i:\b(?:emerg|fatal|panic|crit|critical)\b)|\[ALERT\]"
+    r'|^(?:Caused by: |Exception in thread ".*?" )?[\w.$]*(?:Error|Exception)(?: \[\w+\])?(?::|$)'
+)
+_ERROR: Final = re.compile(
+    r"\b(?:error|failed|failure|cannot|can't|could not|couldn't|unable to|invalid|unknown|unrecognized|missing|denied"
+    r"|refused|not found|no such|no space|already in use|out of memory|segmentation fault)\b",
+    re.IGNORECASE,
+)
+_PROGRESS: Final = re.compile(
+    r"\bLOG: |\b(?:listening|serving|starting|started|running|ready|loading|loaded|connected"
+    r"|stopping|shut(?:ting)? ?down)\b",
+    re.IGNORECASE,
+)
+_STAMP: Final = re.compile(
+    r"^\[?\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d[.,\d]*"
+    r"(?:Z| ?[+-][\d:]{2,5}| UTC| [A-Z]{2,3}T(?= \[))?\]? +(?:\[\d+\] +)?"
+)
+
+
+class Step(Enum):
+    """What a message of systemd says about a unit."""
+
+    START = auto()
+    STOP = auto()
+    """Somebody has asked for a stop."""
+    FAILURE = auto()
+    SKIP = auto()
+    """A condition, such as that of the lease, has prevented the start."""
+    OTHER = auto()
+
+
+class Entry(NamedTuple):
+    at: float
+    unit: str
+    text: str
+    run: str = ""
+    """The invocation ID. journald may not know that of a process which has already ended."""
+    step: Step | None = None
+    """None for the service's own output."""
+    priority: int = INFO
+    pid: int = 0
+
+
+class FailedRun(NamedTuple):
+    failure: Entry
+    """systemd's first message about the failure."""
+    since: float
+    until: float
+    """The error was logged between these times."""
+
+
+class UnitError(NamedTuple):
+    at: float
+    unit: str
+    text: str
+
+
+def is_access(text: str) -> bool:
+    """Return True for a line about one HTTP request. Its words are a client's, and say nothing about the service."""
+    return _ACCESS.search(text) is not None
+
+
+def last_error(entries: Sequence[Entry]) -> UnitError | None:
+    """Return the error of the service's latest run, or systemd's message if it has logged none. None: no failure."""
+    if (run := failed_run(entries)) is None:
+        return None
+    failure = run.failure
+    output = [
+        entry._replace(text=line)
+        for entry in entries
+        if entry.step is None and entry.unit == failure.unit and entry.run in ("", failure.run)
+        if run.since <= entry.at <= run.until
+        for line in entry.text.splitlines()
+    ]
+    text = _own_error(output, failure) or failure.text
+    text = _STAMP.sub("", " ".join(text.split())).removeprefix(f"{failure.unit}: ")
+    return UnitError(failure.at, failure.unit, plain(text)[:MOST_TEXT])
+
+
+def failed_run(entries: Iterable[Entry]) -> FailedRun | None:
+    """Return the run with which the service has last failed, unless it has run since. Needs only systemd's entries."""
+    runs: dict[tuple[str, str], list[Entry]] = {}
+    for entry in entries:
+        if entry.step is not None and entry.run:
+            runs.setdefault((entry.unit, entry.run), []).append(entry)
+    latest = {unit: run for (unit, _), run in runs.items() if all(entry.step is not Step.SKIP for entry in run)}
+    last_start = max((run[0].at for run in latest.values() if run[0].step is Step.START), default=0.0)
+    failed = [run for run in map(_failed, latest.values()) if run and run.failure.at > last_start - ATTEMPT_S]
+    newest = max((run.failure.at for run in failed), default=0.0)
+    # Of members that fail together, the first has taken the others with it.
+    together = (run for run in failed if run.failure.at > newest - LAST_WORDS_S)
+    return min(together, key=lambda run: run.failure.at, default=None)
+
+
+def _failed(run: Sequence[Entry]) -> FailedRun | None:
+    ending = next((entry for entry in run if entry.step in (Step.STOP, Step.FAILURE)), None)
+    # A requested stop can leave a unit failed, as with Java's exit code 143.
+    if ending is None or ending.step is Step.STOP:
+        return None
+    began = run[0].at if run[0].step is Step.START else 0.0
+    return FailedRun(ending, max(began, ending.at - LAST_WORDS_S), ending.at + LAG_S)
+
+
+def _own_error(output: Sequence[Entry], failure: Entry) -> str:
+    if "status=9/KILL" in failure.text or "OOM killer" in failure.text:
+        return ""  # It had no chance to say anything.
+    lines = [
+        line for line in output if not (is_access(line.text) or _FRAME.match(line.text) or _ASIDE.search(line.text))
+    ]
+    specific = [line for line in lines if not _SUMMARY.search(line.text)]
+    exceptions = [*_exceptions(output)]
+    # An error just before the end outranks a graver one that the service has outlived by seconds.
+    for since in (failure.at - LAG_S, 0.0):
+        recent = [line for line in specific if line.at >= since]
+        fatal = [line for line in recent if line in exceptions or _FATAL.search(line.text)]
+        errors = [line for line in recent if line.priority <= ERR or _ERROR.search(line.text)]
+        if found := fatal or errors:
+            return _completed(found[-1], output)
+    if "code=exited" not in failure.text:
+        return ""
+    last_words = [line for line in lines if line.at >= failure.at - LAG_S and not _PROGRESS.search(line.text)]
+    return last_words[-1].text if last_words else ""
+
+
+def _exceptions(output: Iterable[Entry]) -> Iterable[Entry]:
+    """Yield the line that ends each of Python's tracebacks, whatever the exception is called."""
+    in_traceback = False
+    for line in output:
+        if line.text.startswith("Traceback (most recent"):
+            in_traceback = True
+        elif in_traceback and not line.text.startswith(" ") and not is_access(line.text):
+            in_traceback = False
+            yield line
+
+
+def _completed(line: Entry, output: Sequence[Entry]) -> str:
+    """Return the text, with the next line if it only announces that, as in ``Syntax error on line 3 of FILE:``."""
+    following = output[output.index(line) + 1 :]
+    if line.text.endswith(":") and following and not is_access(following[0].text):
+        return f"{line.text} {following[0].text}"
+    return line.text
