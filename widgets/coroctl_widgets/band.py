@@ -1,8 +1,7 @@
-"""The band at the top of every screen: the verdict in one large word, and who serves, since when, and how safely."""
+"""The band at the top of every screen: the verdict and what is wrong, what to do, who serves, and the quorum."""
 
 from __future__ import annotations
 
-import re
 from enum import Enum
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -10,28 +9,31 @@ from textual.reactive import reactive
 
 from coroctl_widgets.letters import LETTERS
 from coroctl_widgets.line_widget import LineWidget, Piece, Tone
-from coroctl_widgets.text import ELLIPSIS, cells, crop, fit, neutral, wrap
+from coroctl_widgets.text import cells, crop, neutral, wrap
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from textual import events
+
     from coroctl_widgets.line_widget import Line
 
 ROWS: Final = 3
 """A large letter is this many lines high."""
-NARROW, WIDE = 60, 100
-"""Below NARROW the answers stand under the badge. From WIDE on the margins have two cells."""
+WIDE: Final = 100
+"""From so many columns on, the margins have two cells."""
 GAP: Final = 2
 BLOCK: Final = 37
 """Cells of the block behind a large word."""
 LONGEST_BADGE: Final = 11
-LEAST: Final = 24
-"""Cells below which an answer makes no sense."""
+NAME: Final = 9
+"""Cells of a field's name, with the blanks after it."""
+DIVIDER: Final = " │ "
+"""It keeps the notes at the right end of a line apart from its sentence."""
+APART: Final = 5
+"""With so many more blanks before them, notes need no divider."""
 MOST_NAME: Final = 24
 """Cells of the cluster's name, and of its label."""
-_CLAUSE_END: Final = re.compile(
-    r"""\([^()]*\)|"[^"]*"|`[^`]*`|(?<!\w)'[^']*'|(;|:(?! (?:on|off)\b)|,(?= (?:and|or|so|then|which) )) """
-    r"|( )(?=\([^()]*\)(?:;|$))|(?:^|(?<=; ))(?:on|if|once|when|after) [^:;]*:"
-)
-"""Its groups are where a long text may end: not in brackets, quotes, a list or a setting, nor at a condition."""
 MANY: Final = 10
 """From so many votes on, they are one piece."""
 BARS: Final = (20, 32)
@@ -49,6 +51,14 @@ class Votes(NamedTuple):
     spare: int | None = None
     some: bool | None = None
     """If `spare` is 0: whether some node can fail safely nevertheless. None: judge by the votes alone."""
+    device: bool | None = None
+    """Whether the quorum device votes; None if there is none."""
+
+    @property
+    def tally(self) -> str:
+        """The votes that are present and needed, in words."""
+        noun = "vote" if self.expected == 1 else "votes"
+        return f"{self.present} of {self.expected} {noun}, {self.quorum} needed"
 
     def __str__(self) -> str:
         votes = f"{self.present} of {self.expected} vote{'s' * (self.expected != 1)}"
@@ -67,17 +77,25 @@ class Votes(NamedTuple):
                 return f"{votes}: {self.spare} nodes can fail safely"
 
     def bar(self, width: int) -> str:
-        """Return a piece for each vote, dashed if it is missing, and a mark where the quorum is reached."""
+        """Return a block for each vote, shaded if it is missing, and a mark where the quorum is reached."""
         if self.expected < 1:
             return ""
         if self.expected >= MANY or 2 * self.expected - 1 > width:
-            width = width if self.expected >= MANY else min(width, self.expected)
-            filled, mark = (max(1, one * width // self.expected) for one in (self.present or 1, self.quorum))
-            bar = "━" * min(filled, width) + "╌" * (width - filled)
-            return f"{bar[:mark]}┃{bar[mark:]}"
+            return self._solid_bar(min(width, self.expected))
         size = min(PIECE, (width + 1) // self.expected - 1)
-        pieces = (("━" if one < self.present else "╌") * size for one in range(self.expected))
-        return "".join(f"{one}{'┃' if number == self.quorum else ' '}" for number, one in enumerate(pieces, 1)).rstrip()
+        bar = ""
+        for vote in range(1, self.expected + 1):
+            bar += ("█" if vote <= self.present else "░") * size
+            bar += "┃" if vote == self.quorum else " "
+        return bar.rstrip()
+
+    def _solid_bar(self, width: int) -> str:
+        mark = max(1, self.quorum * width // self.expected)
+        filled = min(max(1, self.present * width // self.expected), width) if self.present else 0
+        if self.present < self.quorum:
+            filled = min(filled, mark - 1)  # Rounding must not show a quorum that is not there.
+        bar = "█" * filled + "░" * (width - filled)
+        return f"{bar[:mark]}┃{bar[mark:]}"
 
 
 class Headline(NamedTuple):
@@ -86,6 +104,7 @@ class Headline(NamedTuple):
     word: str
     tone: Tone = Tone.DIM
     who: str = ""
+    """The first line: what is wrong, or that nothing is."""
     since: str = ""
     """The second line, if there is nothing to do."""
     next: str = ""
@@ -98,7 +117,7 @@ class Headline(NamedTuple):
     clock: str = ""
     stale: bool = False
     place: str = ""
-    """The name of the screen, if it is not the overview."""
+    """The name of the screen, which a title shows if it has room."""
     label: str = ""
     """The user's own name for the cluster, and its colour."""
     colour: str = ""
@@ -108,6 +127,12 @@ class Headline(NamedTuple):
     """The way by which the data come, if they are not this host's. It stands before the clock."""
     more: str = ""
     """The key that shows what the band has no room for."""
+    service: str = ""
+    """Who serves."""
+    duration: str = ""
+    """For how long. It follows `service` if there is room."""
+    error: str = ""
+    """The service's own error, which takes the place of `next`."""
 
 
 class Form(Enum):
@@ -116,9 +141,9 @@ class Form(Enum):
     TITLE = "title"
     """One line: the title of a screen."""
     BADGE = "badge"
-    """All answers, beside the verdict as a badge."""
+    """All fields, beside the verdict as a badge."""
     LARGE = "large"
-    """All answers, beside the verdict in large letters."""
+    """All fields, beside the verdict in large letters."""
 
 
 HEIGHTS: Final = {Form.TITLE: 1, Form.BADGE: ROWS + 1, Form.LARGE: ROWS + 2}
@@ -157,81 +182,178 @@ class Band(LineWidget):
     def watch_value(self) -> None:
         self._lay_out()
 
+    def watch_has_focus(self, has_focus: bool) -> None:
+        self._lay_out()
+        super().watch_has_focus(has_focus)
+
+    def on_click(self, event: events.Click) -> None:
+        left = 0
+        for piece in self.line(event.y):
+            if self.value.key and piece == self._key(self.value.key) and left <= event.x < left + cells(piece.text):
+                event.stop()
+                self.press_shown(self.value.key)
+            left += cells(piece.text)
+
     def line(self, y: int) -> Line:
         return self._lines[y] if y < len(self._lines) else ()
 
     def _lay_out(self) -> None:
-        if self.is_running:
-            self._lines = (self._title(),) if self.form is Form.TITLE else self._answers()
-            self.styles.height = len(self._lines)  # a layout only when it differs
-            self.repaint()
+        if not self.is_running:
+            return
+        if self.form is Form.TITLE:
+            lines = self._title()
+        elif self.form is Form.LARGE:
+            lines = self._beside_large_word() or self._below_badge()
+        else:
+            lines = self._below_badge()
+        self._lines = tuple(map(self._marked, lines) if self.has_focus else lines)
+        self.styles.height = len(self._lines)  # a layout only when it differs
+        self.repaint()
 
-    def _style(self, part: str) -> str:
-        return f"{part}-{self.value.tone.value}"
+    def _title(self) -> list[Line]:
+        """Return the one line of a title. The headline gives way only to the notes that must be seen."""
+        said = self.value
+        needed = [self._age(), self._label(), self._hint(*said.hint) if said.hint else ()]
+        room = self._right - _width(self._badge()) - _width(self._joined(needed))
+        line = (*self._badge(), self._strong(crop(said.who, max(room, 0))))
+        others = [self._small_gauge(), *map(self._note, (said.via, said.cluster, said.place)), self._clock()]
+        return self._with_notes([line], [(note, (0,)) for note in (*needed, *others)])
 
-    @property
-    def _margin(self) -> int:
-        return 2 if self.app.size.width >= WIDE else 1
+    def _below_badge(self) -> list[Line]:
+        """Return the badge and the headline, and the other fields below them."""
+        badge = self._badge()
+        height = HEIGHTS[self.form]
+        room = self._right - self._margin
+        fields, _ = self._fields(self._right - _width(badge), room, max(self._most, height))
+        headline, *others = fields
+        lines = _hanging(badge, headline, self._blank(_width(badge)))
+        lines += [(self._blank(self._margin), *line) for field in others for line in field]
+        lines += [(self._blank(self._margin),)] * (height - len(lines))
+        return self._with_notes(lines, self._notes(len(lines)))
+
+    def _beside_large_word(self) -> list[Line]:
+        """Return the fields beside the large verdict; nothing if it leaves too little room for them."""
+        height = HEIGHTS[Form.LARGE]
+        room = self._right - _width(self._large(0))
+        fields, is_whole = self._fields(room, room, height)
+        if not is_whole:
+            return []
+        texts = [line for field in fields for line in field]
+        texts += [()] * (height - len(texts))
+        lines = [(*self._large(y - 1), *text) for y, text in enumerate(texts)]
+        return self._with_notes(lines, self._notes(height))
+
+    def _fields(self, first: int, room: int, most: int) -> tuple[list[list[Line]], bool]:
+        """Return the lines of each field, at most `most` in all, and whether headline and next step are whole.
+
+        The headline has `first` cells, and the other fields have `room`.
+        """
+        spare = most - HEIGHTS[Form.BADGE]
+        headline, is_headline_whole = _wrapped(self.value.who, first, 1 + spare)
+        spare -= len(headline) - 1
+        step, is_step_whole = self._step(room, 1 + spare)
+        spare -= len(step) - 1
+        service = self._service(room, 1 + spare)
+        strong: list[Line] = [(self._strong(text),) for text in headline]
+        return [strong, step, service, [self._gauge(room)]], is_headline_whole and is_step_whole
+
+    def _step(self, room: int, most: int) -> tuple[list[Line], bool]:
+        said = self.value
+        if not (said.next or said.error):
+            return [(self._plain(crop(said.since, max(room, 0))),)], True
+        head = (self._name_of("Next"), self._key(said.key))
+        room -= _width(head)
+        is_whole = True
+        if said.error:  # It can have any length, and its beginning is of use without the rest.
+            texts, _ = _wrapped(f'fix the error: "{said.error}"', room, most)
+        else:
+            texts, is_whole = _wrapped(said.next, room, most)
+        if not is_whole:  # Half a command, or one without its condition, could do harm.
+            texts = [crop("see the details" if said.more else "widen the terminal to read it", max(room, 0))]
+        return _hanging(head, [(self._plain(text),) for text in texts], self._blank(_width(head))), is_whole
+
+    def _service(self, room: int, most: int) -> list[Line]:
+        said = self.value
+        if not said.service:
+            return [()]
+        whole = ", ".join(filter(None, (said.service, said.duration)))
+        texts, _ = _wrapped(whole if cells(neutral(whole)) <= room - NAME else said.service, room - NAME, most)
+        return _hanging((self._name_of("Service"),), [(self._plain(text),) for text in texts], self._blank(NAME))
+
+    def _gauge(self, room: int) -> Line:
+        """Return the votes as a bar and in words. They shrink for the age of old data, or else for the label."""
+        votes = self.value.votes
+        room -= NAME + GAP + 1 + _width(self._joined([self._age() or self._label()]))
+        wordings = ["votes unknown"]
+        if votes:
+            device = {None: "", True: " (with the device)", False: " (without the device)"}[votes.device]
+            wordings = [votes.tally + device, votes.tally, f"{votes.present}/{votes.expected}"]
+        text = next((wording for wording in wordings if len(wording) + LEAST_BAR <= room), wordings[-1])
+        width = max(min(BARS[self.app.size.width >= WIDE], room - len(text)), LEAST_BAR)
+        return (self._name_of("Quorum"), self._bar(width), self._blank(GAP), self._plain(text))
+
+    def _small_gauge(self) -> Line:
+        votes = self.value.votes
+        return (self._bar(LEAST_BAR), self._plain(f" {votes.present}/{votes.expected}" if votes else " votes?"))
+
+    def _bar(self, width: int) -> Piece:
+        """Return the bar. Its colour tells of the quorum alone, whatever else is wrong."""
+        votes = self.value.votes
+        if votes is None:
+            return self._plain("·" * min(width, BARS[0]))
+        if not self.look.truecolor or self.value.stale:
+            return Piece(votes.bar(width), (_CALM.get(self.value.tone, self._style("ink")),))
+        tone = Tone.GOOD
+        if votes.present < votes.quorum:
+            tone = Tone.BAD
+        elif votes.present < votes.expected:
+            tone = Tone.WARN
+        return Piece(votes.bar(width), (self._style("band"), tone.value))
+
+    def _notes(self, height: int) -> list[tuple[Line, Sequence[int]]]:
+        """Return the notes, the most important first, each with the lines in which it is tried."""
+        said = self.value
+        upwards = range(height - 1, -1, -1)
+        return [
+            (self._age(), upwards),
+            (self._label(), upwards),
+            (self._hint(said.more, "Details"), range(height)),
+            (self._note(said.via), upwards),
+            (self._note(said.cluster), upwards),
+            (self._clock(), upwards),
+            (() if said.stale else self._note(said.seen, 2 * MOST_NAME), upwards[1:]),
+        ]
+
+    def _with_notes(self, lines: list[Line], notes: list[tuple[Line, Sequence[int]]]) -> list[Line]:
+        """Return whole lines, with each note at the right end of the first one that has room for it."""
+        placed: list[list[Line]] = [[] for _ in lines]
+        for note, tried in notes:
+            for y in tried if note else ():
+                if _width(lines[y]) + _width(self._joined([*placed[y], note])) <= self._right:
+                    placed[y].append(note)
+                    break
+        return [self._across(line, self._joined(beside)) for line, beside in zip(lines, placed, strict=True)]
+
+    def _joined(self, notes: list[Line]) -> Line:
+        joined: Line = ()
+        for note in filter(None, notes):
+            joined += (self._blank(GAP) if joined else self._plain(DIVIDER), *note)
+        return joined
+
+    def _across(self, left: Line, notes: Line) -> Line:
+        gap = max(self._right - _width((*left, *notes)), 0)
+        if notes and gap >= APART:
+            notes = (self._blank(len(DIVIDER)), *notes[1:])
+        return (*left, self._blank(gap), *notes, self._blank(self._margin))
+
+    def _marked(self, line: Line) -> Line:
+        """Return the line with the mark of the focus in its first cell, which is always blank."""
+        (text, styles), *rest = line
+        return (Piece("▌", self._key("").styles), Piece(text[1:], styles), *rest)
 
     def _badge(self) -> Line:
-        badge = Piece(f" {self.value.word} ", (self._style("fill"),))
-        return (self._blank(self._margin), badge, self._blank(max(LONGEST_BADGE - cells(badge.text), 1)))
-
-    def _blank(self, width: int) -> Piece:
-        return Piece(" " * width, (self._style("band"),))
-
-    def _title(self) -> Line:
-        """Return the title of a screen, with the reason for the verdict if there is room."""
-        said, badge, band = self.value, self._badge(), self._style("band")
-        now: Line = (*self._small_gauge(), *self._via(), self._now())
-        if said.hint is not None:
-            now = (Piece(neutral(said.hint[0]), (band, Tone.PRESS.value)), Piece(f" {neutral(said.hint[1])}", (band,)))
-        place = neutral("  ›  ".join(filter(None, (said.cluster, said.place))))
-        before = (*badge, *self._label())
-        room = self.app.size.width - _width((*before, *now)) - self._margin - GAP
-        if cells(place) > room and not (said.stale or said.hint):  # The clock gives way.
-            now, room = now[:-1], room + _width(now[-1:])
-        left = (*before, Piece(crop(place, max(room, 0)), (self._style("ink"),)))
-        room -= _width(left[-1:]) + GAP
-        who = crop(" ".join(shortened(said.who, room, 1, signs=";")), room)
-        reason = (Piece(who, (band,)), self._blank(GAP)) if room >= LEAST else ()
-        return self._across(left, (*reason, *now))
-
-    def _answers(self) -> tuple[Line, ...]:
-        """Return who serves; since when, or what to do; how many votes are left. Names and times are at the right."""
-        width, is_large = self.app.size.width, self.form is Form.LARGE
-        is_narrow = width < NARROW and not is_large
-        side = self._large(0) if is_large else self._badge()
-        indent = self._margin if is_narrow else _width(side)
-        room = max(width - indent - self._margin, 1)
-        corner = self._corner()
-        if room - _width(corner[0]) - GAP < LEAST:
-            corner[0] = corner[0][-1:]
-        beside = 0 if is_narrow else _width(corner[0]) + GAP
-        height, is_apart = HEIGHTS[self.form], is_narrow or room - beside < LEAST  # the corner needs a line of its own
-        texts, is_cut = self._texts(room, room if is_apart else room - beside, max(self._most, height) - 1 - is_apart)
-        above = ROWS - (is_large or is_apart)
-        if len(texts) < above and not (is_large or self.value.stale):
-            texts.append((Piece(crop(self.value.seen, room), (self._style("band"),)),))
-        texts += [(self._blank(0),)] * (above - len(texts)) + [self._gauge(room)]
-        if is_apart or (is_large and len(texts) < height):
-            texts.insert(0, ())
-        texts += [()] * (height - len(texts))
-        found = []
-        for y, text in enumerate(texts):
-            before = self._large(y - 1) if is_large else side if y == 0 else (self._blank(indent),)
-            if is_cut and self.value.more and not is_narrow and y == height - 1:
-                before = self._pointer(before)
-            left = (*before, *text)
-            right: Line = ()
-            if corner and (text or is_apart or y == len(texts) - 1):
-                fitting = (
-                    one for one in (corner[0], corner[0][-1:]) if _width((*left, *one)) + GAP + self._margin <= width
-                )
-                right = next(fitting, ())
-                corner = corner[bool(right) :]
-            found.append(self._across(left, right))
-        return tuple(found)
+        badge = Piece(f" {neutral(self.value.word)} ", (self._style("fill"),))
+        return (self._blank(self._margin), badge, self._blank(max(NAME - cells(badge.text), 1)))
 
     def _large(self, row: int) -> Line:
         """Return a line of the large word. A fault is drawn in a filled block, anything else on the band."""
@@ -241,101 +363,67 @@ class Band(LineWidget):
         style = _CALM.get(self.value.tone, self._style("fill"))
         return (Piece(f"  {text}".ljust(width), (style,)), self._blank(3))
 
-    def _pointer(self, side: Line) -> Line:
-        """Return an empty line below the verdict with the key that shows the rest."""
-        (blank, styles), *rest = side
-        key = Piece(crop(f"  {self.value.more}", len(blank) - 2), styles if rest else self._key_styles())
-        return (key, Piece(fit(" More", len(blank) - cells(key.text)), styles), *rest)
+    def _age(self) -> Line:
+        return (self._strong(neutral(self.value.seen)),) if self.value.stale else ()
 
-    def _key_styles(self) -> tuple[str, ...]:
-        return (self._style("band"), Tone.PRESS.value) if self.look.truecolor else (self._style("ink"),)
-
-    def _texts(self, room: int, first: int, most: int) -> tuple[list[Line], bool]:
-        """Return at most `most` lines of `room` cells, of which the first has `first`, and whether something is cut.
-
-        The cause, `who` up to a semicolon, gets its lines first; then the next step's first clause; then the rest.
-        """
-        said, band, ink = self.value, self._style("band"), self._style("ink")
-        head: Line = ()
-        if said.next:
-            head = (Piece(f"{neutral(said.key)} " * bool(said.key), self._key_styles()), Piece("next  ", (ink,)))
-        second, indent = said.next or said.since, _width(head)
-        cause = shortened(said.who, room, 1, first, ";")
-        least = len(shortened(second, room - indent, 1))
-        who = shortened(said.who, room, most - (least if len(cause) + least <= most else bool(second)), first, ";")
-        if len(who) > most:
-            who = [*who[: most - 1], f"{wrap(who[most - 1], max(room - 2, 1))[0]} {ELLIPSIS}"]
-        below = shortened(second, room - indent, most - len(who))
-        is_cut = len(who) + len(below) > most
-        if is_cut:
-            pointer = f"press {said.more} to read it" if said.more and said.next else ELLIPSIS  # never half a command
-            below = [crop(pointer, room - indent)][: most - len(who)]
-        found: list[Line] = [(Piece(one, (ink,)),) for one in who]
-        found += [(*((self._blank(indent),) if y else head), Piece(one, (band,))) for y, one in enumerate(below)]
-        return found, is_cut or any(one.endswith(ELLIPSIS) for one in (*who, *below))
-
-    def _gauge(self, room: int) -> Line:
-        """Return the votes as a bar and in words. To fit, the bar shrinks first, and then the words."""
-        votes, longest = self.value.votes, BARS[self.app.size.width >= WIDE]
-        text = str(votes or "votes unknown")
-        if cells(text) + GAP + LEAST_BAR > room:
-            text = re.split("[:,]", text)[0]
-        width = max(min(longest, room - cells(text) - GAP), LEAST_BAR)
-        if votes and cells(votes.bar(width)) + GAP + cells(text) > room:
-            width -= 1  # for the mark
-        return self._bar(votes.bar(width) if votes else "·" * min(width, BARS[0]), f"  {text}")
-
-    def _small_gauge(self) -> Line:
-        votes = self.value.votes
-        text = f" {votes.present}/{votes.expected}  " if votes else " votes?  "
-        return self._bar(votes.bar(LEAST_BAR) if votes else "···", text)
-
-    def _bar(self, bar: str, text: str) -> Line:
-        band = self._style("band")
-        style = _CALM.get(self.value.tone, self._style("ink")) if self.value.votes else band
-        return (Piece(bar, (style,)), Piece(text, (band,)))
-
-    def _corner(self) -> list[Line]:
-        """Return the texts at the right ends of the lines, each in the first one that has room for it.
-
-        The first line keeps room for the first of them, or at least for its last piece: that is the age of old data.
-        """
-        said, is_large = self.value, self.form is Form.LARGE
-        name = Piece(crop(said.cluster, MOST_NAME), (self._style("ink" if is_large else "band"),))
-        if not is_large:
-            return [(*self._label(), name, self._blank(GAP), *self._via(), self._now())]
-        if said.stale:
-            return [(self._now(),), (*self._label(), name)]
-        band = (self._style("band"),)
-        return [
-            (*self._label(), name),
-            (Piece(neutral(said.seen), band),),
-            (*self._via(), Piece(neutral(said.clock), band)),
-        ]
-
-    def _now(self) -> Piece:
-        """Return the time of day or, if the data are old, their age."""
-        if self.value.stale:
-            return Piece(neutral(self.value.seen), (self._style("ink"),))
-        return Piece(neutral(self.value.clock.rpartition(" ")[2]), (self._style("band"),))
-
-    def _via(self) -> Line:
-        via = self.value.via
-        return (Piece(crop(via, MOST_NAME), (self._style("band"),)), self._blank(GAP)) if via else ()
+    def _clock(self) -> Line:
+        said = self.value
+        if said.stale or said.hint:
+            return ()
+        return self._note(said.clock if self.form is Form.LARGE else said.clock.rpartition(" ")[2])
 
     def _label(self) -> Line:
         said = self.value
         if not said.label:
             return ()
-        return (
-            Piece(crop(f"▌{said.label}", MOST_NAME), (self._style("band"), said.colour or "white")),
-            self._blank(GAP),
-        )
+        return (Piece(crop(f"▌{said.label}", MOST_NAME), (self._style("band"), said.colour or "white")),)
 
-    def _across(self, left: Line, right: Line) -> Line:
-        """Return a whole line of the band."""
-        gap = max(self.app.size.width - _width((*left, *right)) - self._margin, 0)
-        return (*left, self._blank(gap), *right, self._blank(self._margin))
+    def _note(self, text: str, most: int = MOST_NAME) -> Line:
+        return (self._plain(crop(text, most)),) if text else ()
+
+    def _hint(self, key: str, does: str) -> Line:
+        return (self._key(key), self._plain(neutral(does))) if key else ()
+
+    def _key(self, key: str) -> Piece:
+        styles = (self._style("band"), Tone.PRESS.value) if self.look.truecolor else (self._style("ink"),)
+        return Piece(f"{neutral(key)} " if key else "", styles)
+
+    def _name_of(self, field: str) -> Piece:
+        return self._strong(field.ljust(NAME))
+
+    def _strong(self, text: str) -> Piece:
+        return Piece(text, (self._style("ink"),))
+
+    def _plain(self, text: str) -> Piece:
+        return Piece(text, (self._style("band"),))
+
+    def _blank(self, width: int) -> Piece:
+        return self._plain(" " * width)
+
+    def _style(self, part: str) -> str:
+        return f"{part}-{self.value.tone.value}"
+
+    @property
+    def _margin(self) -> int:
+        return 2 if self.app.size.width >= WIDE else 1
+
+    @property
+    def _right(self) -> int:
+        """The column at which texts end."""
+        return self.app.size.width - self._margin
+
+
+def _wrapped(text: str, width: int, most: int) -> tuple[list[str], bool]:
+    """Return the text in one to `most` lines, and whether all of it is there."""
+    width = max(width, 2)
+    lines = wrap(text, width) or [""]
+    if len(lines) <= most:
+        return lines, True
+    return [*lines[: most - 1], crop(" ".join(lines[most - 1 :]), width)], False
+
+
+def _hanging(head: Line, lines: list[Line], indent: Piece) -> list[Line]:
+    return [(*head, *lines[0]), *((indent, *line) for line in lines[1:])]
 
 
 def _width(line: Line) -> int:
@@ -345,15 +433,3 @@ def _width(line: Line) -> int:
 def large(letter: str) -> tuple[str, ...]:
     """Return the rows of a large letter; those of a space if there is no such letter."""
     return LETTERS.get(letter, LETTERS[" "])
-
-
-def shortened(text: str, width: int, most: int, first: int = 0, signs: str = ";:,") -> list[str]:
-    """Return a text in `most` lines, unless its first clause needs more.
-
-    A clause ends at one of `signs`, or before a closing remark in brackets.
-    """
-    ends, width = [one.start() for one in _CLAUSE_END.finditer(text) if one[2] or one[1] in set(signs)], max(width, 1)
-    lines = wrap(text, width, first)
-    while len(lines) > max(most, 1) and ends:
-        lines = wrap(f"{text[: ends.pop()]} {ELLIPSIS}", width, first)
-    return lines

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 MARGIN, GAP = 2, 2
 LARGE, BADGE, BRIEF = 5, 3, 2
 """The lines of a card with a problem, in its three forms, unless its texts need more."""
-MOST_REASON, MOST_STEP = 4, 3
+MOST_REASON: Final = 4
 """The maximum number of lines for a card's reason, and for its next step."""
 TALL: Final = 7
 """The lines of a large card where there is room to spare."""
@@ -109,7 +109,7 @@ def _problem(card: Card, room: Room, form: int, key: str | None) -> tuple[Line, 
     press = (ground, Tone.PRESS.value) if room.coloured else (ink,)
     hint = (Piece(key, press), Piece(" open", (ground,))) if key else ()
     reasons = _reason(card, width, 1 if form == BRIEF else MOST_REASON)
-    steps = band.shortened(card.next, width - len("next  "), 1 if form == BRIEF else MOST_STEP) if card.next else []
+    steps = wrap(card.next, max(width - len("next  "), 2))
     rows: list[tuple[Line, Line]] = [((Piece(one, (ink,)),), ()) for one in reasons]
     rows += [((Piece("      " if at else "next  ", (ink,)), Piece(one, (ground,))), ()) for at, one in enumerate(steps)]
     if (form > BRIEF and card.votes) or card.stale:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.alarms import cluster, corolistener, links, managers, pairs, pause, vms, work
+from coroctl.analysis.alarms import cluster, corolistener, failing_service, links, managers, pairs, pause, vms, work
 from coroctl.analysis.alarms.alarm import Alarm, Kind, worded
 from coroctl.analysis.alarms.verdict import ClusterVerdict, NextStep, State, judge, next_step
 from coroctl.catalogue.alarms import ROWS
@@ -89,6 +89,7 @@ def _everything(snapshot: Snapshot, now: float) -> list[Alarm]:
         found += links.partitions(snapshot)
         found += corolistener.presence(snapshot)
     found += pause.allowing_for_pause(snapshot, corolistener.mastership(snapshot))
+    found += failing_service.standing_failure(snapshot, found, now)
     found += vms.about_vms(snapshot, now)
     found += managers.manager(snapshot)
     found += work.overdue(snapshot)

@@ -5,7 +5,7 @@ The rules go by the row's `command`, not by the alarm, so they also cover a new 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.analysis.takeover import obstacles
 from coroctl.catalogue.alarms import instead
@@ -22,25 +22,37 @@ if TYPE_CHECKING:
     from coroctl.model import Mastership, Node, Snapshot
 
 _HAS_FAILED = ("promotion-failed", "has-failed")
-_BETWEEN_WAITS = (*ELECTION_STEPS, "manager.fails-everywhere")
+_BETWEEN_WAITS = (*ELECTION_STEPS, "manager.fails-everywhere", "manager.failed/vacant")
 """These alarms replace that of a wait for data while the lease moves to the failed node and back."""
+
+
+class Advice(NamedTuple):
+    text: str
+    action: str
+    """The console's action that follows it; empty if there is none."""
+    instead: str = ""
+    """The template that has replaced the row's own, if any, and its further fields."""
+    fields: Mapping[str, Any] = {}
 
 
 def is_proxmox(snapshot: Snapshot) -> bool:
     return snapshot.manager is not None and snapshot.manager.name == "Proxmox VE"
 
 
-def advised(row: AlarmRow, fields: Mapping[str, Any], snapshot: Snapshot, names: Names) -> tuple[str, str]:
-    """Return the advice, and the console's action that follows it; that is empty if there is none."""
+def advised(row: AlarmRow, fields: Mapping[str, Any], snapshot: Snapshot, names: Names) -> Advice:
+    """Return the advice that fits the present state."""
     usual = fill(row.advice, fields, names)
+    template = ""
+    more: dict[str, Any] = {}
     if row.key in _BETWEEN_WAITS and (failed := _failed_with_unsent_commits(snapshot)):
-        return fill(instead.FAILED_NODE_IS_RETRIED, {"advice": usual, "failed": failed.nodeid}, names), row.action
-    if not row.command or snapshot.mastership is None:
-        return usual, row.action
-    template, more = _instead(row.command, fields, snapshot, snapshot.mastership)
+        template = instead.FAILED_NODE_IS_RETRIED
+        more = {"failed": failed.nodeid}
+    elif row.command and snapshot.mastership is not None:
+        template, more = _instead(row.command, fields, snapshot, snapshot.mastership)
     if not template:
-        return usual, row.action
-    return fill(template, {**fields, **more, "advice": usual}, names), row.action if "{advice}" in template else ""
+        return Advice(usual, row.action)
+    text = fill(template, {**fields, **more, "advice": usual}, names)
+    return Advice(text, row.action if "{advice}" in template else "", template, more)
 
 
 def _instead(

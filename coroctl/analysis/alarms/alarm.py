@@ -6,6 +6,7 @@ from enum import Enum
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from coroctl.analysis.alarms.advice import advised
+from coroctl.analysis.alarms.headlines import headline_of, short_fields, step_of
 from coroctl.catalogue.alarms import ROWS
 from coroctl.catalogue.alarms.row import AS_ADVISED, HOST, LINK, Impact
 from coroctl.catalogue.row import Severity, fields_of, fill
@@ -77,11 +78,18 @@ class Alarm(NamedTuple):
     """`text` without the statement that no node serves."""
     is_early: bool = False
     """Whether it is likely to end by itself within seconds, so that its advice can wait."""
+    short_text: str = ""
+    short_todo: str = ""
 
     @property
     def headline(self) -> str:
-        """What is wrong, in a few words."""
-        return self.text
+        """What is wrong, for one line of 80 columns."""
+        return self.short_text or self.text
+
+    @property
+    def step(self) -> str:
+        """What to do first, for one line of 80 columns."""
+        return self.short_todo or self.todo
 
     @property
     def code(self) -> str:
@@ -116,10 +124,13 @@ def worded(finding: Finding, snapshot: Snapshot, names: Names) -> Alarm:
 
     Over ssh a finding has a `viewer`, the node whose view it comes from. Its own problems always name it.
     """
-    row, fields = ROWS[finding.key], dict(finding.fields)
+    row = ROWS[finding.key]
+    fields = dict(finding.fields)
+    short_cause = {}
     if (because := fields.get("because")) is not None:
         cause = worded(because, snapshot, names)
         fields |= {"cause": cause.text, "advice": cause.todo}
+        short_cause = {"cause": cause.headline, "advice": cause.step}
     prefix = place = ""
     if fields.get("reported") and finding.node is not None:
         prefix, fields["viewer"] = fill("{node:node}: ", fields, names), None
@@ -133,11 +144,23 @@ def worded(finding: Finding, snapshot: Snapshot, names: Names) -> Alarm:
         place = "" if row.on is AS_ADVISED else f"on {viewer}: "
     text = prefix + fill(row.sentence, {**fields, "outage": nobody_serves(snapshot)}, names)
     brief = prefix + fill(row.sentence, fields, names)
-    advice, action = advised(row, fields, snapshot, names)
-    todo = place + advice
+    advice = advised(row, fields, snapshot, names)
+    short = short_fields(fields, snapshot, names) | short_cause
     kind, _, which = row.code.partition(".")
-    which = fields.get("which", which)
-    return Alarm(row.impact.severity, Kind(kind), text, todo, finding.node, which, action, row.impact, finding, brief)
+    return Alarm(
+        row.impact.severity,
+        Kind(kind),
+        text,
+        place + advice.text,
+        finding.node,
+        fields.get("which", which),
+        advice.action,
+        row.impact,
+        finding,
+        brief,
+        short_text=headline_of(row, short, names, prefix),
+        short_todo=step_of(row, advice, short, names, place),
+    )
 
 
 def serves(who: str, mastership: Mastership | None) -> str:

@@ -35,7 +35,7 @@ _UNANSWERED: Final = {
 _TAKES_A_VOTE: Final = ("quorum.expected", "node", "quorum.device", "daemon")
 """The codes of alarms that can be why no further node may fail."""
 _IN_MAINTENANCE: Final = {
-    **dict.fromkeys(("node", "node/never-seen", "node/witness", "link/last"), "node/maintenance"),
+    **dict.fromkeys(("node", "node/never-seen", "node/witness", "node/unreached", "link/last"), "node/maintenance"),
     "daemon/unreachable": "daemon/maintenance",
     "node.flapping": "",
 }
@@ -68,9 +68,28 @@ def quorum(snapshot: Snapshot) -> Iterator[Finding]:
     elif (here := snapshot.node(snapshot.local)) and here.current is False and any(map(_is_heard, missing(snapshot))):
         key = "quorum/outdated"  # such as a removed node that has returned
     elif gone and snapshot.mastership is not None and not snapshot.has_manager:
-        key = "quorum/corolistener"
+        key = "quorum/cut-off-corolistener" if is_cut_off(snapshot) else "quorum/corolistener"
+    elif is_cut_off(snapshot):
+        key = "quorum/cut-off"
     numbers = vote._asdict() if vote else {}
     yield found(key, here=snapshot.local, nodes=gone, problem=conf and conf.problem, **numbers)
+
+
+def is_cut_off(snapshot: Snapshot) -> bool:
+    """Whether this node has no quorum, and the nodes of which it knows nothing could have one of their own.
+
+    They may be down instead. From here, both look the same.
+    """
+    if snapshot.quorate is not False or snapshot.quorum is None or snapshot.local is None:
+        return False
+    read = {view.node for view in snapshot.views if view.availability is not None}
+    unknown = [
+        node for node in missing(snapshot) if node.fenced_at is None and node.nodeid not in read and not _is_heard(node)
+    ]
+    possible = sum(1 if node.votes is None else node.votes for node in unknown)
+    if snapshot.qdevice and not snapshot.qdevice.casts_vote:
+        possible += snapshot.qdevice.votes
+    return bool(unknown) and snapshot.quorum.present < snapshot.quorum.needed <= possible
 
 
 def allowing_for_maintenance(snapshot: Snapshot, every: Sequence[Finding]) -> list[Finding]:
@@ -217,6 +236,7 @@ def _is_heard(node: Node) -> bool:
 
 
 def nodes(snapshot: Snapshot) -> Iterator[Finding]:
+    is_apart = is_cut_off(snapshot)
     for node in missing(snapshot):
         if node.fenced_at is not None:
             yield found("node/fenced", node.nodeid, at=node.fenced_at)
@@ -226,6 +246,8 @@ def nodes(snapshot: Snapshot) -> Iterator[Finding]:
             yield found("node/link-up", node.nodeid)
         elif _is_heard(node):
             yield found("node/host-up", node.nodeid)
+        elif is_apart:
+            yield found("node/unreached", node.nodeid, here=snapshot.local)
         elif node.witness:
             yield found("node/witness", node.nodeid)
         else:

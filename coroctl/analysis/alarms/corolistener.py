@@ -6,10 +6,8 @@ from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.analysis.margin import margin
-from coroctl.analysis.takeover import obstacles
 from coroctl.catalogue.alarms import reported_row
-from coroctl.catalogue.alarms.failover import ELECTION_STEPS
-from coroctl.catalogue.alarms.row import Impact, Takeover
+from coroctl.catalogue.alarms.row import Impact
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.model import Mastership, Node, NodeId, NodeStatus, Role, Snapshot, Stage, Stale, label, rank
 
@@ -24,7 +22,7 @@ Reports = dict[tuple[NodeId | None, str], Finding]
 
 _TAKEOVER, _UNREACHABLE = "corolistener.takeover", "corolistener.unreachable"
 _UNSERVED = "manager.unserved-address"
-_FAILED_AS_MASTER = ("corolistener.promotion", "corolistener.service")
+FAILED_AS_MASTER: Final = ("corolistener.promotion", "corolistener.service")
 _NO_UPLINK = ("uplink", "ping")
 _HELD = "database.lone-commits"
 _NOT_FOLLOWING = ("failover.replica-not-following", "failover.replica-no-copy", _HELD)
@@ -67,9 +65,7 @@ def mastership(snapshot: Snapshot) -> Iterator[Finding]:
         yield found("lease", lease.holder, age_ms=lease.age_ms, lease_ms=lease.lease_ms)
     if snapshot.quorate:
         if mastership.master is None:
-            vacancy = _no_master(snapshot, mastership, reports)
-            yield vacancy
-            yield from _fails_everywhere(snapshot, mastership, reports, vacancy)
+            yield _no_master(snapshot, mastership, reports)
         yield from _failover(snapshot, mastership)
         yield from _voters(snapshot, raised)
 
@@ -90,7 +86,7 @@ def _reported(snapshot: Snapshot, mastership: Mastership) -> Iterator[Finding]:
             yield found(key, node, detail=trouble.text, which=which, reported=True)
             continue
         detail = trouble.about or (trouble.what if row.impact > Impact.CRITICAL or row.key in _GRAVE else "")
-        if row.key in _FAILED_AS_MASTER and _is_past_failure(mastership, node):
+        if row.key in FAILED_AS_MASTER and _is_past_failure(mastership, node):
             yield found(f"{row.key}/standby", node, detail=detail, reported=True)
         elif row.key != "corolistener.not-staged" or not offline.issuperset(trouble.nodes or (node,)):
             yield found(row.key, node, detail=detail, nodes=list(trouble.nodes), reported=True)
@@ -199,29 +195,6 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
     best = max(suspended, key=lambda node: rank(node.prio, node.nodeid), default=holder)
     case = "/all-suspended" if suspended and suspended == online else "/suspended" if suspended else ""
     return found(f"master.none-may{case}", best.nodeid, reasons=_reasons(snapshot, online))
-
-
-def _fails_everywhere(
-    snapshot: Snapshot, mastership: Mastership, reports: Reports, vacancy: Finding
-) -> Iterator[Finding]:
-    """Yield the standing cause while failed nodes take turns (S6). The `vacancy` is only the step of the moment."""
-    if vacancy.key not in ELECTION_STEPS:
-        return
-    hosts = [node for node in snapshot.nodes if not node.witness and node.prio != 0]
-    # A failure may be long repaired. It is the cause only if nothing else keeps any node from serving.
-    if any(obstacles(snapshot, node, {Takeover.ABSENT, Takeover.EXCLUDED, Takeover.BARRED}) for node in hosts):
-        return
-    candidates = [node.nodeid for node in hosts]
-    failures = {node: report for (node, key), report in reports.items() if key in _FAILED_AS_MASTER}
-    if candidates and all(node in failures for node in candidates):
-        yield found(
-            "manager.fails-everywhere",
-            candidates[0],
-            nodes=candidates,
-            other=vacancy.node,  # so that it also explains the step of a holder that is no candidate
-            detail=failures[candidates[0]].fields["detail"],
-            journal=mastership.journal_command or "coroctl events",
-        )
 
 
 def is_suspended(node: Node) -> bool:

@@ -63,6 +63,9 @@ def _faults(snapshot: Snapshot, states: LinkStates) -> Iterator[Finding]:
         for node in states.silent.intersection(link.pair):
             if (near := link.other_than(node)) == snapshot.local:
                 yield found("link/last", node, **_ends(known, near, node, link.number))
+    others = [node.nodeid for node in snapshot.nodes if node.nodeid != snapshot.local]
+    if len(others) > 1 and states.silent.issuperset(others) and not snapshot.views:
+        yield found("link/cut-off", here=snapshot.local, nodes=others)  # corosync has yet to drop them
     gone = states.silent or hubs(dead, {link.pair for link in states.links if link.expected and link.up is not None})
     yield from (found("link/last", node) for node in gone if node not in states.silent)
     cut_off = [node for side in sides(snapshot) if not side.quorate for node in side.nodes]

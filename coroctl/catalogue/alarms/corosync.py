@@ -17,7 +17,7 @@ from coroctl.catalogue.alarms.row import AlarmRow as Row
 
 _START = "systemctl reset-failed corosync; systemctl start corosync"
 _NO_QUORUM = "[{here:node} has ]no quorum[: {present:int} of {expected:int} votes present, {needed:int} needed]"
-_OFFLINE = "node node/never-seen node/maintenance"
+_OFFLINE = "node node/unreached node/never-seen node/maintenance"
 _RESOURCES = "pacemaker.resource-stopped/quorum"
 _MANAGER = "pacemaker.stopped blind.manager"
 _APART = f"{_OFFLINE} node/link-up node/host-up"
@@ -33,6 +33,15 @@ _FLAPS = "flapping flapping/pair"
 _PAIR = "link {link:int} between {node:node} and {other:node}"
 _OWN_PORT = "on {node:node}: check the interface[ of {local}], then its cable, switch port and firewall (ip -s link)"
 _SAME_FILE = "find out which file is right, and copy it to the other nodes before corosync restarts or reloads"
+_CUT_OFF = (
+    "{here:node} is cut off from {nodes:nodes}, which may be serving, and has no quorum:"
+    " {present:int} of {expected:int} votes present, {needed:int} needed"
+)
+_LOOK_ELSEWHERE = "check the network of {here:node}, and run coroctl status on another node"
+_IF_CUT_OFF = f"{_LOOK_ELSEWHERE}; if the cluster runs there, check that it still lists {{here:node}}; if not, start it"
+_BEYOND_THE_CUT = (
+    f"node/unreached node/maintenance token.lost {_RESOURCES} pacemaker.unclean pacemaker.resource-stopped/fencing"
+)
 _RETRANSMITS = "{viewer} retransmitted {count:int} messages in 10 minutes"
 
 # fmt: off
@@ -58,8 +67,12 @@ ROWS = (
     Row("blind.host/connecting", DEGRADED, "still connecting to {hosts}", "wait; if this persists, try ssh by hand"),
 
     Row("quorum/partition", OUTAGE, "network partition: no quorum on {sides:sides , nor on }", _REJOIN,
-        explains=f"quorum/offline quorum/corolistener {_LOST}"),
+        explains=f"quorum/offline quorum/corolistener quorum/cut-off quorum/cut-off-corolistener {_LOST}"),
     Row("quorum", OUTAGE, _NO_QUORUM, "check expected_votes and the nodes' quorum_votes", explains=_RESOURCES),
+    Row("quorum/cut-off", OUTAGE, _CUT_OFF, _IF_CUT_OFF, explains=_BEYOND_THE_CUT),
+    Row("quorum/cut-off-corolistener", OUTAGE, _CUT_OFF,
+        f'{_IF_CUT_OFF}; if those nodes are gone for good, see "No quorum" in coroctl help runbooks on {{viewer}}',
+        explains=_BEYOND_THE_CUT),
     Row("quorum/offline", OUTAGE, f"{_NO_QUORUM}; offline: {{nodes:nodes}}",
         "check power and network of {nodes:nodes}; if the cluster runs there, check that it still lists {viewer}",
         explains=f"{_OFFLINE} token.lost {_RESOURCES}"),
@@ -129,6 +142,7 @@ ROWS = (
     Row("node/corosync", DEGRADED, "{cause}", "{advice}", explains=f"{_APART} daemon/unreachable"),
     Row("node", DEGRADED, "{node:node} is offline",
         "check power and network of {node:node}, then systemctl status corosync on it"),
+    Row("node/unreached", DEGRADED, "{here:node} cannot reach {node:node}", _LOOK_ELSEWHERE),
     Row("node/never-seen", DEGRADED, "{node:node} has been offline since corosync started on {viewer}",
         "check power and network of {node:node}, then systemctl status corosync and /etc/corosync/authkey on it"),
     Row("node/witness", DEGRADED, "{node:node}, the witness, is offline",
@@ -177,6 +191,8 @@ ROWS = (
         explains=f"{_FLAPS} daemon/unreachable margin/service lease token.lost host/member"),
     Row("link/pair", DEGRADED, f"{_PAIR} is down",
         f"check cables, switch ports and firewalls; ip -s link on both nodes shows errors{_ENDS}", explains=_FLAPS),
+    Row("link/cut-off", CRITICAL, "{here:node} is cut off: its links to all other nodes are down",
+        _LOOK_ELSEWHERE, explains="link/last"),
     Row("link/pair-last", CRITICAL,
         "all links between {node:node} and {other:node} are down"
         "[: {receiver:node} receives nothing from {sender:node}, the reverse works][; no quorum on {nodes:nodes}]",

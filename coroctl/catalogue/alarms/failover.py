@@ -17,6 +17,7 @@ from coroctl.catalogue.alarms.row import AlarmRow as Row
 ELECTION_STEPS = ("manager", "master.none", "master.none-may")
 """These alarms follow one another while the lease moves between nodes that fail as master."""
 
+_FAILURES = "corolistener.promotion corolistener.service failover.has-failed"
 _NOBODY = "[{outage}: ]"
 _UNREACHABLE = "{nodes:nodes} cannot reach {address} on {node:node}: {detail}"
 _NO_VOTE = "{node:node} cannot vote or be master: {reason}"
@@ -48,7 +49,10 @@ ROWS = (
         f"on {{node:node}}: {STILL_MOUNTED}", explains="corolistener.not-ended failover.still-mounted"),
     Row("manager.fails-everywhere", OUTAGE, f"{_NOBODY}the service fails on {{nodes:nodes}}[: {{detail}}]",
         "on {node:node}, read {journal}; repair any one node, and the service returns by itself",
-        explains=" ".join((*ELECTION_STEPS, "corolistener.promotion", "corolistener.service"))),
+        explains=" ".join((*ELECTION_STEPS, _FAILURES))),
+    Row("manager.failed/vacant", OUTAGE, f"{_NOBODY}the service has failed on {{nodes:nodes}}[: {{detail}}]",
+        "on {node:node}, read {journal}; corolistener keeps trying the nodes that are eligible",
+        explains=f"master.none {_FAILURES}"),
     Row("master.none-may", OUTAGE, f"{_NOBODY}no node is eligible ({{reasons}})",
         "fix one of these causes; coroctl priority changes a priority of 0", command="priority", on=ANY_NODE),
     Row("master.none-may/suspended", OUTAGE, f"{_NOBODY}no node is eligible ({{reasons}})",

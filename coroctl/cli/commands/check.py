@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 
-from coroctl.analysis.alarms import Alarm, Kind, State, all_alarms, folded, judge
+from coroctl.analysis.alarms import Alarm, Kind, State, all_alarms, explained, folded, judge
 from coroctl.analysis.alarms.verdict import CRITICAL, OK, UNKNOWN, WARNING, code_of
 from coroctl.analysis.margin import can_lose
 from coroctl.cli import target
@@ -156,8 +156,17 @@ def _text(text: str) -> str:
     return plain(text).replace("|", "/")
 
 
-def details(found: Iterable[Alarm]) -> list[str]:
-    return [_text(f"{alarm.severity.value} [{alarm.code}] {alarm.text}. To do: {alarm.todo}") for alarm in found]
+def details(found: Sequence[Alarm]) -> list[str]:
+    """Return a line for each alarm. Advice is given once, and not for an alarm that another one explains."""
+    lines = []
+    given = set()
+    for alarm, cause in explained(found):
+        text = f"{alarm.severity.value} [{alarm.code}] {alarm.text}"
+        if cause is None and alarm.todo not in given:
+            given.add(alarm.todo)
+            text += f". To do: {alarm.todo}"
+        lines.append(_text(text))
+    return lines
 
 
 def numbers(snapshot: Snapshot, found: Iterable[Alarm]) -> list[str]:

@@ -4,24 +4,28 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.alarms import Kind, State
+from coroctl.analysis.alarms import State
+from coroctl.analysis.alarms.alarm import Finding, nobody_serves, serves
+from coroctl.analysis.alarms.cluster import is_cut_off
 from coroctl.analysis.alarms.verdict import CRITICAL, code_of, spare_nodes
 from coroctl.analysis.margin import some_can_fail
+from coroctl.analysis.service_errors import error_of
+from coroctl.analysis.workloads import tally, workloads
 from coroctl.catalogue.alarms.row import Impact
-from coroctl.model import Availability, Source, label
+from coroctl.model import Availability, Source, label, named
 from coroctl.words import clock, date, elapsed
 from coroctl_widgets import Headline, Tone, Votes
 
 if TYPE_CHECKING:
-    from coroctl.analysis.alarms import Alarm, ClusterVerdict
+    from coroctl.analysis.alarms import Alarm
     from coroctl.analysis.history.incidents.values import Incident, Step
-    from coroctl.model import NodeId, Snapshot
+    from coroctl.model import Manager, NodeId, Snapshot
     from coroctl.tui.view import View
 
 FRESH_S: Final = 5.0
 """Older data are called stale. Links are asked for once a second, and the rest comes as events."""
 RECENT_S: Final = 3600.0
-"""For so long a failover is mentioned even beside an alarm."""
+"""For so long a failover is mentioned."""
 TAKEOVER_S: Final = 10.0
 """By how much the logs and this node's corolistener may differ about the time of a takeover."""
 _TONES: Final = {
@@ -35,57 +39,91 @@ _TONES: Final = {
 
 
 def headline(view: View | None, place: str = "", key: str = "", *, at_stake: bool = False) -> Headline:
-    """Return the band. `place`: the screen, if it is not the overview. `key`: the key that opens the next step.
+    """Return the band. `place`: the screen's name, if it needs one. `key`: the key that opens the next step.
 
     `at_stake`: a forecast has found a single failure that something does not survive, whatever the votes allow.
     """
     if view is None:
         return Headline("CONNECTING", who="waiting for corosync ...", place=place)
-    snapshot, verdict = view.snapshot, view.verdict
+    snapshot = view.snapshot
+    verdict = view.verdict
     if not (snapshot.nodes or snapshot.views) and snapshot.availability in (Availability.DOWN, Availability.UNUSABLE):
-        what = "run coroctl on a cluster node, or try: coroctl demo --simulated"
+        what = "run coroctl --host NODE, or try coroctl demo --simulated"
         return Headline(
             "NO CLUSTER", who="This host is not part of a cluster", next=what, clock=clock(view.now), place=place
         )
-    stale = view.age > FRESH_S
-    step, who, since = verdict.next, _sentence(snapshot, verdict, view.now), _since(verdict, view.now)
-    took = last_takeover(view, snapshot.master)
-    failover = f"failover from {took[0].fields['former']}" if took and not took[1].is_planned else ""
-    if failover and step is None and since:
-        since = f"{since}, after a {failover}"
-    elif failover and verdict.since is not None and view.now - verdict.since < RECENT_S:
-        who = f"{who}; {failover} at {date(verdict.since, view.now)}"
-    if verdict.state is State.AT_RISK and view.alarms[0].kind is not Kind.MARGIN:
-        who += next((f"; {one.text}" for one in view.alarms if one.is_forecast), "")
-    spare = None if _TONES[verdict.state] is Tone.BAD else spare_nodes(snapshot, view.alarms)
-    if (work := verdict.work) is not None:
-        who = "; ".join(filter(None, (work.text, verdict.fact, verdict.trouble)))
-        who, since = (who, work.asked) if verdict.can_wait else (verdict.reason, "")
-        spare = None if work.switches else spare
-    step = None if verdict.can_wait else step
-    if verdict.can_wait and work is None:
-        since = "this usually ends by itself within seconds"
+    is_stale = view.age > FRESH_S
+    spare = _spare(view)
+    gauge = votes(snapshot, None if spare and at_stake else spare)
+    advised = view.alarms[0] if view.alarms and not verdict.can_wait else None
+    error = error_of(advised, view.service_errors) if advised else None
     return Headline(
-        work.word if work else verdict.word,
-        _tone(view),
-        who,
-        since,
-        step.text if step else "",
-        key if step and step.opens else "",
-        votes(snapshot, None if spare and at_stake else spare),
-        "" if snapshot.cluster_name == view.label[0] else snapshot.cluster_name,
-        f"stale: {elapsed(view.age)} old" if stale else _seen(snapshot),
-        clock(view.now),
-        stale,
-        place,
-        *view.label,
+        word=verdict.work.word if verdict.work else verdict.word,
+        tone=_tone(view),
+        who=_first_line(view, gauge),
+        since=_remark(view),
+        next=advised.step if advised else "",
+        key=key if advised and verdict.next and verdict.next.opens else "",
+        votes=gauge,
+        cluster="" if snapshot.cluster_name == view.label[0] else snapshot.cluster_name,
+        seen=f"stale: {elapsed(view.age)} old" if is_stale else _seen(snapshot),
+        clock=clock(view.now),
+        stale=is_stale,
+        place=place,
+        label=view.label[0],
+        colour=view.label[1],
         via=_via(snapshot),
+        service=_service(view),
+        duration=_duration(view),
+        error=error.text if error else "",
     )
 
 
 def shown_alarm(view: View) -> Alarm | None:
     """Return the alarm that the band shows, so that no list repeats it."""
-    return view.alarms[0] if view.alarms else None
+    if not view.alarms:
+        return None
+    worst = view.alarms[0]
+    work = view.verdict.work
+    is_behind_work = work is not None and view.verdict.can_wait and (work.switches or not _is_about(worst, work.node))
+    return None if is_behind_work else worst
+
+
+def _is_about(alarm: Alarm, node: NodeId | None) -> bool:
+    cause: Finding = alarm.finding.fields.get("because", alarm.finding)
+    return cause.node == node
+
+
+def _first_line(view: View, gauge: Votes | None) -> str:
+    """Return what is wrong, or else what is being done, or else how many failures the cluster would survive."""
+    if alarm := shown_alarm(view):
+        return alarm.headline
+    if view.verdict.work is not None:
+        return view.verdict.work.text
+    if _TONES[view.verdict.state] is not Tone.GOOD:
+        return view.verdict.reason
+    if view.age > FRESH_S:
+        return "No problems at the last answer"
+    if gauge is None or gauge.spare is None:
+        return "No problems"
+    if gauge.spare == 0:
+        return f"No problems, but {'not every' if gauge.some else 'no'} node can fail safely"
+    return f"No problems; any {'one node' if gauge.spare == 1 else f'{gauge.spare} nodes'} can fail"
+
+
+def _remark(view: View) -> str:
+    """Return what stands in the place of the next step while there is nothing to do."""
+    verdict = view.verdict
+    if verdict.work is not None:
+        return verdict.work.asked
+    return "this usually ends by itself within seconds" if verdict.can_wait else ""
+
+
+def _spare(view: View) -> int | None:
+    verdict = view.verdict
+    if _TONES[verdict.state] is Tone.BAD or (verdict.work and verdict.work.switches):
+        return None
+    return spare_nodes(view.snapshot, view.alarms)
 
 
 def _tone(view: View) -> Tone:
@@ -97,24 +135,56 @@ def _tone(view: View) -> Tone:
     return _TONES[verdict.state]
 
 
-def _sentence(snapshot: Snapshot, verdict: ClusterVerdict, now: float) -> str:
-    """Return who serves, or for how long nobody does, and the worst alarm."""
-    fact = verdict.fact
-    if _TONES[verdict.state] is not Tone.BAD:
-        # Without a master the fact is only that there is quorum, which the verdict and the votes say already.
-        return verdict.reason if snapshot.master is not None else verdict.trouble or fact
-    if fact and verdict.since is not None:
-        fact = f"{fact}, for {elapsed(now - verdict.since)}"
-    text = ": ".join(filter(None, (fact, verdict.trouble)))
-    return f"{text[:1].upper()}{text[1:]}" if verdict.fact else text
+def _service(view: View) -> str:
+    """Return who serves. It claims only what this node can know."""
+    snapshot = view.snapshot
+    if snapshot.master is not None:
+        return _on_master(view, named(snapshot, snapshot.master))
+    if _may_serve_elsewhere(snapshot):
+        return "unknown here: the other nodes may be serving"
+    if snapshot.mastership is not None or any(node.role for node in snapshot.nodes):
+        return nobody_serves(snapshot)
+    if snapshot.manager is not None:
+        return _of_manager(snapshot.manager)
+    if snapshot.is_for_corolistener or snapshot.has_manager or snapshot.quorate is None:
+        return "unknown"
+    return "no cluster manager found"
 
 
-def _since(verdict: ClusterVerdict, now: float) -> str:
-    """Return since when somebody serves. It changes once a minute at most, so that nothing ticks."""
-    if verdict.since is None:
+def _may_serve_elsewhere(snapshot: Snapshot) -> bool:
+    hears_too_few = snapshot.mastership is not None and bool(snapshot.quorate) and not snapshot.would_know_master
+    return snapshot.master is None and (hears_too_few or is_cut_off(snapshot))
+
+
+def _on_master(view: View, master: str) -> str:
+    mastership = view.snapshot.mastership
+    address = mastership.address.partition("/")[0] + mastership.more_ips if mastership else ""
+    place = f"{master} at {address}" if address else master
+    if view.verdict.state is State.DOWN:
+        return f"not available on {place}"
+    if mastership is None or not (units := mastership.service.split()):
+        return serves(master, mastership)
+    more = f" (+{len(units) - 1})" if len(units) > 1 else ""
+    return f"{units[-1]}{more} on {place}"
+
+
+def _of_manager(manager: Manager) -> str:
+    counts = [text for text, _ in tally(workloads(manager))]
+    return f"{manager.name}: {', '.join(counts) or 'no resources reported'}"
+
+
+def _duration(view: View) -> str:
+    """Return for how long the master has served, or no node has. Only an outage is counted in seconds."""
+    since = view.verdict.since
+    if since is None or _may_serve_elsewhere(view.snapshot):
         return ""
-    since = f"since {date(verdict.since, now)}"
-    return since if now - verdict.since < 60 else f"for {elapsed(now - verdict.since, exact=False)}, {since}"
+    seconds = view.now - since
+    if view.snapshot.master is None:
+        return f"for {elapsed(seconds)}"
+    took = last_takeover(view, view.snapshot.master)
+    if took and not took[1].is_planned and seconds < RECENT_S:
+        return f"failover at {date(since, view.now)}"
+    return f"since {date(since, view.now)}" if seconds < 60 else f"for {elapsed(seconds, exact=False)}"
 
 
 def _via(snapshot: Snapshot) -> str:
@@ -152,4 +222,6 @@ def votes(snapshot: Snapshot, spare: int | None) -> Votes | None:
         return None
     # With auto_tie_breaker, one half of the votes is enough for one of the halves.
     needed = min(quorum.needed, quorum.present) if snapshot.quorate else quorum.needed
-    return Votes(quorum.present, needed, quorum.expected, spare, some_can_fail(snapshot) if spare == 0 else None)
+    some = some_can_fail(snapshot) if spare == 0 else None
+    device = snapshot.qdevice.casts_vote if snapshot.qdevice else None
+    return Votes(quorum.present, needed, quorum.expected, spare, some, device)

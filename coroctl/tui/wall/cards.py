@@ -55,10 +55,14 @@ def _seen(name: str, view: View) -> Card:
     code = code_of(view.alarms)
     if code == WARNING and view.snapshot.has_manager:  # That it cannot be read may be folded into another alarm.
         code = code_of(all_alarms(view.snapshot, view.now))
-    found = Card(name, said.word, said.tone, said.who, "", said.next, said.votes, overview.dots(view.snapshot))
-    found = found._replace(brief=verdict.trouble, is_critical=code == CRITICAL)
+    text = said.who
+    if verdict.fact and view.snapshot.mastership is not None:
+        text = f"{text}; {verdict.fact}"
+    found = Card(name, said.word, said.tone, text, "", said.next, said.votes, overview.dots(view.snapshot))
+    found = found._replace(brief=said.who if view.alarms else "", is_critical=code == CRITICAL)
     if verdict.state is State.UNKNOWN or said.tone is Tone.DIM:  # the console may say that this host is no node
-        text, step = verdict.reason or view.snapshot.reason, verdict.next.text if verdict.next else ""
+        text = verdict.reason or view.snapshot.reason
+        step = view.alarms[0].step if view.alarms else ""
         found = found._replace(word=State.UNKNOWN.value, text=text, next=step)
     if code == CRITICAL and found.word not in _OUTAGES:
         found = found._replace(word="CRITICAL", tone=Tone.BAD)

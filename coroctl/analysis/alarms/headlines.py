@@ -1,0 +1,61 @@
+"""Word an alarm's headline and next step, which each fit a line of the band. Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from coroctl.catalogue.alarms.row import ANY_NODE
+from coroctl.catalogue.alarms.short import HEADLINE_CELLS, SHORT, STEP_CELLS, STEPS_INSTEAD
+from coroctl.catalogue.row import fields_of, fill
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from coroctl.analysis.alarms.advice import Advice
+    from coroctl.catalogue.alarms.row import AlarmRow
+    from coroctl.catalogue.row import Names
+    from coroctl.model import Snapshot
+
+
+def short_fields(fields: Mapping[str, Any], snapshot: Snapshot, names: Names) -> dict[str, Any]:
+    """Return the fields, with those that only the short templates use."""
+    nodes = fields.get("nodes") or ()
+    resources = fields.get("names") or ()
+    units = snapshot.mastership.service.split() if snapshot.mastership else []
+    return {
+        **fields,
+        "who": f"{len(nodes)} nodes" if len(nodes) > 1 else fill("[{nodes:nodes}]", fields, names) or "a node",
+        "what": resources[0] if len(resources) == 1 else f"{len(resources)} resources",
+        "unit": units[0] if len(units) == 1 else "the service",
+        "filename": str(fields.get("file", "")).rpartition("/")[2],
+    }
+
+
+def headline_of(row: AlarmRow, fields: Mapping[str, Any], names: Names, prefix: str) -> str:
+    """Return the full text if it fits, or else the row's headline. `prefix` names the node that has the problem."""
+    template, _ = SHORT.get(row.key, ("", ""))
+    used = fields_of(template)
+    full = prefix + fill(row.sentence, fields, names)
+    # The details about a service change with each attempt to start it, and its headline must stay the same.
+    if not template or (len(full) <= HEADLINE_CELLS and "unit" not in used):
+        return full
+    if ("node" if fields.get("reported") else "viewer") in used:
+        prefix = ""
+    headline = prefix + fill(template, fields, names)
+    if len(headline) > HEADLINE_CELLS:
+        return prefix + fill(template, {**fields, "unit": "the service", "guest": fields.get("name", "a guest")}, names)
+    return headline
+
+
+def step_of(row: AlarmRow, advice: Advice, fields: Mapping[str, Any], names: Names, place: str) -> str:
+    """Return the full advice if it fits, or else its first step. `place` says on which node to follow it."""
+    if len(place + advice.text) <= STEP_CELLS:
+        return place + advice.text
+    _, template = SHORT.get(row.key, ("", ""))
+    step = fill(template or row.advice, fields, names)
+    if advice.instead:
+        template = STEPS_INSTEAD.get(advice.instead, advice.instead)
+        step = fill(template, {**fields, **advice.fields, "advice": step}, names)
+    if row.on is ANY_NODE and len(place + step) > STEP_CELLS:
+        return step
+    return place + step
