@@ -40,6 +40,8 @@ MARKED: Final = "marked"
 """The moment that the user has chosen. Unlike the cursor of a table, it does not depend on the focus."""
 FIELD: Final = "field"
 
+NODES: Final = ("node-1", "node-2", "node-3", "node-4", "node-5")
+"""The colours that tell nodes apart in a log. None is the colour of a severity."""
 LABELS: Final = ("red", "green", "yellow", "blue", "magenta", "cyan", "white")
 """The colours that a user can choose for a cluster's own label."""
 # fmt: off
@@ -59,6 +61,11 @@ _TABLE: Final[Mapping[str, tuple[str, str, str, str]]] = {
     "err":        ("bold #ff7b6e",           "bold #b91d1d",           "bold bright_red",         "bold"),
     "press":      ("bold #69b7ff",           "bold #0a5bb0",           "bold bright_cyan",        "bold"),
     "hold":       ("bold #c9a8ff",           "bold #6a3bb8",           "bold bright_magenta",     "bold"),
+    "node-1":     ("#7cc4ff",                "#0a5bb0",                "bright_blue",             ""),
+    "node-2":     ("#f0a6e8",                "#9c2a8f",                "bright_magenta",          ""),
+    "node-3":     ("#6fdbe8",                "#00697a",                "bright_cyan",             ""),
+    "node-4":     ("#b3a8ff",                "#5a45c2",                "magenta",                 ""),
+    "node-5":     ("#d5dde8",                "#39424e",                "cyan",                    ""),
     # A filled badge, and the block of the large word.
     "fill-ok":    ("bold #0e131a on #46d3a2", "bold #fbfbf8 on #00714f", "black on bright_green",   "bold"),
     "fill-warn":  ("bold #0e131a on #f7b955", "bold #241700 on #f5b83d", "black on yellow",         "bold reverse"),

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms.alarm import Finding, found
+from coroctl.analysis.alarms.pairs import lost_peers
 from coroctl.analysis.margin import margin
 from coroctl.catalogue.alarms import reported_row
 from coroctl.catalogue.alarms.row import Impact
@@ -165,6 +166,8 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
     holder = snapshot.node(mastership.lease.holder) if mastership.lease else None
     if former := next((one.fields["nodes"] for one in reports.values() if one.key == _TAKEOVER), None):
         return found("master.takeover-waits", nodes=former, former=former[0])
+    if lost := lost_peers(snapshot):
+        return found("master.none/cut-off", here=snapshot.local, nodes=lost)
     if holder is None:
         here = snapshot.node(snapshot.local)
         apart = (node for node in snapshot.nodes if node.status is not NodeStatus.JOINED)

@@ -30,6 +30,14 @@ def broken(snapshot: Snapshot) -> Iterator[Finding]:
         yield one._replace(node=one.fields["other"]) if is_own else one  # For programs, `node` is the far end.
 
 
+def lost_peers(snapshot: Snapshot) -> list[NodeId]:
+    """Return the other nodes, if this one has lost its links to all of them and corosync has yet to drop them."""
+    others = [node.nodeid for node in snapshot.nodes if node.nodeid != snapshot.local]
+    if len(others) < 2 or snapshot.views:
+        return []
+    return others if link_states(snapshot).silent.issuperset(others) else []
+
+
 def reported_flaps(snapshot: Snapshot) -> dict[End, int]:
     """Return the links that heartbeats report as flapping, the lower node first, with the higher count of both ends."""
     counts = (
@@ -63,9 +71,8 @@ def _faults(snapshot: Snapshot, states: LinkStates) -> Iterator[Finding]:
         for node in states.silent.intersection(link.pair):
             if (near := link.other_than(node)) == snapshot.local:
                 yield found("link/last", node, **_ends(known, near, node, link.number))
-    others = [node.nodeid for node in snapshot.nodes if node.nodeid != snapshot.local]
-    if len(others) > 1 and states.silent.issuperset(others) and not snapshot.views:
-        yield found("link/cut-off", here=snapshot.local, nodes=others)  # corosync has yet to drop them
+    if others := lost_peers(snapshot):
+        yield found("link/cut-off", here=snapshot.local, nodes=others)
     gone = states.silent or hubs(dead, {link.pair for link in states.links if link.expected and link.up is not None})
     yield from (found("link/last", node) for node in gone if node not in states.silent)
     cut_off = [node for side in sides(snapshot) if not side.quorate for node in side.nodes]

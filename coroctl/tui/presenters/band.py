@@ -7,12 +7,13 @@ from typing import TYPE_CHECKING, Final
 from coroctl.analysis.alarms import State
 from coroctl.analysis.alarms.alarm import Finding, nobody_serves, serves
 from coroctl.analysis.alarms.cluster import is_cut_off
+from coroctl.analysis.alarms.pairs import lost_peers
 from coroctl.analysis.alarms.verdict import CRITICAL, code_of, spare_nodes
 from coroctl.analysis.margin import some_can_fail
 from coroctl.analysis.service_errors import error_of
 from coroctl.analysis.workloads import tally, workloads
 from coroctl.catalogue.alarms.row import Impact
-from coroctl.model import Availability, Source, label, named
+from coroctl.model import Source, label, named
 from coroctl.words import clock, date, elapsed
 from coroctl_widgets import Headline, Tone, Votes
 
@@ -47,8 +48,8 @@ def headline(view: View | None, place: str = "", key: str = "", *, at_stake: boo
         return Headline("CONNECTING", who="waiting for corosync ...", place=place)
     snapshot = view.snapshot
     verdict = view.verdict
-    if not (snapshot.nodes or snapshot.views) and snapshot.availability in (Availability.DOWN, Availability.UNUSABLE):
-        what = "run coroctl --host NODE, or try coroctl demo --simulated"
+    if snapshot.has_no_cluster:
+        what = "run it on a node or with --host NODE; try coroctl demo --simulated"
         return Headline(
             "NO CLUSTER", who="This host is not part of a cluster", next=what, clock=clock(view.now), place=place
         )
@@ -153,7 +154,7 @@ def _service(view: View) -> str:
 
 def _may_serve_elsewhere(snapshot: Snapshot) -> bool:
     hears_too_few = snapshot.mastership is not None and bool(snapshot.quorate) and not snapshot.would_know_master
-    return snapshot.master is None and (hears_too_few or is_cut_off(snapshot))
+    return snapshot.master is None and (hears_too_few or is_cut_off(snapshot) or bool(lost_peers(snapshot)))
 
 
 def _on_master(view: View, master: str) -> str:
@@ -183,7 +184,7 @@ def _duration(view: View) -> str:
         return f"for {elapsed(seconds)}"
     took = last_takeover(view, view.snapshot.master)
     if took and not took[1].is_planned and seconds < RECENT_S:
-        return f"failover at {date(since, view.now)}"
+        return f"failover from {took[0].fields['former']} at {date(since, view.now)}"
     return f"since {date(since, view.now)}" if seconds < 60 else f"for {elapsed(seconds, exact=False)}"
 
 

@@ -5,7 +5,7 @@ SHORT = {
     "manager.gate-closed": ("the dead-man switch blocks the virtual IP", "find what keeps nftables busy"),
     "manager.restarting": ("{unit} is restarting on {node:node}", "wait; for longer work, use coroctl pause"),
     "corolistener.older-state": (
-        "its state is outdated, or its nodeid is used twice",
+        "its state is outdated, or its nodeid used twice",
         "look for a restored disk or a reused nodeid"),
     "corolistener.twins": ("two hosts use the same nodeid", ""),
     "corolistener.state-lost": ("", "check the disk; start corolistener on all nodes"),

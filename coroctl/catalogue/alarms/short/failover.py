@@ -31,6 +31,7 @@ SHORT = {
     "master.none/minority": (
         "{viewer} reaches too few corolisteners",
         "run coroctl status on another node, which may know a master"),
+    "master.none/cut-off": ("{here:node} is cut off from {who}", ""),
     "master.none/outdated": (
         "{viewer} is ignored: its configuration differs",
         "check that coroctl -l on another node still lists {viewer}"),
@@ -57,7 +58,7 @@ SHORT = {
     "manager.commits-wait/automatic": (
         "writes are waiting: no working replica on {who}",
         "bring it back, or run coroctl accept-single-copy {node:node word}"),
-    "manager.commits-wait/held": ("writes wait: {who} may have commits that the master lacks", ""),
+    "manager.commits-wait/held": ("writes wait: {who} may have data that the master lacks", ""),
     "master.overdue": ("planned work has not finished after {limit:int} s", ""),
     "failover.no-vote": (
         "{node:node} cannot vote or be master",
