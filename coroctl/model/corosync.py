@@ -85,3 +85,5 @@ class Configuration(NamedTuple):
     """The first error in the file as it is now, with its line, as lint finds it on this host; empty if it has none."""
     newer_version: int | None = None
     """If corosync has exited because other nodes have a newer configuration: their version."""
+    missing: bool = False
+    """Whether the file is known not to exist."""

@@ -186,12 +186,12 @@ class Snapshot(NamedTuple):
 
     @property
     def has_no_cluster(self) -> bool:
-        """Whether corosync does not run here, and lists no nodes, or only the one of Debian's example file."""
+        """Whether corosync does not run here, and has no configuration, or only Debian's example."""
         if self.views or self.is_for_corolistener:
             return False
         is_example = self.cluster_name == "debian" and [node.address for node in self.nodes] == ["127.0.0.1"]
-        if not self.nodes and self.configuration is not None and self.configuration.sha256:
-            return False  # A file that names no nodes may be damaged, and its owner needs to hear that.
+        if not self.nodes and self.configuration is not None and not self.configuration.missing:
+            return False  # A damaged or unreadable file may well be a cluster's.
         return (is_example or not self.nodes) and self.availability in (Availability.DOWN, Availability.UNUSABLE)
 
     @property

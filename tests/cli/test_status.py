@@ -6,8 +6,10 @@ import time
 
 import pytest
 
+from coroctl.analysis.service_errors import ServiceError
 from coroctl.analysis.standing import last_served
 from coroctl.cli.commands import links, status
+from coroctl.cli.main import main
 from coroctl.model import (
     Availability,
     Configuration,
@@ -27,6 +29,7 @@ from coroctl.model import (
     Transition,
     Trouble,
 )
+from coroctl.sources.config.snapshot import from_file, with_configuration
 from coroctl.words import moment
 
 UP = Link(0, "10.0.0.1", "10.0.0.2", True, True, 1446, 120, 1, 0)
@@ -239,3 +242,27 @@ def test_plain_status_has_the_service_above_the_nodes_and_no_internals() -> None
     assert "  service   vmmgr.service is running on n2\n" in first
     assert [row.split()[4] for row in nodes.splitlines()] == ["ROLE", "slave", "master"]
     assert not {"token", "ring", "config", "lease", "dead-man"} & {row.split()[0] for row in rest.splitlines()}
+
+
+def test_a_failed_service_is_followed_by_its_own_error() -> None:
+    failed = RULED._replace(nodes=(RULED.nodes[0], RULED.nodes[1]._replace(alarms=(Trouble("", code="SERVICE"),))))
+    printed = status.lines(failed, errors=(ServiceError(NodeId(2), 0, "vmmgr.service", "unknown option"),))
+    assert printed[2:4] == ["  service   vmmgr.service has failed on n2", '  error     on n2: "unknown option"']
+
+
+EXAMPLE = "totem {\ncluster_name: debian\n}\nnodelist {\nnode {\nnodeid: 1\nring0_addr: 127.0.0.1\n}\n}\n"
+
+
+@pytest.mark.parametrize(
+    ("content", "is_outside"),
+    [(None, True), (EXAMPLE, True), (EXAMPLE.replace("debian", "shop"), False), ("totem {", False)],
+)
+def test_a_host_without_a_cluster_is_not_told_to_start_corosync(tmp_path, monkeypatch, capsys, content, is_outside):
+    conf = tmp_path / "corosync.conf"
+    if content is not None:
+        conf.write_text(content)
+    snapshot = with_configuration(from_file(str(conf), Availability.DOWN, "corosync is not running"), str(conf))
+    monkeypatch.setattr("coroctl.sources.query.everything", lambda **_: snapshot)
+    assert main(["status"]) == 3
+    printed = "".join(capsys.readouterr())
+    assert ("--host" in printed, "corosync" not in printed) == (is_outside, is_outside)

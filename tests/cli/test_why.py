@@ -118,6 +118,19 @@ def test_errors(why):
     assert "cannot be used with --host" in why("--host", "pve1", "--logs", *FILES, code=1)
 
 
+@pytest.mark.parametrize(
+    ("is_terminal", "rows", "options", "is_paged"),
+    [(True, 10, (), True), (True, 500, (), False), (False, 10, (), False), (True, 10, ("--json",), False)],
+)
+def test_only_a_long_text_on_a_terminal_is_paged(why, monkeypatch, is_terminal, rows, options, is_paged):
+    for name, value in {"TERM": "xterm", "LINES": str(rows), "PAGER": "cat > paged"}.items():
+        monkeypatch.setenv(name, value)
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: is_terminal)
+    printed = why(*options, "--logs", *FILES)
+    assert (Path("paged").exists(), not printed) == (is_paged, is_paged)
+    assert "pve3" in (printed or Path("paged").read_text())
+
+
 def test_log_text_cannot_control_the_terminal(why):
     Path("odd.log").write_text(re.sub(r"(down|: 3)\n", "\\1 \x1b[2J\u202e\n", text(LOGS["pve1"])))
     answer = why("--logs", "odd.log")

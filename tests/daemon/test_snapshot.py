@@ -419,6 +419,14 @@ def test_what_a_peer_reports_reaches_the_model_while_it_is_heard() -> None:
     assert snapshot_of(node.status(10 * SECOND, reports=reports)).nodes[1].own_links is None
 
 
+def test_a_release_is_known_only_while_its_node_is_heard() -> None:
+    node = Watched()
+    node.hear(TWO, advertised())
+    facts = {"program": "0.3.0", "reports": {TWO: NodeReport(release="0.4.0")}}
+    assert [row.release for row in snapshot_of(node.status(**facts)).nodes] == ["0.3.0", "0.4.0", ""]
+    assert [row.release for row in snapshot_of(node.status(10 * SECOND, **facts)).nodes] == ["0.3.0", "", ""]
+
+
 def test_own_links_are_known_only_to_members_and_from_a_recent_look() -> None:
     links = OwnLinks({(TWO, 0): True, (TWO, 1): False, (THREE, 0): True}, at=SECOND)
     assert links.to(frozenset({TWO}), SECOND) == (LinkPeers(0, (TWO,)), LinkPeers(1, (), (TWO,)))

@@ -14,6 +14,7 @@ from coroctl.analysis.alarms.link_states import link_states
 from coroctl.analysis.alarms.verdict import spare_nodes
 from coroctl.analysis.alarms.verdict import to_json as verdict_to_json
 from coroctl.analysis.margin import some_can_fail
+from coroctl.analysis.service_errors import ServiceError, error_of
 from coroctl.analysis.service_state import ServiceState, service_on
 from coroctl.analysis.standing import last_served, release_of, shown_role, shown_state
 from coroctl.analysis.workloads import Workload, last_change, node_facts, state_of, tally, workloads
@@ -21,8 +22,9 @@ from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
 from coroctl.cli import snapshot_output, target
 from coroctl.cli.node_list import exit_code, print_reasons
+from coroctl.cli.service_errors import errors_for
 from coroctl.cli.text import optional, table
-from coroctl.model import Availability, Lease, Mastership, Node, NodeId, Role, Snapshot, Source, View, label
+from coroctl.model import Availability, Lease, Mastership, Node, NodeId, Role, Snapshot, Source, View, label, named
 from coroctl.sources.snapshot_json import to_json
 from coroctl.words import moment, plain, plural, reason_on
 
@@ -72,7 +74,8 @@ def run(args: argparse.Namespace) -> int:
         if not args.verbose:  # The reason would point to corosync, which this host does not need.
             return exit_code(snapshot)
     elif snapshot.source is not Source.SSH:  # Otherwise nothing is known but the reasons.
-        print("\n".join(lines(snapshot, verbose=args.verbose)))
+        errors = errors_for(where, snapshot, alarms(snapshot, time.time()))
+        print("\n".join(lines(snapshot, verbose=args.verbose, errors=errors)))
     print_reasons(snapshot)
     return exit_code(snapshot)
 
@@ -103,14 +106,15 @@ def as_json(snapshot: Snapshot) -> Json:
     }
 
 
-def lines(snapshot: Snapshot, *, verbose: bool = True) -> list[str]:
+def lines(snapshot: Snapshot, *, verbose: bool = True, errors: tuple[ServiceError, ...] = ()) -> list[str]:
     """Return the verdict, the service and the nodes, and then the alarms and what else is known."""
     found = alarms(snapshot, time.time())
     verdict = judge(snapshot, found)
     subsystems = snapshot.manager.subsystems if snapshot.manager else ()
+    error = next(filter(None, (error_of(alarm, errors) for alarm in found)), None)
     first = [
         ("next", plain(verdict.next.text) if verdict.next and not found[0].is_early else ""),
-        *_service(snapshot),
+        *_service(snapshot, error),
     ]
     facts = [
         *((alarm.severity.name, plain(f"{alarm.text} [{alarm.code}]")) for alarm in found),
@@ -324,12 +328,13 @@ def _change(snapshot: Snapshot) -> str:
     return f"the switchover to {name(snapshot, mastership.switchover_waits_for)} waits for its replica to catch up"
 
 
-def _service(snapshot: Snapshot) -> list[tuple[str, str]]:
+def _service(snapshot: Snapshot, error: ServiceError | None) -> list[tuple[str, str]]:
     mastership = snapshot.mastership
     if mastership is None:
         return []
     return [
         ("service", plain(f"{mastership.service} {_condition(snapshot)}") if mastership.service else "none configured"),
+        ("error", plain(f'on {named(snapshot, error.node)}: "{error.text}"') if error else ""),
         ("master", _master(snapshot, mastership)),
         *(("also", plain(f"{ip.with_prefix} on {ip.device}")) for ip in mastership.virtual_ips[1:]),
     ]
@@ -339,7 +344,7 @@ def _condition(snapshot: Snapshot) -> str:
     """Return what the service does, in words that follow its name."""
     master = snapshot.node(snapshot.master)
     if master is None:
-        return "is not served by any node" if snapshot.would_know_master else "may run on a node that is unreachable"
+        return "is down" if snapshot.would_know_master else "may run on a node that is unreachable"
     state = service_on(snapshot, master).state
     return f"{_SERVICE.get(state, f'is {state.value}')} on {label(master)}"
 

@@ -77,7 +77,15 @@ def with_configuration(snapshot: Snapshot, conf: str) -> Snapshot:
     try:
         return _with_file(snapshot, conf, _identity(conf, signature), problem, last)
     except ConfigError as error:
-        return _with_file(snapshot, conf, str(error), problem, last)
+        return _with_file(snapshot, conf, str(error), problem, last, missing=_is_missing(conf))
+
+
+def _is_missing(conf: str) -> bool:
+    try:
+        os.lstat(conf)
+    except OSError as error:
+        return isinstance(error, FileNotFoundError)
+    return False
 
 
 def with_content(snapshot: Snapshot, data: bytes | None, conf: str, last_error: str) -> Snapshot:
@@ -98,7 +106,9 @@ def _examined(data: bytes, conf: str) -> tuple[Identity | str, str]:
         return str(error), problem
 
 
-def _with_file(snapshot: Snapshot, conf: str, now: Identity | str, problem: str, last_error: str) -> Snapshot:
+def _with_file(
+    snapshot: Snapshot, conf: str, now: Identity | str, problem: str, last_error: str, *, missing: bool = False
+) -> Snapshot:
     """`now`: the file's identity, or why it has none."""
     own = snapshot.node(snapshot.local)
     loaded = own.config_version if own else None
@@ -111,7 +121,8 @@ def _with_file(snapshot: Snapshot, conf: str, now: Identity | str, problem: str,
     others = tuple(gap for gap in snapshot.gaps if gap.what != "configuration")
     if isinstance(now, str):
         gaps = (*others, MissingData("configuration", now))
-        return snapshot._replace(configuration=Configuration(conf, loaded, None, "", problem, newer), gaps=gaps)
+        unread = Configuration(conf, loaded, None, "", problem, newer, missing)
+        return snapshot._replace(configuration=unread, gaps=gaps)
     found = Configuration(conf, loaded, now.config_version, now.sha256, problem, newer)
     return snapshot._replace(configuration=found, gaps=others)
 

@@ -322,10 +322,11 @@ def _of_master(view: View, service: NodeService) -> str:
     mastership = view.snapshot.mastership
     if mastership is not None and (pause := mastership.pause) is not None:
         return "monitoring paused" if pause.problem else f"by {pause.by}"
-    # After "failed" or "stopping", the time of the promotion would be read as the time of that.
-    if mastership is None or mastership.since is None or _service(service).tone in (Tone.BAD, Tone.WARN):
+    if mastership is None or mastership.since is None:
         return ""
-    return f"since {brief(mastership.since, view.now)}"
+    # After "failed" or "stopping", "since" would be read as the time of that.
+    word = "promoted" if _service(service).tone in (Tone.BAD, Tone.WARN) else "since"
+    return f"{word} {brief(mastership.since, view.now)}"
 
 
 def _of_suspended(snapshot: Snapshot, node: Node) -> str:
