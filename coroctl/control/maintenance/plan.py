@@ -47,7 +47,8 @@ def to_leave(situation: Situation, nodeid: NodeId, suspension: PreflightResult, 
     if node.replica is not None and mastership is not None and (after_s := mastership.single_copy_after_s):
         pause = f"once {name} is off, commits wait for about {after_s} s, and then continue with a single copy"
         effects.append(Effect("danger", pause))
-    meanwhile = "is suspended, but still votes," if node.witness else "is suspended, and gets no VMs,"
+    could_get_vms = bool(situation.vms.vms) and not node.witness
+    meanwhile = "is suspended, and gets no VMs," if could_get_vms else "is suspended, but still votes,"
     effects.append(Effect("role", f"{name} {meanwhile} until coroctl maintenance {word_for(name)} --end"))
     nothing = ""
     if is_out and not objection and node.role in (Role.SUSPENDED, None):

@@ -68,7 +68,7 @@ def nothing(subject: Subject) -> str:
         case ChangeKind.VM_MOVE if vm is not None and vm.node == subject.node and not vm.to:
             return f"{name} is on {subject.label(subject.node)} already"
         case ChangeKind.CONFIRM_DEAD if _is_sure(subject) and not owned and not _is_awaited(subject):
-            return f"no managed VM belongs to {name}"
+            return f"no managed VM belongs to {name}" if subject.inventory.vms else f"nothing waits for {name}"
     return ""
 
 
@@ -99,7 +99,7 @@ def _inventory(subject: Subject) -> Iterator[Check]:
         # The first adoption begins the inventory, and so needs none.
         yield Check("inventory", Verdict.PASS, "this node's inventory is up to date", safety=True)
     elif subject.known is not None and subject.known.facts.is_master:
-        text = "this node is master, and has no inventory: no VM is managed, or replication is not complete"
+        text = "this node is master, and has no inventory: nothing was adopted, or replication is not complete"
         yield Check("inventory", Verdict.WARN, text, safety=True)
     else:
         text = "this node's inventory is outdated or does not exist yet; the master will use its own"
@@ -318,8 +318,10 @@ def _confirm(subject: Subject) -> Iterator[Effect]:
     if len(left) > len(start):
         off, of = len(left) - len(start), f"of {subject.name}, off: no node has"
         yield Effect("machine", _count(off, f"{of} it then", f"{of} them then"))
-    if not _is_sure(subject):
+    if not _is_sure(subject) and subject.inventory.vms:
         yield Effect("recovery", f"all VMs of {subject.name} in the master's inventory are started on other nodes")
+    elif not _is_sure(subject):  # Most such clusters have no VMs, but this node cannot rule them out.
+        yield Effect("recovery", f"whatever the master manages on {subject.name} is started on other nodes")
     dangers = ", and ".join(_dangers(subject))
     yield Effect("danger", f"if {subject.name} is not dead, {dangers}: make sure that it is powered off")
 
@@ -332,7 +334,8 @@ def _dangers(subject: Subject) -> Iterator[str]:
     elif awaited:
         yield "the service may run twice"
     if not awaited or subject.inventory.owned(subject.node) or not _is_sure(subject):
-        yield "each VM may run twice and corrupt its disks"
+        what = "each VM" if subject.inventory.vms else "whatever is restarted"
+        yield f"{what} may run twice and corrupt its disks"
 
 
 # Helpers

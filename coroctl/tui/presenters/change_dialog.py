@@ -19,11 +19,18 @@ if TYPE_CHECKING:
     from coroctl.control.change import Report, Step
     from coroctl.control.operations import OperationRequest
     from coroctl.control.preflight import PreflightResult
+    from coroctl.model import Snapshot
 
 _MARKS = {Verdict.PASS: ("ok", Tone.NORMAL), Verdict.WARN: ("WARNING", Tone.WARN), Verdict.FAIL: ("FAIL", Tone.BAD)}
 _RESULTS = {Result.PASSED: Tone.GOOD, Result.FAILED: Tone.BAD, Result.SKIPPED: Tone.NORMAL}
 _NONE: Final = NodeId(0)
 _NOBODY: Final[Mapping[NodeId, str]] = {}
+_WITHOUT_VMS: Final = {
+    ChangeKind.SUSPEND: "take a node out of service",
+    ChangeKind.CONFIRM_DEAD: "confirm that a node is powered off",
+    ChangeKind.MAINTENANCE: "take a node out of service, to reboot or repair it",
+    ChangeKind.MAINTENANCE_END: "return a node to service",
+}
 HOPELESS = "Refused: a safety check failed, and cannot be overridden"
 OUTDATED = "out of date: checking again"
 CHANGED = "The cluster has changed since you opened this. Read it again."
@@ -50,6 +57,37 @@ def pause_dialog(name: str, wrong: str = "") -> ConfirmContent:
     if wrong:
         remarks.append(Remark(wrong, tone=Tone.BAD))
     return ConfirmContent(title(ChangeKind.PAUSE, name), tuple(remarks), "", Entry("Pause for"), "Preview")
+
+
+def reason_dialog(action: ChangeKind, name: str, wrong: str = "") -> ConfirmContent:
+    """Ask why a node is taken out of service."""
+    remarks = [Remark("The reason is shown in the status and the events.")]
+    if wrong:
+        remarks.append(Remark(wrong, tone=Tone.BAD))
+    return ConfirmContent(title(action, name), tuple(remarks), "", Entry("Reason"), "Preview", "No reason")
+
+
+def with_reason(preview: ConfirmContent, reason: str, key: str) -> ConfirmContent:
+    """Add the reason to a preview, or else the key that asks for one."""
+    if reason:
+        return preview._replace(remarks=(Remark(reason, "reason"), *preview.remarks))
+    return preview._replace(entry=preview.entry._replace(hint=f"{key} adds a reason")) if preview.entry else preview
+
+
+def _has_vms(snapshot: Snapshot) -> bool:
+    return snapshot.vm_summary is not None and snapshot.vm_summary.managed > 0
+
+
+def help_of(action: ChangeKind, snapshot: Snapshot) -> str:
+    """Return an action's line in the menu."""
+    return action.help if _has_vms(snapshot) else _WITHOUT_VMS.get(action, action.help)
+
+
+def relevant(preflight: PreflightResult, action: ChangeKind, snapshot: Snapshot) -> PreflightResult:
+    """Omit the effects on VMs if none is managed. A maintenance keeps them, since it warns of unmanaged VMs."""
+    if _has_vms(snapshot) or action in PROCEDURES:
+        return preflight
+    return preflight._replace(effects=tuple(effect for effect in preflight.effects if effect.what != "machines"))
 
 
 def waiting_dialog(action: ChangeKind, name: str) -> ConfirmContent:

@@ -12,23 +12,26 @@ from enum import Enum, auto
 from typing import TYPE_CHECKING, ClassVar, Final
 
 from textual import on
+from textual.binding import Binding
 
-from coroctl.changes import LARGEST_PRIO
+from coroctl.changes import LARGEST_PRIO, ChangeKind
 from coroctl.control.operations import ActionError, OperationRequest
+from coroctl.control.reason import checked
 from coroctl.errors import CoroctlError
 from coroctl.model import label
 from coroctl.tui.forecasts import facts
 from coroctl.tui.messages import ActionEnded
 from coroctl.tui.presenters import change_dialog
 from coroctl.tui.screens.modal import ModalPage
+from coroctl.tui.screens.page import key_of
 from coroctl_widgets import ConfirmDialog, Note
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping
 
     from textual.app import ComposeResult
+    from textual.binding import BindingType
 
-    from coroctl.changes import ChangeKind
     from coroctl.control.access.interface import Changes
     from coroctl.control.change import Report, Step
     from coroctl.control.preflight import PreflightResult
@@ -43,6 +46,7 @@ REST_S: Final = 0.5
 
 class Phase(Enum):
     VALUE = auto()
+    REASON = auto()
     CHECKING = auto()
     PREVIEW = auto()
     CHANGED = auto()
@@ -55,6 +59,7 @@ class Phase(Enum):
 class ActionScreen(ModalPage[None]):
     """The dialog, over the screen where the action was chosen."""
 
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("tab", "reason", "Reason", show=False, id="reason")]
     FORMER_KEYS: ClassVar[Mapping[str, str]] = {"next": "down", "previous": "up"}
 
     def __init__(self, cluster: Changes, wanted: Wanted, action: ChangeKind, view: View) -> None:
@@ -69,6 +74,8 @@ class ActionScreen(ModalPage[None]):
         self._preview = change_dialog.waiting_dialog(action, self._of)
         self._facts: object = None
         """The cluster when the last preflight began; None while one is due or running."""
+        self._is_looking = False
+        """Whether a preflight is due or running."""
         self._steps: list[Step] = []
         self._note: Note | None = Note(f"{change_dialog.title(action, wanted.label)}: nothing was changed")
         """What the user reads after closing the dialog; None if the result was already shown."""
@@ -93,14 +100,18 @@ class ActionScreen(ModalPage[None]):
     def _follow(self) -> None:
         if self._phase is Phase.VALUE:
             self._dialog.amend(self._question())
-        elif self._phase is not Phase.SUBMITTED and self._facts not in (None, facts(self._snapshot)):
+        elif self._phase not in (Phase.SUBMITTED, Phase.REASON) and self._facts not in (None, facts(self._snapshot)):
             self._facts, self._preview = None, self._preview._replace(corner=change_dialog.OUTDATED)
             self._dialog.amend(self._dialog.sheet._replace(corner=change_dialog.OUTDATED))
+            self._is_looking = True
             self.set_timer(REST_S, self._look)
 
     @on(ConfirmDialog.Dismissed)
     def leave(self) -> None:
-        self._close_dialog()
+        if self._phase is Phase.REASON:
+            self._check(self._operation._replace(reason=""))
+        else:
+            self._close_dialog()
 
     def _close_dialog(self) -> None:
         """Close the dialog, and show the action's state. A change in progress continues."""
@@ -117,6 +128,11 @@ class ActionScreen(ModalPage[None]):
                 self._check(self._with_value(message.typed))
             except CoroctlError as error:
                 self._ask_again(str(error))
+        elif self._phase is Phase.REASON:
+            try:
+                self._check(self._operation._replace(reason=checked(message.typed)))
+            except ActionError as error:
+                self._dialog.amend(change_dialog.reason_dialog(self._action, self._of, str(error)))
         elif self._phase is Phase.CHANGED:
             self._enter(Phase.PREVIEW, self._preview)
         elif self._phase is Phase.PREVIEW and message.typed and self._facts is None:
@@ -144,14 +160,29 @@ class ActionScreen(ModalPage[None]):
         self._wrong = wrong
         self._enter(Phase.VALUE, self._question())
 
+    # The reason
+
+    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
+        if action == "reason":
+            return self._action in (ChangeKind.SUSPEND, ChangeKind.MAINTENANCE)
+        return super().check_action(action, parameters)
+
+    def action_reason(self) -> None:
+        if self._phase is Phase.PREVIEW and self._preview.entry is not None:
+            # The cluster is not followed meanwhile, and an override holds only for the checks that the user has read.
+            self._operation = self._operation._replace(force=frozenset())
+            self._enter(Phase.REASON, change_dialog.reason_dialog(self._action, self._of))
+
     # The preflight
 
     def _check(self, operation: OperationRequest) -> None:
         self._operation = operation
         self._enter(Phase.CHECKING, change_dialog.waiting_dialog(self._action, self._of))
-        self._look()
+        if not self._is_looking:
+            self._look()
 
     def _look(self) -> None:
+        self._is_looking = True
         self._facts, before, operation = None, facts(self._snapshot), self._operation
 
         def work() -> None:
@@ -159,9 +190,19 @@ class ActionScreen(ModalPage[None]):
                 found: PreflightResult | CoroctlError = self._cluster.preflight(operation)
             except CoroctlError as error:
                 found = error
-            self.call_later(self._looked, found, before)
+            self.call_later(self._arrived, operation, found, before)
 
         _on_thread(work)
+
+    def _arrived(self, operation: OperationRequest, found: PreflightResult | CoroctlError, before: object) -> None:
+        """Take a preflight, unless the user is giving a reason or has given one since it began."""
+        self._is_looking = False
+        if self._phase is Phase.REASON:
+            return
+        if operation == self._operation:
+            self._looked(found, before)
+        else:
+            self._look()
 
     def _looked(self, found: PreflightResult | CoroctlError, before: object) -> None:
         if self not in self.app.screen_stack:
@@ -169,10 +210,11 @@ class ActionScreen(ModalPage[None]):
         if isinstance(found, CoroctlError):
             self._preflight, preview = None, change_dialog.error_dialog(self._action, self._of, str(found))
         else:
-            self._preflight, preview = (
-                found,
-                change_dialog.preflight_dialog(self._operation, found, self._of, self._names),
-            )
+            self._preflight = found
+            shown = change_dialog.relevant(found, self._action, self._snapshot)
+            preview = change_dialog.preflight_dialog(self._operation, shown, self._of, self._names)
+            if key := key_of(self, "reason"):
+                preview = change_dialog.with_reason(preview, self._operation.reason, key)
         is_same = change_dialog.is_as_read(self._preview, preview)
         self._preview, self._facts = preview, before
         if self._phase is Phase.CHECKING:
