@@ -20,6 +20,11 @@ class Task(NamedTuple):
     change: ChangeKind | None = None
 
     @property
+    def is_rare(self) -> bool:
+        """Whether the console lists it only for a search: it cannot do the task, and the task is no way to get help."""
+        return not self.binding and self.command not in ("", "help", "help runbooks", "report")
+
+    @property
     def is_dangerous(self) -> bool:
         return self.change is not None and self.change.risk in (Risk.RUNS_TWICE, Risk.LOSES_DATA, Risk.ONE_COPY)
 

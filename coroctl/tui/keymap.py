@@ -32,6 +32,11 @@ def unbound(action: str, description: str, id: str) -> Binding:  # noqa: A002 - 
     return Binding(NO_KEY + id, action, description, show=False, id=id)
 
 
+def is_withdrawn(key: str, name: str | None) -> bool:
+    """Return True for a widget's default key that means something else in the console: Space ticks."""
+    return (key, name) == ("space", "page-down")
+
+
 class UserKeysScreen(Screen[T]):
     """A screen whose bindings, and those of its widgets, follow the keys in the application's profile."""
 
@@ -49,7 +54,7 @@ class UserKeysScreen(Screen[T]):
 
     @property
     def _modal_binding_chain(self) -> list[tuple[DOMNode, BindingsMap]]:
-        chain = super()._modal_binding_chain
+        chain = [(node, _for_console(bindings)) for node, bindings in super()._modal_binding_chain]
         custom: Mapping[str, str] = getattr(self.app, "user_keys", {})
         if not custom:
             return chain
@@ -82,3 +87,12 @@ class UserKeysScreen(Screen[T]):
                 names = (name, *(former for former, now in self.FORMER_KEYS.items() if now == name))
                 for key in (key for each in names if each in custom for key in custom[each].split(",")):
                     yield one.with_key(key), node is self.app or (name, key) not in defaults
+
+
+def _for_console(bindings: BindingsMap) -> BindingsMap:
+    if "space" not in bindings.key_to_bindings:
+        return bindings
+    kept = bindings.copy()
+    if all(is_withdrawn("space", binding.id) for binding in kept.key_to_bindings["space"]):
+        del kept.key_to_bindings["space"]
+    return kept

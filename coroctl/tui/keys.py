@@ -11,19 +11,21 @@ from typing import TYPE_CHECKING, NamedTuple
 from textual.binding import Binding
 from textual.keys import Keys, format_key
 
+from coroctl.tui.keymap import NO_KEY, is_withdrawn
 from coroctl.tui.screens.alarms import AlarmsScreen
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import ChoiceScreen
 from coroctl.tui.screens.commands import Commands, CommandsScreen
 from coroctl.tui.screens.config_diff import Difference
 from coroctl.tui.screens.configuration import ConfigurationScreen
-from coroctl.tui.screens.events import EventsScreen
 from coroctl.tui.screens.history import HistoryScreen
+from coroctl.tui.screens.history_lists import EventList, IncidentList, StepList
 from coroctl.tui.screens.links import LinksScreen
 from coroctl.tui.screens.log import LogScreen
+from coroctl.tui.screens.log_parts import ConsoleLog, LogChooser
 from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
-from coroctl.tui.screens.page import Details
+from coroctl.tui.screens.page import Details, Page
 from coroctl.tui.screens.resources import ResourcesScreen
 from coroctl.tui.screens.tasks import TasksScreen
 from coroctl.tui.screens.vms import VmsScreen
@@ -31,7 +33,7 @@ from coroctl.tui.screens.what_if import Failures, WhatIfScreen
 from coroctl.tui.terminal_app import TerminalApp
 from coroctl.tui.wall.screens import AllEvents, WallScreen
 from coroctl.words import quoted
-from coroctl_widgets import AnnotatedText, ConfirmDialog, LiveTable, LogView
+from coroctl_widgets import AnnotatedText, ConfirmDialog, LiveTable
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -49,11 +51,12 @@ PLACES: Mapping[str, tuple[type[DOMNode], ...]] = {
     "what if": (WhatIfScreen, Failures),
     "alarms": (AlarmsScreen, AnnotatedText),
     "history": (HistoryScreen,),
-    "events": (EventsScreen, LiveTable),
+    "events": (Page, EventList, IncidentList, StepList),
     "details": (Details,),
     "configuration": (ConfigurationScreen, AnnotatedText, LiveTable),
     "difference": (Difference, AnnotatedText),
-    "log": (LogScreen, LogView),
+    "log": (LogScreen, ConsoleLog),
+    "choice of log": (Page, LogChooser),
     "actions": (ChoiceScreen, LiveTable),
     "tasks": (TasksScreen, LiveTable),
     "commands": (CommandsScreen, Commands),
@@ -75,7 +78,7 @@ class Key(NamedTuple):
     name: str
     """The binding's name in the user's file; empty if the user cannot change its keys."""
     keys: tuple[str, ...]
-    """In Textual's spelling. A former name has none."""
+    """In Textual's spelling. A former name has none, nor has a rare function."""
     text: str
 
 
@@ -85,11 +88,13 @@ def catalogue() -> tuple[Key, ...]:
 
 
 def _keys(place: str, owner: type[DOMNode]) -> Iterator[Key]:
-    for kind in reversed(owner.__mro__):
+    for kind in reversed(owner.__mro__ if owner._inherit_bindings else (owner,)):
         if kind.__module__.startswith(("coroctl.", "coroctl_widgets.")):
-            for one in kind.__dict__.get("BINDINGS", ()):
-                assert isinstance(one, Binding)
-                yield Key(place, kind.__name__, one.id or "", tuple(one.key.split(",")), one.description)
+            for binding in kind.__dict__.get("BINDINGS", ()):
+                assert isinstance(binding, Binding)
+                keys = (key for key in binding.key.split(",") if not key.startswith(NO_KEY))
+                defaults = tuple(key for key in keys if not is_withdrawn(key, binding.id))
+                yield Key(place, kind.__name__, binding.id or "", defaults, binding.description)
             for former, now in kind.__dict__.get("FORMER_KEYS", {}).items():
                 yield Key(place, kind.__name__, former, (), now)
 

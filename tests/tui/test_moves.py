@@ -20,11 +20,11 @@ async def test_the_overview_the_history_and_the_details_show_moves(size):
         feed.say(db("node1"))
         await shows(pilot, IN_LAB[-1])
         await pilot.press("h")
-        await shows(pilot, "Latest moves")
+        await shows(pilot, "All events")
         await shows(pilot, IN_LAB[1])
         feed.say(db("node3"))
         await shows(pilot, "db was promoted on node3 (previously on node1)")
-        assert pilot.app.screen.query_one("#moves").display
+        assert pilot.app.screen.query_one("#happenings").display
         await pilot.press("escape", "v", "enter")
         await shows(pilot, "previously on  node1")
 

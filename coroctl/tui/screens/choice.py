@@ -1,4 +1,4 @@
-"""A dialog that offers a list: the menu of actions, whose log to show, and which incident."""
+"""A dialog that offers a list: the menu of actions, the logs, or the settings."""
 
 from __future__ import annotations
 

@@ -5,10 +5,9 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING, ClassVar
 
-from textual.binding import Binding
-
 from coroctl.errors import CoroctlError
 from coroctl.model import named
+from coroctl.tui.keymap import unbound
 from coroctl.tui.presenters import node as node_facts
 from coroctl.tui.presenters.config_diff import Compared, Side, compared
 from coroctl.tui.screens.page import Page
@@ -26,7 +25,7 @@ if TYPE_CHECKING:
 class Difference(Page):
     """Compares the two files once, when it opens. It does not follow later changes."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("d", "leave", "Back", show=False, id="differences")]
+    BINDINGS: ClassVar[list[BindingType]] = [unbound("leave", "Back", "differences")]
 
     def __init__(self, node: NodeId, view: View, cluster: ClusterAccess) -> None:
         """`view` must have this node's configuration."""
@@ -37,6 +36,7 @@ class Difference(Page):
         self._lines_title = Heading("Line by line")
         self._notes = Notes(id="differing")
         self._annotated_text = AnnotatedText(empty=f"fetching the file from {self._called} ...", id="lines")
+        self._lines_title.marks(self._annotated_text)
 
     @property
     def _called(self) -> str:

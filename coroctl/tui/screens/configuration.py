@@ -1,4 +1,4 @@
-"""The screen with this node's configuration file, the findings of lint, and what each node has loaded."""
+"""The Config tab: this node's configuration file, the findings of lint, and what each node has loaded."""
 
 from __future__ import annotations
 
@@ -6,13 +6,13 @@ import asyncio
 from typing import TYPE_CHECKING, ClassVar
 
 from textual import on
-from textual.binding import Binding
 
 from coroctl.model import NodeId
+from coroctl.tui.keymap import unbound
 from coroctl.tui.presenters import config_file, history, overview
 from coroctl.tui.screens.config_diff import Difference
-from coroctl.tui.screens.page import Page
-from coroctl_widgets import AnnotatedText, Heading, LiveTable, Notes
+from coroctl.tui.screens.page import Page, hints
+from coroctl_widgets import AnnotatedText, Heading, LiveTable, Note, Notes
 
 if TYPE_CHECKING:
     from textual.app import ComposeResult
@@ -28,23 +28,12 @@ class ConfigurationScreen(Page):
     """The file has the focus. It is read on a thread, when the screen opens and whenever the file has changed."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("e", "app.change_setting", "Change a setting", id="change-setting"),
-        Binding("d", "difference", "Differences", id="differences"),
+        unbound("app.change_setting", "Change a setting", "change-setting"),
+        unbound("difference", "Compare with the selected node", "differences"),
     ]
 
     PLACE = "Config"
-    FOOTER = (
-        "change-setting",
-        "differences",
-        "next-finding",
-        "history",
-        "links",
-        "machines",
-        "resources",
-        "log",
-        "alarms",
-        "what-if",
-    )
+    FOOTER = ("next-part", "open", "next-finding", "copy")
     AUTO_FOCUS = "#file"
 
     CSS = """
@@ -60,9 +49,12 @@ class ConfigurationScreen(Page):
         self._file_title = Heading("This node's file")
         self._summary = Notes(id="summary")
         self._file = AnnotatedText(empty="waiting for corosync ...", id="file")
+        self._nodes_title = Heading("Loaded on each node", id="nodes-title")
+        self._nodes_title.marks(self._nodes_table)
+        self._file_title.marks(self._file)
 
     def parts(self) -> ComposeResult:
-        yield Heading("Loaded on each node")
+        yield self._nodes_title
         yield self._nodes_table
         yield self._file_title
         yield self._summary
@@ -76,6 +68,7 @@ class ConfigurationScreen(Page):
         self._nodes_table.set_table(config_file.columns(snapshot), config_file.rows(snapshot))
         if snapshot.views:
             self._file_title.show(f"The file on {snapshot.viewer}")
+        self._show_hints()
         self._nodes_table.styles.height = max(len(snapshot.nodes), 1) + 1
         if snapshot.configuration is None:
             self._file.set_lines((), "there is no file to show")
@@ -84,6 +77,32 @@ class ConfigurationScreen(Page):
             self.run_worker(self._read(snapshot.configuration), exclusive=True)
         last = history.last_change(view.history, self._known, view.now) if snapshot.is_for_corolistener else ()
         self._summary.show_lines((*config_file.summary(snapshot, self._reading), *last))
+
+    def on_descendant_focus(self) -> None:
+        self._show_hints()
+
+    def _show_hints(self) -> None:
+        """Say in each title what Enter does in its panel."""
+        if self.is_running and self.is_active:
+            width = self.app.size.width
+            may_change = self.app.check_action("change_setting", ())
+            self._nodes_title.value = hints(self, {"open": "Compare"}, width)
+            self._file_title.value = hints(self, {"open": "Change a setting"}, width) if may_change else ()
+
+    @on(AnnotatedText.LineSelected)
+    async def change_setting(self) -> None:
+        """Change the setting on the selected line. On any other line, list the settings."""
+        from coroctl.tui.screens.setting_dialog import KEYS, SettingScreen
+
+        if self._view is None or not self.is_active:
+            return
+        key = self._file.text.partition(":")[0].strip()
+        if not self.app.check_action("change_setting", ()):
+            self.show_end(Note("this console cannot change settings"))
+        elif key in KEYS:
+            self.app.push_screen(SettingScreen(self._cluster, key, self._view))
+        else:
+            await self.app.run_action("change_setting")
 
     async def _read(self, known: Configuration) -> None:
         reading = await asyncio.to_thread(self._cluster.configuration, known.file)

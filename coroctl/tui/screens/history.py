@@ -1,4 +1,4 @@
-"""The history screen: the user steps through incidents, and sees the cluster as it was."""
+"""The History tab: the user steps through incidents, and sees the cluster as it was."""
 
 from __future__ import annotations
 
@@ -8,41 +8,37 @@ from typing import TYPE_CHECKING, ClassVar, Final
 
 from textual import on, work
 from textual.binding import Binding
+from textual.events import DescendantFocus
 
 from coroctl.analysis.history.incidents.markdown import markdown
-from coroctl.analysis.history.incidents.text import grouped
 from coroctl.tui import screenshot
 from coroctl.tui.history_cursor import Cursor, Place, initial, located, on_step, skipped, stepped
+from coroctl.tui.keymap import unbound
 from coroctl.tui.presenters import history, incident, time_lines
-from coroctl.tui.screens.choice import Choice, ChoiceScreen
-from coroctl.tui.screens.events import EventsScreen
-from coroctl.tui.screens.history_panels import HistoryPanels
+from coroctl.tui.screens.history_lists import FURTHER_BACK
+from coroctl.tui.screens.history_panels import PERIODS_S, HistoryPanels
 from coroctl.tui.screens.log import LogScreen, Moment
 from coroctl.tui.screens.page import WIDE, Details, Page, key_of
 from coroctl.tui.screens.time_dialog import TimeDialog
-from coroctl.words import to_the_second
-from coroctl_widgets import Headline, Note, Steps, Tone
+from coroctl_widgets import Headline, LiveTable, Note, Tone
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Mapping, Sequence
     from pathlib import Path
 
     from textual.app import ComposeResult
-    from textual.binding import BindingType
+    from textual.binding import BindingsMap, BindingType
+    from textual.dom import DOMNode
 
     from coroctl.analysis.history.incidents.values import Incident
     from coroctl.tui.follower import Follower
     from coroctl.tui.presenters.history import Shorten
     from coroctl.tui.view import View
 
-PERIODS_S: Final = tuple(days * history.DAY_S for days in (1, 7, 30))
-"""How far the screen can look back."""
-AROUND: Final = 3
-"""Lines that are always there: the title, the note, and the keys."""
 REST_S: Final = 0.3
 """The cursor must rest on a fault for this long before its unusual lines are read."""
 EXPORT_WAITS_S: Final = 5.0
-_NEED_AN_INCIDENT: Final = frozenset({"step", "skip", "choose", "details", "export"})
+_NEED_AN_INCIDENT: Final = frozenset({"step", "skip", "details", "export"})
 
 
 class HistoryScreen(Page):
@@ -50,43 +46,56 @@ class HistoryScreen(Page):
 
     PLACE = "History"
     IS_PAST = True
-    FOOTER = (
-        *("earlier-step", "previous-incident", "log-at-moment", "copy", "all-events", "export", "time", "further-back"),
-        *("back", "help"),
-    )
+    FOOTER = ("next-part", "open", "filter", "time", "copy", "export")
+    AUTO_FOCUS = ""
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("left,up,k", "step(-1)", "Step", key_display="← →", id="earlier-step"),
-        Binding("right,down,j", "step(1)", "Later step", show=False, id="later-step"),
-        Binding("left_square_bracket,pageup", "skip(-1)", "Incident", key_display="[ ]", id="previous-incident"),
-        Binding("right_square_bracket,pagedown", "skip(1)", "Next incident", show=False, id="next-incident"),
-        Binding("enter", "log", "Open log", id="log-at-moment"),
-        Binding("e", "events", "Events", id="all-events"),
-        Binding("x", "export", "Export", id="export"),
-        Binding("t", "time", "Time", id="time"),
+        Binding("left_square_bracket", "skip(-1)", "Previous incident", show=False, id="previous-incident"),
+        Binding("right_square_bracket", "skip(1)", "Next incident", show=False, id="next-incident"),
+        Binding("X", "export", "Export", id="export"),
+        Binding("at", "time", "Time", id="time"),
         Binding("plus", "look_back(1)", "Further back", id="further-back"),
         Binding("minus", "look_back(-1)", "Less far back", show=False, id="less-far-back"),
-        Binding("i", "choose", "List of incidents", show=False, id="incidents"),
-        Binding("d", "details", "Incident in full", show=False, id="incident-details"),
-        Binding("end,G", "now", "Now", show=False, key_display="End", id="now"),
+        unbound("step(-1)", "Earlier step", "earlier-step"),
+        unbound("step(1)", "Later step", "later-step"),
+        unbound("log", "Open the log at that moment", "log-at-moment"),
+        unbound("events", "All events", "all-events"),
+        unbound("incidents", "Incidents", "incidents"),
+        unbound("details", "Incident in full", "incident-details"),
+        unbound("now", "Return to the present", "now"),
     ]
 
     def __init__(
-        self, view: View | None, follower: Follower, *, at: float | None = None, at_failure: bool = False
+        self,
+        view: View | None,
+        follower: Follower,
+        *,
+        at: float | None = None,
+        at_failure: bool = False,
+        on_events: bool = False,
     ) -> None:
+        """Open on the incident that begins `at` that time, or else on the event. `on_events`: on the newest event."""
         super().__init__(view)
-        self._cluster, self._look_back, self._unusual = follower.cluster, follower.look_back, follower.unusual
+        self._cluster = follower.cluster
+        self._look_back = follower.look_back
+        self._unusual = follower.unusual
         self._panels = HistoryPanels(self._unusual.added)
+        self._panels.incidents.moved = self._go_to_incident
+        self._panels.steps.chosen = lambda index: self._move(on_step(self._incident, index))
+        self._panels.events.moved = self._go_to_event
         self._details: Details | None = None
         self._rests_on: int | None = None
         self._period_s = PERIODS_S[0]
         self._cursor: Cursor | None = None
         """None until the history has been read up to `_awaited`, the last event before the screen was opened."""
         self._awaited = history.unread(view.history) if view else 0.0
-        self._at_failure, self._has_moved = at_failure, False
+        self._at_failure = at_failure
+        self._has_moved = at is not None
+        self._opens_on_events = on_events
         if at is not None:
-            self._cursor = Cursor(at)
-            self._has_moved = True
+            begun = next((found for found in self._incidents if found.begin == at), None)
+            self._cursor = Cursor(at) if begun is None else on_step(begun)
+            self._opens_on_events = on_events or begun is None
         self._shown: object = None
         self._drawn: Incident | None = None
 
@@ -94,6 +103,31 @@ class HistoryScreen(Page):
         self._look_back(self._period_s)
         self.set_interval(REST_S, self._follow_unusual)
         yield self._panels
+
+    def on_mount(self) -> None:
+        self.set_focus(self._panels.events if self._opens_on_events else self._panels.incidents)
+        self._redraw()
+        self._panels.events.go_to(self._at if self._has_moved else None)
+
+    @on(DescendantFocus)
+    @on(LiveTable.Filtered)
+    def _redraw(self) -> None:
+        self._shown = None
+        if self._view is not None:
+            self.show(self._view)
+
+    @property
+    def _is_on_events(self) -> bool:
+        return self.focused is self._panels.events
+
+    def _rebound(self, node: DOMNode, given: BindingsMap, custom: Mapping[str, str]) -> Iterator[tuple[Binding, bool]]:
+        """Among incidents and steps, a key that the user gave to History wins over the same key for lists."""
+        names = (binding.id for binding in Binding.make_bindings(HistoryScreen.BINDINGS))
+        taken = {key for name in names if name in custom for key in custom[name].split(",")}
+        gives_way = node in (self._panels.incidents, self._panels.steps)
+        for binding, wins in super()._rebound(node, given, custom):
+            if not (gives_way and binding.key in taken):
+                yield binding, wins
 
     def on_unmount(self) -> None:
         self._look_back(PERIODS_S[0])
@@ -127,8 +161,8 @@ class HistoryScreen(Page):
         if not self._has_moved and view.history.story and view.history.story.past.until >= self._awaited:
             self._cursor = initial(self._incidents, at_failure=self._at_failure)
         super().show(view)
-        width, height = self.app.size
-        size = (width - (4 if width >= WIDE else 2), height - AROUND)
+        width = self.app.size.width
+        size = (width - (4 if width >= WIDE else 2), self.room)
         self._drawn = self._incident if self._incidents else None
         state = (view.history, time_lines.present(view), view.verdict, self._cursor, self._period_s, size, self._drawn)
         if state != self._shown and self.is_running:
@@ -166,11 +200,16 @@ class HistoryScreen(Page):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action in _NEED_AN_INCIDENT:
-            return bool(self._incidents)
+            return bool(self._incidents) and not self._is_on_events
+        if action in ("log", "now"):  # A user may have given them Enter or End, which the events need.
+            return not self._is_on_events
         return super().check_action(action, parameters)
 
     def _move(self, cursor: Cursor) -> None:
-        self._cursor, self._has_moved = cursor, True
+        self._cursor = cursor
+        self._has_moved = True
+        if not self._is_on_events:
+            self._panels.events.go_to(cursor.at)
         if self._view is not None:
             self.show(self._view)
 
@@ -183,29 +222,37 @@ class HistoryScreen(Page):
     def action_now(self) -> None:
         self._move(Cursor())
 
-    @on(Steps.Clicked)
-    def go_to_step(self, message: Steps.Clicked) -> None:
-        if self._incidents and message.index < len(self._incident.steps):
-            self._move(on_step(self._incident, message.index))
+    def _go_to_incident(self) -> None:
+        key = self._panels.incidents.cursor_key
+        if key is not None and key != FURTHER_BACK:
+            self._move(on_step(self._incidents[int(key)]))
 
-    def action_choose(self) -> None:
-        self._choose("Incidents", grouped(self._incidents[::-1]))
+    def _go_to_event(self) -> None:
+        events = self._panels.events
+        if events.cursor_key is not None:
+            self._move(Cursor(events.events[events.cursor_key].at))
 
-    def _choose(self, title: str, groups: list[list[Incident]]) -> None:
-        """Offer groups of equal incidents, the newest first. A group of several leads to a list of its own."""
+    @on(LiveTable.Filtered, "#incidents")
+    def follow_filter(self) -> None:
+        self._go_to_incident()
 
-        def chosen(place: int | None) -> None:
-            if place is not None and len(groups[place]) > 1:
-                self._choose("Each time", [[one] for one in groups[place]])
-            elif place is not None:
-                self._move(on_step(groups[place][0]))
+    @on(LiveTable.RowSelected, "#incidents")
+    def open_incident(self, message: LiveTable.RowSelected) -> None:
+        if message.key == FURTHER_BACK:
+            self.action_look_back(1)
+        elif int(message.key) < len(self._incidents):
+            if int(message.key) != self._place.incident:
+                self._move(on_step(self._incidents[int(message.key)]))
+            self.action_details()
 
-        assert self._view is not None
-        entries = (history.entry(same[0], self._short, len(same)) for same in groups)
-        choices = [Choice(to_the_second(one.at, self._view.now), one.text) for one in entries]
-        shown = None if self._place.incident is None else self._incidents[self._place.incident]
-        start = next((place for place, same in enumerate(groups) if shown in same), 0)
-        self.app.push_screen(ChoiceScreen(title, choices, start, finder=True), chosen)
+    @on(LiveTable.RowSelected, "#happenings")
+    def open_event(self, message: LiveTable.RowSelected) -> None:
+        event = self._panels.events.events.get(message.key)
+        if event is not None and self._view is not None:
+            self.app.push_screen(Details(self._view, "History  ›  Event", history.details(event, self._view.history)))
+
+    def action_incidents(self) -> None:
+        self.set_focus(self._panels.incidents)
 
     def action_time(self) -> None:
         if self._view is not None:
@@ -219,7 +266,8 @@ class HistoryScreen(Page):
         if needed is None:
             self._say_limit()
             return
-        self._cursor, self._has_moved = Cursor(at), True
+        self._move(Cursor(at))
+        self._panels.events.go_to(at)
         self._set_period(max(needed, self._period_s))
 
     def action_look_back(self, by: int) -> None:
@@ -244,7 +292,7 @@ class HistoryScreen(Page):
             self.show(self._view)
 
     def action_events(self) -> None:
-        self.app.push_screen(EventsScreen(self._view, self._at if self._has_moved else None))
+        self.set_focus(self._panels.events)
 
     def action_details(self) -> None:
         assert self._view is not None
@@ -275,7 +323,7 @@ class HistoryScreen(Page):
         return markdown(self._incident, self._view.snapshot.cluster_name, self._view.history.story.missing)
 
     def shown_text(self) -> str:
-        return super().shown_text() if self._place.incident is None else self._markdown()
+        return super().shown_text() if self._place.incident is None or self._is_on_events else self._markdown()
 
     @work
     async def action_export(self) -> None:

@@ -8,9 +8,10 @@ from textual.containers import Horizontal, Vertical
 
 from coroctl.analysis.history.incidents import text
 from coroctl.tui.presenters import history, incident, time_lines
-from coroctl.tui.screens.page import WIDE, key_of
-from coroctl.words import to_the_second
-from coroctl_widgets import Heading, LiveTable, Note, Notes, Steps, TimeLines, Tone
+from coroctl.tui.screens.history_lists import EventList, IncidentList, StepList
+from coroctl.tui.screens.page import WIDE, hints
+from coroctl.words import plural, to_the_second
+from coroctl_widgets import Heading, LiveTable, Note, Notes, TimeLines, Tone
 from coroctl_widgets.notes import lines_of
 
 if TYPE_CHECKING:
@@ -25,14 +26,17 @@ if TYPE_CHECKING:
     from coroctl.tui.presenters.history import Shorten
     from coroctl.tui.view import View
 
-TITLE: Final = 2
-"""Lines of a panel's title, with the empty one above it."""
+LEAST_INCIDENTS: Final = 3
+MOST_INCIDENTS: Final = 6
+LEAST_EVENTS: Final = 3
+"""On a roomy terminal. A small one may show only their title, until they get the focus."""
 LEAST_STEPS: Final = 4
 MORE_STEPS: Final = 10
 """Steps that get their lines before the panels below them do."""
 MOST_EVIDENCE: Final = 3
 LEAST_NODES: Final = 4
-FEW_MOVES: Final = 4
+PERIODS_S: Final = tuple(days * history.DAY_S for days in (1, 7, 30))
+"""How far the tab can look back."""
 ROOMY: Final = 30
 """From this height on, the cause and the cluster have panels of their own, and not a line or two each."""
 
@@ -53,36 +57,53 @@ class Room:
 
 
 class HistoryPanels(Vertical):
-    """Shows the period, one incident, and the cluster at one moment. What does not fit is left out from the end."""
+    """Shows the incidents, one of them in detail, and all events, which take the details' room while focused."""
 
     DEFAULT_CSS = """
     HistoryPanels { height: 1fr; overflow: hidden hidden; }
     HistoryPanels #lines { margin-top: 1; }
+    HistoryPanels.-tight #lines, HistoryPanels.-tight Heading { margin-top: 0; }
     HistoryPanels #then { width: 1fr; }
     HistoryPanels #earlier { width: 1fr; margin-left: 3; }
     """
 
     def __init__(self, with_unusual: Callable[[Incident], Incident]) -> None:
         super().__init__()
-        self._with_unusual, self._unusual_title = with_unusual, Heading(text.UNUSUAL)
-        self._unusual, self._unread = LiveTable((), id="unusual"), Notes(id="unread")
-        self._summary, self._missing, self._cause = Notes(id="summary"), Notes(id="missing"), Notes(id="cause")
-        self._outcome, self._brief = Notes(id="outcome"), Notes(id="brief")
-        self._lines, self._steps = TimeLines(id="lines"), Steps(id="steps")
-        self._steps_title, self._cause_title = Heading(""), Heading("")
-        self._cluster_title, self._others_title = Heading(""), Heading("Other incidents")
-        self._evidence, self._cluster = LiveTable((), id="evidence"), LiveTable((), id="cluster")
+        self._with_unusual = with_unusual
+        self.incidents = IncidentList()
+        self.steps = StepList()
+        self.events = EventList()
+        self._incidents_title = Heading("Incidents")
+        self._steps_title = Heading("")
+        self._events_title = Heading("All events", id="events-title")
+        self._incidents_title.marks(self.incidents)
+        self._steps_title.marks(self.steps)
+        self._events_title.marks(self.events)
+        self._summary = Notes(id="summary")
+        self._missing = Notes(id="missing")
+        self._lines = TimeLines(id="lines")
+        self._brief = Notes(id="brief")
+        self._cause_title = Heading("Cause")
+        self._cause = Notes(id="cause")
+        self._evidence = LiveTable((), id="evidence")
+        self._outcome = Notes(id="outcome")
+        self._unusual_title = Heading(text.UNUSUAL)
+        self._unusual = LiveTable((), id="unusual")
+        self._unread = Notes(id="unread")
+        self._both = Horizontal()
+        self._cluster_title = Heading("")
+        self._cluster = LiveTable((), id="cluster")
+        self._earlier = Vertical(id="earlier")
         self._before = LiveTable(incident.BEFORE, empty="nothing is recorded", newest_last=True, id="before")
-        self._others = LiveTable(incident.OTHERS, id="others")
-        self._moves_title, self._moves = Heading("Latest moves"), LiveTable(incident.BEFORE, id="moves")
-        self._both, self._earlier = Horizontal(), Vertical(id="earlier")
-        for table in (self._evidence, self._unusual, self._cluster, self._before, self._others, self._moves):
+        for table in (self._evidence, self._unusual, self._cluster, self._before):
             table.can_focus = False
-        self._width, self._is_roomy = 0, False
+        self._width = 0
+        self._is_roomy = False
         self._visible: set[Widget] = set()
 
     def compose(self) -> ComposeResult:
-        yield from (self._summary, self._missing, self._lines, self._steps_title, self._steps, self._brief)
+        yield from (self._summary, self._missing, self._incidents_title, self.incidents)
+        yield from (self._lines, self._steps_title, self.steps, self._brief)
         yield from (self._cause_title, self._cause, self._evidence, self._outcome)
         yield from (self._unusual_title, self._unusual, self._unread)
         with self._both:
@@ -90,31 +111,66 @@ class HistoryPanels(Vertical):
                 yield from (self._cluster_title, self._cluster)
             with self._earlier:
                 yield from (Heading("What had been wrong before"), self._before)
-        yield from (self._moves_title, self._moves, self._others_title, self._others)
+        yield from (self._events_title, self.events)
+
+    @property
+    def _title_lines(self) -> int:
+        """A title has an empty line above it if there is room."""
+        return 2 if self._is_roomy else 1
 
     def show(self, view: View, at: float | None, place: Place, period_s: float, size: tuple[int, int]) -> None:
         """Show the moment `at` (None: the present) in `size` columns and lines."""
-        (self._width, height), story = size, view.history.story
-        self._is_roomy, self._visible = height >= ROOMY, set()
-        room = Room(height)
-        self.styles.padding = (room.take(int(self._is_roomy)), 0, 0, 0)
-        self._notes(self._summary, incident.summary(view, story)[: 1 + self._is_roomy] if story else (), room)
-        self._notes(self._missing, incident.missing(view.history), room)
-        if story is not None:
-            self._show_story(view, story, at, place, period_s, room)
+        self._width, height = size
+        self._is_roomy = height >= ROOMY
+        self.set_class(not self._is_roomy, "-tight")
+        self._visible = {self._events_title, self.events}
+        story = view.history.story
+        on_events = self.screen.focused is self.events
+        is_wide = self._width >= WIDE - 4
+        room = Room(height - self._title_lines)
+        events = room.take(height // 2 if on_events else LEAST_EVENTS if self._is_roomy else 0)
+        self._notes(self._summary, incident.summary(view, story)[: 2 if self._is_roomy else 1] if story else (), room)
+
+        longer = next((time_lines.SPANS[int(span)] for span in PERIODS_S if span > period_s), "")
+        self.incidents.show(story, place.incident, view.now, longer, is_wide=is_wide)
+        most = MOST_INCIDENTS if self._is_roomy else LEAST_INCIDENTS
+        wanted = 1 if on_events and not self._is_roomy else min(self.incidents.needed, most, max(height // 6, 2))
+        self._give(self.incidents, room.take(wanted, 1, self._title_lines), self._incidents_title)
+        self._incidents_title.value = hints(self.screen, {"further-back": "Further back"}, self._width)
+
+        shown = self._with_unusual(story.incidents[place.incident]) if story and place.incident is not None else None
+        steps = room.take(min(len(shown.steps), 1 if on_events else LEAST_STEPS), 1, self._title_lines) if shown else 0
+        gaps = history.missing(view.history) if on_events else ()
+        self._notes(self._missing, gaps or incident.missing(view.history), room)
+        if story is not None and not on_events:
+            steps += self._show_story(view, story, shown, (at, place.step), period_s, room)
+        elif story is not None and self._is_roomy:
+            self._show_lines(view, at, period_s, [], room)
+        if story is not None and shown is not None and place.incident is not None:
+            self._give(self.steps, steps, self._steps_title)
+            title = text.title(text.renamed(shown, story.past.short))
+            self._steps_title.show(title, *incident.position(story.incidents, place.incident))
+            self.steps.show(incident.steps(shown, story.past.short), place.step)
+
+        self.events.show(view.history, view.now, is_wide=is_wide, is_unfolded=on_events)
+        self.events.styles.height = events + room.left
+        self._events_title.value = (Note(plural(len(self.events.events), "event"), Tone.DIM),)
         for child in self.children:
             child.display = child in self._visible
 
     def _show_story(
-        self, view: View, story: Story, at: float | None, place: Place, period_s: float, room: Room
-    ) -> None:
+        self,
+        view: View,
+        story: Story,
+        shown: Incident | None,
+        cursor: tuple[float | None, int | None],
+        period_s: float,
+        room: Room,
+    ) -> int:
+        """Show what explains an incident at the `cursor`'s time and step. Return the further lines for its steps."""
         short = story.past.short
-        shown = None if place.incident is None else self._with_unusual(story.incidents[place.incident])
-        marked = at
-        if at is not None and shown is not None and place.step is not None:
-            at = incident.moment_of(shown.steps[place.step])
-        wanted = len(shown.steps) if shown else 0
-        steps = room.take(min(wanted, LEAST_STEPS), 1, TITLE)
+        marked, step = cursor
+        at = marked if shown is None or step is None else incident.moment_of(shown.steps[step])
         has_table = self._is_roomy or shown is None
         if shown is not None and has_table:
             self._show_essentials(shown, short, room)
@@ -122,58 +178,45 @@ class HistoryPanels(Vertical):
         elif shown is not None:
             self._show_brief(shown, incident.in_brief(story, shown, at, short), short, room)
         self._show_lines(view, marked, period_s, [short(name) for name in shown.nodes] if shown else [], room)
+        hidden = len(shown.steps) - LEAST_STEPS if shown else 0
+        # The cluster at that moment keeps at least its one line.
+        kept = room.take(1 if has_table else 0)
+        steps = room.take(min(hidden, MORE_STEPS - LEAST_STEPS), 1)
+        room.left += kept
         if at is not None and has_table:
             self._show_moment(view, story, at, shown, short, room)
-        self._show_moves(view, FEW_MOVES if shown else room.left, room)
-        if shown is not None and place.incident is not None:
-            steps += room.take(min(wanted, MORE_STEPS) - steps, 1)
-            if self._cause in self._visible and self._evidence not in self._visible:
-                self._quote(
-                    self._evidence, shown.cause.evidence[: min(MOST_EVIDENCE, room.left // 4 or 1)], short, room
-                )
-            steps += room.take(wanted - steps, 1)
-            self._give(self._steps, steps, self._steps_title)
-            title = text.title(text.renamed(shown, short))
-            self._steps_title.show(title, *incident.position(story.incidents, place.incident))
-            self._steps.show(incident.steps(shown, short), place.step)
-            self._show_others(story, place.incident, short, view.now, room)
+        if shown is not None and self._cause in self._visible and self._evidence not in self._visible:
+            self._quote(self._evidence, shown.cause.evidence[: min(MOST_EVIDENCE, room.left // 4 or 1)], short, room)
+        return steps + room.take(hidden - steps, 1)
 
     def _give(self, widget: Widget, lines: int, *titles: Widget) -> None:
         if lines:
             widget.styles.height = lines
             self._visible |= {widget, *titles}
 
-    def _notes(
-        self, widget: Notes, notes: tuple[Note, ...], room: Room, *titles: Heading, margin: bool = False
-    ) -> None:
-        lines = room.take(len(lines_of(notes, self._width)), 1, TITLE * len(titles) + margin)
+    def _notes(self, widget: Notes, notes: tuple[Note, ...], room: Room, *titles: Heading) -> None:
+        lines = room.take(len(lines_of(notes, self._width)), 1, self._title_lines * len(titles))
         widget.value = notes
         widget.styles.max_height = max(lines, 1)
-        widget.styles.margin = (int(margin), 0, 0, 0)
         self._give(widget, lines, *titles)
-
-    def _hint(self, name: str, what: str) -> tuple[Note, ...]:
-        key = key_of(self.screen, name)
-        return (Note(key, Tone.PRESS), Note(f" {what}", Tone.DIM)) if key else ()
 
     def _show_essentials(self, shown: Incident, short: Shorten, room: Room) -> None:
         self._notes(self._cause, (incident.cause(shown, short),), room, self._cause_title)
-        self._cause_title.show("Cause", *self._hint("incident-details", "Details"))
-        self._notes(self._outcome, incident.outcome(shown, short), room, margin=True)
+        self._notes(self._outcome, incident.outcome(shown, short), room)
 
     def _show_brief(self, shown: Incident, notes: tuple[Note, ...], short: Shorten, room: Room) -> None:
         """Show the notes up to the cause, then the quoted lines, and then each further note that fits whole."""
-        least = sum(one.label in ("then", "why") for one in notes)
+        least = next((count for count, note in enumerate(notes, 1) if note.label == "why"), 1)
         reserved = room.take(len(lines_of(notes[:least], self._width)), 1)
         self._show_quotes(shown, short, room)
         room.left += reserved
-        while (needed := len(lines_of(notes, self._width))) > room.left and notes[least:]:
+        while len(lines_of(notes, self._width)) > room.left and notes[least:]:
             notes = notes[:-1]
-        self._notes(self._brief, notes, room, margin=room.left > needed)
+        self._notes(self._brief, notes, room)
 
     def _show_lines(self, view: View, at: float | None, period_s: float, first: list[str], room: Room) -> None:
         """Show as many lanes as fit. Those of the nodes get a quarter of the free lines, or the few that are left."""
-        around = TITLE + (at is not None)
+        around = self._title_lines + (at is not None)
         most = min(max(room.left // 4, min(room.left - around - 1, LEAST_NODES), 0), 2 * time_lines.MOST_NODES)
         value = time_lines.timeline(time_lines.present(view), period_s, most, first)
         if at is not None:
@@ -187,17 +230,16 @@ class HistoryPanels(Vertical):
         """Show what a failed agent has written, and the unusual lines. The title counts those that lack room."""
         if shown.is_planned:
             return
-        has_title, found = room.take(TITLE), shown.unusual or ()
+        has_title, found = room.take(self._title_lines), shown.unusual or ()
         self._quote(self._evidence, text.agent_lines(shown), short, room)
         if has_title:
             self._visible.add(self._unusual_title)
             hidden = len(found) - self._quote(self._unusual, found, short, room)
-            said = [f"{hidden} more" * bool(hidden), incident.search_state(shown)]
+            said = [f"{hidden} more" if hidden else "", incident.search_state(shown)]
             if shown.unread and room.left:
                 self._notes(self._unread, incident.not_read(shown, short), room)
                 said.pop()
-            notes = (Note(f"{one}   ", Tone.DIM) for one in said if one)
-            self._unusual_title.value = (*notes, *self._hint("incident-details", "Details"))
+            self._unusual_title.value = (Note(", ".join(filter(None, said)), Tone.DIM),)
 
     def _quote(self, table: LiveTable, clues: Sequence[Clue], short: Shorten, room: Room) -> int:
         lines = room.take(len(clues), 1)
@@ -211,8 +253,8 @@ class HistoryPanels(Vertical):
         """Show the nodes as a table, beside earlier problems; if that does not fit, in one line."""
         columns, rows = incident.cluster(story, at, short, shown)
         wanted = min(len(rows), max(LEAST_NODES, room.left // 3)) + 1
-        lines = room.take(wanted, min(len(rows), LEAST_NODES) + 1, TITLE)
-        self._give(self._both, lines and lines + TITLE)
+        lines = room.take(wanted, min(len(rows), LEAST_NODES) + 1, self._title_lines)
+        self._give(self._both, lines and lines + self._title_lines)
         if not lines:
             self._notes(self._brief, incident.in_brief(story, None, at, short), room)
             return
@@ -221,17 +263,3 @@ class HistoryPanels(Vertical):
         self._earlier.display = self._width >= WIDE - 4
         until = shown.begin if shown is not None and shown.begin - 1 <= at <= (shown.end or at) else at
         self._before.set_rows(incident.before(view.history, until, view.now))
-
-    def _show_moves(self, view: View, most: int, room: Room) -> None:
-        rows = history.moves(view.history, view.now)
-        lines = room.take(min(len(rows), most), 1, TITLE)
-        self._moves.set_rows(rows[len(rows) - lines :])
-        self._moves_title.value = self._hint("all-events", "Events")
-        self._give(self._moves, lines, self._moves_title)
-
-    def _show_others(self, story: Story, number: int, short: Shorten, now: float, room: Room) -> None:
-        lines = room.take(len(story.incidents) - 1, 1, TITLE)
-        keys = key_of(self.screen, "previous-incident").partition(" ")[0], key_of(self.screen, "next-incident")
-        self._others.set_rows(incident.others(story.incidents, number, lines, short, now, keys))
-        self._others_title.value = self._hint("incidents", f"All {len(story.incidents)}")
-        self._give(self._others, lines, self._others_title)

@@ -13,8 +13,9 @@ from coroctl.analysis.task_search import search
 from coroctl.catalogue.tasks import Task
 from coroctl.tui.screens.choice import Choices
 from coroctl.tui.screens.modal import ModalPage
+from coroctl.tui.screens.page import key_of
 from coroctl_widgets import Cell, Column, Keys, LiveTable, Note, Notes, Row, Tone
-from coroctl_widgets.line_widget import CURSOR
+from coroctl_widgets.line_widget import CURSOR, LineWidget, Piece
 from coroctl_widgets.look import inked
 from coroctl_widgets.row_list import RowList
 from coroctl_widgets.text import fit
@@ -30,11 +31,23 @@ if TYPE_CHECKING:
     from coroctl_widgets.line_widget import Line
 
 COLUMNS: Final = (Column("task", "", 33, grow=1), Column("key", "", 5), Column("command", "", 31, grow=1, drop=1))
-_COMMON: Final = {
+_UNLISTED: Final = {
     *(one.id for one in RowList.BINDINGS if isinstance(one, Binding)),
-    *("back", "left", "right", "next-step", "next-part", "reconnect", "redraw", "save"),
+    *("back", "open", "next-part", "previous-part", "next-tab", "previous-tab", "cluster", "next-step", "redraw"),
+    *("left", "right", "sort-back", "invert", "all-rows", "cancel-search", "whole-line", "previous-match"),
+    *("earlier-step", "later-step", "incidents", "incident-details", "log-at-moment", "previous-finding"),
+    *("corolistener", "corosync", "journal", "more"),
 }
+"""Only a search lists these: the first line has them, or arrows, Tab and Enter do the same."""
+_GENERAL: Final = {*_UNLISTED, "reconnect", "save"}
 """The keys that say nothing about one screen."""
+_BASICS: Final = {
+    "Select": ("up", "down"),
+    "Switch tab": ("previous-tab", "next-tab"),
+    "Next panel": ("next-part",),
+    "Open": ("open", "whole-line"),
+    "Back": ("cancel",),
+}
 
 
 class Item(NamedTuple):
@@ -71,14 +84,16 @@ class ScreenKeys:
             if enabled and binding.id not in (None, "help", "palette", "copy-typing", "back-again"):
                 task = Task(binding.description, binding=binding.id or "", words="key shortcut")
                 does = partial(screen.app.run_action, binding.action, node)
-                self._items.setdefault(task.binding, Item(task, key=screen.app.get_key_display(binding), does=does))
+                key = screen.app.get_key_display(binding)
+                item = Item(task, key=key, does=does, is_listed=task.binding not in _UNLISTED)
+                self._items.setdefault(task.binding, item)
 
     def key(self, name: str) -> str:
         return self._items[name].key if name in self._items else "^c" * (name == "quit")
 
     def items(self, but: Collection[str] = ()) -> tuple[list[Item], list[Item]]:
         """Return the screen's own keys, and those that most screens have."""
-        found = [(name in _COMMON, one) for name, one in self._items.items() if name not in but]
+        found = [(name in _GENERAL, one) for name, one in self._items.items() if name not in but]
         return [one for is_common, one in found if not is_common], [one for is_common, one in found if is_common]
 
 
@@ -105,7 +120,9 @@ class TaskTable(Choices):
                 found = list(dict((*pressed, *found)).items())
         else:
             found = [
-                (key, one) for key, one in every if one.is_listed or (key == self.cursor_key and not self._searched)
+                (key, item)
+                for key, item in every
+                if (item.is_listed and not item.task.is_rare) or (key == self.cursor_key and not self._searched)
             ]
         return [Row(key, (Cell(one.title), Cell(one.key, Tone.PRESS), Cell(one.text, Tone.DIM))) for key, one in found]
 
@@ -114,6 +131,28 @@ class TaskTable(Choices):
         line, (title, key, text) = super()._row(index), self.rows[index].cells
         marks = (CURSOR,) * (index == self._cursor)
         return line if key.text or text.text else (line[0], *inked(fit(title.text, self.size.width - 2), *marks))
+
+
+class BasicKeys(LineWidget):
+    """Names the keys that suffice for everything, as they are bound on the screen below."""
+
+    DEFAULT_CSS = """
+    BasicKeys { height: 2; }
+    """
+
+    def __init__(self, below: Screen[Any] | None) -> None:
+        super().__init__()
+        self._below = below
+
+    def line(self, y: int) -> Line:
+        if y or self._below is None:
+            return ()
+        pieces: list[Piece] = []
+        for does, names in _BASICS.items():
+            keys = [key_of(self.screen if name == "cancel" else self._below, name) for name in names]
+            if any(keys):
+                pieces += [Piece(f"  {' '.join(filter(None, keys))}", (Tone.PRESS.value,)), Piece(f" {does} ")]
+        return tuple(pieces)
 
 
 class TasksScreen(ModalPage[None]):
@@ -133,11 +172,12 @@ class TasksScreen(ModalPage[None]):
         super().__init__()
         self._items, self._why_no_actions = items, why_no_actions
         self._table, self._about = TaskTable(), Notes(id="about")
-        self._frame = Vertical(self._table, self._about, Keys(order=("open", "copy-typing", "cancel")), id="frame")
+        self._frame = Vertical(id="frame")
         self._view = view
 
     def compose(self) -> ComposeResult:
-        yield self._frame
+        with self._frame:
+            yield from (BasicKeys(self._below), self._table, self._about, Keys(order=("open", "copy-typing", "cancel")))
 
     def on_mount(self) -> None:
         self._frame.border_title = "What do you want to do?"

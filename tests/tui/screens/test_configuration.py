@@ -195,5 +195,5 @@ async def test_a_file_that_cannot_be_had(stage: Stage, cluster: Snapshot) -> Non
         [note] = pilot.app.screen.query_one(Notes).value
         assert note.text.startswith("the file of n2 cannot be compared: ")
         assert not pilot.app.screen.query("Heading").last().display, "there are no lines"
-        await pilot.press("d")
+        await pilot.press("escape")
         assert type(pilot.app.screen) is ConfigurationScreen

@@ -18,6 +18,7 @@ from coroctl.model import NodeId, NodeStatus
 from coroctl.sources.corolistener.client import NoDaemon
 from coroctl.tui import follower
 from coroctl.tui.presenters import history, incident
+from coroctl.tui.screens.history import HistoryScreen
 from coroctl.tui.screens.page import Details
 from coroctl_widgets import Band, LiveTable, LogView, Notes, Steps, TimeLines
 from tests.alarms.build import NOW, THREE, WELL, changed
@@ -168,21 +169,47 @@ def test_later_events_do_not_push_the_newest_failure_off_a_short_list():
 
 
 async def test_keys_move_through_steps_incidents_and_time():
-    async with opened() as pilot:
+    async with opened(size=(160, 60)) as pilot:
         band = pilot.app.screen.query_one(Band)
         assert (band.value.word, selected(pilot).text) == ("PAST", text.sentence(FAILURE.steps[0]))
-        await pilot.press(*["left_square_bracket"] * (STORY.incidents.index(FAILURE) - 1), "right")
+        await pilot.press(*["up"] * (STORY.incidents.index(FAILURE) - 1), "tab", "down")
         assert selected(pilot).text == text.sentence(FAILOVER.steps[1])
         assert pilot.app.screen.query_one(TimeLines).value.marked == FAILOVER.steps[1].at
-        await pilot.press("end")
+        await pilot.press("?", *"present", "enter")
+        await shows(pilot, "SERVING")
         assert (band.value.word, selected(pilot)) == ("SERVING", None)
-        await pilot.press("left")
+        await pilot.press("end")
         assert selected(pilot).text == text.sentence(LAST.steps[-1])
-        await pilot.press("t", *"noon", "enter")
+        await pilot.press("@", *"noon", "enter")
         await shows(pilot, "noon is not a time")
         await pilot.press(*"6h", "enter")
         await shows(pilot, "6 h ago")
         assert pilot.app.screen.query_one("#cluster", LiveTable).rows[0].cells[1].text == "★ MASTER"
+
+
+async def test_it_opens_on_the_incident_or_the_event_at_a_time():
+    event = next(event for event in STORY.happenings if all(event.at != found.begin for found in STORY.incidents))
+    async with opened(size=(80, 24)) as pilot:
+        app = pilot.app
+        for at, panel in ((FAILOVER.begin, "incidents"), (event.at, "happenings")):
+            await app.switch_screen(HistoryScreen(app.follower.current.view, app.follower, at=at))
+            await pilot.pause()
+            table = app.focused
+            assert table.id == panel
+            assert [row.cells[0].rank for row in table.rows if row.key == table.cursor_key] == [at]
+
+
+async def test_the_mouse_selects_in_each_panel():
+    async with opened(lambda *_: with_incidents(FAILOVER, LAST), (160, 48)) as pilot:
+        await pilot.click("#incidents", (9, 2))
+        await shows(pilot, "incident 2 of 2")
+        await pilot.click("#incidents", (9, 1))
+        await pilot.click("#steps", (9, 1))
+        assert selected(pilot).text == text.sentence(FAILOVER.steps[1])
+        events = pilot.app.screen.query_one("#happenings", LiveTable)
+        wanted = events.rows[events._top + 1].key
+        await pilot.click(events, (9, 1))
+        assert (pilot.app.focused, events.cursor_key) == (events, wanted)
 
 
 async def test_the_past_offers_no_actions():
@@ -196,7 +223,7 @@ async def test_the_past_offers_no_actions():
 
 async def test_new_data_does_not_move_the_cursor():
     async with opened(lambda *_: with_incidents(FAILOVER)) as pilot:
-        await pilot.press("right")
+        await pilot.press("tab", "down")
         step = selected(pilot).text
         corrected = shifted(FAILOVER._replace(steps=(LAST.steps[0]._replace(at=FAILOVER.begin), *FAILOVER.steps)), 0.4)
         pilot.app.follower._show_past(with_incidents(shifted(FAILOVER, -3600), corrected, shifted(FAILOVER, 3600)))
@@ -209,7 +236,7 @@ async def test_enter_opens_the_log_at_the_step(tmp_path):
     (log := tmp_path / "corosync.log").write_text("".join(f"{at + n * 60:.6f} line {n}\n" for n in range(-99, 99)))
     async with opened(log=str(log)) as pilot:
         pilot.app.cluster.logs = lambda _snapshot, logs=pilot.app.cluster.logs: logs(None)
-        await pilot.press("enter")
+        await pilot.press("tab", "enter")
         await shows(pilot, "line -1 ")
         assert pilot.app.screen.query_one(LogView)._current.endswith(" line 0")
 
@@ -217,12 +244,12 @@ async def test_enter_opens_the_log_at_the_step(tmp_path):
 async def test_export_never_overwrites_and_reports_a_failure(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     async with opened(size=(200, 40)) as pilot:
-        await pilot.press("x")
+        await pilot.press("X")
         await shows(pilot, f"saved as {tmp_path}/incident-")
         (first,) = Path().glob("*.md")
         assert text.title(FAILURE) in first.read_text()
         first.write_text("my notes")
-        await pilot.press("x")
+        await pilot.press("X")
         await shows(pilot, "-2.md")
         assert first.read_text() == "my notes"
 
@@ -230,13 +257,13 @@ async def test_export_never_overwrites_and_reports_a_failure(tmp_path, monkeypat
             raise OSError("the disk is full")
 
         monkeypatch.setattr("coroctl.tui.screenshot._into", full)
-        await pilot.press("x")
+        await pilot.press("X")
         await shows(pilot, "not saved: the disk is full")
 
 
 async def test_the_flat_list_is_one_key_away():
     async with opened() as pilot:
-        await pilot.press("e", "slash", *"n1", "space", *"hands", "enter", "enter")
+        await pilot.press("shift+tab", "slash", *"n1", "space", *"hands", "enter", "enter")
         await pilot.pause()
         assert isinstance(pilot.app.screen, Details)
         assert any("hand-over to=2" in one.text for one in pilot.app.screen.query_one("#details", Notes).value)
@@ -251,7 +278,7 @@ async def test_looking_further_back_ends_with_the_screen():
         return with_incidents(*older, FAILOVER)._replace(past=STORY.past._replace(since=NOW - period_s))
 
     async with opened(remember) as pilot:
-        await pilot.press("plus")
+        await pilot.press("up", "enter")
         await shows(pilot, "Last 4 days")
         await shows(pilot, "incident 2 of 2")
         await pilot.press("escape")
@@ -304,11 +331,11 @@ async def test_without_incidents_or_without_records_the_screen_says_so():
         raise NoDaemon
 
     async with opened(lambda *_: with_incidents(), (80, 24)) as pilot:
-        await pilot.press("left", "right_square_bracket", "x", "d", "i")
+        await pilot.press("up", "right_square_bracket", "X")
         await shows(pilot, "No incidents since")
     async with opened(nobody, (80, 24)) as pilot:
         await shows(pilot, "no corolistener runs on this node")
-        await pilot.press("e")
+        await pilot.press("tab")
         await shows(pilot, "watching")
 
 
@@ -328,7 +355,7 @@ async def test_it_opens_no_old_incident_while_newer_events_are_unread():
         assert not pilot.app.screen.query_one(Steps).display
 
 
-@pytest.mark.parametrize("keys", [("e",), ("colon", *"audit", "enter")])
+@pytest.mark.parametrize("keys", [("tab", "tab"), ("colon", *"audit", "enter")])
 async def test_events_open_at_the_newest_and_leave_a_narrow_screen_to_the_text(keys):
     async with opened(size=(80, 24)) as pilot:
         await pilot.press(*keys)

@@ -12,7 +12,7 @@ from coroctl.sources.corolistener.client import Client
 from coroctl.tui.presenters.log import REWORDED, Brief
 from coroctl.tui.screens.log import LogScreen
 from coroctl.tui.screens.page import Details
-from coroctl_widgets import LogView
+from coroctl_widgets import LiveTable, LogView
 from coroctl_widgets.logfile.matching import Display, Matcher, Pattern
 from tests.alarms.build import NOW, WELL
 from tests.daemon.control.control_sockets import serving
@@ -78,22 +78,26 @@ def test_picture_of_the_help(snap_compare: Compare, console: Console) -> None:
     assert snap_compare(console, terminal_size=(120, 40), run_before=play)
 
 
-def offered(pilot: Pilot[None]) -> set[str]:
-    """Of the keys that open a known log."""
-    return {"1", "2"} & set(pilot.app.screen.active_bindings)
+async def choose(pilot: Pilot[None], whose: str, source: str) -> None:
+    """Open a log with Tab, Enter and the arrows."""
+    await pilot.press("tab", "enter")
+    table = pilot.app.screen.query_one(LiveTable)
+    [row] = [row for row in table.rows if row.cells[0].text == whose and row.cells[-1].text.startswith(source)]
+    distance = int(row.key) - int(table.cursor_key)
+    await pilot.press(*["down" if distance > 0 else "up"] * abs(distance), "enter")
 
 
 async def test_the_known_logs_and_back(console: Console) -> None:
     async with console.run_test(size=(80, 24)) as pilot:
         await pilot.press("o")
         await shows(pilot, "(499)")
-        assert offered(pilot) == {"1"}  # what is shown need not be opened
-        await pilot.press("1")
+        assert "Node this node" in drawn(pilot)
+        await choose(pilot, "this node", "corolistener")
         await shows(pilot, "granted")
-        assert offered(pilot) == {"2"}
-        await pilot.press("2")
+        assert "Source corolistener" in drawn(pilot)
+        await choose(pilot, "this node", "corosync")
         await shows(pilot, "(499)")
-        assert offered(pilot) == {"1"}
+        assert "Source corosync" in drawn(pilot)
         await pilot.press("escape")
         await pilot.pause()
         assert not isinstance(pilot.app.screen, LogScreen)
@@ -121,13 +125,13 @@ async def test_lines_are_short_until_somebody_wants_them_raw_or_in_full(console:
     async with console.run_test(size=(80, 24)) as pilot:
         await pilot.press("o")
         await shows(pilot, "(499)")
-        await pilot.press("1")
+        await choose(pilot, "this node", "corolistener")
         await shows(pilot, "granted")
         assert "11-22 12:00:00  node1  votes for lease" in drawn(pilot)
-        await pilot.press("T")
+        await pilot.press("?", *"raw", "enter")
         await pilot.pause()
         assert "notice node1 7 granted" in drawn(pilot)
-        await pilot.press("2")
+        await choose(pilot, "this node", "corosync")
         await shows(pilot, "(499)")
         await pilot.press("enter")
         await pilot.pause()
@@ -157,7 +161,7 @@ async def cluster(pilot: Pilot[Any], snapshot: Snapshot = WELL) -> None:
 def test_picture_of_whose(snap_compare: Compare, console: Console) -> None:
     async def play(pilot: Pilot[Any]) -> None:
         await cluster(pilot)
-        await pilot.press("o", "w", "down")
+        await pilot.press("o", "tab", "enter", "down")
         await pilot.pause()
 
     assert snap_compare(console, terminal_size=(80, 24), run_before=play)
@@ -174,18 +178,19 @@ async def test_another_nodes_log_and_those_of_all(told: Console, tmp_path: Path)
         await cluster(pilot)
         await pilot.press("o")
         await shows(pilot, "(499)")
-        await pilot.press("w", "down", "enter")
+        await choose(pilot, "n2", "corosync")
         view = await shows(pilot, "late")
         assert view.frame is not None
         assert [row.text for row in view.frame.rows] == ["early", "more", "late"]
-        await pilot.press("1", "w", "G", "enter")
+        await choose(pilot, "n2", "corolistener")
+        await choose(pilot, "all nodes", "corolistener")
         view = await shows(pilot, "n1 | late")
         assert view.frame is not None
         told_lines = [row.text for row in view.frame.rows]
         assert told_lines[:4] == ["n1 | early", "n1 | more", "n2 | early", "n2 | more"]
         assert told_lines[-3:] == ["n1 | late", "n2 | late", "n3 | late"]
         assert {wanted.name.value for _, wanted in daemon.node_info.wanted} == {"corosync.log", "corolistener.log"}
-        await pilot.press("w", "g", "enter")
+        await choose(pilot, "this node", "corolistener")
         await shows(pilot, "granted")
         await pilot.press("escape")
         async with asyncio.timeout(100):
@@ -196,9 +201,30 @@ async def test_another_nodes_log_and_those_of_all(told: Console, tmp_path: Path)
 async def test_without_corolistener_nobody_is_offered(console: Console) -> None:
     async with console.run_test(size=(80, 24)) as pilot:
         await cluster(pilot, WELL._replace(mastership=None))
-        await pilot.press("o", "w")
-        await pilot.pause()
-        assert isinstance(pilot.app.screen, LogScreen)
+        await pilot.press("o", "tab", "enter")
+        offered = {row.cells[0].text for row in pilot.app.screen.query_one(LiveTable).rows}
+        assert offered == {"this node", "another file ..."}
+
+
+async def test_it_opens_on_the_cluster_tabs_log_with_a_colour_for_each_node(told: Console, tmp_path: Path) -> None:
+    told.cluster.live_log = lambda snapshot, *_: told.cluster.logs(snapshot)[-1]
+    async with serving(tmp_path) as daemon, told.run_test(size=(80, 24)) as pilot:
+        daemon.node_info.pieces = [b'{"lines": [[1.5, "early"]]}', b'{"lines": [], "cut": false}', b'{"lines": []}']
+        daemon.node_info.goes_on.clear()
+        await cluster(pilot)
+        await pilot.press("o")
+        await shows(pilot, "n3 | early")
+        assert "Node all nodes" in drawn(pilot)
+        pieces = [piece for y in (1, 2, 3) for piece in pilot.app.focused.line(y)]
+        colours = {piece.styles[0] for piece in pieces if piece.text.strip() in ("n1", "n2", "n3")}
+        assert len(colours - {"ok", "warn", "err"}) == 3
+        await choose(pilot, "another file ...", "")
+        await pilot.press(*"corosync.log", "enter")
+        view = await shows(pilot, "(499)")
+        assert "Source file" in drawn(pilot)
+        wanted = view.frame.rows[2].text
+        await pilot.click(view, (9, 3))
+        await until(pilot, view, lambda frame: found(frame) == [wanted])
 
 
 OWN = "2026-11-22T12:00:0{}.000+00:00 notice n1 7 {}\n"
@@ -208,9 +234,10 @@ async def test_search_filter_and_cursor_work_on_what_is_shown(console: Console, 
     append(tmp_path / "corolistener.log", OWN.format(1, "hand-over to=2") + OWN.format(2, "master"))
     async with console.run_test(size=(80, 24)) as pilot:
         await cluster(pilot)
-        await pilot.press("o", "1")
+        await pilot.press("o")
+        await choose(pilot, "this node", "corolistener")
         view = await shows(pilot, "hand-over")
-        assert "2 corosync  w Other nodes" in drawn(pilot)
+        assert "Source corolistener" in drawn(pilot)
         await answer(pilot, "slash", "to n2")  # the file has "to=2"
         await until(pilot, view, lambda frame: found(frame) == [OWN.format(1, "hand-over to=2").strip()])
         await pilot.press("escape")

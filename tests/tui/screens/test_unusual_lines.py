@@ -50,7 +50,7 @@ async def test_the_lines_reach_open_details_the_first_screen_and_the_copy_as_tex
     journals.may.clear()
     async with opened(lambda *_: THRICE, (80, 24)) as pilot:
         await shows(pilot, "reading ...")
-        await pilot.press("d")
+        await pilot.press("enter")
         await shows(pilot, f"{text.UNUSUAL}: reading ...")
         journals.may.set()
         await shows(pilot, "finally")
@@ -79,7 +79,7 @@ async def test_a_passing_cursor_reads_nothing_but_an_export_does(journals, monke
         for _ in range(2):
             pilot.app.screen._follow_unusual()
             await pilot.press("left_square_bracket")
-        await pilot.press("x")
+        await pilot.press("X")
         await shows(pilot, "saved as")
     assert journals.asked == [THRICE.incidents[0].begin]
     assert "lost lease 3" in next(tmp_path.glob("*.md")).read_text()
@@ -118,7 +118,7 @@ async def test_an_agents_lines_come_first_and_the_title_counts_what_lacks_room()
         for words in ("lost lease 0", "busy 0", "busy 4"):
             await shows(pilot, words)
         await pilot.resize_terminal(80, 21)
-        for words in (" more   d Details", "busy 0", "busy 4"):
+        for words in (" more", "busy 0", "busy 4"):
             await shows(pilot, words)
 
 
@@ -138,12 +138,12 @@ def test_what_is_open_is_not_a_second_list_of_the_steps():
         assert any(one.label == "open" for one in notes) is is_listed
 
 
-async def test_equal_incidents_are_one_row_that_leads_to_each():
+async def test_equal_incidents_are_one_row_until_history_lists_each():
     past = History(THRICE._replace(happenings=()))
     assert told(past) == [f"3 times, the last: {text.summary(FAILOVER)}"]
     assert [row.cells[1].text[:7] for row in incident.before(past, FAILOVER.begin, NOW)] == ["2 times"]
     async with opened(lambda *_: THRICE, (120, 50)) as pilot:
-        walk = ("", "6.0 s of downtime"), ("", "2 times"), ("i", "3 times"), ("enter", "Each time")
-        for keys, words in (*walk, ("down enter", "incident 2 of 3")):
-            await pilot.press(*keys.split())
-            await shows(pilot, words)
+        await shows(pilot, "6.0 s of downtime")
+        await shows(pilot, "2 times")
+        await pilot.press("up")
+        await shows(pilot, "incident 2 of 3")

@@ -46,6 +46,26 @@ class Status(NamedTuple):
     """Follows `left`, which is cropped first if there is not enough room for both."""
 
 
+class Tint(NamedTuple):
+    """A range of a line's characters that has a style of its own."""
+
+    start: int
+    end: int
+    style: str
+
+
+def _tinted(pieces: Iterable[Piece], tint: Tint) -> Iterable[Piece]:
+    """Yield the pieces, with the tint instead of their first style within its range."""
+    at = 0
+    for text, styles in pieces:
+        start = max(tint.start - at, 0)
+        end = max(tint.end - at, 0)
+        yield Piece(text[:start], styles)
+        yield Piece(text[start:end], (tint.style, *styles[1:]))
+        yield Piece(text[end:], styles)
+        at += len(text)
+
+
 def bytes_text(count: int) -> str:
     """Return a size with up to three digits: 812 B, 4.2 KiB, 1.0 GiB."""
     size = float(count)
@@ -66,6 +86,9 @@ class LogLines(LineWidget, can_focus=True):
         self._brief = brief
         self._weigh = weigh
         self.raw = False
+        self.shows_focus = False
+        self.tint: Callable[[str], Tint | None] = lambda _: None
+        """Called with the visible part of each line."""
         self._frame: Frame | None = None
         self._shift = 0
         self.keys: Callable[[str, str | None], bool] = _no_key
@@ -123,9 +146,8 @@ class LogLines(LineWidget, can_focus=True):
         column = f"from column {self._shift + 1}, " if self._shift else ""
         state = "" if frame is None else frame.reason or ("following" if frame.follows else "paused, G: newest")
         tone = Tone.WARN if frame is not None and frame.reason else Tone.DIM
-        return rule(
-            self._source, (Piece(crop(f"{column}{state}", self.size.width * 2 // 3), (tone.value,)),), self.size.width
-        )
+        right = Piece(crop(f"{column}{state}", self.size.width * 2 // 3), (tone.value,))
+        return rule(self._source, (right,), self.size.width, is_focused=self.shows_focus and self.has_focus)
 
     def _row(self, frame: Frame, row: lines.Line) -> Line:
         found, context = row.start == frame.found, row.start in frame.context
@@ -137,7 +159,9 @@ class LogLines(LineWidget, can_focus=True):
         gutter = Piece(f"{sign}{weight.value} ", (tone.value, STRONG) if found else (tone.value,))
         text = fit(skip(text, self._shift), self.size.width - GUTTER)
         styles = (tone.value, CURSOR) if found else (tone.value,)
-        return (gutter, *([Piece(text, styles)] if context else self._marked(text, *styles)))
+        pieces = [Piece(text, styles)] if context else self._marked(text, *styles)
+        tint = self.tint(text)
+        return (gutter, *(_tinted(pieces, tint) if tint else pieces))
 
     def _marked(self, text: str, *styles: str) -> Iterable[Piece]:
         at = 0

@@ -109,7 +109,7 @@ class Session:
             case FileChange.ROTATED if self._follows:
                 return self._follow_name(self._file)
             case FileChange.ROTATED:
-                return self._say("rotated: this is the old file (F: the new one)")
+                return self._say("rotated: this is the old file (G: the new one)")
             case FileChange.GONE:
                 return self._say("the file was deleted")
             case FileChange.GROWN:
@@ -147,6 +147,12 @@ class Session:
         self._found, self._follows = (to[0].start, False) if to else (-1, True)
         if to and to[0] not in rows:
             self._top = rows[1].start if by > 0 and len(rows) > 1 else to[0].start
+
+    def point_at(self, start: int) -> None:
+        """Put the cursor on the visible line that starts at `start`, without scrolling."""
+        self._begin()
+        self._found = start
+        self._follows = False
 
     def first(self) -> None:
         """Go to the oldest line."""
