@@ -118,6 +118,11 @@ def clock(at: float) -> str:
     return _local("%a %H:%M", at)
 
 
+def day_of(now: float) -> float:
+    """Return a time of the same day that rarely changes. In every time zone, a day begins at a quarter of an hour."""
+    return now // 900 * 900
+
+
 def brief(at: float, now: float) -> str:
     """Return a time for a narrow column: ``15:37:02`` today, ``Sat 15:37`` in the last days, otherwise ``Dec 05``."""
     if is_same_day(at, now):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from dataclasses import replace
-from importlib import import_module
 from typing import TYPE_CHECKING
 
 from textual import on
@@ -12,19 +11,31 @@ from textual.app import SuspendNotSupported
 from textual.screen import ModalScreen
 
 from coroctl.analysis.history.snapshot_diff import Observation
+from coroctl.analysis.workloads import find
 from coroctl.catalogue.row import Severity
 from coroctl.changes import IN_CONSOLE, OF_A_PAUSE, PROCEDURES, ChangeKind
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, label
 from coroctl.tui.follower import Follower
-from coroctl.tui.messages import ActionEnded, CommandsWanted, Opened, ResourceOpened, ShellWanted, Stepped, Wanted
+from coroctl.tui.messages import (
+    ActionEnded,
+    CommandsWanted,
+    MomentOpened,
+    Opened,
+    ResourceOpened,
+    ServiceErrorsRead,
+    ShellWanted,
+    Stepped,
+    VmOpened,
+    Wanted,
+)
 from coroctl.tui.offers import offers, targets, vm_offers
+from coroctl.tui.presenters.change_dialog import help_of
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import Choice, ChoiceScreen
-from coroctl.tui.screens.log_panel import LogPanel
 from coroctl.tui.screens.modal import ModalPage
 from coroctl.tui.screens.overview import Overview
-from coroctl.tui.screens.page import ActingScreen, NodeActing, Page, key_of, name_of
+from coroctl.tui.screens.page import TABS, ActingScreen, Page, key_of, name_of
 from coroctl.tui.terminal import unfinished
 from coroctl.tui.terminal_app import PLAIN, TerminalApp
 from coroctl.tui.view import Current
@@ -38,32 +49,17 @@ if TYPE_CHECKING:
     from coroctl.analysis.alarms import NextStep
     from coroctl.control.access.interface import ClusterAccess
     from coroctl.model import Node
+    from coroctl.tui.panels.panel import Panel
     from coroctl.tui.profile import Profile
+    from coroctl.tui.subjects import Subject
     from coroctl.tui.view import View
 
 TICK_S = 1.0
 """Seconds between updates of the data's age. The same timer notices a source that has stopped answering."""
 LAG_S = 1.5
 """Seconds by which an action's own effects may be seen after its result. Any later change outdates that."""
-PLACES = {
-    "cluster": "Cluster",
-    "history": "History",
-    "links": "Links",
-    "machines": "VMs",
-    "resources": "Resources",
-    "what_if": "What if",
-    "log": "Log",
-    "alarms": "Alarms",
-    "configuration": "Config",
-}
-"""The name of each screen other than the overview."""
-
-
-def _places(view: View | None) -> set[str]:
-    """Return the screens that this cluster has. Those of VMs and of resources share a key, so it never has both."""
-    if view is None or view.snapshot.is_for_corolistener:
-        return PLACES.keys() - {"resources"}
-    return PLACES.keys() - ({"machines"} if view.snapshot.has_manager else {"machines", "resources"})
+PLACES = frozenset({*TABS, "links", "what_if", "alarms", "machines", "resources"})
+"""What `action_open` opens: a tab, a page of the detail pane, or a panel."""
 
 
 class ClusterApp(TerminalApp):
@@ -76,7 +72,7 @@ class ClusterApp(TerminalApp):
     def enter(self, follower: Follower, overview: Overview, *, read_only: bool) -> None:
         """Make this the cluster that screens and actions are about. The caller shows the overview."""
         self.follower, self._overview, self._acts = follower, overview, not read_only
-        self._shown_places: set[str] | None = None
+        self._offered: object = None
         self._standings: object = None
 
     @property
@@ -88,8 +84,12 @@ class ClusterApp(TerminalApp):
         return self.follower.current
 
     @property
-    def places(self) -> set[str]:
-        return _places(self._current.view)
+    def places(self) -> frozenset[str]:
+        """The places that this cluster has. VMs and resources share a key, which leads to the VMs if there are both."""
+        board = self._overview.board
+        if board.vms.needed:
+            return PLACES - {"resources"}
+        return PLACES - ({"machines"} if board.resources.needed else {"machines", "resources"})
 
     def show_view(self, view: View) -> None:
         whose = (view.label[0], view.snapshot.cluster_name)
@@ -103,8 +103,8 @@ class ClusterApp(TerminalApp):
             screen.show(view)
         for dialog in (one for one in self.screen_stack if isinstance(one, ModalPage)):
             dialog.show(view)
-        if self._shown_places != _places(view):
-            self._shown_places = _places(view)
+        if self._offered != (offered := (self.places, view.snapshot.is_for_corolistener, view.snapshot.has_manager)):
+            self._offered = offered
             for screen in (self._overview, *self._others()):
                 screen.refresh_bindings()  # actions and VMs are offered only where corolistener is meant to run
 
@@ -132,26 +132,41 @@ class ClusterApp(TerminalApp):
             if isinstance(screen, Page):
                 screen.show_end(note)
 
-    def action_open(self, place: str, node: Node | None = None) -> None:
-        """Open a screen over the overview, or in place of another one. `node`: instead of the selected one."""
-        if not isinstance(self.screen, Page) or PLACES.get(place) == self.screen.PLACE:
+    async def action_open(self, place: str, node: Node | None = None) -> None:
+        """Open one of `PLACES`, or a part of another tab. `node`: instead of the selected one."""
+        if not isinstance(self.screen, Page) or TABS.get(place) == self.screen.PLACE:
             return
-        screen = None if place == "cluster" else self._screen_of(place, node)
         with self.batch_update():
+            overview = self._uncovered()
+            board = overview.board
+            match place:
+                case "cluster" | "machines" | "resources":
+                    if place != "cluster" or overview.is_entered:
+                        overview.select({"machines": board.vms, "resources": board.resources}.get(place, board.nodes))
+                case "links" | "what_if":
+                    await overview.action_page(place, node)
+                case "alarms":
+                    overview.open(self._current.view and self._current.view.verdict)
+                case _:
+                    self.push_screen(self._screen_of(place))
+
+    def _uncovered(self) -> Overview:
+        """Close the screens above the Cluster tab, and return that."""
+        if self.screen is not self._overview and self._overview in self.screen_stack:
             while self.screen is not self._overview:
                 self.pop_screen()
-            if screen is not None:
-                self.push_screen(screen)
+            self._overview.show_again()
+        return self._overview
 
     def fixed_line(self) -> Widget | None:
         """Return a new widget of one line that a screen shows above its keys, if the application has one."""
         return None
 
-    def action_problems(self) -> None:
-        self.action_open("problems")
+    async def action_problems(self) -> None:
+        await self.action_open("problems")
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        """Disable the key of the screen that is open, and those of screens that this cluster does not have."""
+        """Disable the keys of what this cluster does not have."""
         if action == "change_setting":
             is_present = isinstance(self.screen, Page) and not self.screen.IS_PAST
             return is_present and self._overview.acts and self._current.view is not None
@@ -161,30 +176,21 @@ class ClusterApp(TerminalApp):
             return parameters[0] in self.places
         return super().check_action(action, parameters)
 
-    def _screen_of(self, place: str, node: Node | None) -> Page:
-        """Create a screen. Its module is imported only now, so that the first frame comes soon."""
-        view, live = self._current.view, self._overview.live_log
-        name = {"machines": "vms", "problems": "log", "failure": "history"}.get(place, place)
-        module = import_module(f"coroctl.tui.screens.{name}")
-        match place:
-            case "log" | "problems":
-                only = place == "problems" or any(one.only_problems for one in self.screen.query(LogPanel))
-                screen = module.LogScreen(view, self.cluster, self._current.clock(), only_problems=only)
-            case "alarms":
-                screen = module.AlarmsScreen(view, live)
-            case "machines":
-                screen = module.VmsScreen(view, self.cluster, actions=self._acts)
-            case "history" | "failure":
-                screen = module.HistoryScreen(view, self.follower, at_failure=place == "failure")
-            case "what_if":
-                node = node or (self.screen.chosen() if isinstance(self.screen, NodeActing) else None)
-                screen = module.WhatIfScreen(view, self._overview.forecaster, node, actions=self._acts)
-            case "configuration":
-                screen = module.ConfigurationScreen(view, self.cluster)
-            case _:
-                screen = getattr(module, f"{place.capitalize()}Screen")(view)
-        assert isinstance(screen, Page)
-        return screen
+    def _screen_of(self, place: str, at: float | None = None) -> Page:
+        """Create another tab. Its module is imported only now, so that the first frame comes soon."""
+        view = self._current.view
+        if place in ("log", "problems"):
+            from coroctl.tui.screens.log import LogScreen
+
+            only_problems = place == "problems" or self._overview.board.logged.only_problems
+            return LogScreen(view, self.cluster, self._current.clock(), only_problems=only_problems, at=at)
+        if place == "configuration":
+            from coroctl.tui.screens.configuration import ConfigurationScreen
+
+            return ConfigurationScreen(view, self.cluster)
+        from coroctl.tui.screens.history import HistoryScreen
+
+        return HistoryScreen(view, self.follower, at=at, at_failure=place == "failure", on_events=place == "events")
 
     def shown_clusters(self) -> list[ClusterAccess]:
         return [self.cluster]
@@ -202,21 +208,32 @@ class ClusterApp(TerminalApp):
 
     @on(Opened)
     def open_node(self, message: Opened) -> None:
-        if not self.screen.is_modal:  # else Enter was typed before the dialog had opened
-            self._open_node(message.node)
-
-    def _open_node(self, node: NodeId) -> None:
-        from coroctl.tui.screens.node import NodeScreen
-
-        shared = self._overview.forecaster, self._overview.live_log
-        self.push_screen(NodeScreen(node, self.follower.aged(), self.cluster, *shared, actions=self._acts))
+        view = self._current.view
+        self._reveal(self._overview.board.nodes, str(message.node), view and view.snapshot.node(message.node))
 
     @on(ResourceOpened)
     def open_resource(self, message: ResourceOpened) -> None:
-        from coroctl.tui.screens.resources import ResourceScreen
+        view = self._current.view
+        self._reveal(self._overview.board.resources, message.name, view and find(view.snapshot.manager, message.name))
 
-        if not self.screen.is_modal:
-            self.push_screen(ResourceScreen(self._current.view, message.name))
+    @on(VmOpened)
+    def open_vm(self, message: VmOpened) -> None:
+        self._reveal(self._overview.board.vms, message.vm.name, message.vm)
+
+    def _reveal(self, panel: Panel, key: str, subject: Subject | None) -> None:
+        if isinstance(self.screen, Page):  # else Enter was typed before a dialog had opened
+            self._uncovered().reveal(panel, key, subject)
+
+    @on(MomentOpened)
+    def open_moment(self, message: MomentOpened) -> None:
+        if self.screen is self._overview:
+            self.push_screen(self._screen_of(message.tab, message.at))
+
+    @on(ServiceErrorsRead)
+    def show_errors(self, message: ServiceErrorsRead) -> None:
+        self._current.take_errors(message.errors)
+        if (view := self.follower.aged()) is not None:
+            self.show_view(view)
 
     @on(CommandsWanted)
     def open_commands(self, message: CommandsWanted) -> None:
@@ -250,7 +267,9 @@ class ClusterApp(TerminalApp):
             def menu(view: View) -> dict[int, Choice]:
                 node = view.snapshot.node(message.node)
                 found = vm_offers(view, message.runs_on) if message.vm else offers(view, node) if node else ()
-                return {kinds.index(one): Choice(one.label, one.help, keys[one]) for one in found}
+                return {
+                    kinds.index(kind): Choice(kind.label, help_of(kind, view.snapshot), keys[kind]) for kind in found
+                }
 
             self._ask(f"Actions for {message.label}", menu, message, lambda place: self._act(message, kinds[place]))
 
@@ -302,17 +321,17 @@ class ClusterApp(TerminalApp):
         self._ended_at = self._current.clock()
         self.show_note(message.note)
 
-    def action_next_step(self) -> None:
+    async def action_next_step(self) -> None:
         """Open the action or the screen that helps with the verdict's next step."""
         view = self._current.view
         if view is not None and view.verdict.next is not None:
-            self._help_with(view.verdict.next)
+            await self._help_with(view.verdict.next)
 
     @on(Stepped)
-    def open_step(self, message: Stepped) -> None:
-        self._help_with(message.step)
+    async def open_step(self, message: Stepped) -> None:
+        await self._help_with(message.step)
 
-    def _help_with(self, step: NextStep) -> None:
+    async def _help_with(self, step: NextStep) -> None:
         view = self._current.view
         node = view.snapshot.node(step.node) if view else None
         action = next((one for one in IN_CONSOLE if one.command == step.opens), None)
@@ -320,10 +339,9 @@ class ClusterApp(TerminalApp):
             self.post_message(Wanted(action, node.nodeid, label(node), node.prio))
         elif node is not None and (action is not None or step.opens == "node"):
             self.post_message(Opened(node.nodeid))
-        elif step.opens == "machines" or action is not None:  # the node of the action was removed
-            self.action_open("machines")
-        elif step.opens in PLACES:
-            self.action_open(step.opens)
+        elif step.opens:
+            place = step.opens if action is None else "machines"  # the node of the action was removed
+            await self.action_open(place if place in self.places else "alarms")
 
 
 class Console(ClusterApp):

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from textual.binding import Binding
 from textual.keys import Keys, format_key
 
+from coroctl.tui.details.what_if import Failures, WhatIfPage
 from coroctl.tui.keymap import NO_KEY, is_withdrawn
-from coroctl.tui.screens.alarms import AlarmsScreen
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import ChoiceScreen
 from coroctl.tui.screens.commands import Commands, CommandsScreen
@@ -20,16 +20,11 @@ from coroctl.tui.screens.config_diff import Difference
 from coroctl.tui.screens.configuration import ConfigurationScreen
 from coroctl.tui.screens.history import HistoryScreen
 from coroctl.tui.screens.history_lists import EventList, IncidentList, StepList
-from coroctl.tui.screens.links import LinksScreen
 from coroctl.tui.screens.log import LogScreen
 from coroctl.tui.screens.log_parts import ConsoleLog, LogChooser
-from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import Details, Page
-from coroctl.tui.screens.resources import ResourcesScreen
 from coroctl.tui.screens.tasks import TasksScreen
-from coroctl.tui.screens.vms import VmsScreen
-from coroctl.tui.screens.what_if import Failures, WhatIfScreen
 from coroctl.tui.terminal_app import TerminalApp
 from coroctl.tui.wall.screens import AllEvents, WallScreen
 from coroctl.words import quoted
@@ -44,12 +39,7 @@ EVERYWHERE = "everywhere"
 PLACES: Mapping[str, tuple[type[DOMNode], ...]] = {
     EVERYWHERE: (TerminalApp,),
     "overview": (Overview, LiveTable),
-    "node": (NodeScreen,),
-    "links": (LinksScreen, LiveTable),
-    "machines": (VmsScreen, LiveTable),
-    "resources": (ResourcesScreen, LiveTable),
-    "what if": (WhatIfScreen, Failures),
-    "alarms": (AlarmsScreen, AnnotatedText),
+    "what if": (Overview, WhatIfPage, Failures),
     "history": (HistoryScreen,),
     "events": (Page, EventList, IncidentList, StepList),
     "details": (Details,),

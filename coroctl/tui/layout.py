@@ -1,69 +1,116 @@
-"""Share the overview's lines among its panels. Pure."""
+"""Share the Cluster tab's room among its panels. Pure."""
 
 from __future__ import annotations
 
 from typing import Final, NamedTuple
 
+from textual.geometry import Region
+
 ALL: Final = 10_000
 BRIEF_ANSWERS: Final = 4
 """The title, the role, the reboot and the problem."""
+BESIDE_WIDTH: Final = 136
+BESIDE_HEIGHT: Final = 24
+"""From this room on, the detail pane stands beside the lists."""
+ROOMY_PANE: Final = 20
+"""A detail pane with fewer lines covers the panels when it is opened."""
+GUTTER: Final = 3
 
 
 class Heights(NamedTuple):
-    """The lines of each panel, with its title; 0 hides it."""
+    """The lines of each panel, with its title, from top to bottom. 0 hides a panel, and 1 leaves only its title."""
 
-    nodes: int = 0
     map: int = 0
+    nodes: int = 0
     resources: int = 0
-    answers: int = 0
-    alarms: int = 0
+    vms: int = 0
+    details: int = 0
     lanes: int = 0
     """Either 1, for the master's time line, or all that are wanted."""
-    events: int = 0
+    problems: int = 0
     log: int = 0
     gaps: int = 0
     """Empty lines above titles."""
 
 
-def share(room: int, wanted: Heights, *, log_first: bool = False) -> Heights:
-    """Return heights that fill the room. No panel but the log gets more than it wants."""
+def share(room: int, wanted: Heights, grown: str = "", *, vms_are_urgent: bool = False) -> Heights:
+    """Return heights that fill the room. `grown` names the panel that the user has moved to, which is served early."""
     turns = (  # Each raises a panel to between so many lines, or leaves it as it is.
+        ("nodes", 1, 3),
+        *((name, 1, 1) for name in ("resources", "vms", "problems", "log")),
+        (grown, 2, 3),
         ("nodes", 1, 5),
-        ("resources", 3, 5),
-        ("answers", 2, BRIEF_ANSWERS),
-        ("log", 2, 7 * log_first),
+        ("details", 2, 3),
+        (grown, 2, max(room // 2 - 1, 3)),
+        ("resources", 2, 4),
+        ("problems", 2, 3),
+        ("vms" if vms_are_urgent else "", 2, 3),
+        ("log", 2, 2),
         ("nodes", 1, 7),
-        ("resources", 3, 7),
+        ("resources", 2, 6),
         ("log", 2, 3),
-        ("gaps", 1, int(log_first)),
-        ("events", 2, 3),
-        ("alarms", 2, 2),
+        ("details", 2, BRIEF_ANSWERS),
+        ("nodes", 1, 8),
         ("lanes", 1, 1),
-        ("gaps", 1, 1),
+        ("problems", 2, 4),
         ("log", 2, 4),
-        ("gaps", 1, 2),
-        ("answers", 6, 6),
-        ("resources", 3, 11),
-        ("map", ALL, ALL),
+        ("vms", 4, 5),
+        ("resources", 2, 10),
         ("nodes", 1, 10),
-        ("alarms", 2, 4),
-        ("gaps", 1, ALL),
-        ("answers", 6, ALL),
+        ("gaps", ALL, ALL),
+        ("details", 6, ALL),
+        ("map", ALL, ALL),
+        ("problems", 2, 6),
         ("lanes", ALL, ALL),
-        ("events", 2, 5),
         ("log", 2, 6),
         ("nodes", 1, 18),
-        ("resources", 3, 20),
-        ("alarms", 2, 7),
-        ("events", 2, room // 5),
+        ("resources", 2, 20),
+        ("vms", 4, 10),
+        ("problems", 2, room // 4),
         ("log", 2, room // 5),
-        ("resources", 3, ALL),
+        ("resources", 2, ALL),
         ("nodes", 1, ALL),
+        ("vms", 4, ALL),
     )
     given = Heights()._asdict()
-    for name, least, most in turns:
+    for name, least, most in (turn for turn in turns if turn[0] in given):
         height = min(most, getattr(wanted, name), given[name] + room - sum(given.values()))
         if height >= min(least, getattr(wanted, name)):
             given[name] = max(given[name], height)
     given["log"] += max(room - sum(given.values()), 0)
     return Heights(**given)
+
+
+def is_beside(width: int, height: int) -> bool:
+    return width >= BESIDE_WIDTH and height >= BESIDE_HEIGHT
+
+
+def arrange(width: int, height: int, wanted: Heights, grown: str, *, vms_are_urgent: bool) -> dict[str, Region]:
+    """Return the place of each panel that is shown. None of them depends on the selected row."""
+    has_pane_beside = is_beside(width, height)
+    if has_pane_beside:
+        # The lists between the nodes and the log give the pane its height, so they take more than they may need.
+        problems = max(ROOMY_PANE - wanted.resources - wanted.vms - wanted.lanes, wanted.problems)
+        wanted = wanted._replace(details=0, problems=problems)
+    wanted = wanted._replace(gaps=sum(lines > 0 for lines in wanted))
+    given = share(height, wanted, grown, vms_are_urgent=vms_are_urgent)
+    if has_pane_beside and grown != "log":
+        moved = max(min(wanted.problems - given.problems, given.log - height // 5), 0)
+        given = given._replace(problems=given.problems + moved, log=given.log - moved)
+    gap = 1 if given.gaps else 0
+    places = {}
+    top = 0
+    for name, lines in given._asdict().items():
+        if lines and name != "gaps":
+            top += gap
+            places[name] = Region(0, top, width, height - top if name == "log" else lines)
+            top += lines
+    return _with_pane_beside(places, width) if has_pane_beside else places
+
+
+def _with_pane_beside(places: dict[str, Region], width: int) -> dict[str, Region]:
+    pane_width = (width - GUTTER) * 49 // 100
+    lists = [name for name in ("resources", "vms", "lanes", "problems") if name in places]
+    top = places[lists[0]].y
+    narrowed = {name: places[name]._replace(width=width - pane_width - GUTTER) for name in lists}
+    return places | narrowed | {"details": Region(width - pane_width, top, pane_width, places["problems"].bottom - top)}

@@ -9,6 +9,8 @@ from textual.message import Message
 
 if TYPE_CHECKING:
     from coroctl.analysis.alarms import NextStep
+    from coroctl.analysis.service_errors import ServiceError
+    from coroctl.analysis.vms import VmView
     from coroctl.changes import ChangeKind
     from coroctl.model import Node, NodeId
     from coroctl_widgets import Note
@@ -33,6 +35,28 @@ class ResourceOpened(Message):
     """The user wants to see a resource or a guest."""
 
     name: str
+
+
+@dataclass
+class VmOpened(Message):
+    """The user wants to see a VM."""
+
+    vm: VmView
+
+
+@dataclass
+class MomentOpened(Message):
+    """The user wants to see a moment in the tab ``history`` or ``log``."""
+
+    tab: str
+    at: float
+
+
+@dataclass
+class ServiceErrorsRead(Message):
+    """The log has other errors of the service than the view."""
+
+    errors: tuple[ServiceError, ...]
 
 
 @dataclass

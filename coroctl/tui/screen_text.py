@@ -7,12 +7,13 @@ import time
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
-from coroctl.tui.screens.answers_panel import AnswersPanel
-from coroctl.tui.screens.log_panel import LogPanel
+from coroctl.tui.details.pane import PaneTitle
 from coroctl.words import moment
 from coroctl_widgets import AnnotatedText, Band, ConfirmDialog, Heading, Keys, LiveTable, Notes, Tone, neutral
 from coroctl_widgets.line_widget import LineWidget
 from coroctl_widgets.log.painting import LogLines
+from coroctl_widgets.sections import Section, Sections
+from coroctl_widgets.tabs import TabBar
 from coroctl_widgets.text import cells, fit
 from coroctl_widgets.wall import Wall
 
@@ -23,9 +24,6 @@ if TYPE_CHECKING:
 
     from coroctl_widgets.line_widget import Line
 
-_UNCUT = 10_000
-"""A width at which a panel shortens no line."""
-
 
 def text_of(screen: Widget) -> str:
     """Return texts in full, and of tables and logs the rows that are in sight."""
@@ -35,7 +33,7 @@ def text_of(screen: Widget) -> str:
 
 def _lines(parent: Widget) -> Iterator[str]:
     for one in parent.displayed_children:
-        if not isinstance(one, Keys) and one.id != "ended":
+        if not isinstance(one, Keys | TabBar) and one.id != "ended":
             yield from _content(one) if isinstance(one, LineWidget) else _lines(one)
 
 
@@ -44,7 +42,8 @@ def _content(widget: LineWidget) -> Iterator[str]:  # noqa: C901 - a case for ea
         case Band(value=said):
             yield "  ".join(filter(None, (said.label, said.cluster, said.place, said.seen, said.via, said.clock)))
             yield f"{said.word}  {said.who}"
-            yield from filter(None, (said.since, said.next and f"next: {said.next}", str(said.votes or "")))
+            yield from filter(None, (said.error, said.next and f"next: {said.next}", said.service, said.duration))
+            yield from filter(None, (said.since, said.votes and said.votes.tally))
         case Heading(title=title, value=right):
             facts = takewhile(lambda one: one.tone is not Tone.PRESS, right)
             yield from ("", f"{title}  {''.join(one.text for one in facts)}")
@@ -58,18 +57,27 @@ def _content(widget: LineWidget) -> Iterator[str]:  # noqa: C901 - a case for ea
             for line in lines:
                 yield "".join(span.text for span in line.spans)
                 yield from (f"  # {note.text}" for note in line.notes)
-        case AnswersPanel(title=title, notes=notes):
-            yield from ("", title, *_aligned([[one.label, one.text] for one in notes]))
+        case PaneTitle(title=title):
+            yield from ("", title)
+        case Sections(sections=sections):
+            yield from (line for section in sections for line in _of_section(section))
         case LogLines(texts=texts) if texts:
             yield from ("", _plain(widget.line(0)).partition(" ─")[0], *texts)
-        case LogPanel():
-            (name, _, *end), *logged = widget.composed(_UNCUT, widget.size.height)
-            head = (name, *takewhile(lambda one: Tone.PRESS.value not in one.styles, end))
-            yield from ("", *map(_plain, (head, *logged)))
         case LiveTable() if widget.rows and not isinstance(widget, Wall):
             yield from _aligned(widget.texts_in_sight())
         case _:
             yield from (_plain(widget.line(y)) for y in range(widget.size.height))
+
+
+def _of_section(section: Section) -> Iterator[str]:
+    rows = [[note.label, note.text] if note.label else [note.text] for note in (*section.answers, *section.notes)]
+    steps = [[step.time, step.name, step.text, step.offset] for step in section.steps]
+    if section.title and (rows or steps or section.rows):
+        yield from ("", section.title)
+    yield from (*_aligned(rows), *_aligned(steps))
+    if section.rows:
+        labels = [column.label for column in section.columns]
+        yield from _aligned([labels, *([cell.text for cell in row.cells] for row in section.rows)])
 
 
 def _plain(line: Line) -> str:

@@ -16,14 +16,15 @@ from coroctl.changes import ON_VMS, ChangeKind
 from coroctl.errors import CoroctlError
 from coroctl.model import NodeId, NodeStatus, Role, label, named
 from coroctl.shell_commands import word
-from coroctl.tui.messages import Opened, ResourceOpened, ShellWanted, Wanted
+from coroctl.tui.legend import LEGEND
+from coroctl.tui.messages import Opened, ResourceOpened, ShellWanted, VmOpened, Wanted
 from coroctl.tui.offers import offers, vm_offers
 from coroctl.tui.presenters import resources
 from coroctl.tui.screens.configuration import ConfigurationScreen
 from coroctl.tui.screens.history import HistoryScreen
+from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import ActingScreen
 from coroctl.tui.screens.tasks import Item, ScreenKeys, TasksScreen, legend
-from coroctl.tui.screens.vms import VmsScreen
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -35,24 +36,6 @@ if TYPE_CHECKING:
     from coroctl.tui.screens.page import Page
     from coroctl.tui.view import View
 
-LEGEND: Final = (
-    "SERVING   the service is up, and one node can fail safely",
-    "QUORATE   the cluster has quorum (shown where corolistener does not run)",
-    "AT RISK   something is broken, or the next failure causes downtime",
-    "DOWN      no node serves the virtual IP",
-    "NO QUORUM no reachable node is part of a majority",
-    "UNKNOWN   the state of the cluster cannot be determined",
-    "SWITCHING, CHANGING, DRILL, MAINTENANCE, JOINING   work in progress",
-    "{next:9} the first thing to do; the key opens the action or screen",
-    "━━━━━━ ━━━━━━┃╌╌╌╌╌╌   votes: two present, one missing; ┃ marks quorum",
-    "★ MASTER  runs the service    standby  does not run it",
-    "● online   ○ offline   ‖ suspended or paused   ▸ starting   · waiting",
-    "× no sample   * the local node   ━━╌╌ load per CPU",
-    "time lines: ○╌ offline   ‖╌ suspended   ╳ downtime   ! warning",
-    "PAST      the cluster as it was; actions are off",
-    "[x]       fails in the forecast; a forecast changes nothing",
-    "2/2       links up / total    v7>8  version 7 is loaded, the file has 8",
-)
 _PAST: Final = {"history": "failure", "all_events": "events"}
 _OPEN: Final = Task("{}", words="; open details")
 _OF_MANAGERS: Final = {
@@ -78,11 +61,11 @@ class ClusterTasks:
 
     def _keys_elsewhere(self) -> Iterator[tuple[str | None, str]]:
         """Yield the names of other screens' bindings, each with the key to get there and its own."""
-        screens = ("history", HistoryScreen), ("configuration", ConfigurationScreen), ("machines", VmsScreen)
+        screens = ("history", HistoryScreen), ("configuration", ConfigurationScreen), ("machines", Overview)
         for place, screen in screens:
             for one in Binding.make_bindings(screen.BINDINGS) if self._keys.key(place) else ():
                 key = self._app.user_keys.get(one.id or "", one.key).partition(",")[0]
-                yield one.id, f"{self._keys.key(place)} {self._app.get_key_display(one.with_key(key))}"
+                yield one.id, f"{self._keys.key(place)} {self._app.get_key_display(one.with_key(key))}".strip()
 
     async def open(self, view: View | None) -> None:
         dialog = TasksScreen(view, self.items, self.why_no_actions)
@@ -91,7 +74,7 @@ class ClusterTasks:
             dialog.run_worker(partial(self._read_vms, dialog))  # type: ignore[arg-type]
 
     async def _read_vms(self, dialog: TasksScreen) -> None:
-        with suppress(CoroctlError):  # the screen of the VMs says why
+        with suppress(CoroctlError):  # the panel of the VMs says why
             self._vms = (await asyncio.to_thread(self._app.cluster.vm_list)).vms
             dialog.show(self._app.follower.current.view)
 
@@ -143,7 +126,7 @@ class ClusterTasks:
             yield self._item(task, self._screen.action_copy)
         elif task.binding in ("quit", "problems") or task.change is ChangeKind.SET:
             yield self._item(task, partial(app.run_action, place))
-        elif not task.binding and (task.command != "fence test" or "machines" in app.places):
+        elif not task.binding and (task.command != "fence test" or view is None or view.snapshot.is_for_corolistener):
             yield self._item(task, None)
 
     def _of_nodes(self, task: Task, view: View) -> Iterator[Item]:
@@ -188,7 +171,7 @@ class ClusterTasks:
             yield Item(_OPEN, label(node), text=about, does=self._posting(Opened, node.nodeid), alias=node.address)
         for vm in self._vms:
             about = "VM" if vm.node is None else f"VM on {named(view.snapshot, vm.node)}"
-            does = partial(self._app.action_open, "machines")
+            does = self._posting(VmOpened, vm)
             yield Item(_OPEN, vm.name, text=about, does=does)
         for one in workloads(view.snapshot.manager):
             opens = self._posting(ResourceOpened, one.resource.name)

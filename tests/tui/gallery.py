@@ -10,13 +10,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from coroctl.sources.remote.views import combined
 from coroctl.tui.presenters.what_if import COMPUTING
-from coroctl.tui.screens.answers_panel import AnswersPanel
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.log import LogScreen
 from coroctl.tui.screens.overview import Overview
-from coroctl.tui.screens.resources import ResourcesScreen
 from coroctl.tui.screens.tasks import TasksScreen
 from coroctl_widgets import AnnotatedText, ConfirmDialog, Keys, LiveTable, LogView, Notes
+from coroctl_widgets.sections import Sections
 from tests.alarms.outside import everybody
 from tests.tui import managed
 from tests.tui.test_resources import BROKEN as WITH_PACEMAKER
@@ -69,7 +68,7 @@ SCENES = (
         lambda screen: any(notes.value for notes in screen.query("#differing").results(Notes)),
         back=2,
     ),
-    Scene("this-node", ("g", "enter"), lambda screen: bool(screen.query_one("#machine", Notes).value)),
+    Scene("this-node", ("g", "enter"), lambda screen: len(screen.host.notes) > 1),
     Scene("node", ("G", "enter")),
     Scene("log", ("o",), _log_shown),
     Scene("menu", ("m",), acts=True),
@@ -79,7 +78,7 @@ SCENES = (
     Scene("help", ("question_mark",), lambda screen: isinstance(screen, TasksScreen)),
 )
 OF_OTHER_CLUSTERS = {
-    Scene("resources", ("v", "down"), lambda screen: isinstance(screen, ResourcesScreen)): WITH_PACEMAKER,
+    Scene("resources", ("v", "down")): WITH_PACEMAKER,
     Scene("both-ends", ("l",)): combined(everybody(4, down=[(2, 3, 1)])),
     Scene("pacemaker", ("g",), back=0): managed.pacemaker(),
     Scene("commands", ("m",), lambda screen: screen.is_modal): managed.pacemaker(),
@@ -113,7 +112,8 @@ def _forecasts_are_missing(app: App[None]) -> bool:
     tables = (one for one in page.query(LiveTable) if one.display)
     texts = [cell.text for table in tables for row in table.rows for cell in row.cells]
     texts += [note.text for one in (page, app.screen) for notes in one.query(Notes) for note in notes.value]
-    texts += [note.text for one in page.query(AnswersPanel) for note in one.notes[: max(one.size.height - 1, 0)]]
+    sections = (section for text in page.query(Sections) if text.size.height for section in text.sections)
+    texts += [note.text for section in sections for note in section.answers]
     return is_loading or COMPUTING in texts
 
 

@@ -113,6 +113,14 @@ def _widths(steps: Sequence[TimedStep], width: int) -> Widths:
     return Widths(time, name, room - bars - GAP, bars, offset)
 
 
+def lines_of_steps(steps: Sequence[TimedStep], width: int) -> list[Line]:
+    """Return the lines of all steps, without the column of the cursor."""
+    if not steps:
+        return []
+    widths = _widths(steps, width)
+    return [painted(step, widths) for step in steps]
+
+
 def painted(step: TimedStep, widths: Widths, *, strong: bool = False) -> Line:
     """Return the line of a step."""
     gap, dim = Piece(" " * GAP), (Tone.DIM.value,)

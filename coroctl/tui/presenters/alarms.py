@@ -5,24 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.alarms import Severity
-from coroctl_widgets import Note, Numbered, Span, Tone
+from coroctl_widgets import Note, Tone
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from coroctl.analysis.alarms import Alarm
-
-
-def numbered(alarms: Iterable[Alarm]) -> tuple[Numbered, ...]:
-    """Return the alarms as a numbered list, each with its code and advice."""
-    return tuple(
-        Numbered(
-            number,
-            (Span(f"{_word(one)}  ", _tone(one)), Span(one.text), Span(f" [{one.code}]", Tone.DIM)),
-            (Note(f"next: {_todo(one)}", Tone.DIM),),
-        )
-        for number, one in enumerate(alarms, 1)
-    )
 
 
 def whole(alarms: Iterable[Alarm]) -> tuple[Note, ...]:

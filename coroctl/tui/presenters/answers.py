@@ -13,10 +13,12 @@ from coroctl.analysis.alarms import Kind, Severity
 from coroctl.analysis.forecast import ok_to_stop
 from coroctl.analysis.forecast.values import Question
 from coroctl.analysis.margin import fails_over
-from coroctl.analysis.standing import Standing, shown_role, standing
+from coroctl.analysis.service_errors import error_of
+from coroctl.analysis.standing import Standing, known_state, shown_role, standing
 from coroctl.catalogue.reasons import why_not_master, with_reason
 from coroctl.model import NodeStatus, Role, label, rank
 from coroctl.tui.presenters import band, links, overview, resources, what_if
+from coroctl.tui.presenters.node import failback
 from coroctl.words import date, elapsed, listed, plural
 from coroctl_widgets import Note, Tone
 
@@ -60,6 +62,7 @@ def failures(snapshot: Snapshot, vms: Mapping[NodeId, int]) -> list[Question]:
 def of_node(view: View, node: Node, answers: Answers, vms: VmList | None = None) -> tuple[Note, ...]:
     snapshot, (stop, *failure) = view.snapshot, questions(node)
     found = [
+        *_error(view, node),
         role(view, node)._replace(label="Role"),
         _forecast(view, "Reboot", *what_if.stop_in_brief(answers.get(stop), snapshot, in_full=True)),
         _problem(view, node)._replace(label="Problem"),
@@ -73,17 +76,29 @@ def of_node(view: View, node: Node, answers: Answers, vms: VmList | None = None)
     return tuple(found)
 
 
-def in_brief(view: View, notes: Sequence[Note]) -> list[Note]:
-    """Return the lines for a small terminal. A manager's last change replaces a Problem that adds nothing."""
-    has_change = any(one.label == "Last change" for one in notes)
-    kept = (one for one in notes if one.label not in ("If it fails", "Runs", "Next"))
-    in_band = view.alarms[0].text if view.alarms else None
-    idle = [
-        one
-        for one in notes
-        if one.label == "Problem" and (one.tone is Tone.DIM or one.text.partition(": ")[2] == in_band)
-    ]
-    return [one for one in kept if not (has_change and one in idle)]
+def errors_of(view: View, node: Node) -> View:
+    """Return the view with the service's error on this node alone."""
+    return view._replace(service_errors=tuple(error for error in view.service_errors if error.node == node.nodeid))
+
+
+def _error(view: View, node: Node) -> list[Note]:
+    own = errors_of(view, node).service_errors
+    errors = (error_of(alarm, own) for alarm in view.alarms)
+    return [Note(error.text, label="Error") for error in errors if error is not None][:1]
+
+
+def in_brief(view: View, node: Node, notes: Sequence[Note]) -> list[Note]:
+    """Return the answers that add something to the band and to the list of problems."""
+    in_band = band.shown_alarm(view)
+    quoted = error_of(in_band, view.service_errors) if in_band else None
+    is_listed = any(alarm.code != "link" for alarm in concerning(view, node))
+
+    def is_news(note: Note) -> bool:
+        if note.label == "Problem":
+            return not is_listed and note.tone is not Tone.DIM
+        return note.label != "Next" and (quoted is None or note.text != quoted.text)
+
+    return list(filter(is_news, notes))
 
 
 def _headed(notes: Sequence[Note]) -> list[Note]:
@@ -109,7 +124,8 @@ def _forecast(view: View, name: str, word: Cell, why: Cell) -> Note:
 
 def role(view: View, node: Node) -> Note:
     """Return the node's role, and the reason for it as far as there is evidence."""
-    snapshot, state = view.snapshot, standing(view.snapshot, node)
+    snapshot = view.snapshot
+    state = known_state(snapshot, node)
     if node.role is Role.MASTER:
         return Note(f"master: {_takeover(view, node) or _precedence(snapshot, node)}", Tone.HOLD)
     if shown_role(snapshot, node) is Role.SUSPENDED:
@@ -135,9 +151,9 @@ def role(view: View, node: Node) -> Note:
     if master is None or not node.eligible:
         verdict = "cannot take over: " if node.eligible is False else ""
         verdict = "the last resort: " if node.is_last_resort else verdict
-        return Note(f"standby: {verdict}{why_not_master(snapshot, node) or 'no reason is reported'}")
+        return Note(f"slave: {verdict}{why_not_master(snapshot, node) or 'no reason is reported'}")
     why = f"{label(master)} was elected"  # Its priority is no reason: it may have raised that since.
-    return Note(f"standby: {why}; {overview.readiness(node, snapshot, fails_over(snapshot))}")
+    return Note(f"slave: {failback(snapshot, node) or why}; {overview.readiness(node, snapshot, fails_over(snapshot))}")
 
 
 def _rank(node: Node) -> tuple[int, int]:
@@ -192,7 +208,8 @@ def _named_by_manager(alarm: Alarm) -> list[str]:
 
 
 def _problem(view: View, node: Node) -> Note:
-    state, of_links = standing(view.snapshot, node), links.problems(view.snapshot, node.nodeid)
+    state = known_state(view.snapshot, node)
+    of_links = links.problems(view.snapshot, node.nodeid)
     down = [one.text for one in of_links if one.tone is Tone.WARN]
     alarms = [one for one in concerning(view, node) if one.code != "link" or not down]
     texts = [*(one.text.removeprefix(f"{label(node)}: ") for one in alarms), *down]

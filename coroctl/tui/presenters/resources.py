@@ -6,12 +6,10 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis import placement
-from coroctl.analysis.alarms import Kind
 from coroctl.analysis.history.moves.lines import line_of
 from coroctl.analysis.history.moves.move import Move, former_node
 from coroctl.analysis.workloads import Urgency, find, name_of, node_facts, state_of, tally, workloads
 from coroctl.analysis.workloads import last_change as change_text
-from coroctl.tui.presenters import alarms
 from coroctl.words import brief, common_domain, moment
 from coroctl_widgets import Align, Cell, Column, Note, Row, Tone
 
@@ -20,11 +18,9 @@ if TYPE_CHECKING:
 
     from coroctl.analysis.workloads import Workload
     from coroctl.model import Manager, Node, Snapshot
-    from coroctl.tui.view import View
 
 MOVES: Final = 5
 """How many of its last moves the details of a resource list."""
-_RELATED: Final = ("blind.manager", "margin.resources")
 SUBSYSTEMS: Final = (Column("name", "", 11), Column("health", "", 10), Column("summary", "", 20, grow=1))
 _SIGNS: Final = {"running": "●", "unmanaged": "‖", "paused": "‖", "unknown": "?", "stopped": "○"}
 _HEALTH: Final = {"ok": Cell("● ok"), "warning": Cell("! warning", Tone.WARN), "critical": Cell("! critical", Tone.BAD)}
@@ -35,7 +31,7 @@ def title(manager: Manager | None) -> str:
     return "Guests" if manager and manager.name == "Proxmox VE" else "Resources"
 
 
-def columns(manager: Manager | None, found: Sequence[Row], *, in_full: bool) -> tuple[Column, ...]:
+def columns(manager: Manager | None, found: Sequence[Row]) -> tuple[Column, ...]:
     """Return the columns, each as wide as its contents if there is room."""
     are_guests = title(manager) == "Guests"
     widest = (
@@ -46,9 +42,9 @@ def columns(manager: Manager | None, found: Sequence[Row], *, in_full: bool) -> 
         Column("id", "ID", 12, drop=3),
         Column("ha", "HA", 2, drop=4),
         Column("since", "Since", 9, drop=5),
-        Column("scores", "Promotion scores", 20 * in_full, grow=8, drop=6),
+        Column("scores", "Promotion scores", 20, grow=8, drop=6),
         Column("parent", "Part of", 16, Align.NAME, drop=7),
-        Column("kind", "Type", 12 * (in_full and not are_guests), drop=8),
+        Column("kind", "Type", 0 if are_guests else 12, drop=8),
     )
     fitted = []
     for place, one in enumerate(widest):
@@ -179,15 +175,6 @@ def count(manager: Manager | None, width: int) -> tuple[Note, ...]:
     while len(parts) > 1 and sum(len(one.text) + 2 for one in parts) > width - len(" Resources ──── "):
         parts[-2:] = [Note("...", Tone.DIM)]
     return tuple(one for part in parts for one in (Note(", ", Tone.DIM), part))[1:]
-
-
-def notes(view: View, most: int) -> tuple[Note, ...]:
-    """Return the `most` worst alarms of the cluster manager, and what it reports about itself."""
-    wrong = [one for one in view.alarms if one.kind in (Kind.PACEMAKER, Kind.PROXMOX) or one.code in _RELATED]
-    manager = view.snapshot.manager
-    changed = change_text(manager, view.now)
-    summary = (Note(manager.summary + (changed and f"; last change {changed}"), Tone.DIM),) if manager else ()
-    return (*alarms.whole(wrong[:most]), *summary)
 
 
 def nothing(snapshot: Snapshot) -> str:

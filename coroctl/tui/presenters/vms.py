@@ -1,4 +1,4 @@
-"""Turn the list of VMs and a snapshot into what the VM screen shows. Pure."""
+"""Turn the list of VMs and a snapshot into what the VMs' panel and their details show. Pure."""
 
 from __future__ import annotations
 
@@ -30,13 +30,6 @@ COLUMNS = (
     Column("memory", "Memory", 10, Align.RIGHT, drop=4),
     Column("move", "Last move", 20, grow=5, drop=1),
 )
-BRIEF = (
-    Column("name", "", 8, Align.NAME, grow=2, most=24),
-    Column("node", "", 6, Align.NAME, grow=1, most=16),
-    Column("state", "", 11),
-    Column("memory", "", 8, Align.RIGHT, drop=1),
-)
-"""The columns of the overview's list."""
 _SIGNS = {
     "running": ("●", Tone.NORMAL),
     "off": ("-", Tone.DIM),
@@ -49,8 +42,9 @@ _SIGNS = {
 
 
 def rows(vm_list: VmList, snapshot: Snapshot) -> list[Row]:
-    """Return a row per VM, with its name as the key."""
-    return [Row(one.name, _cells(one, snapshot)) for one in vm_list.vms]
+    """Return a row per VM, with its name as the key, and problems first."""
+    ordered = sorted(vm_list.vms, key=lambda vm: _state(vm).tone in (Tone.NORMAL, Tone.DIM))
+    return [Row(vm.name, _cells(vm, snapshot)) for vm in ordered]
 
 
 def _cells(one: VmView, snapshot: Snapshot) -> tuple[Cell, ...]:
@@ -68,14 +62,14 @@ def _cells(one: VmView, snapshot: Snapshot) -> tuple[Cell, ...]:
 
 
 def details(one: VmView, snapshot: Snapshot) -> tuple[Note, ...]:
-    """Return the lines below the table, which have room for what its cells cut off."""
+    """Return a VM's answers, which have room for what its cells cut off."""
     _, where, state, _, _, move = _cells(one, snapshot)
-    said = f"{one.name}: {one.state}{f' on {where.text}' * bool(one.node)}, {one.memory}"
+    said = f"{one.state} on {where.text}, {one.memory}" if one.node else f"{one.state}, {one.memory}"
     if one.state != one.wanted:
         said += f"; it should be {one.wanted}"
     if one.returns_to is not None:
         said += f"; it returns to {named(snapshot, one.returns_to)} after the maintenance"
-    return Note(said, state.tone, "selected"), Note("none" if move.is_unknown else move.text, move.tone, "last move")
+    return Note(said, state.tone, "State"), Note("none" if move.is_unknown else move.text, move.tone, "Last move")
 
 
 def events(past: History, name: str) -> tuple[str, list[Happening]]:
@@ -106,23 +100,6 @@ def _move(one: VmView, snapshot: Snapshot) -> Cell:
 
 def _called(snapshot: Snapshot, node: NodeId | None) -> str:
     return "-" if node is None else named(snapshot, node)
-
-
-def brief(vm_list: VmList, snapshot: Snapshot) -> list[Row]:
-    """Return a short row per VM, those that do not run first."""
-    states = {one.name: _state(one) for one in vm_list.vms}
-    return [
-        Row(
-            one.name,
-            (
-                Cell(one.name),
-                Cell(_called(snapshot, one.node), Tone.DIM),
-                states[one.name],
-                Cell(one.memory, Tone.DIM),
-            ),
-        )
-        for one in sorted(vm_list.vms, key=lambda one: states[one.name].tone in (Tone.NORMAL, Tone.DIM))
-    ]
 
 
 def count(vm_list: VmList, most: int = 2) -> tuple[Note, ...]:

@@ -88,12 +88,12 @@ class Page(CopyingScreen[None]):
         Binding("l", "app.open('links')", "Links", show=False, id="links"),
         Binding("v", "app.open('machines')", "VMs", show=False, id="machines"),
         Binding("v", "app.open('resources')", "Resources", show=False, id="resources"),
-        Binding("a", "app.open('alarms')", "Alarms", show=False, id="alarms"),
+        Binding("a", "app.open('alarms')", "All problems", show=False, id="alarms"),
         Binding("w", "app.open('what_if')", "What if", show=False, id="what-if"),
         Binding("exclamation_mark", "problems", "Problems", show=False, key_display="!", id="problems"),
         Binding("x", "app.next_step", "Next step", show=False, id="next-step"),
-        Binding("tab", "app.focus_next", "Panel", show=False, id="next-part"),
-        Binding("shift+tab", "app.focus_previous", "Previous panel", show=False, id="previous-part"),
+        Binding("tab", "step(1)", "Panel", show=False, id="next-part"),
+        Binding("shift+tab", "step(-1)", "Previous panel", show=False, id="previous-part"),
         Binding("colon,ctrl+p", "app.tasks", "Help", show=False, id="palette"),
         Binding("ctrl+r", "app.reconnect", "Reconnect ssh", show=False, id="reconnect"),
         Binding("question_mark", "app.tasks", "Help", key_display="?", id="help"),
@@ -114,7 +114,7 @@ class Page(CopyingScreen[None]):
         self._tabs = TabBar(id="tabs")
         self.footer = Keys(order=self.FOOTER, kept=ALWAYS, id="keys")
         self._foot_lines = 2
-        self._at_stake = False
+        self.at_stake = False
         """Whether this screen shows a forecast in which something does not survive a single failure."""
         self.ended = Notes(id="ended")
         """How the last action has ended, until the next key."""
@@ -143,15 +143,22 @@ class Page(CopyingScreen[None]):
         labels = [screen.PLACE for screen in (*below, self) if isinstance(screen, Page)]
         return next((name for label in reversed(labels) for name in TABS if TABS[name] == label), "cluster")
 
-    def action_turn(self, by: int) -> None:
+    def action_step(self, by: int) -> None:
+        """Move to the next panel, or to the previous one."""
+        if by > 0:
+            self.focus_next()
+        else:
+            self.focus_previous()
+
+    async def action_turn(self, by: int) -> None:
         names = list(TABS)
-        self._open_tab(names[(names.index(self.tab) + by) % len(names)])
+        await self.app.run_action(f"open({names[(names.index(self.tab) + by) % len(names)]!r})")
 
     @on(TabBar.Clicked)
     def _follow_click(self, message: TabBar.Clicked) -> None:
-        self._open_tab(message.name)
+        self.open_tab(message.name)
 
-    def _open_tab(self, name: str) -> None:
+    def open_tab(self, name: str) -> None:
         self.app.call_next(self.app.run_action, f"open({name!r})")
 
     def _show_tabs(self) -> None:
@@ -181,7 +188,7 @@ class Page(CopyingScreen[None]):
         is_large = width >= WIDE and height >= HIGH and self.band.look.large
         form = Form.TITLE if self.place and not is_tiny else Form.LARGE if is_large else Form.BADGE
         self.band.take_form(form, height if is_tiny else 0)
-        if self.has_class("-tiny") and not is_tiny:
+        if self.has_class("-tiny") and not is_tiny and self.focused is None:
             self.call_after_refresh(self.focus_next)  # what is hidden loses the focus
         self.set_class(is_tiny, "-tiny")
 
@@ -193,9 +200,11 @@ class Page(CopyingScreen[None]):
     def show_age(self, view: View | None) -> None:
         """Show the verdict and the age of the data, when nothing else has changed."""
         key = key_of(self, "next-step") if view is not None and view.verdict.next else ""
-        said = headline(view, self.place, key, at_stake=self._at_stake)
+        said = headline(view, self.place, key, at_stake=self.at_stake)
         has_more = view is not None and view.alarms and not self.has_class("-tiny")
-        self.band.value = said._replace(more=key_of(self, "alarms")) if has_more else said
+        self.band.value = (
+            said._replace(more=key_of(self, "open" if self.focused is self.band else "alarms")) if has_more else said
+        )
 
     @property
     def place(self) -> str:
@@ -345,9 +354,9 @@ def name_of(action: ChangeKind) -> str:
     return action.verb.removeprefix("set-")
 
 
-def bindings(actions: Iterable[ChangeKind], *, show: bool = False) -> list[Binding]:
+def bindings(actions: Iterable[ChangeKind]) -> list[Binding]:
     """Return the key bindings of these actions."""
-    return [Binding(one.key, f"act('{one.value}')", one.label, show=show, id=name_of(one)) for one in actions]
+    return [Binding(one.key, f"act('{one.value}')", one.label, show=False, id=name_of(one)) for one in actions]
 
 
 class NodeActing(ActingScreen):
@@ -357,7 +366,7 @@ class NodeActing(ActingScreen):
 
     BINDINGS: ClassVar[list[BindingType]] = [
         *bindings(IN_CONSOLE),
-        Binding("t", "shell", "Log in with ssh", show=False, id="ssh"),
+        Binding("t", "shell", "Log in", show=False, id="ssh"),
     ]
 
     @abstractmethod

@@ -1,4 +1,4 @@
-"""The screen "What if": the user ticks failures, and reads what they would do. It changes nothing."""
+"""The page "What if": the user ticks failures, and reads what they would do. It changes nothing."""
 
 from __future__ import annotations
 
@@ -10,21 +10,24 @@ from textual.containers import VerticalScroll
 
 from coroctl.analysis.forecast import ok_to_stop
 from coroctl.analysis.forecast.values import Forecast, Question
-from coroctl.changes import ChangeKind
 from coroctl.model import NodeId, NodeStatus, label
-from coroctl.tui.messages import Wanted
+from coroctl.tui.details.pane import PanePage
+from coroctl.tui.keymap import unbound
 from coroctl.tui.presenters import overview, what_if
-from coroctl.tui.screens.page import NodeActing, key_of
+from coroctl.tui.screens.page import key_of
 from coroctl_widgets import Heading, LiveTable, Note, Notes, Tone
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Mapping
+    from collections.abc import Iterator
 
     from textual.app import ComposeResult
     from textual.binding import BindingType
+    from textual.geometry import Size
+    from textual.widget import Widget
 
     from coroctl.model import Node, Snapshot
     from coroctl.tui.forecasts import Forecaster
+    from coroctl.tui.screens.panel_screen import PanelScreen
     from coroctl.tui.view import View
 
 LISTED: Final = 8
@@ -35,32 +38,28 @@ class Failures(LiveTable):
     """The nodes and links that can be ticked."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("space,enter", "select", "Tick", key_display="Space", id="tick"),
+        Binding("enter,space", "select", "Tick", id="tick"),
     ]
 
 
-class WhatIfScreen(NodeActing):
+class WhatIfPage(PanePage):
     """Shows the forecast for what is ticked. Actions apply to the node under the cursor."""
 
-    PLACE = "What if"
-    FOOTER = ("tick", "more", "copy", "maintenance", "actions", "back", "help")
-    FORMER_KEYS: ClassVar[Mapping[str, str]] = {"copy-forecast": "copy"}
+    BINDINGS: ClassVar[list[BindingType]] = [unbound("more", "More", "more"), unbound("copy", "Copy", "copy-forecast")]
 
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("d", "more", "More", id="more")]
-
-    CSS = """
-    #failures { height: 4; margin-top: 1; }
-    #totals { height: 2; }
-    #page { height: 1fr; scrollbar-size: 0 0; }
-    #ways { margin-top: 1; }
-    #ways, #assumed, #assumed-title { display: none; }
+    DEFAULT_CSS = """
+    WhatIfPage #totals { height: 2; }
+    WhatIfPage #page { height: 1fr; scrollbar-size: 0 0; }
+    WhatIfPage #ways { margin-top: 1; }
     """
 
-    def __init__(self, view: View | None, forecaster: Forecaster, node: Node | None, *, actions: bool) -> None:
+    def __init__(self, owner: PanelScreen, view: View, forecaster: Forecaster, node: Node | None) -> None:
         """`node` is ticked at first; without one, the master."""
-        super().__init__(view, actions=actions)
+        super().__init__(name="what_if")
+        self._owner = owner
+        self._view = view
         self._forecaster = forecaster
-        self._first = node.nodeid if node else (view.snapshot.master if view else None)
+        self._first = node.nodeid if node else view.snapshot.master
         self._question = Question(lost=(self._first,) if self._first else ())
         self._answers: what_if.Answers = {}
         self._failures = Failures((), empty="waiting for corosync ...", arranged=True, id="failures")
@@ -73,42 +72,36 @@ class WhatIfScreen(NodeActing):
         self._ways = Notes(id="ways")
         self._assumed_title = Heading("Assumptions", id="assumed-title")
         self._assumed = Notes(id="assumed")
-        self._totals.can_focus = self._off.can_focus = self._page.can_focus = False
+        self._totals.can_focus = False
+        self._off.can_focus = False
+        self._noticed_title.marks(self._page)
+
+    def compose(self) -> ComposeResult:
+        yield from (self._failures, self._totals, self._noticed_title)
+        with self._page:
+            yield from (self._noticed, self._off_title, self._off, self._ways, self._assumed_title, self._assumed)
 
     @property
-    def place(self) -> str:
-        return f"{self.PLACE}: a forecast, nothing is changed"
-
-    def parts(self) -> ComposeResult:
-        yield self._failures
-        yield self._totals
-        with self._page:
-            yield from (self._noticed_title, self._noticed, self._off_title, self._off, self._ways)
-            yield from (self._assumed_title, self._assumed)
+    def stops(self) -> list[Widget]:
+        return [self._failures, self._page]
 
     def on_mount(self) -> None:
         self._forecaster.hurry(anew=True)
-        self.set_focus(self._failures)
-        self.watch(self._page, "virtual_size", self.refresh_bindings)
-
-    def on_screen_resume(self) -> None:
-        self._show_again()
 
     @on(LiveTable.RowHighlighted)
-    @on(LiveTable.Filtered)
     def _show_again(self) -> None:
-        if self._view is not None:
-            self.show(self._view)
+        self._owner.explain()
 
-    def show(self, view: View) -> None:
-        super().show(view)
+    def show(self, view: View, size: Size) -> None:
+        self._view = view
         snapshot = view.snapshot
         online = {node.nodeid for node in what_if.online(snapshot)}
         question = self._question = self._question._replace(lost=tuple(sorted(online & {*self._question.lost})))
         listed = self._listed(snapshot)
         wanted = [question] * (question != Question()) + [ok_to_stop.question((one.nodeid,)) for one in listed]
-        self._answers = self._forecaster.ask(self, snapshot, wanted, self._show_again)
+        self._answers = self._forecaster.ask(self._owner, snapshot, wanted, self._show_again)
         self._show_failures(view, self._answers.get(question))
+        self._failures.styles.height = min(self._failures.needed, max(size.height * 2 // 5, 5))
         self._show_forecast(snapshot, self._answers.get(question))
         self._show_switch_off(snapshot, listed, len(online))
 
@@ -116,7 +109,6 @@ class WhatIfScreen(NodeActing):
         snapshot, table = view.snapshot, self._failures
         table.set_empty(overview.nothing(snapshot))
         table.set_table(what_if.columns(snapshot), what_if.rows(snapshot, self._question, answer))
-        table.styles.height = min(table.needed, max(self.app.size.height * 2 // 5 - 2, 5))
         self._totals.set_table(what_if.columns(snapshot, labels=False), what_if.totals(view, answer))
         if self._first is not None and table.move_to(str(self._first)):
             self._first = None
@@ -151,23 +143,23 @@ class WhatIfScreen(NodeActing):
     def _ways_to_stop(self) -> Iterator[Note]:
         """Yield the actions that take the node under the cursor out of service gently, each with its key."""
         node = self.chosen()
-        if node is not None and self.offers_commands and (key := key_of(self, "actions")):
+        if node is not None and self._owner.offers_commands and (key := key_of(self._owner, "actions")):
             yield Note(f"Commands for {label(node)}, to copy", Tone.PRESS, key)
-        is_quorate = self._view is not None and self._view.snapshot.quorate
-        if not self.acts or not is_quorate or node is None or node.status is not NodeStatus.JOINED:
+        is_quorate = self._view.snapshot.quorate
+        if not self._owner.acts or not is_quorate or node is None or node.status is not NodeStatus.JOINED:
             return
         is_empty = node.maintenance is not None and node.maintenance.is_closed and node.suspended
-        if is_empty and (key := key_of(self, "maintenance-end")):
+        if is_empty and (key := key_of(self._owner, "maintenance-end")):
             yield Note(f"End the maintenance of {label(node)}, when the work is done", Tone.PRESS, key)
-        elif key := key_of(self, "maintenance"):
+        elif key := key_of(self._owner, "maintenance"):
             yield Note(f"Maintenance of {label(node)}: move everything off it first", Tone.PRESS, key)
-        if (key := key_of(self, "promote")) and (successor := self._successor()):
+        if (key := key_of(self._owner, "promote")) and (successor := self.successor()):
             yield Note(f"Switchover only, to {label(successor)}", Tone.PRESS, key)
 
-    def _successor(self) -> Node | None:
+    def successor(self) -> Node | None:
         """Return the node that would take over, if the cursor is on the master."""
         node = self.chosen()
-        if self._view is None or node is None or node.nodeid != self._view.snapshot.master:
+        if node is None or node.nodeid != self._view.snapshot.master:
             return None
         forecast = self._answers.get(ok_to_stop.question((node.nodeid,)))
         service = forecast.service if isinstance(forecast, Forecast) else None
@@ -175,17 +167,8 @@ class WhatIfScreen(NodeActing):
 
     def chosen(self) -> Node | None:
         """Return the node under the cursor."""
-        nodes = self._view.snapshot.nodes if self._view is not None else ()
+        nodes = self._view.snapshot.nodes
         return next((one for one in nodes if str(one.nodeid) == self._failures.cursor_key), None)
-
-    def wanted(self, action: ChangeKind | None) -> Wanted | None:
-        """On the master, promote means a switchover to its successor."""
-        if action is ChangeKind.PROMOTE and (node := self._successor()):
-            return Wanted(action, node.nodeid, label(node), node.prio)
-        return super().wanted(action)
-
-    def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        return self._page.max_scroll_y > 0 if action == "more" else super().check_action(action, parameters)
 
     @on(LiveTable.RowSelected)
     def tick(self, message: LiveTable.RowSelected) -> None:
@@ -208,7 +191,7 @@ class WhatIfScreen(NodeActing):
 
     def action_copy(self) -> None:
         answer = self._answers.get(self._question)
-        if self._view is not None and isinstance(answer, Forecast):
+        if isinstance(answer, Forecast):
             self.app.copy_to_clipboard(what_if.as_text(self._view, answer))
         else:
-            self.show_end(Note("not copied: there is no forecast", Tone.WARN))
+            self._owner.show_end(Note("not copied: there is no forecast", Tone.WARN))

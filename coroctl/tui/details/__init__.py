@@ -1,0 +1,1 @@
+"""The detail pane of the Cluster tab, and its pages."""

@@ -1,0 +1,1 @@
+"""The selectable panels of the Cluster tab. Each lists one kind of subject, and knows nothing of the others."""

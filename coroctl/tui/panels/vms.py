@@ -1,0 +1,77 @@
+"""The VMs that corolistener manages."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from coroctl.errors import CoroctlError
+from coroctl.tui.panels.panel import Panel
+from coroctl.tui.presenters import vms
+from coroctl_widgets import Note, Tone
+
+if TYPE_CHECKING:
+    from textual.geometry import Size
+
+    from coroctl.analysis.vms import VmList, VmView
+    from coroctl.tui.view import View
+    from coroctl_widgets import Row
+
+MOST_VMS: Final = 200
+"""The list of more VMs is read only while their panel is selected: that of thousands takes a few megabytes."""
+
+
+class VmPanel(Panel):
+    def __init__(self) -> None:
+        super().__init__("machines", "VMs")
+        self.vm_list: VmList | None = None
+        """The last list that was read."""
+        self.trouble = ""
+        """Why there is no newer list."""
+        self._managed = 0
+        self._shown: object = None
+        self._rows: list[Row] = []
+        self._count: tuple[Note, ...] = ()
+
+    def wants_list(self) -> bool:
+        return self._managed > 0 and (self._managed <= MOST_VMS or self.is_selected)
+
+    def take(self, found: VmList | CoroctlError) -> None:
+        if isinstance(found, CoroctlError):
+            self.trouble = str(found)
+        else:
+            self.trouble = ""
+            self.vm_list = found
+
+    def show(self, view: View) -> None:
+        snapshot = view.snapshot
+        if snapshot.vm_summary is not None:  # VMs do not vanish because the daemon does not answer.
+            self._managed = snapshot.vm_summary.managed
+        if not self.wants_list():
+            self.vm_list = None  # A list that is no longer read must not pass for the current one.
+        shown = (self.vm_list, self.trouble, self._managed, [node.name for node in snapshot.nodes])
+        if self._shown != shown:
+            self._shown = shown
+            self._rows = vms.rows(self.vm_list, snapshot) if self.vm_list else []
+            self._count = vms.count(self.vm_list, 3) if self.vm_list else (Note(f"{self._managed} managed", Tone.DIM),)
+            self.table.set_empty(vms.nothing(self.vm_list, self.trouble))
+
+    @property
+    def is_urgent(self) -> bool:
+        return any(note.tone in (Tone.WARN, Tone.BAD) for note in self._count)
+
+    @property
+    def needed(self) -> int:
+        if not self.wants_list():
+            return min(self._managed, 1)
+        return 2 + max(self._managed, len(self._rows)) + self.table.is_filtered
+
+    def fit(self, size: Size) -> None:
+        super().fit(size)
+        self.fill(vms.COLUMNS, self._rows, size.height - 1)
+        is_doubtful = self.trouble or (self.vm_list is not None and not self.vm_list.known)
+        doubt = (Note("may be out of date   ", Tone.WARN),) if is_doubtful else ()
+        self.heading.value = (*doubt, *self._count)
+
+    def subject(self) -> VmView | None:
+        listed = self.vm_list.vms if self.vm_list is not None else ()
+        return next((vm for vm in listed if vm.name == self.table.cursor_key), None)

@@ -1,0 +1,189 @@
+"""Explain whatever is selected on the Cluster tab, for the detail pane. Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from coroctl.analysis import workloads
+from coroctl.analysis.alarms import Alarm, ClusterVerdict, next_step
+from coroctl.analysis.history.incidents.values import Incident
+from coroctl.analysis.service_errors import error_of
+from coroctl.analysis.vms import VmView
+from coroctl.changes import IN_CONSOLE
+from coroctl.model import Node, label, named
+from coroctl.tui.presenters import alarms, answers, band, history, incident, links, log_line, problems, resources, vms
+from coroctl.tui.presenters import node as node_facts
+from coroctl.words import brief
+from coroctl_widgets import Note, Tone
+from coroctl_widgets.sections import Section
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from coroctl.analysis.alarms import NextStep
+    from coroctl.analysis.history.values import Happening
+    from coroctl.analysis.vms import VmList
+    from coroctl.tui.presenters.log import Logged
+    from coroctl.tui.presenters.what_if import Answers
+    from coroctl.tui.subjects import Subject
+    from coroctl.tui.view import View
+
+MOST_LINES: Final = 20
+"""Of a subject's log, and of its events."""
+_PLACES: Final = {"links": "Links", "configuration": "Config", "machines": "VMs", "resources": "Resources"}
+
+
+class Known(NamedTuple):
+    """What the console has read beside the view."""
+
+    forecasts: Answers
+    vm_list: VmList | None = None
+    vm_trouble: str = ""
+    host: Sequence[Note] = ()
+    log: Sequence[Logged] = ()
+
+
+class Explanation(NamedTuple):
+    title: str
+    brief: Sequence[Note] = ()
+    """The answers for a pane of a few lines, the most important first."""
+    sections: Sequence[Section] = ()
+    leads_to: str = ""
+    """What Enter opens from there, other than the menu of actions."""
+
+
+def explain(view: View, subject: Subject, known: Known, *, is_entered: bool) -> Explanation:
+    """Return the present state of a subject. What keeps changing is added only while the pane `is_entered`."""
+    match subject:
+        case ClusterVerdict():
+            return _of_cluster(view)
+        case Node():
+            return _of_node(view, subject, known, is_entered=is_entered)
+        case workloads.Workload():
+            return _of_resource(view, subject)
+        case VmView():
+            return _of_vm(view, subject.name, known)
+        case Alarm():
+            return _of_alarm(view, subject)
+        case history.Entry():
+            return _of_event(view, subject)
+        case _:
+            sections = [Section(notes=log_line.explanation(subject.line))]
+            return Explanation("Log line", [Note(subject.text)], sections, "Log")
+
+
+def _gone(title: str, text: str) -> Explanation:
+    notes = [Note(text, Tone.WARN)]
+    return Explanation(title, notes, [Section(notes=notes)])
+
+
+def _helps(view: View, step: NextStep | None) -> str:
+    """Return the name of what the console opens for a step."""
+    if step is None or not step.opens:
+        return ""
+    name = "" if step.node is None else named(view.snapshot, step.node)
+    actions = (f"{action.label} {name}" for action in IN_CONSOLE if action.command == step.opens)
+    return next(actions, _PLACES.get(step.opens, name))
+
+
+def _errors(view: View, about: Iterable[Alarm]) -> list[Note]:
+    found = dict.fromkeys(error_of(alarm, view.service_errors) for alarm in about)
+    return [Note(error.text, label="Error") for error in found if error is not None]
+
+
+def _in_full(view: View, alarm: Alarm) -> Section:
+    what, todo = alarms.whole([alarm])
+    errors = (note._replace(label="error") for note in _errors(view, [alarm]))
+    return Section(notes=(what, *errors, todo, Note(alarm.code, Tone.DIM, "code")))
+
+
+def _of_cluster(view: View) -> Explanation:
+    work = view.verdict.work
+    planned = [Note(text) for text in (work.text, work.asked) if text] if work else []
+    if not view.alarms:
+        notes = [*planned, Note("There are no alarms.")]
+        return Explanation("All problems", notes, [Section(notes=notes)])
+    sections = [Section(notes=planned), *(_in_full(view, alarm) for alarm in view.alarms)]
+    first = _of_alarm(view, band.shown_alarm(view) or view.alarms[0])
+    return Explanation("All problems", first.brief, sections, _helps(view, view.verdict.next))
+
+
+def _of_alarm(view: View, selected: Alarm) -> Explanation:
+    same = [alarm for alarm in view.alarms if problems.identity(alarm) == problems.identity(selected)]
+    if not same:
+        return _gone("Problem", f"No longer reported: {selected.text}")
+    alarm = selected if selected in same else same[0]
+    what, todo = alarms.whole([alarm])
+    more = [] if what.text == alarm.headline else [Note(what.text, label="What")]
+    notes = [*_errors(view, [alarm]), *more, todo._replace(label="Next")]
+    return Explanation("Problem", notes, [_in_full(view, alarm)], _helps(view, next_step(alarm)))
+
+
+def _of_node(view: View, selected: Node, known: Known, *, is_entered: bool) -> Explanation:
+    snapshot = view.snapshot
+    if (node := snapshot.node(selected.nodeid)) is None:
+        return _gone(label(selected), f"node {selected.nodeid} is no longer in the configuration")
+    notes = answers.of_node(view, node, known.forecasts, None if known.vm_trouble else known.vm_list)
+    own_alarms = answers.concerning(view, node)
+    below = ("Error", "Problem", "Next") if own_alarms else ()
+    sections = [
+        Section(answers=[note for note in notes if note.label not in below]),
+        *(_in_full(answers.errors_of(view, node), alarm) for alarm in own_alarms),
+        Section("In the cluster", (*node_facts.facts(snapshot, node), *node_facts.incidents(view, node))),
+    ]
+    if is_entered:
+        columns, rows, _ = links.table(snapshot, view.samples, node.nodeid)
+        lines = [line for line in known.log if line.who == label(node)][-MOST_LINES:]
+        sections += [
+            Section("Links", () if rows else [Note(links.no_links(snapshot), Tone.DIM)], columns=columns, rows=rows),
+            Section("Host", known.host),
+            Section(f"Log of {label(node)}", [Note(line.text, label=brief(line.place, view.now)) for line in lines]),
+        ]
+    return Explanation(label(node), answers.in_brief(view, node, notes), sections)
+
+
+def _of_resource(view: View, selected: workloads.Workload) -> Explanation:
+    manager = view.snapshot.manager
+    name = selected.resource.name
+    if manager is None or (workload := workloads.find(manager, name)) is None:
+        return _gone(selected.label, f"{name} is no longer reported")
+    reported = (Note(manager.summary), *resources.last_change(view.snapshot, view.now), *resources.about_nodes(manager))
+    subsystems = (Note(f"{part.health}: {part.summary}", label=part.name) for part in manager.subsystems)
+    sections = [
+        Section(notes=resources.details(view.snapshot, name, view.history.moves)),
+        Section(manager.name, (*reported, *subsystems)),
+    ]
+    return Explanation(workload.label, answers.of_resource(view, workload), sections)
+
+
+def _of_vm(view: View, name: str, known: Known) -> Explanation:
+    about_all = Section("All VMs", vms.notes(view, known.vm_list, known.vm_trouble))
+    if known.vm_list is None:
+        return _gone(name, vms.nothing(None, known.vm_trouble))
+    if (vm := next((vm for vm in known.vm_list.vms if vm.name == name), None)) is None:
+        return _gone(name, f"{name} is no longer managed")
+    notes = vms.details(vm, view.snapshot)
+    return Explanation(name, notes, [Section(answers=notes), about_all, events(*vms.events(view.history, name), view)])
+
+
+def events(title: str, happenings: Sequence[Happening], view: View) -> Section:
+    """Return the newest events, the newest first."""
+    newest = reversed(happenings[-MOST_LINES:])
+    return Section(title, [Note(event.text, label=brief(event.at, view.now)) for event in newest])
+
+
+def _of_event(view: View, entry: history.Entry) -> Explanation:
+    story = view.history.story
+    when = brief(entry.at, view.now)
+    if not isinstance(entry.source, Incident):
+        sections = [Section(notes=history.details(entry.source, view.history))]
+        return Explanation(f"Event at {when}", [Note(entry.text)], sections, "History")
+    short = story.past.short if story else str
+    shown = entry.source
+    if story is not None and shown not in story.incidents:  # An open incident grows.
+        shown = next((later for later in story.incidents if later.begin == shown.begin), shown)
+    what = Note(history.entry(shown, short).text, label="What")
+    cause = Note(incident.cause(shown, short).text, label="Why")
+    outcome = [Note(note.text, label=note.label.capitalize()) for note in incident.outcome(shown, short)]
+    sections = [Section(answers=[what, cause, *outcome]), Section("Steps", steps=incident.steps(shown, short))]
+    return Explanation(f"Incident at {when}", [what, cause, *outcome], sections, "History")

@@ -1,0 +1,75 @@
+"""Make one list of the alarms that stand and the events of the last day. Pure."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from coroctl.catalogue.row import Severity
+from coroctl.tui.presenters import history
+from coroctl.tui.presenters.band import shown_alarm
+from coroctl.words import brief
+from coroctl_widgets import Cell, Column, Row, Tone
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from coroctl.analysis.alarms import Alarm
+    from coroctl.analysis.history.values import History
+    from coroctl.model import Snapshot
+    from coroctl.tui.view import View
+
+COLUMNS: Final = (Column("when", "", 11), Column("what", "", 20, grow=1))
+TONES: Final = {Severity.WARNING: Tone.WARN, Severity.CRITICAL: Tone.BAD}
+
+
+class Listed(NamedTuple):
+    row: Row
+    subject: Alarm | history.Entry
+
+
+def identity(alarm: Alarm) -> str:
+    """Return what stays the same while an alarm stands, although its text may change."""
+    return f"{alarm.code} {alarm.node} {alarm.link}"
+
+
+def standing(view: View) -> list[Listed]:
+    """Return the alarms that the band does not show, the worst first. Only these have a badge."""
+    in_band = shown_alarm(view)
+    badges = {Severity.CRITICAL: history.ALARM}
+    return _unique(
+        Listed(Row(identity(alarm), (badges.get(alarm.severity, history.WARNING), Cell(alarm.headline))), alarm)
+        for alarm in view.alarms
+        if alarm != in_band
+    )
+
+
+def recent(past: History, now: float, snapshot: Snapshot | None) -> list[Listed]:
+    """Return the incidents and the other events, the newest first."""
+    entries = history.entries(past, now - history.DAY_S, snapshot)
+    return _unique(Listed(Row(str(entry.at), (_when(entry, now), Cell(entry.text))), entry) for entry in entries)[::-1]
+
+
+def _when(entry: history.Entry, now: float) -> Cell:
+    sign = "!" if entry.severity in TONES else " "
+    return Cell(f"{sign} {brief(entry.at, now)}", TONES.get(entry.severity, Tone.DIM), entry.at)
+
+
+def _unique(listed: Iterable[Listed]) -> list[Listed]:
+    found: dict[str, Listed] = {}
+    for row, subject in listed:
+        key = row.key
+        while key in found:
+            key += "+"
+        found[key] = Listed(row._replace(key=key), subject)
+    return list(found.values())
+
+
+def ordered(alarms: Sequence[Listed], events: Sequence[Listed], lines: int) -> list[Listed]:
+    """Return the alarms and then the events. The newest failure moves up if a list of so many lines would hide it."""
+    listed = [*alarms, *events]
+    failures = (place for place, (_, entry) in enumerate(listed) if isinstance(entry, history.Entry) and entry.stays)
+    newest = next(failures, 0)
+    last_in_sight = max(lines - 1, min(len(alarms), 1))
+    if newest > last_in_sight:
+        listed.insert(last_in_sight, listed.pop(newest))
+    return listed
