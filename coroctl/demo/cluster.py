@@ -95,6 +95,7 @@ def _file(settings: Settings) -> LoadedFile:
     text = (
         f"totem {{\n  version: 2\n  cluster_name: VMmanager\n  config_version: {settings.identity.version}\n}}\n\n"
         f"quorum {{\n  provider: corosync_votequorum\n}}\n\nnodelist {{\n{nodes}}}\n\n"
-        "corolistener {\n  cloud_ip: 10.0.0.100\n  cloud_ip_dev: eth0\n  service: vmmgr.service\n  fencing: agent\n}\n"
+        "corolistener {\n  cloud_ip: 10.0.0.100\n  cloud_ip_dev: eth0\n  service: vmmgr.service\n  fencing: agent\n"
+        "  on_clean_stop: recover\n}\n"
     )
     return LoadedFile(text.encode(), settings.identity.version)

@@ -16,6 +16,8 @@ from coroctl.daemon.peers.change_author import ChangeAuthor
 from coroctl.daemon.status.event_details import describe
 from coroctl.daemon.status.node_report import NodeReport
 from coroctl.daemon.status.planned_work import PlannedWork
+from coroctl.daemon.status.recent_history import RecentHistory
+from coroctl.daemon.status.shared_alarms import for_heartbeat
 from coroctl.decision.actions import Log, LogEvent, Step
 from coroctl.model import Downtime
 from coroctl.sim.clock import MS, SECOND
@@ -26,12 +28,12 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from coroctl.daemon.status.event_details import Details
-    from coroctl.decision.actions import EditFile, RaiseAlarm
+    from coroctl.decision.actions import Alarm, EditFile, RaiseAlarm
     from coroctl.decision.lease_types import Identity
     from coroctl.decision.operator_requests import Edit, Request
     from coroctl.decision.settings import Settings
     from coroctl.decision.vms.actions import Log as VmLog
-    from coroctl.model import NodeId
+    from coroctl.model import NodeId, ServicePause
     from coroctl.sim.world.node import SimNode
 
 SAMPLE_S: Final = 900
@@ -46,12 +48,12 @@ class RecordingCluster(Cluster):
         self.corosync = self._corosync = _RecordingCorosync(self)
         self.records: list[Record] = []
         self.log: Callable[[str], object] = lambda _line: None
-        self.wall: Callable[[], float] = lambda: self.wall_s + self.timeline.now / SECOND
-        """Returns the time of day, in seconds since 1970."""
-        self._silent_since: int | None = None
-        self._handed_over_at: int | None = None
+        self._stopped_at: int | None = None
+        """During an outage: when the service last answered."""
+        self._raised: dict[NodeId, RecentHistory] = defaultdict(RecentHistory)
+        self.pauses: dict[NodeId, ServicePause] = {}
         self.downtime: Downtime | None = None
-        """What the latest master has ended."""
+        """What the latest master has ended; None while the service does not answer."""
         self.booted: dict[NodeId, int] = {}
         self._edits: dict[Identity, Edit] = {}
         self._requests: set[str] = set()
@@ -59,8 +61,23 @@ class RecordingCluster(Cluster):
         self.work: dict[NodeId, PlannedWork] = defaultdict(PlannedWork)
         self.slot = Slot()
 
+    def wall(self) -> float:
+        """Return the time of day, in seconds since 1970."""
+        return self.wall_s + self.timeline.now / SECOND
+
+    def timestamp(self) -> str:
+        return datetime.fromtimestamp(self.wall(), UTC).astimezone().isoformat(timespec="milliseconds")
+
+    def alarms_of(self, node: NodeId) -> dict[Alarm, tuple[float, str]]:
+        """Return the node's standing alarms, each with its time and detail."""
+        state = self.sim_nodes[node].state
+        return {alarm: raised for alarm, raised in self._raised[node].alarms.items() if state and alarm in state.alarms}
+
     def reports(self) -> dict[NodeId, NodeReport]:
-        return {node: NodeReport(work=one.shared) for node, one in self.work.items()}
+        return {
+            node: NodeReport(for_heartbeat(self.alarms_of(node), (), ()), work=work.shared, pause=self.pauses.get(node))
+            for node, work in self.work.items()
+        }
 
     def follow_work(self, sim_node: SimNode) -> None:
         if sim_node.state is None:
@@ -74,10 +91,10 @@ class RecordingCluster(Cluster):
             self._corosync.record_view(node)
 
     def write(self, node: NodeId, event: str, details: Details, actor: str = "") -> None:
-        at, level = self.wall(), events.level_of(event, details).name.lower()
-        clock = datetime.fromtimestamp(at, UTC).astimezone().isoformat(timespec="milliseconds")
+        at = self.wall()
+        level = events.level_of(event, details).name.lower()
         pairs = (f"{key}={json.dumps(value) if ' ' in str(value) else value}" for key, value in details.items())
-        line = " ".join((clock, level, f"node{node}", str(self._term), event, *pairs))
+        line = " ".join((self.timestamp(), level, f"node{node}", str(self._term), event, *pairs))
         self.records.append(Record(node, len(self.records), at, event, level, details, actor, "", line))
         if event != "sample":
             self.log(f"{line}\n")
@@ -107,31 +124,44 @@ class RecordingCluster(Cluster):
         event, details = describe(action)
         if isinstance(action, Log):
             self._term = max(self._term, action.term)
-            if action.detail is Step.ADD_ADDRESS and self._silent_since is not None:
-                details["silent_ms"] = round((self.timeline.now - self._silent_since) / 1000, 1)
-            self._measure(node, action)
+            if action.detail is Step.ADD_ADDRESS and self._stopped_at is not None:
+                details["silent_ms"] = round((self.timeline.now - self._stopped_at) / 1000, 1)
             if action.event is LogEvent.INCARNATION:
                 details["uptime_s"] = round((self.timeline.now - self.booted.get(node, 0)) / SECOND, 1)
         self.write(node, event, details)
-        if action.event is LogEvent.MASTER and self.downtime and self.downtime.ms is not None:
-            self.write(node, "service-answers", {"downtime_ms": self.downtime.ms})
+        if isinstance(action, Log):
+            self._measure(node, action)
 
     def _measure(self, node: NodeId, action: Log) -> None:
         if action.event is LogEvent.HAND_OVER:
-            self._handed_over_at = self.timeline.now
-        elif action.event is LogEvent.MASTER:
-            since, self._handed_over_at = self._handed_over_at or self._silent_since, None
-            self.downtime = Downtime(action.term, node, None if since is None else (self.timeline.now - since) // MS)
+            self.service_stopped()
+        elif action.event in (LogEvent.MASTER, LogEvent.SERVICE_BACK) and self.downtime is None:
+            downtime_ms = None if self._stopped_at is None else (self.timeline.now - self._stopped_at) // MS
+            self._stopped_at = None
+            self.downtime = Downtime(action.term, node, downtime_ms)
+            if downtime_ms is not None:
+                self.write(node, "service-answers", {"downtime_ms": downtime_ms})
+
+    def service_stopped(self) -> None:
+        """Begin an outage, unless there is one: an attempt that fails does not end it."""
+        if self.downtime is not None:
+            self.downtime = None
+            self._stopped_at = self.timeline.now
+
+    def step_failed(self, node: NodeId, step: Step, why: str) -> None:
+        self._raised[node].step_failed(step, why)
+        self.write(node, "step-error", {"step": step.value, "why": why})
 
     def alarm_raised(self, sim_node: SimNode, action: RaiseAlarm) -> None:
         super().alarm_raised(sim_node, action)
+        self._raised[sim_node.node].alarm_raised(action, self.wall())
         self.write(sim_node.node, *describe(action))
 
     def address_changed(self, sim_node: SimNode) -> None:
         answered = bool(self.speaking)
         super().address_changed(sim_node)
         if answered and not self.speaking:
-            self._silent_since = self.timeline.now
+            self.service_stopped()
 
     def request(self, sim_node: SimNode, edit: Edit, ident: str) -> Request:
         self._requests.add(ident)

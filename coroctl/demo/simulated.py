@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import threading
 import time
+from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
@@ -21,7 +22,7 @@ from coroctl.control.change import Report, Step, follow
 from coroctl.control.drill.values import Probe
 from coroctl.control.maintenance.claim import Standing, bid_of
 from coroctl.daemon.preflight.inputs import Draft, Fit, Known, LookedUp, Lookup, Plan
-from coroctl.daemon.preflight.observed import surveyed
+from coroctl.daemon.preflight.observed import master_of, surveyed
 from coroctl.daemon.preflight.preflight import run_checks
 from coroctl.daemon.preflight.role_move import MAY_MOVE_ROLE, question
 from coroctl.daemon.status.event_details import Logged, describe
@@ -31,8 +32,10 @@ from coroctl.daemon.status.report import status
 from coroctl.daemon.status.vms import inventory_json, summary_json
 from coroctl.decision.operator_requests import COLD, ChangeKind, Edit
 from coroctl.decision.vms.facts import facts_of
+from coroctl.demo import faults
 from coroctl.demo.records import SAMPLE_S, RecordingCluster
 from coroctl.demo.story import ENCORE_S, NIGHT, PRIOS, STORY, Act, populated
+from coroctl.demo.world import SERVICE, DemoCluster, Fault
 from coroctl.errors import CoroctlError
 from coroctl.model import Link, LinkPeers, Mastership, Node, NodeId, NodeStatus, Snapshot, Source
 from coroctl.sim.clock import MS, SECOND
@@ -56,11 +59,15 @@ STEP_S = 0.05
 QUIET_S = 1.0
 """While nothing happens, the state is published this often, as by a real source."""
 LATE_S = 1.0
+CATCH_UP_S = 10
+"""A simulation that is further behind the clock, as after Ctrl-Z, skips the time."""
+TIDY_US = 4 * SECOND
+"""The time between an operator's steps after a repair."""
 ANSWER_S = 30.0
 """How long the answer to a request is waited for, in virtual seconds."""
 
 NO_SETTINGS = "The simulated cluster's settings cannot be changed: it has no hosts on which to check a value."
-MASTERSHIP = Mastership(address="10.0.0.100/32", device="eth0", service="vmmgr.service", membership_ms=3500)
+MASTERSHIP = Mastership(address="10.0.0.100/32", device="eth0", service=SERVICE, membership_ms=3500)
 _NAMES = {NodeId(number): f"node{number}" for number in range(1, len(PRIOS) + 1)}
 _SHOWN = events.HISTORY | {"recovered", "machine-paused", "machine-granted"}
 """The events that the console lists; the others are only in the log."""
@@ -77,7 +84,10 @@ class Simulated:
         """The cluster belongs to whoever has it: the thread that lets its time pass, or one that asks for a change."""
         self._night: Sequence[Episode] = NIGHT
         self._is_told = True
-        """Whether the story goes on; it ends with the user's first change."""
+        """Whether the story goes on; it ends with the user's first fault or change."""
+        self._wanted: deque[Callable[[DemoCluster], str]] = deque()
+        self._tidy_at: int | None = None
+        """From a repair until the user's next fault or change: the virtual time of the next step."""
         self._vms: Known | None = None
         self._publish: Callable[[Update], object] = lambda _update: None
         self._latest: Update | None = None
@@ -99,6 +109,14 @@ class Simulated:
         """Return the cluster's present state; a simulation never has old data."""
         return self._latest and self._latest._replace(at=time.monotonic(), notes=())
 
+    def inject(self, happens: Callable[[DemoCluster], str]) -> None:
+        """Have a function of `faults` called with the next step, and end the story. Never blocks."""
+        self._is_told = False
+        self._wanted.append(happens)
+
+    def is_in_force(self, fault: Fault) -> bool:
+        return fault in self._cluster.faults
+
     def vm_list(self) -> VmList:
         """Return the VMs, as the same node reports them. Thread-safe."""
         known = self._vms
@@ -109,7 +127,8 @@ class Simulated:
         while self._thread.is_alive() and not self._begun.wait(STEP_S):
             pass
         with self._lock:
-            until, records = time.time(), tuple(self._cluster.records)
+            until = max(time.time(), self._cluster.wall())
+            records = tuple(self._cluster.records)
         return Past(
             tuple(one for one in records if one.at >= until - period_s - SAMPLE_S), _NAMES, until - period_s, until
         )
@@ -120,13 +139,14 @@ class Simulated:
 
         if operation.action is ChangeKind.SET:
             raise CoroctlError(NO_SETTINGS)
-        if operation.action in OF_A_PAUSE:
-            raise CoroctlError("The simulated cluster cannot be paused: it has no service that you could work on.")
         with self._lock:
             node = _observer(self._cluster)
             assert node.state is not None
             now, settings = _clock(node), node.state.files.settings
             value = settings.largest() + 1 if operation.action is ChangeKind.PROMOTE else operation.value or 0
+            if operation.action in OF_A_PAUSE:
+                value = operation.seconds
+                operation = operation._replace(node=master_of(surveyed(node.state, now)) or NodeId(0))
             edit = Edit(
                 operation.action, operation.node, value, text=operation.vm or operation.record or operation.reason
             )
@@ -143,6 +163,8 @@ class Simulated:
     ) -> Report:
         """Request the change from the simulated daemons, and follow it. From now on no story disturbs the user."""
         self._is_told = False
+        with self._lock:
+            self._tidy_at = None
         return follow(_Daemon(self._cluster, self._lock, self._stopping, operation), operation, preflight, tell)
 
     def claim(self, bid: Json) -> Json:
@@ -158,25 +180,49 @@ class Simulated:
         return {"probes": [Probe(node, ok, "" if ok else "no answer")._asdict() for node, ok in served.items()]}
 
     def record_drill(self, node: NodeId, failure: str) -> None:
-        """The story ends with the first change, so no simulated node fails a drill."""
+        """A simulated node fails a drill only through a fault, which has an alarm of its own."""
 
     def _run(self) -> None:
-        due = time.monotonic()
         updates = show(self._cluster, lambda: self._is_told, self._night)
         shown: Update | None = None
         while True:
             with self._lock:
-                self._latest = update = next(updates)
+                notes: tuple[Observation, ...] = ()
+                if shown is not None:
+                    _catch_up(self._cluster)
+                    notes = self._obey()
+                update = next(updates)
+                update = update._replace(notes=(*notes, *update.notes))
+                self._latest = update
                 self._vms = _known(_observer(self._cluster))
             self._begun.set()
             if shown is None or _is_news(shown, update):
                 shown = update
                 self._publish(update)
-            # Keep to real time, because events are shown with the time of day; but do not catch up after a long pause.
-            now = time.monotonic()
-            due = max(due + STEP_S, now - LATE_S)
-            if self._stopping.wait(max(0.0, due - now)):
+            if self._stopping.wait(STEP_S):
                 return
+
+    def _obey(self) -> tuple[Observation, ...]:
+        """Do what the user has injected, and return that as events."""
+        now = self._cluster.timeline.now
+        notes = []
+        while self._wanted:
+            happens = self._wanted.popleft()
+            notes.append(Observation(Severity.INFO, f"(demo) {happens(self._cluster)}"))
+            self._tidy_at = now if happens is faults.repair else None
+        if (due := self._tidy_at) is not None and now >= due:
+            self._tidy_at = now + TIDY_US
+            faults.tidy_up(self._cluster)
+        return tuple(notes)
+
+
+def _catch_up(cluster: RecordingCluster) -> None:
+    """Bring the cluster to one step before this host's clock. Its records then fit together on a busy host, too."""
+    behind_s = time.time() - STEP_S - cluster.wall()
+    if behind_s > CATCH_UP_S:
+        cluster.skip_to(int(time.time()) - 1)
+    elif behind_s > 0:
+        cluster.run(int(behind_s * SECOND))
 
 
 def _is_news(shown: Update, update: Update) -> bool:
@@ -190,7 +236,7 @@ class _Daemon:
     """Implements `control.change.Daemon` with the observing node."""
 
     def __init__(
-        self, cluster: Cluster, lock: threading.Lock, stopping: threading.Event, operation: OperationRequest
+        self, cluster: DemoCluster, lock: threading.Lock, stopping: threading.Event, operation: OperationRequest
     ) -> None:
         self._cluster, self._lock, self._stopping, self._operation = cluster, lock, stopping, operation
         self._skipped_s = 0.0
@@ -203,6 +249,10 @@ class _Daemon:
     def ask(self, meanwhile: Callable[[int | None], object]) -> Outcome:
         asked, end = self._operation, self.now() + ANSWER_S
         with self._lock:
+            if asked.action in OF_A_PAUSE:
+                holder = self._cluster.holder() or _observer(self._cluster)
+                why = self._cluster.services[holder.node].request_pause(asked.seconds, asked.reason)
+                return Outcome("refused" if why else "ok", why)
             at, value = _observer(self._cluster).node, COLD if asked.cold else asked.value or 0
             request = self._cluster.ask(
                 at, asked.action, asked.node, value, name=asked.vm or asked.record or asked.reason
@@ -233,7 +283,7 @@ class _Daemon:
 
 
 def show(
-    cluster: RecordingCluster, is_told: Callable[[], bool] = lambda: True, night: Sequence[Episode] = ()
+    cluster: DemoCluster, is_told: Callable[[], bool] = lambda: True, night: Sequence[Episode] = ()
 ) -> Iterator[Update]:
     """Yield the state after each step of the endless story, as long as it is told; then only time passes.
 
@@ -247,23 +297,20 @@ def show(
     _live_through(night, cluster, histories)
     seen.clear()
     while True:
-        steps = 0
+        began = cluster.timeline.now
         for act in (*STORY, Act(ENCORE_S, "", lambda _cluster: None)):
-            while steps * STEP_S < act.at:
+            while cluster.timeline.now < began + act.at * SECOND:
                 cluster.run(int(STEP_S * 1000) * MS)
-                steps += 1
                 notes = tuple(one for one in seen if one.code in _SHOWN)
                 seen.clear()
                 yield Update(snapshot(cluster, histories), time.monotonic(), notes)
             if act.text and is_told():
                 act.happens(cluster)
-                yield Update(snapshot(cluster, histories), time.monotonic(), (Observation(Severity.WARNING, act.text),))
+                yield Update(snapshot(cluster, histories), time.monotonic(), (Observation(Severity.INFO, act.text),))
 
 
-def _live_through(
-    night: Sequence[Episode], cluster: RecordingCluster, histories: Mapping[NodeId, RecentHistory]
-) -> None:
-    """Simulate each episode at its time of day. From then on, the cluster has this host's clock."""
+def _live_through(night: Sequence[Episode], cluster: DemoCluster, histories: Mapping[NodeId, RecentHistory]) -> None:
+    """Simulate each episode at its time of day. Then set the cluster's clock to this host's."""
     now = int(time.time())
     for episode in night:
         cluster.skip_to(now - episode.minutes_ago * 60)
@@ -271,8 +318,7 @@ def _live_through(
         for _ in range(episode.simulated_s):
             cluster.run(SECOND)
             _remember(cluster, histories, cluster.wall())
-    cluster.skip_to(now)
-    cluster.wall = time.time
+    cluster.skip_to(int(time.time()))
 
 
 def _remember(cluster: Cluster, histories: Mapping[NodeId, RecentHistory], wall: float) -> None:
@@ -313,7 +359,7 @@ def snapshot(cluster: Cluster, histories: Mapping[NodeId, RecentHistory] | None 
     facts = _facts(observer, histories[observer.node])._replace(reachability=reachability)
     if isinstance(cluster, RecordingCluster):
         work = (*cluster.work[observer.node].own, *cluster.slot.work(time.monotonic()))
-        facts = facts._replace(mastership=facts.mastership._replace(work=work), reports=cluster.reports())
+        facts = facts._replace(mastership=facts.mastership._replace(work=work))
     told = snapshot_of(status(observer.state, _clock(observer), facts))
     nodes = tuple(
         one._replace(links=_links(observer, one.nodeid), own_links=_reported(cluster, one)) for one in told.nodes
@@ -359,15 +405,22 @@ def _facts(node: SimNode, past: RecentHistory | None = None) -> DaemonFacts:
     present = sum(one.votes for one in members if node.state and one.node in node.state.environment.members)
     total = sum(one.votes for one in members)
     known = _known(node)
-    return DaemonFacts(
+    past = past or RecentHistory()
+    facts = DaemonFacts(
         "VMmanager",
         {one.node: numbered(one.node) for one in members},
-        MASTERSHIP._replace(downtime=node.cluster.downtime if isinstance(node.cluster, RecordingCluster) else None),
+        MASTERSHIP,
         transport="simulated",
         votes=Votes(present, total // 2 + 1, total),
         vms=None if known is None else summary_json(*known),
-        past=past or RecentHistory(),
+        past=past,
     )
+    cluster = node.cluster
+    if not isinstance(cluster, RecordingCluster):
+        return facts
+    past.alarms = cluster.alarms_of(node.node)
+    mastership = MASTERSHIP._replace(downtime=cluster.downtime, pause=cluster.pauses.get(node.node))
+    return facts._replace(mastership=mastership, reports=cluster.reports())
 
 
 def numbered(node: NodeId) -> Node:

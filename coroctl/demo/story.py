@@ -14,7 +14,8 @@ from coroctl.decision.lease_types import Identity
 from coroctl.decision.operator_requests import ChangeKind
 from coroctl.decision.settings import Fencing, Member, Settings
 from coroctl.decision.vms.types import Seen
-from coroctl.demo.records import RecordingCluster
+from coroctl.demo.faults import isolate, power_off, repair
+from coroctl.demo.world import DemoCluster
 from coroctl.model import NodeId
 from coroctl.sim.clock import MS, SECOND
 from coroctl.sim.world.hypervisor import sim_vm
@@ -46,33 +47,7 @@ class Act(NamedTuple):
 
     at: float
     text: str
-    happens: Callable[[Cluster], None]
-
-
-def power_off(cluster: Cluster) -> None:
-    holder = cluster.holder()
-    if holder is not None:
-        holder.power_off()
-
-
-def repair(cluster: Cluster) -> None:
-    """Switch every node on, and reconnect the network."""
-    cluster.network.heal()
-    for node in cluster.sim_nodes.values():
-        node.power_on()
-    cluster.corosync.changed(graceful=True)
-
-
-def isolate(cluster: Cluster) -> None:
-    """Cut the master off from all other nodes without notice: it must detect this itself."""
-    holder = cluster.holder()
-    if holder is None:
-        return
-    for other in cluster.sim_nodes:
-        if other != holder.node:
-            cluster.network.cut(holder.node, other, on=True)
-            cluster.network.cut(other, holder.node, on=True)
-    cluster.corosync.changed()
+    happens: Callable[[DemoCluster], object]
 
 
 def promote(cluster: Cluster) -> None:
@@ -117,7 +92,7 @@ class Episode(NamedTuple):
     """An event of the past, and the seconds that are simulated after it, until the cluster is quiet again."""
 
     minutes_ago: int
-    happens: Callable[[Cluster], None]
+    happens: Callable[[DemoCluster], object]
     simulated_s: int = 0
 
 
@@ -134,13 +109,14 @@ NIGHT = (
 )
 
 
-def populated(seed: int = 1) -> RecordingCluster:
+def populated(seed: int = 1) -> DemoCluster:
     """Return the story's cluster, which is not started yet. Its VMs run, and an operator adopts them.
 
-    There is a fence agent, so the VMs of a lost node are started elsewhere without an operator's confirmation.
+    There is a fence agent, so the VMs of a lost node are started elsewhere without an operator's confirmation. So are
+    those of a node that shuts down, which makes every node safe to reboot.
     """
     members = tuple(Member(NodeId(number), prio, replica=True) for number, prio in enumerate(PRIOS, 1))
-    cluster = RecordingCluster(seed, Settings(Identity(1, "f0"), members, fencing=Fencing.AGENT))
+    cluster = DemoCluster(seed, Settings(Identity(1, "f0"), members, fencing=Fencing.AGENT, recover_stopped=True))
     cluster.wall_s = int(time.time()) - AGE_S
     for number, (name, on, memory_mib) in enumerate(VMS):
         node = NodeId(on)

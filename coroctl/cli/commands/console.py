@@ -20,6 +20,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--read-only", action="store_true", help="disable all actions")
     parser.add_argument("--all", action="store_true", help="show all clusters of config.toml on one screen")
     parser.add_argument("--notice", action="append", default=[], metavar="TEXT", help="show TEXT as the first event")
+    parser.add_argument("--hint", default="", help=argparse.SUPPRESS)  # the fixed line of the real demo
 
 
 def run(args: argparse.Namespace) -> int:
@@ -34,10 +35,10 @@ def run(args: argparse.Namespace) -> int:
         from coroctl.cli.node_list import print_listing
 
         return print_listing(chosen.snapshot(examines=False) if chosen.hosts else None)
-    return open_console(args.notice, read_only=args.read_only, chosen=chosen)
+    return open_console(args.notice, read_only=args.read_only, chosen=chosen, hint=args.hint)
 
 
-def open_console(notices: list[str], *, read_only: bool, chosen: target.Target | None = None) -> int:
+def open_console(notices: list[str], *, read_only: bool, chosen: target.Target | None = None, hint: str = "") -> int:
     """Run the console for a cluster, by default this node's, until the user leaves it; return its exit code."""
     import gc
 
@@ -50,7 +51,13 @@ def open_console(notices: list[str], *, read_only: bool, chosen: target.Target |
         if chosen is not None and (listed := chosen.listed) is not None:
             liked = liked._replace(name=listed.name, colour=listed.colour, problems=(*listed.problems, *liked.problems))
             read_only = read_only or listed.read_only
-        console = Console(cluster, notices, profile=profile(liked), read_only=read_only or liked.read_only)
+        read_only = read_only or liked.read_only
+        if hint:
+            from coroctl.tui.demo import HintedConsole
+
+            console: Console = HintedConsole(cluster, notices, hint, profile(liked), read_only=read_only)
+        else:
+            console = Console(cluster, notices, profile=profile(liked), read_only=read_only)
     gc.freeze()
     gc.enable()
     console.run()

@@ -6,10 +6,12 @@ Where no lab can run, it shows a simulated cluster instead, and says why.
 from __future__ import annotations
 
 import argparse
+import os
 import shlex
 import sys
 import time
 from contextlib import ExitStack, suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from coroctl.errors import CoroctlError, LabError
@@ -21,7 +23,9 @@ from coroctl.tui.terminal.tty import is_terminal, suit_the_line
 from coroctl.words import time_of_day
 
 if TYPE_CHECKING:
+    from coroctl.demo.cluster import SimulatedCluster
     from coroctl.lab.plan import Plan
+    from coroctl.tui.demo import Control
 
 NAME = "demo"
 LOG = "simulated-cluster-"
@@ -60,21 +64,34 @@ def _simulated(why: str = "") -> int:
     from coroctl.cli.node_list import lines
     from coroctl.demo.cluster import SimulatedCluster
     from coroctl.demo.simulated import still
-    from coroctl.tui.app import Console
+    from coroctl.tui.demo import SimulationConsole
 
     if not is_terminal():
         print("\n".join(lines(still())))
         return 0
     liked = user_config.load(user_config.path())
-    settings = profile(liked)
-    hint = "config.toml sets read_only" if liked.read_only else f"{settings.keys.get('promote', 'P')} promotes a node"
-    notices = ["simulated cluster: nothing can break", "faults are injected until you act", hint]
-    if why:
-        notices.append(f"no real cluster: {why}")  # A small terminal shows only the last one.
     with NamedTemporaryFile("w", buffering=1, prefix=LOG, suffix=".log") as log:
-        console = Console(SimulatedCluster(log), notices, profile=settings, read_only=liked.read_only)
+        cluster = SimulatedCluster(log)
+        console = SimulationConsole(cluster, controls(cluster), profile(liked), why, read_only=liked.read_only)
         console.run()
     return console.return_code or 0
+
+
+def controls(cluster: SimulatedCluster) -> list[Control]:
+    """Return the keys that break and repair the simulated cluster."""
+    from coroctl.demo import faults
+    from coroctl.demo.world import Fault
+    from coroctl.tui.demo import Control
+
+    breaking = [
+        Control(key, label, short_label, partial(cluster.inject, happens), partial(cluster.is_in_force, fault))
+        for key, label, short_label, happens, fault in (
+            ("6", "Power cut", "Power", faults.power_off, Fault.POWER_CUT),
+            ("7", "Network split", "Split", faults.isolate, Fault.SPLIT),
+            ("8", "Bad release", "Release", faults.ship_bad_release, Fault.BAD_RELEASE),
+        )
+    ]
+    return [*breaking, Control("9", "Repair", "Repair", partial(cluster.inject, faults.repair))]
 
 
 def _simulated_wall() -> int:
@@ -107,8 +124,9 @@ def _real(seconds: float | None) -> int:
         raise LabError(f"{error}\n`coroctl demo --simulated` shows a simulated cluster instead.") from None
     try:
         if is_terminal():
-            notices = (word for hint in hints(plan) for word in ("--notice", hint))
-            command = shlex.join(["coroctl", "console", *notices])
+            first, *others = hints(plan)
+            notices = (word for hint in others for word in ("--notice", hint))
+            command = shlex.join(["coroctl", "console", "--hint", first, *notices])
             # Show the cluster from the last node, which is broken last: the first one becomes master.
             return node.open_terminal(plan, plan.nodes[-1], command)
         _print_changes(plan, seconds)
@@ -121,13 +139,14 @@ def _real(seconds: float | None) -> int:
 
 
 def hints(plan: Plan) -> list[str]:
-    """Return instructions for breaking the cluster from a second terminal."""
-    faults = (f"{sys.argv[0]} lab {verb} --name {NAME} node1" for verb in ("kill", "cut"))
+    """Return instructions for a second terminal. The first stays on the screen, and is enough by itself."""
+    program = shlex.quote(min(sys.argv[0], f"./{os.path.relpath(sys.argv[0])}", key=len))
+    if sys.argv[0].endswith("__main__.py"):
+        program = shlex.join([sys.executable, "-m", "coroctl"])
     return [
-        f"node1 serves http://{plan.cloud_ip}:1500",
-        "to cause a failover, run one of these as root:",
-        *faults,
-        "lab start and lab heal undo them",
+        f"Try as root: {program} lab kill --name {NAME} node1 (undo: lab start)",
+        "lab cut isolates a node; lab heal undoes that",
+        f"the service is at http://{plan.cloud_ip}:1500",
     ]
 
 
