@@ -12,7 +12,7 @@ from coroctl.errors import CoroctlError
 from coroctl.model import Configuration, label
 from coroctl.sources.config.shown_files import checked
 from coroctl.sources.config.values import LoadedFile, Reading
-from coroctl_widgets.logfile.converted_file import open_file
+from coroctl_widgets.logfile.file import LogFile
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -21,7 +21,9 @@ if TYPE_CHECKING:
     from coroctl.analysis.forecast.values import Forecast, Question
     from coroctl.analysis.history.incidents.values import Incident
     from coroctl.analysis.history.values import Story
+    from coroctl.analysis.service_errors import ServiceError
     from coroctl.decision.settings import Settings
+    from coroctl.demo.world import DemoCluster
     from coroctl.model import Node, NodeId, Snapshot
     from coroctl.sources.feed import Update
 
@@ -57,7 +59,7 @@ class SimulatedCluster(Simulated):
         return self._loaded[node]
 
     def logs(self, snapshot: Snapshot | None) -> list[Log]:  # noqa: ARG002
-        return [Log("corolistener", "all nodes", self._path, open_file)]
+        return [Log("corolistener", "all nodes", self._path, lambda path: _LogWithErrors(path, self._cluster))]
 
     def live_log(self, snapshot: Snapshot, nodes: Mapping[NodeId, str], lines: int) -> Log:  # noqa: ARG002
         return self.logs(snapshot)[0]
@@ -81,6 +83,18 @@ class SimulatedCluster(Simulated):
 
     def shell_command(self, snapshot: Snapshot, node: Node) -> NoReturn:  # noqa: ARG002
         raise CoroctlError(f"{label(node)} is simulated and has no shell")
+
+
+class _LogWithErrors(LogFile):
+    """Knows each node's last error of the service, as the merged log of real nodes does."""
+
+    def __init__(self, path: str, cluster: DemoCluster) -> None:
+        super().__init__(path)
+        self._cluster = cluster
+
+    @property
+    def service_errors(self) -> tuple[ServiceError, ...]:
+        return tuple(filter(None, (service.error for service in self._cluster.services.values())))
 
 
 def _file(settings: Settings) -> LoadedFile:

@@ -8,6 +8,7 @@ from collections import defaultdict
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Final
 
+from coroctl import __version__
 from coroctl.analysis.history.values import Record
 from coroctl.catalogue import events
 from coroctl.changes import ChangeKind
@@ -75,7 +76,12 @@ class RecordingCluster(Cluster):
 
     def reports(self) -> dict[NodeId, NodeReport]:
         return {
-            node: NodeReport(for_heartbeat(self.alarms_of(node), (), ()), work=work.shared, pause=self.pauses.get(node))
+            node: NodeReport(
+                for_heartbeat(self.alarms_of(node), (), ()),
+                work=work.shared,
+                pause=self.pauses.get(node),
+                release=__version__,
+            )
             for node, work in self.work.items()
         }
 

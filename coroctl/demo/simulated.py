@@ -12,6 +12,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 
+from coroctl import __version__
 from coroctl.analysis.history.snapshot_diff import Observation, changes
 from coroctl.analysis.history.values import Past
 from coroctl.analysis.vms import VmList
@@ -420,7 +421,7 @@ def _facts(node: SimNode, past: RecentHistory | None = None) -> DaemonFacts:
         return facts
     past.alarms = cluster.alarms_of(node.node)
     mastership = MASTERSHIP._replace(downtime=cluster.downtime, pause=cluster.pauses.get(node.node))
-    return facts._replace(mastership=mastership, reports=cluster.reports())
+    return facts._replace(mastership=mastership, reports=cluster.reports(), program=__version__)
 
 
 def numbered(node: NodeId) -> Node:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.service_errors import ServiceError
 from coroctl.daemon.pause import rules
 from coroctl.decision.actions import Step
 from coroctl.decision.events import Failed, ServiceLost
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
     from coroctl.model import NodeId
 
 SERVICE: Final = "vmmgr.service"
-ERROR: Final = "error: vmmgr.ini line 12: unknown option pool_sise"
+ERROR: Final = "vmmgr.ini line 12: unknown option pool_sise"
 FAILED_START_US: Final = 900 * MS
 WATCH_US: Final = 250 * MS
 _OUTCOME: Final = "exit-code, exit code 1"
@@ -61,6 +62,8 @@ class Service(Services):
         super().__init__(sim_node)
         self._cluster = cluster
         self._node = sim_node.node
+        self.error: ServiceError | None = None
+        """The last one, until the service has started again."""
 
     @property
     def _is_broken(self) -> bool:
@@ -85,6 +88,7 @@ class Service(Services):
 
     def run_service(self) -> None:
         super().run_service()
+        self.error = None
         self._journal("listening on 10.0.0.100:1500")
 
     def crash(self) -> None:
@@ -96,10 +100,13 @@ class Service(Services):
 
     def _exit_with_error(self) -> None:
         self.service_runs = False
+        self.error = ServiceError(self._node, self._cluster.wall(), SERVICE, ERROR)
         self._journal(ERROR)
+        self._journal(f"{SERVICE}: Failed with result 'exit-code'.", "systemd[1]")
 
-    def _journal(self, text: str) -> None:
-        self._cluster.log(f"{self._cluster.timestamp()} node{self._node} vmmgr[{800 + self.attempt}]: {text}\n")
+    def _journal(self, text: str, process: str = "") -> None:
+        process = process or f"{SERVICE}[{800 + self.attempt}]"
+        self._cluster.log(f"node{self._node} | {self._cluster.timestamp()} {process}: {text}\n")
 
     def _report_loss(self, attempt: int) -> None:
         """Tell the core of the crash until it acts. A pause only records it."""

@@ -46,6 +46,7 @@ def test_the_demo_shows_a_failover_and_leaves_nothing():
     console = OnATerminal(command=(*COROCTL, "demo"))
     try:
         console.until(b"\x1b]2;SERVING ")
+        console.until(b"Try as root: ")
         lab = Lab(plan.load("demo"))
         console.written = b""
         subprocess.run([*COROCTL, "lab", "kill", "--name", "demo", "node1"], check=True)

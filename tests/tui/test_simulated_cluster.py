@@ -20,7 +20,7 @@ async def test_every_screen_of_the_simulated_demo(tmp_path: Path, monkeypatch: p
     # The story goes by real time, and would change what the screens show.
     monkeypatch.setattr("coroctl.demo.simulated.show", lambda cluster, _, night: show(cluster, lambda: False, night))
     walk = (
-        ((), "MASTER"),
+        ((), "★ master"),
         (("t",), "node1 is simulated and has no shell"),
         (("enter",), "Services and load of node1 are not available"),
         (("escape", "v"), "backup"),
@@ -46,7 +46,7 @@ async def test_a_drill_that_is_stopped_stays_on_the_screen_until_the_service_is_
     monkeypatch.setattr("coroctl.demo.simulated.STEP_S", 0.25)
     monkeypatch.setattr("coroctl.demo.simulated.show", lambda cluster, *_: show(cluster, lambda: False))
     walk = (
-        ((), "MASTER"),
+        ((), "★ master"),
         (("R",), "To confirm"),
         ((*"all", "enter"), "node2 is master"),
         ((key,), "node1 (back)"),
