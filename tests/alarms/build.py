@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from coroctl.analysis.alarms import Alarm, Kind, all_alarms
+from coroctl.catalogue.alarms.short import HEADLINE_CELLS, STEP_CELLS
 from coroctl.model import (
     Availability,
     Configuration,
@@ -110,6 +111,14 @@ def reporting(
 def found(snapshot: Snapshot, kind: Kind) -> list[Alarm]:
     """Its alarms of a kind."""
     return [alarm for alarm in all_alarms(snapshot, NOW) if alarm.kind is kind]
+
+
+def too_long(snapshot: Snapshot) -> list[str]:
+    """The headlines and next steps that would not fit the band if the nodes had names of 12 characters."""
+    nodes = tuple(member._replace(name=f"fra1-node-{member.nodeid:02}") for member in snapshot.nodes)
+    every = all_alarms(snapshot._replace(nodes=nodes), NOW)
+    headlines = [alarm.headline for alarm in every if len(alarm.headline) > HEADLINE_CELLS]
+    return headlines + [alarm.step for alarm in every if len(alarm.step) > STEP_CELLS]
 
 
 def only(snapshot: Snapshot, kind: Kind) -> Alarm:

@@ -3,8 +3,11 @@
 import pytest
 
 from coroctl.analysis.alarms import alarms, all_alarms, judge
+from coroctl.analysis.service_errors import ServiceError
 from coroctl.model import Lease, NodeStatus, Role, Trouble
+from coroctl.tui.presenters.band import headline
 from tests.alarms.build import ALL, NOW, ONE, SERVED, THREE, TWO, WELL, changed
+from tests.alarms.test_work import view_of
 
 FAILURE = (Trouble("a promotion failed", code="PROMOTION", about="app.service has ended (exit code 1)"),)
 
@@ -44,7 +47,36 @@ def test_a_node_that_is_never_master_does_not_count():
 )
 def test_a_node_that_has_not_failed_is_the_way_out(untried, code):
     snapshot = changed(THREE, vacant(THREE, (ONE, TWO)), **untried)
-    assert alarms(snapshot, NOW)[0].code == code
+    failure, way_out = alarms(snapshot, NOW)
+    assert (failure.headline, way_out.code) == ("the service has failed on 2 nodes", code)
+
+
+def failed_earlier(holder, vacant_s=1):
+    snapshot = changed(ONE, vacant(holder, (ONE,)), barred="has-failed")
+    return snapshot._replace(mastership=snapshot.mastership._replace(since=NOW - vacant_s))
+
+
+@pytest.mark.parametrize("snapshot", [vacant(None, (ONE,)), vacant(TWO, (ONE,)), failed_earlier(TWO, 30)])
+def test_the_first_failure_leads_until_a_successor_serves(snapshot):
+    assert alarms(snapshot, NOW)[0].headline == "the service has failed on n1"
+
+
+def test_an_earlier_failure_is_not_blamed_for_the_loss_of_another_master():
+    power_cut = changed(THREE, failed_earlier(TWO), status=NodeStatus.LEFT, role=None)
+    assert alarms(power_cut, NOW)[0].code == "manager"
+    assert alarms(failed_earlier(None), NOW)[0].code == "master.none"
+
+
+def test_the_failure_leads_while_the_only_host_that_is_left_retries():
+    snapshot = changed(TWO, failed_earlier(ONE, 30), witness=True)
+    snapshot = changed(THREE, snapshot, status=NodeStatus.LEFT, role=None)
+    assert alarms(changed(ONE, snapshot, eligible=True, barred=None), NOW)[0].code == "manager.failed"
+
+
+@pytest.mark.parametrize("snapshot", [vacant(TWO), vacant(TWO, (ONE,))])
+def test_the_band_has_the_services_own_error(snapshot):
+    errors = (ServiceError(ONE, NOW, "app.service", "unknown option"),)
+    assert headline(view_of(snapshot)._replace(service_errors=errors)).error == "unknown option"
 
 
 @pytest.mark.parametrize(

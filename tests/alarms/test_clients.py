@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from coroctl.analysis.alarms import Severity, State, alarms, judge
+from coroctl.analysis.alarms import Severity, State, alarms, all_alarms, judge
 from coroctl.control.drill.plan import _standbys, plan_of
 from coroctl.model import Role, Trouble, Work
 from coroctl.tui.presenters.node import _votes
@@ -40,7 +40,7 @@ def test_a_master_that_cannot_unmount_is_not_said_to_take_over():
 def test_a_failure_on_a_standby_is_critical_only_while_nobody_serves(code):
     def alarm(**mastership):
         snapshot = changed(TWO, alarms=(Trouble("", "no key", code=code),))
-        found = alarms(snapshot._replace(mastership=SERVED._replace(**mastership)), NOW)
+        found = all_alarms(snapshot._replace(mastership=SERVED._replace(**mastership)), NOW)
         return next(one for one in found if one.code == f"corolistener.{code.lower()}")
 
     assert alarm().severity is Severity.WARNING

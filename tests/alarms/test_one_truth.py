@@ -19,7 +19,7 @@ from coroctl.sources.feed import Update
 from coroctl.tui.forecasts import facts
 from coroctl.tui.presenters.band import headline
 from coroctl.tui.view import Current
-from tests.alarms.build import NOW
+from tests.alarms.build import NOW, too_long
 from tests.schedules.scenario import build, parse
 from tests.sim.scenarios import FOLDER, names
 
@@ -62,7 +62,9 @@ def compare(scenarios, monkeypatch):
                 one[::-1] for one in re.findall(r"(?m)^  (?:WARNING|CRITICAL) +(.*) \[(.*)\]$", "\n".join(printed))
             ] == shown
             every = [(one["code"], one["text"]) for one in as_json["alarms"]]
-            assert [re.match(r"\w+ \[(.*?)\] (.*?)\. To do: ", one).groups() for one in details] == every, name
+            assert [re.match(r"\w+ \[(.*?)\] (.*?)(?:\. To do: |$)", one).groups() for one in details] == every, name
+            assert all(any(alarm.todo in detail for detail in details) for alarm in view.alarms), name
+            assert too_long(snapshot) == [], name
             assert [(one["code"], one["text"]) for one in as_json["alarms"] if not one["explained_by"]] == shown
             assert not [one for one in view.alarms if re.search(r"(^| )\?", f"{one.text} {one.todo}")], (
                 "a field is missing"

@@ -9,7 +9,7 @@ import pytest
 
 from coroctl.analysis.alarms import alarms
 from coroctl.sources.snapshot_json import from_json
-from tests.alarms.build import NOW
+from tests.alarms.build import NOW, too_long
 
 FOLDER = Path(__file__).parents[1] / "data/real_clusters"
 LAST = "; one more failure loses quorum"
@@ -30,6 +30,8 @@ SAID = {
 
 @pytest.mark.parametrize("file", sorted(FOLDER.glob("*.json")), ids=lambda file: file.stem)
 def test_the_alarms_of_a_real_cluster(file: Path) -> None:
-    found = alarms(from_json(json.loads(file.read_text())), NOW)
+    snapshot = from_json(json.loads(file.read_text()))
+    found = alarms(snapshot, NOW)
+    assert too_long(snapshot) == []
     assert {alarm.code: alarm.text for alarm in found} == SAID[file.stem]
     assert not any("witness" in alarm.todo for alarm in found), "there is no corolistener"

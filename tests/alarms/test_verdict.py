@@ -115,7 +115,8 @@ WAITS = WELL._replace(vm_summary=VmSummary(3, (Wait(TWO, "confirm-dead: no fenci
         pytest.param(
             NO_QUORUM,
             State.DOWN,
-            "no reachable node serves 10.0.0.100: n1 has no quorum: 1 of 3 votes present, 2 needed; offline: n2 and n3",
+            "no reachable node serves 10.0.0.100: n1 is cut off from n2 and n3, which may be serving,"
+            " and has no quorum: 1 of 3 votes present, 2 needed",
             id="no quorum",
         ),
         pytest.param(BARE, State.QUORATE, "3 of 3 votes present", id="bare"),
@@ -128,7 +129,7 @@ WAITS = WELL._replace(vm_summary=VmSummary(3, (Wait(TWO, "confirm-dead: no fenci
         pytest.param(
             without(TWO, THREE, of=BARE),
             State.NO_QUORUM,
-            "n1 has no quorum: 1 of 3 votes present, 2 needed; offline: n2 and n3",
+            "n1 is cut off from n2 and n3, which may be serving, and has no quorum: 1 of 3 votes present, 2 needed",
             id="bare, no quorum",
         ),
         pytest.param(

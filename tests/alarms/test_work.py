@@ -107,7 +107,7 @@ def test_only_a_switchover_on_time_excuses_an_outage():
 
 def test_another_fault_is_reported_meanwhile():
     view = view_of(during(changed(THREE, GAP, alarms=(Trouble("", code="STORE"),)), SWITCHOVER))
-    assert (code_of(view.alarms), headline(view).tone, headline(view).next) == (CRITICAL, Tone.BAD, view.alarms[0].todo)
+    assert (code_of(view.alarms), headline(view).tone, headline(view).next) == (CRITICAL, Tone.BAD, view.alarms[0].step)
 
 
 def test_a_change_excuses_only_its_own_two_versions():
@@ -145,7 +145,7 @@ def test_the_advice_for_an_election_waits_until_it_persists():
     assert headline(view_of(during(young, SWITCHOVER._replace(age_s=10)))).next
     band = headline(view_of(young))
     assert (band.word, band.next) == ("DOWN", "")
-    assert "fix the listed causes" in headline(view_of(GAP)).next
+    assert "if this persists, fix" in headline(view_of(GAP)).next
 
 
 def test_a_first_start_names_the_missing_voter():

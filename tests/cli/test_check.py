@@ -83,7 +83,7 @@ def test_no_name_breaks_the_line() -> None:
 def test_what_to_do_is_told_if_asked_for() -> None:
     left = changed(THREE, status=NodeStatus.LEFT, heard_ms=None, links=())
     margin, node = check.details(all_alarms(left, NOW))
-    assert node.startswith("warning [node] n3 is offline")
+    assert node == "warning [node] n3 is offline"
     assert margin.startswith("warning [margin] n3 is offline; one more failure stops the service. To do: check power")
 
 

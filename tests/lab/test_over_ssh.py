@@ -156,7 +156,7 @@ def test_usable_over_a_slow_line(line: Line, size: tuple[int, int]) -> None:
     terminal = line.terminal
     terminal.size(*size)
     idle = {}
-    costs = {FIRST: terminal.cost(lambda: terminal.press(line.command, "Enter"), "node1 serves", "Help")}
+    costs = {FIRST: terminal.cost(lambda: terminal.press(line.command, "Enter"), "service on node1", "Help")}
     terminal.until(OVERVIEW)
     idle["the overview"] = idle_minute(terminal)
     go(terminal, "›  node", *OPENED["node"])
@@ -189,7 +189,7 @@ def test_a_log_and_a_failover_over_a_slow_line(line: Line) -> None:
 
     page = terminal.cost(lambda: terminal.press("PPage"), "›  Log", done=turned)
     go(terminal, OVERVIEW, "Escape")
-    failover = terminal.cost(lambda: line.lab.kill(VICTIM), f"{WATCHER} serves")
+    failover = terminal.cost(lambda: line.lab.kill(VICTIM), f"service on {WATCHER}")
     tell({"PageUp in a log": page, "a failover on the screen": failover}, {})
     assert page.seconds < 2
     assert failover.seconds < 6, "the failover itself takes 2.2 s"

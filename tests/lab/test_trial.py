@@ -142,7 +142,7 @@ def console(make_lab: MakeLab, tmp_path: Path, request: pytest.FixtureRequest) -
 def test_roles(console: OperatorConsole) -> None:
     lab = console.lab
     console.open()
-    console.see("overview", "node1 serves")
+    console.see("overview", "service on node1")
 
     console.on("node2", "p")
     console.see("priority", "Priority node2", "The priority of node2 is 40", "New priority")
@@ -314,7 +314,7 @@ def test_two_operators_and_a_lost_terminal(console: OperatorConsole) -> None:
     other.terminal.until("In progress")
     other.terminal.vanish()
     wait_role(lab, "node2", "M")
-    console.see("promoted", "node2 serves", "node2 was promoted")
+    console.see("promoted", "service on node2", "node2 was promoted")
     until(lambda: lab.ask(AT, "pgrep", "-fc", "bin/coroctl$").stdout.strip() == "1", 30, "the lost console to end")
     console.quit()
 

@@ -196,11 +196,12 @@ def test_the_band_does_not_flicker_while_data_are_fresh() -> None:
 
 def test_the_band_says_who_serves_and_since_when_or_what_to_do() -> None:
     well = headline(view(WELL), key="x")
-    assert (well.who, well.next, well.key) == ("n1 serves 10.0.0.100", "", "")
-    assert well.since.startswith("for 1 min, since ")
+    assert (well.who, well.next, well.key) == ("No problems; any one node can fail", "", "")
+    assert (well.service, well.duration) == ("m.service on n1 at 10.0.0.100", "for 1 min")
     nobody = headline(view(WELL._replace(mastership=SERVED._replace(master=None, lease=None))), key="x")
-    assert nobody.who.startswith("No node serves 10.0.0.100, for 1 min 0 s: no node holds")
-    assert nobody.next.startswith("after a failure, an election")
+    assert nobody.who == "no node holds the lease"
+    assert (nobody.service, nobody.duration) == ("no node serves 10.0.0.100", "for 1 min 0 s")
+    assert nobody.next.startswith("if this persists")
     lost = headline(view(changed(TWO, status=NodeStatus.LEFT, links=())), key="x")
     assert (bool(lost.next), lost.key) == (True, "x")
 

@@ -77,7 +77,7 @@ def test_the_band_mentions_the_failover_that_made_the_master():
     served = changed(TWO, changed(ONE, WELL, role=WELL.nodes[1].role), role=WELL.nodes[0].role)
     served = served._replace(mastership=served.mastership._replace(master=TWO, since=failover.begin + 2))
     band = headline(view_of(story, served, failover.begin + 600))
-    assert "failover from n1" in band.who + band.since
+    assert "failover from n1" in band.duration
     assert "failover" not in str(headline(view_of(story)))
 
 

@@ -43,7 +43,7 @@ async def test_the_worst_cluster_is_first_with_its_reason_and_next_step(clusters
     async with wall_of(clusters, size) as stage:
         assert names(stage)[0] == cursor(stage) == "prod-eu"
         assert "1 DOWN" in stage.lines[0]
-        for words in ("prod-eu", "quorum", "next  check power and network of n2 and n3", "? Help"):
+        for words in ("prod-eu", "quorum", "next  check n1's network", "? Help"):
             assert words in stage.text
 
 
@@ -91,7 +91,7 @@ async def test_enter_opens_the_console_on_the_same_feed_and_escape_returns():
         await shows(stage.pilot, "▌b")
         assert stage.app.screen.acts
         stage.feeds["b"].say(DOWN)
-        await shows(stage.pilot, "No reachable node serves")
+        await shows(stage.pilot, "the other nodes may be serving")
         await stage.pilot.press("l", "escape", "escape")
         await shows(stage.pilot, "2 clusters   1 DOWN")
         await stage.pilot.press("down", "enter")

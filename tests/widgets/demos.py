@@ -82,8 +82,11 @@ def annotated_text() -> Iterable[Widget]:
 def band() -> Iterable[Widget]:
     """Show the band of three clusters, and the title of a screen."""
     votes = Votes(3, 2, 3, 1)
-    well = Headline("SERVING", Tone.GOOD, "node2 serves 10.0.0.100", "for 12 days", votes=votes, cluster="VMmanager")
-    lost = well._replace(word="AT RISK", tone=Tone.WARN, votes=Votes(2, 2, 3, 0), next="bring node1 back")
+    well = Headline("SERVING", Tone.GOOD, "No problems", votes=votes, cluster="VMmanager")
+    well = well._replace(service="app.service on node2 at 10.0.0.100", duration="for 12 days")
+    lost = well._replace(
+        word="AT RISK", tone=Tone.WARN, who="node1 is offline", votes=Votes(2, 2, 3, 0), next="bring node1 back"
+    )
     down = lost._replace(word="DOWN", tone=Tone.BAD, who="Nobody serves \x1b[2J\u202eevil", key="x")
     title = well._replace(place="Links", clock="Thu 03:14")
     for form, value in ((Form.LARGE, well), (Form.BADGE, lost), (Form.LARGE, down), (Form.TITLE, title)):

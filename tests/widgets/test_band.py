@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from coroctl_widgets import Band, Headline, Tone, Votes
-from coroctl_widgets.band import Form, shortened
+from coroctl_widgets.band import Form
 from tests.widgets import demos
 from tests.widgets.stage import Stage, Terminal, on_terminal
 
@@ -46,7 +46,7 @@ def shown(value: Headline, form: Form) -> Band:
 async def test_every_line_is_as_wide_as_the_terminal_and_harmless(form: Form, width: int) -> None:
     evil = "\x1b[2J[red]\u202e" + "名前" * 60
     value = Headline("DOWN", Tone.BAD, evil, evil, evil, evil, Votes(1, 40, 64), evil, evil, evil, label=evil)
-    found = shown(value, form)
+    found = shown(value._replace(service=evil, duration=evil, error=evil, via=evil, more=evil), form)
     async with Stage(found).run_test(size=(width, 8)) as pilot:
         await pilot.pause()
         for strip in pilot.app.screen._compositor.render_strips():
@@ -71,32 +71,49 @@ async def texts(value: Headline, width: int, most: int = 20) -> list[str]:
 async def test_nothing_of_what_is_to_be_done_is_cut(width: int) -> None:
     value = WELL._replace(who=f"n1 serves, but {LONG}", next=LONG, key="x", clock="Thu 03:14")
     told = " ".join(await texts(value, width))
-    assert told.count("03:14") == 1
-    for beside in (" VMmanager 03:14", " 03:14"):
-        told = told.replace(beside, "")
+    told = re.sub(" (│|VMmanager|03:14)", "", told)
     assert f"n1 serves, but {LONG}" in told
-    assert f"x next {LONG}" in told
+    assert f"Next x {LONG}" in told
 
 
-async def test_without_room_for_all_whole_parts_are_left_out() -> None:
-    told = await texts(WELL._replace(next=LONG), 60, most=4)
-    assert told[1:3] == ["next check cable and ports (10.77.1.2 to", "10.77.1.3); ip -s link counts errors …"]
+@pytest.mark.parametrize(("form", "width"), [(Form.BADGE, 80), (Form.LARGE, 100), (Form.LARGE, 160)])
+@pytest.mark.parametrize("word", ["DOWN", "NO QUORUM", "MAINTENANCE"])
+async def test_the_longest_headline_and_step_are_whole(form: Form, width: int, word: str) -> None:
+    value = WELL._replace(word=word, who="111 " * 15 + "111", next="777 " * 16 + "777", key="x", more="Enter")
+    band = shown(value._replace(label="production", via="ssh node"), form)
+    async with Stage(band).run_test(size=(width, 20)):
+        text = "".join(piece.text for y in range(band.needed) for piece in band.line(y))
+        assert (text.count("111"), text.count("777")) == (16, 17)
+        assert all(note in text for note in ("production", "ssh node", "Enter Details", "3 of 3 votes, 2 needed"))
 
 
-@pytest.mark.parametrize(
-    ("text", "left"),
-    [
-        ("check its power, then systemctl status corosync on it", "check its power …"),
-        ("use sudo (not uidgid: it grants more)", "use sudo …"),
-        ("on node1: systemctl restart corolistener", None),
-        ("coroctl confirm-dead n1, but only if it is off", None),
-        ("n1, n2, n3, n4, n5 and n6 are offline", None),
-        ("run sh -c 'sync; systemctl reboot' on it", None),
-        ("set replication: on for at least one more node", None),
-    ],
-)
-def test_no_command_list_or_condition_is_cut(text: str, left: str | None) -> None:
-    assert " ".join(shortened(text, 30, 1)) == (left or text)
+async def test_no_note_runs_into_a_sentence() -> None:
+    band = shown(WELL, Form.TITLE)
+    async with Stage(band).run_test(size=(80, 20)):
+        for length in range(1, 64):
+            band.value = WELL._replace(who="w" * length, clock="Thu 03:14")
+            assert re.search(f" w{{{length}}}( +│ | {{8}}| +$)", "".join(piece.text for piece in band.line(0)))
+
+
+async def test_the_focus_is_marked_and_a_click_presses_the_key() -> None:
+    pressed = []
+
+    class Listening(Stage):
+        BINDINGS = (("x", "step"),)
+        AUTO_FOCUS = None
+
+        def action_step(self) -> None:
+            pressed.append("x")
+
+    band = shown(WELL._replace(next="look", key="x"), Form.BADGE)
+    async with Listening(band).run_test(size=(80, 20)) as pilot:
+        assert band.line(0)[0].text == " "
+        band.can_focus = True
+        await pilot.click(band, offset=(13, 1))
+        await pilot.click(band, offset=(10, 1))
+        await pilot.pause()
+        assert pressed == ["x"]
+        assert [band.line(y)[0].text for y in range(4)] == ["▌"] * 4
 
 
 @pytest.mark.parametrize(("form", "width", "height"), [(Form.BADGE, 60, 4), (Form.BADGE, 80, 4), (Form.LARGE, 100, 5)])
@@ -109,23 +126,19 @@ async def test_height_and_gauge_stay_whatever_is_said(form: Form, width: int, he
             lines = ["".join(piece.text for piece in band.line(y)) for y in range(height + 1)]
             assert [len(line) for line in lines] == [width] * height + [0]
             assert re.search("┃.*9 of 9 votes" if votes else "·  votes unknown", "".join(lines))
-            assert "a More" in lines[-2] or not ("…" in "".join(lines) or long[-1] in (who, step))
+            assert "a Details" in "".join(lines)
 
 
-async def test_the_cause_stays_longest_and_then_the_command() -> None:
-    command = "pcs resource cleanup a-resource-with-a-long-name node=a-node-with-a-long-name"
-    value = WELL._replace(who=f"db failed on n1; {LONG}", next=command, more="a")
-    told = " ".join(await texts(value, 80, 4))
-    assert f"db failed on n1; check cable and ports … VMmanager next {command} a More" in told
-    cause = "db " * 30 + "failed"
-    assert "failed next press a to read it a More" in " ".join(await texts(value._replace(who=cause), 80, 4))
-    assert "the end" in " ".join(await texts(value._replace(who=f"No node serves: {cause} {'x' * 20} the end"), 80, 4))
+async def test_a_command_is_never_cut_but_an_error_may_be() -> None:
+    value = WELL._replace(next=LONG, more="a")
+    assert (await texts(value, 80, 4))[1] == "Next see the details"
+    assert (await texts(value._replace(error=LONG), 80, 4))[1].startswith(f'Next fix the error: "{LONG[:40]}')
 
 
 async def test_a_title_has_a_small_gauge() -> None:
     band = shown(WELL._replace(votes=Votes(2, 2, 3), who=LONG), Form.TITLE)
     async with Stage(band).run_test(size=(60, 20)):
-        assert "━ ━┃╌ 2/3" in "".join(piece.text for piece in band.line(0))
+        assert "█ █┃░ 2/3" in "".join(piece.text for piece in band.line(0))
 
 
 async def test_old_data_say_their_age() -> None:
@@ -138,10 +151,11 @@ def test_the_votes_never_take_more_room_than_they_have(present: int, quorum: int
     bar = Votes(min(present, expected), min(quorum, expected), expected).bar(width)
     assert len(bar) <= width + 1
     assert bar.count("┃") == 1
+    assert ("█┃" in bar) == (min(present, expected) >= min(quorum, expected))
 
 
 def test_a_piece_a_vote_and_a_mark_at_the_quorum() -> None:
-    assert Votes(2, 2, 3).bar(20) == "━━━━━━ ━━━━━━┃╌╌╌╌╌╌"
+    assert Votes(2, 2, 3).bar(20) == "██████ ██████┃░░░░░░"
     assert Votes(61, 33, 64).bar(32).index("┃") == 16
 
 
@@ -168,7 +182,7 @@ async def test_a_minute_that_passes_sends_one_line() -> None:
     async def act(pilot: Pilot[object], terminal: Terminal) -> None:
         found.value = WELL._replace(clock="Thu 03:15")
         await pilot.pause()
-        assert "votes" not in terminal.sent
+        assert "serves" not in terminal.sent
         assert 0 < terminal.bytes_since_last() < 300
 
     await on_terminal(found, act)

@@ -169,16 +169,7 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
     if lost := lost_peers(snapshot):
         return found("master.none/cut-off", here=snapshot.local, nodes=lost)
     if holder is None:
-        here = snapshot.node(snapshot.local)
-        apart = (node for node in snapshot.nodes if node.status is not NodeStatus.JOINED)
-        deaf = [node.nodeid for node in apart if node.cause is not None and node.cause.code == "one-way"]
-        if deaf and here is not None and here.current is False:  # such as lost nodes that return after serve-alone
-            return found("master.none/outdated", nodes=deaf)
-        silent = [node.nodeid for node in snapshot.nodes if node.role is None and node.votes != 0]
-        if silent and snapshot.would_know_master and any(node.barred == "untrusted" for node in snapshot.nodes):
-            return found("master.none/new", nodes=silent)
-        key = "master.none" if snapshot.would_know_master else "master.none/minority"
-        return found(key, reasons=_reasons(snapshot, snapshot.nodes), nodes=[node.nodeid for node in snapshot.nodes])
+        return _no_holder(snapshot)
     if mounted := reports.get((holder.nodeid, "failover.still-mounted")):
         return found("master.not-ended/mounted", holder.nodeid, detail=mounted.fields["detail"])
     if (holder.nodeid, "corolistener.not-ended") in reports:
@@ -198,6 +189,19 @@ def _no_master(snapshot: Snapshot, mastership: Mastership, reports: Reports) -> 
     best = max(suspended, key=lambda node: rank(node.prio, node.nodeid), default=holder)
     case = "/all-suspended" if suspended and suspended == online else "/suspended" if suspended else ""
     return found(f"master.none-may{case}", best.nodeid, reasons=_reasons(snapshot, online))
+
+
+def _no_holder(snapshot: Snapshot) -> Finding:
+    here = snapshot.node(snapshot.local)
+    apart = (node for node in snapshot.nodes if node.status is not NodeStatus.JOINED)
+    deaf = [node.nodeid for node in apart if node.cause is not None and node.cause.code == "one-way"]
+    if deaf and here is not None and here.current is False:  # such as lost nodes that return after serve-alone
+        return found("master.none/outdated", nodes=deaf)
+    silent = [node.nodeid for node in snapshot.nodes if node.role is None and node.votes != 0]
+    if silent and snapshot.would_know_master and any(node.barred == "untrusted" for node in snapshot.nodes):
+        return found("master.none/new", nodes=silent)
+    key = "master.none" if snapshot.would_know_master else "master.none/minority"
+    return found(key, reasons=_reasons(snapshot, snapshot.nodes), nodes=[node.nodeid for node in snapshot.nodes])
 
 
 def is_suspended(node: Node) -> bool:

@@ -38,7 +38,10 @@ _CUT_OFF = (
     " {present:int} of {expected:int} votes present, {needed:int} needed"
 )
 _LOOK_ELSEWHERE = "check the network of {here:node}, and run coroctl status on another node"
-_IF_CUT_OFF = f"{_LOOK_ELSEWHERE}; if the cluster runs there, check that it still lists {{here:node}}; if not, start it"
+_IF_CUT_OFF = (
+    f"{_LOOK_ELSEWHERE}; if the cluster runs there, check that it still lists {{here:node}} and has the same authkey;"
+    " if those nodes are down, start them"
+)
 _BEYOND_THE_CUT = (
     f"node/unreached node/maintenance token.lost {_RESOURCES} pacemaker.unclean pacemaker.resource-stopped/fencing"
 )
@@ -71,7 +74,7 @@ ROWS = (
     Row("quorum", OUTAGE, _NO_QUORUM, "check expected_votes and the nodes' quorum_votes", explains=_RESOURCES),
     Row("quorum/cut-off", OUTAGE, _CUT_OFF, _IF_CUT_OFF, explains=_BEYOND_THE_CUT),
     Row("quorum/cut-off-corolistener", OUTAGE, _CUT_OFF,
-        f'{_IF_CUT_OFF}; if those nodes are gone for good, see "No quorum" in coroctl help runbooks on {{viewer}}',
+        f'{_IF_CUT_OFF}; if they are gone for good, see "No quorum" in coroctl help runbooks on {{viewer}}',
         explains=_BEYOND_THE_CUT),
     Row("quorum/offline", OUTAGE, f"{_NO_QUORUM}; offline: {{nodes:nodes}}",
         "check power and network of {nodes:nodes}; if the cluster runs there, check that it still lists {viewer}",

@@ -1,0 +1,43 @@
+"""A node that is cut off says so, and does not claim that the others have failed."""
+
+import pytest
+
+from coroctl.analysis.alarms import alarms, all_alarms
+from coroctl.cli.commands import check
+from coroctl.model import NodeStatus, Role
+from coroctl.tui.presenters.band import headline
+from tests.alarms.build import NOW, ONE, SERVED, THREE, TWO, WELL, changed, reporting
+from tests.alarms.test_work import view_of
+
+VACANT = SERVED._replace(master=None, lease=None)
+
+
+def alone(mastership=VACANT):
+    snapshot = WELL._replace(quorate=False, quorum=WELL.quorum._replace(present=1), mastership=mastership)
+    for node in (TWO, THREE):
+        snapshot = changed(node, snapshot, status=NodeStatus.LEFT, role=None, links=(), heard_ms=None, hears=None)
+    return changed(ONE, snapshot, role=Role.SLAVE if mastership else None, hears=None)
+
+
+@pytest.mark.parametrize("mastership", [VACANT, None], ids=["corolistener", "corosync"])
+def test_it_blames_no_other_node(mastership):
+    snapshot = alone(mastership)
+    band = headline(view_of(snapshot))
+    assert band.who == "n1 is cut off from 2 nodes, and has no quorum"
+    assert (band.service, band.duration) == ("unknown here: the other nodes may be serving", "")
+    first, *others = check.details(all_alarms(snapshot, NOW))
+    assert "which may be serving" in first
+    assert others == ["warning [node] n1 cannot reach n2", "warning [node] n1 cannot reach n3"]
+
+
+@pytest.mark.parametrize("known", [{"fenced_at": NOW}, {"heard_ms": 50}], ids=["fenced", "heard"])
+def test_it_is_not_cut_off_if_it_knows_why_a_needed_vote_is_missing(known):
+    assert alarms(changed(TWO, alone(), **known), NOW)[0].text.startswith("n1 has no quorum")
+
+
+def test_it_says_so_before_corosync_drops_the_others():
+    snapshot = reporting((1, 2, 0), (1, 2, 1), (1, 3, 0), (1, 3, 1), silent=(2, 3))._replace(mastership=VACANT)
+    for node in (TWO, THREE):
+        snapshot = changed(node, snapshot, role=None, heard_ms=5000, hears=None)
+    snapshot = changed(ONE, snapshot, role=Role.SLAVE, hears=())
+    assert [alarm.text for alarm in alarms(snapshot, NOW)] == ["n1 is cut off from n2 and n3, which may be serving"]
