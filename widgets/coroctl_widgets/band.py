@@ -214,9 +214,14 @@ class Band(LineWidget):
         """Return the one line of a title. The headline gives way only to the notes that must be seen."""
         said = self.value
         needed = [self._age(), self._label(), self._hint(*said.hint) if said.hint else ()]
-        room = self._right - _width(self._badge()) - _width(self._joined(needed))
-        line = (*self._badge(), self._strong(crop(said.who, max(room, 0))))
-        others = [self._small_gauge(), *map(self._note, (said.via, said.cluster, said.place)), self._clock()]
+        others = [*map(self._note, (said.via, said.cluster, said.place)), self._clock()]
+        gauge = self._small_gauge()
+        room = self._right - _width(self._badge())
+        if cells(neutral(said.who)) + _width(self._joined(needed)) > room:  # It is cut anyway.
+            needed.append(gauge)
+        else:
+            others.insert(0, gauge)
+        line = (*self._badge(), self._strong(crop(said.who, room - _width(self._joined(needed)))))
         return self._with_notes([line], [(note, (0,)) for note in (*needed, *others)])
 
     def _below_badge(self) -> list[Line]:

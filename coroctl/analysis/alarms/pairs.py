@@ -9,6 +9,7 @@ from coroctl.analysis.alarms.alarm import Finding, found
 from coroctl.analysis.alarms.cluster import FLAPS
 from coroctl.analysis.alarms.link_states import addresses, hubs, link_states
 from coroctl.analysis.alarms.sides import sides
+from coroctl.model import NodeStatus
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
@@ -32,10 +33,13 @@ def broken(snapshot: Snapshot) -> Iterator[Finding]:
 
 def lost_peers(snapshot: Snapshot) -> list[NodeId]:
     """Return the other nodes, if this one has lost its links to all of them and corosync has yet to drop them."""
-    others = [node.nodeid for node in snapshot.nodes if node.nodeid != snapshot.local]
+    others = [node for node in snapshot.nodes if node.nodeid != snapshot.local]
     if len(others) < 2 or snapshot.views:
         return []
-    return others if link_states(snapshot).silent.issuperset(others) else []
+    for node in others:
+        if node.status is not NodeStatus.JOINED or not node.links or any(link.connected for link in node.links):
+            return []
+    return [node.nodeid for node in others]
 
 
 def reported_flaps(snapshot: Snapshot) -> dict[End, int]:
