@@ -22,6 +22,7 @@ from coroctl.sources.logs.known_logs import open_log
 from coroctl.sources.managers import forecast as managers
 from coroctl.sources.snapshot_json import from_json
 from coroctl.tui.app import Console
+from coroctl.tui.screens.overview import Overview
 from coroctl.tui.terminal_app import PLAIN
 from tests.alarms.build import NOW
 
@@ -155,6 +156,14 @@ def console_of(
 ) -> Console:
     """A console on a `FakeCluster`; without an operator it is read-only."""
     return Console(FakeCluster(feed, log, **parts), notices, clock, profile, read_only=parts.get("operator") is None)
+
+
+def opened(pilot: Pilot[None]) -> str:
+    """Return the page of the detail pane that the user is in, or the title of its text. Empty anywhere else."""
+    screen = pilot.app.screen
+    if not isinstance(screen, Overview) or not screen.is_entered:
+        return ""
+    return screen.pane.heading.title if screen.pane.page is None else screen.pane.page_name
 
 
 async def shows(pilot: Pilot[None], words: str) -> None:

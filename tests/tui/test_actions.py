@@ -19,8 +19,6 @@ from coroctl.tui.app import Console
 from coroctl.tui.presenters.change_dialog import HOPELESS, end_note, preflight_dialog, report_dialog, running_dialog
 from coroctl.tui.screens.change_dialog import ActionScreen
 from coroctl.tui.screens.choice import ChoiceScreen
-from coroctl.tui.screens.links import LinksScreen
-from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.page import ActingScreen
 from coroctl.tui.screens.tasks import TasksScreen, TaskTable
@@ -28,7 +26,7 @@ from coroctl_widgets import Band, Cell, ConfirmDialog, LiveTable, Note, Row, Ton
 from coroctl_widgets.table.order import best_first
 from tests.alarms.build import NOW, SERVED, THREE, changed
 from tests.alarms.build import WELL as SERVING
-from tests.tui.feeds import ByHand, console_of, recorded, shows
+from tests.tui.feeds import ByHand, console_of, opened, recorded, shows
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -476,7 +474,7 @@ def test_the_palette_prefers_whole_words() -> None:
     assert best_first(rows, "") == tuple(rows)
 
 
-# On the screen of a node
+# In a node's details
 
 
 @pytest.mark.parametrize("size", SIZES)
@@ -484,7 +482,7 @@ def test_picture_of_a_node_with_its_actions(snap_compare: Compare, stand: Stand,
     async def play(pilot: Pilot[None]) -> None:
         await stand.show(pilot)
         await pilot.press("enter")
-        await until(pilot, lambda: isinstance(pilot.app.screen, NodeScreen))
+        await until(pilot, lambda: opened(pilot) == "node2")
 
     assert snap_compare(stand.console(), terminal_size=size, run_before=play)
 
@@ -493,15 +491,16 @@ def test_picture_of_a_node_with_its_actions(snap_compare: Compare, stand: Stand,
     "keys",
     [
         pytest.param(("m", "j", "j", "enter"), id="menu"),
+        pytest.param(("enter", "j", "j", "enter"), id="enter", marks=pytest.mark.thorough),
         pytest.param(("s",), id="key", marks=pytest.mark.thorough),
         pytest.param(("ctrl+p", *"suspend"), id="palette", marks=pytest.mark.thorough),
     ],
 )
-async def test_a_nodes_screen_has_the_same_actions(stand: Stand, keys: tuple[str, ...]) -> None:
+async def test_a_nodes_details_have_the_same_actions(stand: Stand, keys: tuple[str, ...]) -> None:
     async with stand.console().run_test(size=(80, 24)) as pilot:
         await stand.show(pilot)
         await pilot.press("enter")
-        await until(pilot, lambda: isinstance(pilot.app.screen, NodeScreen))
+        await until(pilot, lambda: opened(pilot) == "node2")
         await pilot.press(*keys)
         if keys[0] == "ctrl+p":
             await pilot.press("enter")
@@ -511,7 +510,7 @@ async def test_a_nodes_screen_has_the_same_actions(stand: Stand, keys: tuple[str
         await ends(pilot, "done after 1.47 s")
         await pilot.press("enter")
         await pilot.pause()
-        assert isinstance(pilot.app.screen, NodeScreen)
+        assert opened(pilot) == "node2"
     assert stand.operator.asked == [OperationRequest(ChangeKind.SUSPEND, WELL.nodes[1].nodeid)]
 
 
@@ -519,12 +518,12 @@ async def test_a_node_that_has_left_the_configuration_has_no_actions(stand: Stan
     async with stand.console().run_test(size=(80, 24)) as pilot:
         await stand.show(pilot)
         await pilot.press("enter")
-        await until(pilot, lambda: isinstance(pilot.app.screen, NodeScreen))
+        await until(pilot, lambda: opened(pilot) == "node2")
         stand.feed.say(WELL._replace(nodes=(WELL.nodes[0], WELL.nodes[2])))
         await pilot.pause()
-        await pilot.press("s", "m")
+        await pilot.press("s", "m", "enter")
         await pilot.pause()
-        assert isinstance(pilot.app.screen, NodeScreen)
+        assert opened(pilot) == "node2"
     assert stand.operator.looked == []
 
 
@@ -567,10 +566,10 @@ async def test_read_only_has_no_actions_anywhere(stand: Stand) -> None:
             assert isinstance(pilot.app.screen, Overview)
         assert not bound(pilot) & {"act", "menu"}
         await pilot.press("enter")
-        await until(pilot, lambda: isinstance(pilot.app.screen, NodeScreen))
-        for key in ("m", *(one.key for one in IN_CONSOLE)):
+        await until(pilot, lambda: opened(pilot) == "node2")
+        for key in ("m", "enter", *(one.key for one in IN_CONSOLE)):
             await pilot.press(key)
-            assert isinstance(pilot.app.screen, NodeScreen)
+            assert opened(pilot) == "node2"
         assert not bound(pilot) & {"act", "menu"}
         await pilot.press("ctrl+p")
         await until(pilot, lambda: isinstance(pilot.app.screen, TasksScreen))
@@ -661,7 +660,7 @@ async def test_the_next_step_is_one_key_away(stand: Stand) -> None:
             await until(pilot, lambda: not isinstance(pilot.app.screen, ActionScreen))
         stand.feed.say(changed(THREE, SERVING, status=NodeStatus.LEFT))
         await pilot.press("escape", "x")
-        await until(pilot, lambda: isinstance(pilot.app.screen, LinksScreen))
+        await until(pilot, lambda: opened(pilot) == "links")
 
 
 @pytest.mark.parametrize(

@@ -160,10 +160,10 @@ async def test_a_filter_hides_nodes_and_says_so(console: Console, feed: ByHand) 
         assert table.cursor_key == str(WELL.nodes[1].nodeid)
 
 
-async def test_keys_lead_to_every_screen_and_q_leads_back_and_out(console: Console) -> None:
+async def test_keys_lead_to_every_tab_and_q_leads_back_and_out(console: Console) -> None:
     async with console.run_test(size=(80, 24)) as pilot:
         assert console.focused is console.screen.query_one("#nodes")
-        for key in ("l", "v", "a", "c", "o"):  # each in place of the one before
+        for key in ("h", "c", "o", "2", "4", "3", "left"):  # each in place of the one before
             await pilot.press(key)
             await pilot.pause()
             assert len(console.screen_stack) == 3

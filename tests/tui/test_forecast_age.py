@@ -65,7 +65,7 @@ async def test_neither_a_hidden_screen_nor_a_late_answer_brings_an_old_forecast_
     async with console(engine, managed.pacemaker()) as (pilot, _):
         await shows(pilot, "recovers")
         await gallery.whole(pilot)
-        await pilot.press("l")
+        await pilot.press("c")
         asked = len(engine.asked)
         engine.gate.clear()
         await at(pilot, now)

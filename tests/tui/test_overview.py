@@ -11,13 +11,13 @@ from coroctl.tui import live_log
 from coroctl.tui.layout import ALL, Heights, share
 from coroctl.tui.messages import ActionEnded
 from coroctl.tui.offers import offers
+from coroctl.tui.panels.log import folded
 from coroctl.tui.presenters import answers, log
-from coroctl.tui.screens.answers_panel import action_words
-from coroctl.tui.screens.log_panel import folded
 from coroctl_widgets import Note, Tone
 from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed, link
 from tests.tui import gallery, managed
 from tests.tui.feeds import ByHand, console_of, remembered, shows
+from tests.tui.fleets import VM_SUMMARY
 from tests.tui.screens.test_what_if import Engine, console, large, seen
 from tests.tui.test_forecast_age import Scheduler
 from tests.tui.test_presenters import view
@@ -29,12 +29,12 @@ HARMLESS = f"{AT} corosync[35]:   [TOTEM ] Configuring link 0"
 
 
 def test_the_panels_fill_the_room_and_the_log_has_a_line_from_24_lines_on():
-    for room, nodes, resources, alarms in product(range(12, 70), (3, 5, 66), (0, 4, 2000), (0, 9)):
-        wanted = Heights(nodes, 0, resources, 6, alarms, 7, 30, ALL, 4)
+    for room, nodes, resources, vms in product(range(12, 70), (3, 5, 66), (0, 4, 2000), (0, 9)):
+        wanted = Heights(nodes=nodes, resources=resources, vms=vms, details=6, lanes=7, problems=30, log=ALL, gaps=4)
         given = share(room, wanted)
         assert sum(given) == room
         assert all(has <= wants for has, wants in zip(given, wanted, strict=True))
-        assert room < 18 or (given.answers >= 4 and (given.log >= 2 or (resources and nodes > 5)))
+        assert room < 18 or (given.details >= 3 and given.problems >= 2 and given.log >= 2)
 
 
 def test_a_failover_is_the_reason_only_for_the_term_that_it_began():
@@ -88,11 +88,12 @@ async def test_the_cursor_moves_no_panel_and_a_yes_needs_a_forecast_and_fresh_da
     engine = Engine()
     async with console(engine, size=(80, 24)) as (pilot, feed):
         await shows(pilot, "yes: n2 becomes master")
-        assert "Promote" not in seen(pilot)
+        assert ChangeKind.PROMOTE not in pilot.app.screen.offers()
         region = pilot.app.screen.query_one("#live-log").region
         engine.gate.clear()
         await pilot.press("down")
-        await shows(pilot, "P Promote")
+        await shows(pilot, "n2 ──")
+        assert ChangeKind.PROMOTE in pilot.app.screen.offers()
         assert "yes" not in seen(pilot)
         engine.gate.set()
         await shows(pilot, "yes: 2 of 3 votes")
@@ -107,7 +108,7 @@ async def test_the_answers_follow_the_focus_and_hidden_alarms_are_counted():
     snapshot = managed.proxmox()
     snapshot = snapshot._replace(nodes=(*snapshot.nodes[:2], snapshot.nodes[2]._replace(status=NodeStatus.LEFT)))
     async with console(Scheduler(), snapshot, (80, 24)) as (pilot, _):
-        await shows(pilot, f"{len(view(snapshot).alarms) - 1} more alarm")
+        await shows(pilot, f"{len(view(snapshot).alarms)} problems now")
         await pilot.press("tab")
         await shows(pilot, "mail-11 ──")
 
@@ -180,11 +181,14 @@ def test_the_log_names_nodes_omits_routine_and_folds_repeats():
     ]
 
 
-def test_confirm_dead_comes_first_only_if_something_waits_for_it():
-    offered = (ChangeKind.CONFIRM_DEAD, ChangeKind.SUSPEND)
-    alarm = view(changed(TWO, status=NodeStatus.LEFT, role=None)).alarms[0]
-    assert [*action_words(offered, [alarm])] == ["suspend", "confirm-dead"]
-    assert [*action_words(offered, [alarm._replace(todo="coroctl confirm-dead n2")])] == ["confirm-dead", "suspend"]
+async def test_confirm_dead_is_suggested_only_if_something_waits_for_it():
+    snapshot = changed(THREE, status=NodeStatus.LEFT, role=None, links=(), heard_ms=60_000)
+    async with console(Engine(), snapshot) as (pilot, feed):
+        await pilot.press("end")
+        await shows(pilot, "n3 ──")
+        assert "D Confirm" not in seen(pilot)
+        feed.say(snapshot._replace(vm_summary=VM_SUMMARY))
+        await shows(pilot, "D Confirm")
 
 
 @pytest.mark.parametrize(

@@ -1,10 +1,9 @@
-"""The screen of a cluster manager's resources."""
+"""The panel of a cluster manager's resources."""
 
 from __future__ import annotations
 
 import pytest
 
-from coroctl.tui.screens.resources import ResourcesScreen
 from tests.sources.test_manager_resources import cluster, failure, promotable, resource
 from tests.sources.test_managers import PLAIN
 from tests.tui.feeds import ByHand, console_of, shows
@@ -18,18 +17,19 @@ BROKEN = cluster(
 
 
 @pytest.mark.parametrize("key", ["v", "x"])
-async def test_the_screen_shows_why_and_follows_the_cluster(key: str) -> None:
+async def test_the_panel_shows_why_and_follows_the_cluster(key: str) -> None:
     feed = ByHand()
     async with console_of(feed, "/nonexistent").run_test(size=(120, 40)) as pilot:
         while feed.publish is None:
             await pilot.pause()
         feed.say(PLAIN)
-        await shows(pilot, "votes present")
+        await shows(pilot, "3 of 3 votes")
         await pilot.press("v")
-        assert not isinstance(pilot.app.screen, ResourcesScreen)
+        assert pilot.app.focused.id == "nodes"
         feed.say(BROKEN)
-        await shows(pilot, "v Resources")
+        await shows(pilot, "Resources ")
         await pilot.press(key)
+        assert pilot.app.focused.id == "resources"
         for words in ("it depends on web", "★node2 node1 node3", "[b]no file[/b]", "2 stopped, 3 running, 1 disabled"):
             await shows(pilot, words)
         await pilot.press("enter")

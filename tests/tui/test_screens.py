@@ -1,4 +1,4 @@
-"""The screens above the overview (test_gallery.py has pictures): the ways there and back, and updates meanwhile."""
+"""The pages of the detail pane (test_gallery.py has pictures): the ways there and back, and updates meanwhile."""
 
 from __future__ import annotations
 
@@ -11,14 +11,10 @@ from coroctl.analysis.alarms.links import reachability
 from coroctl.model import Load, MissingData, NodeStatus, Snapshot
 from coroctl.sources.corolistener.client import Silent
 from coroctl.sources.host.types import DiskUsage, Host, Traffic, UnitState
-from coroctl.tui.screens.alarms import AlarmsScreen
-from coroctl.tui.screens.links import LinksScreen
-from coroctl.tui.screens.node import NodeScreen
-from coroctl.tui.screens.overview import Overview
-from coroctl_widgets import Band, LiveTable, Notes
+from coroctl_widgets import LiveTable, Notes
 from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed, link, reporting, with_reachability
 from tests.alarms.test_work import GAP, SWITCHOVER, during
-from tests.tui.feeds import ByHand, console_of
+from tests.tui.feeds import ByHand, console_of, opened, shows
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -79,6 +75,8 @@ class Stage(NamedTuple):
             await pilot.pause()
         self.feed.say(snapshot)
         await pilot.pause()
+        while not self.console._overview._can_explain:
+            await pilot.pause()
         await pilot.press(*keys)
         await pilot.pause()
 
@@ -89,7 +87,7 @@ def stage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Stage:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("coroctl.sources.host.local.HostReader.read", lambda _reader: MACHINE)
     monkeypatch.setattr("coroctl.sources.host.types.host_of", lambda _node, _client: MACHINE)
-    monkeypatch.setattr("coroctl.tui.screens.node.LOOK_S", 3600)
+    monkeypatch.setattr("coroctl.tui.screens.overview.HOST_S", 3600)
     monkeypatch.setattr("coroctl.analysis.alarms.samples.SAMPLE_S", 3600)
     feed = ByHand()
     return Stage(console_of(feed, "corosync.log", clock=lambda: NOW), feed)
@@ -112,32 +110,36 @@ def test_picture_without_corolistener(snap_compare: Compare, stage: Stage, size:
     assert snap_compare(stage.console, terminal_size=size, run_before=play)
 
 
-async def look(pilot: Pilot[None]) -> None:
-    """Until the machine was looked at."""
-    while not pilot.app.screen.query_one("#machine", Notes).value:
+async def host_lines(pilot: Pilot[None], words: str) -> list[str]:
+    """Wait until the section about the node's host has these words, and return all its lines."""
+    while True:
+        sections = pilot.app.screen.pane.text.sections
+        found = [note.text for section in sections if section.title == "Host" for note in section.notes]
+        if any(words in line for line in found):
+            return found
         await pilot.pause()
-    await pilot.pause()
 
 
-async def test_every_screen_has_a_way_back_and_says_where_it_is(stage: Stage) -> None:
-    ways = (("l", LinksScreen, "Links"), ("a", AlarmsScreen, "Alarms"), ("enter", NodeScreen, "n1"))
+async def test_every_page_has_a_way_back_and_says_where_it_is(stage: Stage) -> None:
+    ways = (("l", "links", "Connectivity"), ("a", "All problems", "All problems"), ("enter", "n1", "In the cluster"))
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, WELL)
-        for key, screen, place in ways:
+        for key, page, title in ways:
             await pilot.press(key)
-            assert isinstance(pilot.app.screen, screen)
-            assert pilot.app.screen.query_one(Band).value.place == place
+            await shows(pilot, title)
+            assert opened(pilot) == page
             await pilot.press("escape")
-            assert isinstance(pilot.app.screen, Overview)
+            assert pilot.app.focused.id == "nodes"
+            assert title not in text(stage.console)
 
 
 async def test_open_screens_follow_the_cluster(stage: Stage) -> None:
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, WELL, "a")
-        assert "no alarms" in text(stage.console)
+        await shows(pilot, "no alarms")
         stage.feed.say(changed(THREE, status=NodeStatus.LEFT))
         await pilot.pause()
-        assert "1  WARNING  n3 is not a" in text(stage.console)
+        assert "WARNING  n3 is not a" in text(stage.console)
         await pilot.press("escape", "l")
         stage.feed.say(BROKEN)
         await pilot.pause()
@@ -151,7 +153,7 @@ async def test_open_screens_follow_the_cluster(stage: Stage) -> None:
 
 async def test_what_happens_under_another_screen_is_shown_afterwards(stage: Stage) -> None:
     async with stage.console.run_test(size=(80, 24)) as pilot:
-        await stage.show(pilot, WELL, "l")
+        await stage.show(pilot, WELL, "c")
         overview = stage.console.screen_stack[-2]
         stage.feed.say(changed(THREE, status=NodeStatus.LEFT))
         await pilot.pause()
@@ -175,22 +177,20 @@ async def test_a_screen_may_be_opened_before_there_are_data(stage: Stage) -> Non
 async def test_the_matrix_leads_to_its_nodes(stage: Stage) -> None:
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, WELL, "l", "down", "enter")
-        assert pilot.app.screen.query_one(Band).value.place == "n2"
-        await pilot.press("escape", "tab", "G", "enter")
+        assert opened(pilot) == "n2"
+        await pilot.press("right", "tab", "G", "enter")
         await pilot.pause()
-        assert pilot.app.screen.query_one(Band).value.place == "n3"
-        await pilot.press("escape", "escape")
-        assert isinstance(pilot.app.screen, Overview)
+        assert opened(pilot) == "n3"
+        await pilot.press("escape")
+        assert pilot.app.focused.id == "nodes"
 
 
 async def test_a_node_that_leaves_the_configuration(stage: Stage) -> None:
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, WELL, "G", "enter")
         stage.feed.say(WELL._replace(nodes=WELL.nodes[:2]))
-        await pilot.pause()
-        assert [one.text for one in stage.console.screen.query_one("#answers").notes] == [
-            "node 3 is no longer in the configuration"
-        ]
+        await shows(pilot, "node 3 is no longer in the configuration")
+        assert "Role" not in text(stage.console)
 
 
 async def test_the_machines_of_all_nodes(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -198,10 +198,10 @@ async def test_the_machines_of_all_nodes(stage: Stage, monkeypatch: pytest.Monke
         await stage.show(pilot, WELL)
         for key in ("g", "G"):  # this one, and another one
             await pilot.press(key, "enter")
-            await look(pilot)
-            shown = [*lines(stage.console, "services"), *lines(stage.console, "machine")]
-            assert "vmmgr has FAILED: journalctl -u vmmgr" in shown[2]
-            assert any("/var/log 95% of 100.0 GiB FULL" in line for line in shown)
+            await host_lines(pilot, "12% of 8")
+            await pilot.press("end")
+            await shows(pilot, "vmmgr has FAILED: journalctl -u vmmgr")
+            await shows(pilot, "/var/log 95% of 100.0 GiB FULL")
             await pilot.press("escape")
 
         def unknown(node: NodeId, _client: object) -> Host:
@@ -209,10 +209,7 @@ async def test_the_machines_of_all_nodes(stage: Stage, monkeypatch: pytest.Monke
 
         monkeypatch.setattr("coroctl.sources.host.types.host_of", unknown)
         await pilot.press("G", "enter")
-        while not lines(stage.console, "services"):
-            await pilot.pause()
-        assert lines(stage.console, "services") == ["no data: node 3 is deaf"]
-        assert lines(stage.console, "machine") == []
+        assert await host_lines(pilot, "no data") == ["no data: node 3 is deaf"]
 
 
 async def test_of_a_node_that_has_died_nothing_old_is_shown(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -224,25 +221,19 @@ async def test_of_a_node_that_has_died_nothing_old_is_shown(stage: Stage, monkey
         return MACHINE
 
     monkeypatch.setattr("coroctl.sources.host.types.host_of", host)
-    monkeypatch.setattr("coroctl.tui.screens.node.LOOK_S", 0.05)
+    monkeypatch.setattr("coroctl.tui.screens.overview.HOST_S", 0.05)
     async with stage.console.run_test(size=(120, 40)) as pilot:
         await stage.show(pilot, WELL, "G", "enter")
-        await look(pilot)
-        assert any("12% of 8" in line for line in lines(stage.console, "machine"))
+        await host_lines(pilot, "12% of 8")
         gone = "it does not answer (10.0.0.3: no route to host)"
         await stage.show(pilot, changed(THREE, status=NodeStatus.LEFT, heard_ms=95_000))
-        while lines(stage.console, "machine"):
-            await pilot.pause()
-        said = f"no data: last heartbeat 1 min 35 s ago; {gone}"
-        assert lines(stage.console, "services") == [said]
-        assert lines(stage.console, "machine") == []
+        assert await host_lines(pilot, "1 min 35 s") == [f"no data: last heartbeat 1 min 35 s ago; {gone}"]
 
 
 async def test_without_corolistener_only_this_node_is_looked_at(stage: Stage) -> None:
     async with stage.console.run_test(size=(120, 40)) as pilot:
         await stage.show(pilot, BARE, "G", "enter")
-        assert lines(stage.console, "machine") == []
-        assert "not available from here" in lines(stage.console, "services")[0]
+        assert await host_lines(pilot, "available") == ["Services and load of n3 are not available from here"]
 
 
 def test_picture_of_loads(snap_compare: Compare, stage: Stage) -> None:
@@ -284,9 +275,9 @@ async def test_without_corolistener_no_action_is_offered(stage: Stage, monkeypat
             await stage.show(pilot, BARE, "down", key)
             assert stage.console.screen is stage.console._overview
             assert key not in stage.console.screen.active_bindings
-        assert "v VMs" not in text(stage.console)
+        assert "Promote" not in text(stage.console)
         await stage.show(pilot, WELL)
-        assert "v VMs" in text(stage.console)
+        await shows(pilot, "P Promote")
 
 
 async def test_the_window_is_not_called_down_in_a_switchover(stage: Stage, monkeypatch: pytest.MonkeyPatch) -> None:

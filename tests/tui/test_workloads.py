@@ -53,7 +53,7 @@ async def test_a_guest_that_recovers_does_not_scroll_the_next_problem_away():
 async def test_a_guest_without_ha_is_found_by_its_name(keys):
     async with read_only(proxmox(3, 100)) as (pilot, _):
         await pilot.press(*keys)
-        await shows(pilot, "›  Details")
+        await shows(pilot, "gitlab-42 ━━")
         assert "vm:142" in seen(pilot)
         await pilot.press("m")
         await shows(pilot, "HA does not manage it")

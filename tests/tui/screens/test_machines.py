@@ -1,4 +1,4 @@
-"""The machines screen: what it shows of each, what can be done by keys alone, what it says where nobody can tell."""
+"""The panel of the VMs: what it shows of each, what can be done by keys alone, what it says where nobody can tell."""
 
 from __future__ import annotations
 
@@ -15,13 +15,11 @@ from coroctl.control.operations import OperationRequest
 from coroctl.model import NodeId, VmSummary, Wait
 from coroctl.sources.corolistener.client import NoDaemon
 from coroctl.tui.presenters import vms
-from coroctl.tui.screens.node import NodeScreen
 from coroctl.tui.screens.overview import Overview
-from coroctl.tui.screens.vms import VmsScreen
 from coroctl.tui.view import View
-from coroctl_widgets import LiveTable, Notes
+from coroctl_widgets import LiveTable
 from tests.alarms.build import NOW, SERVED, TWO, WELL
-from tests.tui.feeds import ByHand, console_of, shows
+from tests.tui.feeds import ByHand, console_of, opened, shows
 from tests.tui.fleets import VM_LIST, VM_SUMMARY
 from tests.tui.test_actions import PREFLIGHT, FakeOperator, ends, until
 
@@ -59,8 +57,14 @@ class Stand:
         self.feed.say(WELL._replace(vm_summary=VM_SUMMARY))
         await pilot.pause()
         await pilot.press("v")
-        await until(pilot, lambda: isinstance(pilot.app.screen, VmsScreen))
-        return pilot.app.screen.query_one("#machines", LiveTable)
+        table = pilot.app.screen.query_one("#machines", LiveTable)
+        assert table.has_focus
+        return table
+
+    async def select(self, pilot: Pilot[None], name: str) -> None:
+        table = await self.open(pilot)
+        await until(pilot, lambda: bool(table.rows))
+        await pilot.press(*["down"] * [row.key for row in table.rows].index(name))
 
 
 @pytest.fixture(autouse=True)
@@ -81,13 +85,11 @@ def test_the_events_are_those_of_the_selected_vm_if_it_has_any() -> None:
 async def test_the_details_follow_the_cursor() -> None:
     stand = Stand()
     async with stand.console.run_test(size=(140, 45)) as pilot:
-        table = await stand.open(pilot)
-        await until(pilot, lambda: table.cursor_key == "db")
-        await pilot.press("down")
-        await pilot.pause()
-        said = pilot.app.screen.query_one("#selected", Notes).value[0].text
-        assert said.startswith("mail: paused on ")
-        assert said.endswith("it should be running")
+        await stand.select(pilot, "db")
+        await shows(pilot, "running on n2, 4.0 GiB")
+        await pilot.press("home")
+        await shows(pilot, "paused on n1, 1.0 GiB; it should be running")
+        assert pilot.app.screen.pane.heading.title == "mail"
 
 
 def test_what_is_said_of_each() -> None:
@@ -132,8 +134,7 @@ def test_a_small_vm_has_a_size() -> None:
 async def test_a_machine_is_moved_by_keys_alone() -> None:
     stand = Stand()
     async with stand.console.run_test(size=(120, 40)) as pilot:
-        table = await stand.open(pilot)
-        await until(pilot, lambda: table.cursor_key == "db")
+        await stand.select(pilot, "db")
         await pilot.press("M")
         await shows(pilot, "Move db to")
         assert [row.cells[0].text for row in pilot.app.screen.query_one(LiveTable).rows] == ["n1", "n3"]
@@ -150,34 +151,30 @@ async def test_a_machine_is_moved_by_keys_alone() -> None:
 async def test_one_is_forgotten_and_it_is_the_one_under_the_cursor() -> None:
     stand = Stand()
     async with stand.console.run_test(size=(80, 24)) as pilot:
-        table = await stand.open(pilot)
-        await until(pilot, lambda: table.cursor_key == "db")
+        await stand.select(pilot, "db")
         await pilot.press("j", "F")
         await ends(pilot, "What will happen")
-    assert stand.operator.looked == [OperationRequest(ChangeKind.VM_FORGET, NodeId(0), vm="mail")]
+    assert stand.operator.looked == [OperationRequest(ChangeKind.VM_FORGET, NodeId(0), vm="old")]
 
 
-async def test_enter_opens_the_node_that_has_it() -> None:
-    stand = Stand()
+@pytest.mark.parametrize(("acts", "keys"), [(True, ("enter", "end", "enter")), (False, ("enter",))])
+async def test_its_details_lead_to_the_node_that_has_it(acts: bool, keys: tuple[str, ...]) -> None:
+    stand = Stand(acts=acts)
     async with stand.console.run_test(size=(80, 24)) as pilot:
-        table = await stand.open(pilot)
-        await until(pilot, lambda: table.cursor_key == "db")
+        await stand.select(pilot, "db")
         await pilot.press("enter")
-        await until(pilot, lambda: isinstance(pilot.app.screen, NodeScreen))
-        await pilot.press("escape")
-        await until(pilot, lambda: isinstance(pilot.app.screen, VmsScreen))
-        await pilot.press("escape")
-        await until(pilot, lambda: isinstance(pilot.app.screen, Overview))
+        await until(pilot, lambda: opened(pilot) == "db")
+        await pilot.press(*keys)
+        await until(pilot, lambda: opened(pilot) == "n2")
 
 
 async def test_read_only_it_has_no_actions() -> None:
     stand = Stand(acts=False)
     async with stand.console.run_test(size=(80, 24)) as pilot:
-        table = await stand.open(pilot)
-        await until(pilot, lambda: table.cursor_key == "db")
-        await pilot.press("M", "F", "m")
+        await stand.select(pilot, "db")
+        await pilot.press("M", "F", "m", "enter", "M", "F", "m", "enter")
         await pilot.pause()
-        assert isinstance(pilot.app.screen, VmsScreen)
+        assert isinstance(pilot.app.screen, Overview)
     assert stand.operator.looked == []
 
 
@@ -185,8 +182,7 @@ async def test_without_a_daemon_it_says_so() -> None:
     stand = Stand(None)
     async with stand.console.run_test(size=(80, 24)) as pilot:
         await stand.open(pilot)
-        notes = pilot.app.screen.query_one("#told", Notes)
-        await until(pilot, lambda: any("no corolistener runs on this node" in note.text for note in notes.value))
+        await shows(pilot, "no corolistener runs on this node")
 
 
 async def test_confirm_dead_is_typed() -> None:
@@ -195,7 +191,6 @@ async def test_confirm_dead_is_typed() -> None:
     async with stand.console.run_test(size=(120, 40)) as pilot:
         await stand.open(pilot)
         await pilot.press("escape")
-        await until(pilot, lambda: isinstance(pilot.app.screen, Overview))
         await pilot.press("j", "D")
         await ends(pilot, "What will happen")
         await pilot.press("n", "enter")

@@ -1,4 +1,4 @@
-"""The screen "What if" and the overview's panel: what they ask, when they ask, and that nothing old is shown."""
+"""The page "What if" and the overview's panel: what they ask, when they ask, and that nothing old is shown."""
 
 from __future__ import annotations
 
@@ -139,7 +139,7 @@ async def test_nothing_is_computed_for_a_panel_that_cannot_be_seen():
     engine = Engine()
     async with console(engine, size=(80, 18)) as (pilot, feed):
         await gallery.whole(pilot)
-        await pilot.press("a")
+        await pilot.press("c")
         await pilot.resize_terminal(120, 40)
         feed.say(changed(TWO, prio=7))
         await gallery.whole(pilot)
@@ -183,12 +183,11 @@ async def test_ticking_copying_and_the_way_to_a_switchover():
     async with console(engine, size=(80, 24)) as (pilot, _):
         await pilot.press("w")
         await shows(pilot, "495 more restart on n2")
-        await shows(pilot, "d More")
-        await pilot.press("d")
+        await pilot.press("tab", "pagedown")
         await shows(pilot, "Switchover only, to n2")
         assert "a forecast, nothing is changed" in seen(pilot)
-        assert "★ MASTER" in next(line for line in seen(pilot).splitlines() if "[ ] n2" in line)
-        await pilot.press("down", "space", "end", "space")
+        assert "★ master" in next(line for line in seen(pilot).splitlines() if "[ ] n2" in line)
+        await pilot.press("tab", "down", "space", "end", "space")
         await shows(pilot, "‖ no quorum")
         await gallery.whole(pilot)
         assert engine.asked[-1] == Question(lost=(ONE, TWO), link=1)
