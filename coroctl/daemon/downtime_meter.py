@@ -123,9 +123,16 @@ class DowntimeMeter:
             yield self._pinged_at
 
     async def _await_answer(self, term: int) -> None:
-        begun, checked = time.monotonic(), True
+        begun = time.monotonic()
+        checked = True
+        # The history counts the service as down until `service-answers` follows, which needs a known beginning.
+        last = self.record.report(None).last
+        untold_since = last.at if last else None
         try:
             while self._daemon.node_check.failing_since or not await _answers(self._daemon.master.resources):
+                if untold_since is not None:
+                    self._note("answer-awaited", downtime_ms=(now_us() - untold_since) // 1000)
+                    untold_since = None
                 await asyncio.sleep(min(max((time.monotonic() - begun) * PRECISION, SHORTEST_PAUSE_S), LONGEST_PAUSE_S))
         except service_watch.CheckUnusableError:
             checked = False

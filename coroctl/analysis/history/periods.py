@@ -38,12 +38,12 @@ def address_periods(past: Past, analysis: Analysis) -> Iterator[Period]:
 
 
 def _serving(analysis: Analysis) -> Iterator[tuple[float, str]]:
-    """Yield the master from each moment on; none during a measured downtime, whoever had the virtual IP."""
+    """Yield the master from each moment on; none during a downtime, whoever had the virtual IP."""
     masters = {one.at: one.master for one in analysis.states if one.master is not None}
     edges = Counter(begin for begin, _ in analysis.downtimes)
     edges.subtract(end for _, end in analysis.downtimes)
     master, down = None, 0
-    for at in sorted({*masters, *edges}):
+    for at in sorted({*masters, *edges} - {inf}):
         master, down = masters.get(at, master), down + edges[at]
         if master is not None:
             yield at, "" if down else master

@@ -171,6 +171,7 @@ ONLY_IN_LOG: Final = {
         Row("claimed", INFO, "{who} requests votes for lease {tenure}"),
         Row("lease", INFO, "{who} acquired lease {tenure}[ in {took_ms} ms]"),
         Row("lease/serving", OK, "{who} is serving[, {took_ms} ms after its promotion began]"),
+        Row("answer-awaited", INFO, "{who} is master, but its service has not answered for {downtime_ms} ms"),
         Row("service-answers", OK, "the service answers on {who}, after {downtime_ms} ms of downtime"),
         Row("renewed-after-restart", INFO, "{who} kept lease {tenure} across a restart of corolistener"),
         Row("newest-data", INFO, "{who} has the newest replica, at position {detail}"),

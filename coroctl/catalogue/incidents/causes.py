@@ -217,6 +217,13 @@ _COROLISTENER: Final = (
     Cause("master-changed", WARNING, f"{N} gave up or lost the master role",
           f"another node was elected; only the events of {N} can tell whether that was planned"),
     Symptom("service", WARNING, f"the service failed on {N}", "[corolistener reported: {detail}]", _JOURNAL),
+    Symptom("service/no-start", WARNING, "the service {does} not start on {where}", "[corolistener reported: {why}]",
+            _JOURNAL),
+    Symptom("service/silent", WARNING, f"the service did not answer on {N}",
+            "The master logged no failure, as during a requested restart", _JOURNAL),
+    Symptom("switchover-failed", WARNING, "the switchover to {where} failed",
+            "[{by} had requested it. ][It was part of the maintenance of {others:names}. ]"
+            "The service did not start[: {why}]", _JOURNAL),
     Symptom("promotion", WARNING, f"{N} failed to become master", "[corolistener reported: {detail}]", _JOURNAL),
     Symptom("node-check", WARNING, f"node_check failed on {N}", "[corolistener reported: {why}]", _JOURNAL),
     Cause("uplink", WARNING, f"the virtual IP's interface went down on {N}",
@@ -256,6 +263,8 @@ _PLANNED: Final = (
     Cause("standby", PLANNED, f"{WAS} put into standby", f"Pacemaker was told to move all resources off {N}"),
     Cause("drill", PLANNED, "drill[ by {by}]", "`coroctl drill` moved the master role as a test"),
     Cause("maintenance", PLANNED, f"maintenance of {N}[ by {{by}}]", f"{WAS} taken out of service"),
+    Cause("service/in-pause", PLANNED, f"outage on {N} during a pause",
+          "monitoring was paused[ by {by}][ ({purpose})], so corolistener neither restarted nor moved the service"),
     Cause("switchover", PLANNED, f"{N} handed over"),
 )
 # fmt: on

@@ -63,6 +63,7 @@ PREVENTION: Final = {
     "config-reload": "run `coroctl conf lint` before each reload",
     "config-older": "copy each change of corosync.conf to the nodes that were offline",
     "wrong-key": "copy a new authkey to all nodes before restarting any",
+    "switchover-failed": "run `coroctl drill` after each change to the service",
     "promotion": "run `coroctl drill` after each change to the service",
 }
 """By the code of a cause, or else by its part before the slash."""

@@ -11,7 +11,7 @@ from coroctl.catalogue.row import Severity
 from coroctl.words import lasting
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
     from coroctl.analysis.history.incidents.values import Incident, Step
 
@@ -84,6 +84,17 @@ def prevention(incident: Incident) -> str:
     code = incident.cause.code
     usual = text.filled(PREVENTION.get(code, PREVENTION.get(code.partition("/")[0], "")), incident.cause.fields)
     return "; ".join(filter(None, (usual, AGAINST_RACES if _race(incident) else "")))
+
+
+def gravest(incidents: Iterable[Incident]) -> Incident | None:
+    """Return the incident to explain first: an outage that still lasts, or else the newest of the gravest."""
+
+    def rank(incident: Incident) -> tuple[bool, int, float]:
+        # Where log files end says nothing about the present, and a cluster that was shut down is no news.
+        is_news = not incident.is_planned or incident.cause.code == "service/in-pause"
+        return incident.is_still_down and is_news and not incident.from_files, gravity(incident), incident.begin
+
+    return max(incidents, key=rank, default=None)
 
 
 def gravity(incident: Incident) -> int:

@@ -35,7 +35,7 @@ RECENT_S: Final = 30.0
 """What happened this shortly before a gap may have caused it."""
 _SERVES_NOBODY: Final = ("node-check", "service", "gate-closed", "service-network", "master-unreachable")
 """With these troubles, a master is of no use to its clients although it still has the virtual IP."""
-_INTERRUPTS: Final = (*_SERVES_NOBODY, "uplink", "ping", "alarm")
+_INTERRUPTS: Final = (*_SERVES_NOBODY, "service/in-pause", "uplink", "ping", "alarm")
 _DISQUALIFIES: Final = (
     *_INTERRUPTS, "promotion", "address-conflict", "config-differs", "cannot-write", "state-damaged", "suspended",
 )  # fmt: skip
@@ -76,12 +76,14 @@ class Effects:
         """Add a failover, a switchover, or a time without a master that still lasts."""
         new = gap.successor
         if new is None:
-            effect = Fact(gap.begin, "no-master", "", "", {"former": gap.former})
+            effect = Fact(gap.begin, "no-answer" if gap.was_tried else "no-master", "", "", {"former": gap.former})
         else:
             kind = "first-master" if not gap.former else "master-again" if new.node == gap.former else "took-over"
             fields = {"former": gap.former, "seconds": new.at - gap.begin if gap.measured else None}
             effect = Fact(new.at, kind, new.node, new.observer, fields, new.clues)
         case = self._cause_of(gap) if gap.former else self._start_before(gap.begin)
+        if new is None and not gap.former and not self._facts.first("promotion-failed", None, gap.begin):
+            return  # The first master is still starting its service.
         if case is None and gap.former:
             case = self._own_case(gap.former, gap.begin, effect, self._lease_cause(gap))
         if case is None:
@@ -89,6 +91,8 @@ class Effects:
             return
         since = max(gap.since, self._left_at(gap) - RECENT_S)
         said = self._facts.find("lease-lost hand-over", gap.former, since, effect.at)[-1:]
+        if gap.answer or gap.was_tried:  # The former master may have tried again since.
+            said = self._facts.find("lease-lost hand-over", gap.former, since, gap.begin + SLACK_S)[-1:] or said
         case.effects += [_with_useless_time(effect, gap, case), *said]
         if not said and gap.former and gap.measured and new and not gap.is_brief:
             case.effects.append(Fact(gap.begin, "last-heard", gap.former, effect.observer, {}))
@@ -108,6 +112,8 @@ class Effects:
             case = self._case[cause]
             case.effects.append(effect)
             case.begin = min(case.begin, begin)
+        elif probe := self._facts.first("address-unreachable", None, begin, answer.at):
+            self._own_case(answer.node, begin, effect, ("service/silent", KNOWN, [probe])).effects.append(effect)
         else:
             self.without_case.append(effect)
 

@@ -36,10 +36,8 @@ _AFTER_UPLINK_S: Final = {
     "ping": DETECTION_S,
     "service-network": DETECTION_S,
     "address-unreachable": 90.0,
-    "master-unreachable": 90.0,
 }
 """The troubles that follow from a lost uplink, and how long each can take to show."""
-_OUT_OF_REACH: Final = ("service-network", "master-unreachable")
 _OF_TOKEN: Final = ("network/token", "network/packet-loss")
 """These concern all nodes, so any node can explain them."""
 _AWAY: Final = "fenced-alive stranded booted watchdog watchdog-late watchdog-unfed corosync-died"
@@ -133,7 +131,6 @@ def without_symptoms(
     is_restless = _restless([*absent, *pauses, *started])
     evidence = {id(clue) for one in absent for clue in one.cause.evidence}
     uplinks = _uplinks(troubles)
-    closed = [one for one in troubles if one.cause.code == "gate-closed"]
     kept = list(pauses)
     for one in troubles:
         code, first = one.cause.code, one.facts[0]
@@ -141,11 +138,8 @@ def without_symptoms(
             continue
         ends = (one.node, first.observer) if code == "network/link" else (one.node,)
         cover = next(filter(None, (line.at(end, one.begin, MARGIN_S) for line in (away, paused) for end in ends)), None)
-        gates = [gate for gate in closed if gate.begin <= first.at <= gate.end + MARGIN_S]
         if cover and (one.symptom or (code, cover.cause.code) == ("address-conflict", "paused/vm")):
             _add_symptom(cover, one)
-        elif code.endswith("-unreachable") and gates:
-            gates[-1].facts += one.facts
         elif uplink := _lost_uplink(uplinks, one, ends):
             uplink.facts += one.facts
             if code == "network/link":  # corolistener does not log that the carrier is back
@@ -165,7 +159,7 @@ def _add_symptom(cover: Episode, one: Episode) -> None:
 def _uplinks(troubles: Sequence[Episode]) -> list[Episode]:
     """Return the losses of an interface, and those of the service network that do not follow from one."""
     interfaces = [one for one in troubles if one.cause.code in ("uplink", "interface-hang", "interface-down")]
-    networks = [one for one in troubles if one.cause.code in _OUT_OF_REACH]
+    networks = [one for one in troubles if one.cause.code == "service-network"]
     return interfaces + [one for one in networks if not _lost_uplink(interfaces, one, [one.node])]
 
 
@@ -173,11 +167,10 @@ def _lost_uplink(uplinks: Sequence[Episode], one: Episode, ends: Sequence[str]) 
     """Return the loss of carrier or service network that explains a trouble which began there soon afterwards."""
     within_s = _AFTER_UPLINK_S.get(one.cause.code, -inf)
     others = (up for up in uplinks if up.cause.code != one.cause.code)
-    others = (up for up in others if up.cause.code != "master-unreachable" or one.begin <= up.end + MARGIN_S)
     if one.cause.code in _OF_TOKEN:
         ends = [up.node for up in uplinks]
     if one.cause.code == "address-unreachable":  # the other nodes notice a master that is cut off
-        ends = [*ends, *(up.node for up in uplinks if up.cause.code in _OUT_OF_REACH and one.begin <= up.end)]
+        ends = [*ends, *(up.node for up in uplinks if up.cause.code == "service-network" and one.begin <= up.end)]
     return next((up for up in others if up.node in ends and -MARGIN_S <= one.begin - up.begin <= within_s), None)
 
 

@@ -10,7 +10,7 @@ from coroctl.analysis.history.incidents.causes.fenced import is_timeout
 from coroctl.analysis.history.incidents.causes.scene import DETECTION_S
 from coroctl.analysis.history.incidents.episodes import AGAIN_S, BEGIN, is_planned
 from coroctl.analysis.history.incidents.reading.facts import AT
-from coroctl.analysis.history.incidents.values import LIKELY, SERVES, UNKNOWN
+from coroctl.analysis.history.incidents.values import LIKELY, SERVES, STILL_DOWN, UNKNOWN
 from coroctl.catalogue.incidents.steps import STEPS
 from coroctl.catalogue.row import Severity
 
@@ -89,6 +89,6 @@ def _explains(case: Case) -> Explains:
     if case.episodes[0].absence is not None or case.cause.code == "fenced/resource":
         return Explains.ALL
     if case.cause.is_symptom or case.cause.certainty is UNKNOWN:
-        has_effects = any(one.kind in (*SERVES, "no-master", "fence-asked", "fenced") for one in case.facts)
+        has_effects = any(one.kind in (*SERVES, *STILL_DOWN, "fence-asked", "fenced") for one in case.facts)
         return Explains.EFFECTS if has_effects else Explains.ITSELF
     return Explains.HOST if case.cause.code.startswith(_OF_HOST) else Explains.APART

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left
 from dataclasses import dataclass, replace
 from heapq import merge
 from math import inf
@@ -21,6 +22,10 @@ HAND_OVER_S: Final = 0.5
 """A shorter gap between two masters is a hand-over."""
 SAMPLE_LAG_S: Final = 60.0
 """A sample may still name the former master for this long."""
+STARTING_S: Final = 60.0
+"""A node that was elected this recently may still be starting its service."""
+HEARSAY: Final = ("sample", "voted")
+"""These facts name a master whose own events may be missing."""
 
 
 @dataclass(slots=True)
@@ -37,14 +42,29 @@ class Gap:
     successor: Fact | None = None
     answer: Fact | None = None
     """The first good answer after it, with the downtime in `seconds`. Earlier releases do not record that."""
+    was_tried: bool = False
+    """Whether a node was elected in it whose service has not answered."""
+    elected_at: float = inf
+    """When the first node was elected in it."""
 
     @property
     def is_brief(self) -> bool:
-        return self.measured and self.successor is not None and self.successor.at - self.begin < HAND_OVER_S
+        return self.measured and self.elected_at - self.begin < HAND_OVER_S
 
 
 def _ends_after(gap: Gap, at: float) -> bool:
     return gap.answer is None and gap.successor is not None and gap.successor.at >= at
+
+
+def last_answer(measurement: Fact) -> float:
+    """Return when the downtime began that an event has measured."""
+    return measurement.at - measurement.number("downtime_ms") / 1000
+
+
+def awaits_answer(facts: Facts, node: str, since: float, until: float = inf) -> bool:
+    """Whether a master's last word in a period is that the service has not answered in it."""
+    said = facts.last("master answer-awaited service-answers check-unusable", node, until)
+    return said is not None and said.kind == "answer-awaited" and last_answer(said) <= since <= said.at
 
 
 class Masters:
@@ -66,6 +86,42 @@ class Masters:
         away = [Fact(one.begin, "absent", one.node, one.node, {"end": one.end}) for one in absent] if events else []
         for fact in merge(events, away, key=AT):
             self._take(fact)
+        self._drop_unanswered()
+        self._successors = [gap.successor for gap in self.gaps if gap.successor]
+
+    def successor_after(self, at: float) -> Fact | None:
+        """Return the first takeover after a moment."""
+        place = bisect_left(self._successors, at, key=AT)
+        return self._successors[place] if place < len(self._successors) else None
+
+    def _drop_unanswered(self) -> None:
+        """Let a gap go on past each successor whose service has not answered, where no measurement has done so."""
+        elections = [gap.successor.at if gap.successor else inf for gap in self.gaps]
+        kept: list[Gap] = []
+        for gap, next_election in zip(self.gaps, [*elections[1:], inf], strict=False):
+            if kept and kept[-1].successor is None:
+                kept[-1] = replace(kept[-1], successor=gap.successor, answer=gap.answer)
+            else:
+                kept.append(gap)
+            if self._is_unanswered(kept[-1], next_election):
+                kept[-1] = replace(kept[-1], successor=None, was_tried=True)
+        self.gaps = kept
+
+    def _is_unanswered(self, gap: Gap, next_election: float) -> bool:
+        """Whether the logs show that a successor has not served. A missing answer alone may be an earlier release."""
+        facts = self._facts
+        elected = gap.successor
+        if elected is None or gap.answer is not None or elected.kind == "sample":
+            return False
+        if facts.first("master service-answers", elected.node, elected.at, next_election):
+            return awaits_answer(facts, elected.node, elected.at, next_election)
+        if elected.kind != "voted":
+            has_failed = facts.first("start-failed promotion-failed", elected.node, elected.at, next_election)
+            return bool(has_failed) or (next_election == inf and facts.evidence.until - elected.at < STARTING_S)
+        later = facts.first("address-up", None, next_election)
+        if later and "silent_ms" in later.fields:  # That node tells when it had last heard of a master.
+            return later.at - later.number("silent_ms") / 1000 < elected.at
+        return gap.was_tried and min(next_election, facts.evidence.until) - elected.at < STARTING_S
 
     def _take(self, fact: Fact) -> None:
         if fact.kind in ("address-up", "master"):
@@ -139,10 +195,11 @@ class Masters:
             if fact.node == gap.former and heard - gap.begin > DETECTION_S:
                 gap.former = ""  # A node whose events are missing was master in between.
             gap.begin, gap.measured = heard, True
-        gap.measured &= fact.kind not in ("sample", "voted")
+        gap.measured &= fact.kind not in HEARSAY
         if self._gap is not None:
             self.changes.pop()
         if self.changes:
             self.changes.append((min(max(gap.begin, self.changes[-1][0]), fact.at), ""))
+        gap.elected_at = fact.at
         gap.successor, self._gap, self._master, self._since = fact, None, fact.node, fact.at
         self.changes.append((fact.at, fact.node))

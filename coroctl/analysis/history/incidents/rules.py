@@ -3,8 +3,9 @@
 The clues are put on one clock (`clocks`) and into one vocabulary (`facts`). The memberships (`views`) show when a node
 was absent (`absences`), and its fencing (`fenced`) or a table of rules (`diagnoses`) says why. Other faults are rows of
 `troubles`. Each fault takes in its symptoms (`episodes`). What belongs together becomes a case (`cases`), which gets
-its effects (`effects`). A drill or a maintenance becomes one case (`work`), and whatever is left is accounted for
-(`outcomes`). Finally, the failures of one node are joined (`joining`), and each case is told as steps.
+its effects (`effects`). A drill or a maintenance becomes one case (`work`), and so does an outage of the service
+(`outages`). Whatever is left is accounted for (`outcomes`). Finally, the failures of one node are joined (`joining`),
+and each case is told as steps.
 """
 
 from __future__ import annotations
@@ -23,13 +24,14 @@ from coroctl.analysis.history.incidents.effects import Effects
 from coroctl.analysis.history.incidents.episodes import Timeline, node_episodes
 from coroctl.analysis.history.incidents.joining import joined
 from coroctl.analysis.history.incidents.masters import Masters
+from coroctl.analysis.history.incidents.outages import outages_of, with_outages
 from coroctl.analysis.history.incidents.outcomes import Ledger
 from coroctl.analysis.history.incidents.reading.clocks import corrected, in_order, moved_up, set_back
 from coroctl.analysis.history.incidents.reading.context import settle
 from coroctl.analysis.history.incidents.reading.facts import AT, Facts
 from coroctl.analysis.history.incidents.reading.views import views_of
 from coroctl.analysis.history.incidents.states import states_of
-from coroctl.analysis.history.incidents.values import SERVES, Analysis, Certainty, Incident, Step
+from coroctl.analysis.history.incidents.values import SERVES, STILL_DOWN, Analysis, Certainty, Incident, Step
 from coroctl.analysis.history.incidents.work import with_work
 from coroctl.analysis.history.moves.pacemaker_log import pacemaker_moves
 from coroctl.analysis.history.moves.proxmox_log import proxmox_moves
@@ -80,7 +82,9 @@ def analysed(evidence: Evidence, manager: Manager | None = None) -> Analysis:
     resources, guests = (manager.resources, manager.guests) if manager else ((), ())
     moves = (*pacemaker_moves(facts, resources), *proxmox_moves(facts, guests))
     effects.add_restarts(moves, {one.name: one.title for one in guests})
-    cases = joined(Ledger(facts, with_work(facts, [*cases, *effects.unexplained])).settle())
+    cases = with_work(facts, [*cases, *effects.unexplained])
+    outages = outages_of(facts, cases, masters)
+    cases = joined(Ledger(facts, with_outages(facts, cases, outages)).settle())
     for case in cases:
         _allow_for_damage(evidence, case)
     # The period of log files begins with their first line, which a correction may move.
@@ -93,7 +97,7 @@ def analysed(evidence: Evidence, manager: Manager | None = None) -> Analysis:
         facts.names,
         others,
         facts.evidence.clues,
-        tuple(masters.downtimes),
+        (*masters.downtimes, *((outage.begin, inf) for outage in outages if outage.end == inf)),
         moves,
         set_back(evidence),
     )
@@ -170,7 +174,7 @@ def _severity(case: Case, steps: Sequence[Step], downtime_s: float) -> Severity:
     if severity is Severity.INFO and any(step.code in _NEVER_PLANNED for step in steps):
         severity = Severity.WARNING
     grave = downtime_s > LONG_DOWNTIME_S or any(STEPS[step.code].severity is Severity.CRITICAL for step in steps)
-    grave |= case.end == inf and case.cause.code in ("master-unreachable", "gate-closed")
+    grave |= case.end == inf and case.cause.code == "master-unreachable"
     return Severity.CRITICAL if grave and severity is not Severity.INFO else severity
 
 
@@ -226,7 +230,9 @@ def _open(case: Case, steps: Sequence[Step]) -> Iterator[Step]:
             code = "not-back" if "booted" in kinds else "not-joined" if "corosync-started" in kinds else code
             yield Step(one.begin, one.node, code, {})
     lasting = {(one.facts[0].kind, one.node) for one in case.episodes if one.end == inf and one.absence is None}
-    yield from (step for step in steps if (step.code, step.node) in lasting or step.code == "no-master")
+    if case.cause.code == "service/no-start":  # The title says it for all nodes.
+        lasting = {(kind, node) for kind, node in lasting if kind not in ("service-failed", "promotion-failed")}
+    yield from (step for step in steps if (step.code, step.node) in lasting or step.code in STILL_DOWN)
     settled = ("fenced", "confirmed-dead", "back")
     for opens, closes in (("no-quorum", ("quorum-back",)), ("fence-failed", settled), ("stranded", settled)):
         changes = [step for step in steps if step.code in (opens, *closes)]

@@ -105,6 +105,8 @@ def _fields(incident: Incident) -> Mapping[str, Any]:
         **fields,
         **(_quoted(evidence) if code.startswith("logged") else {}),
         "fenced": "fenced" if is_done else "to be fenced",
+        "does": "does" if incident.is_still_down else "did",
+        "where": listed(incident.nodes) if len(incident.nodes) < 3 else f"{len(incident.nodes)} nodes",
     }
 
 
@@ -252,6 +254,7 @@ def _effects(incident: Incident) -> Iterator[str]:
     steps = {step.code: step for step in reversed(incident.steps)}
     still = {step.code for step in incident.open}
     yield from _outage(incident, steps, still)
+    yield from _quorum(incident, steps, still)
     yield from _recovery(incident, steps)
     failures = (step for step in reversed(incident.steps) if step.code == "resource-failed")
     failed = {str(step.fields.get("resource")): step.at for step in failures}
@@ -263,8 +266,9 @@ def _effects(incident: Incident) -> Iterator[str]:
 def _outage(incident: Incident, steps: Mapping[str, Step], still: set[str]) -> Iterator[str]:
     if "no-master" in still:
         yield "no master"
-    elif "master-unreachable" in still:
-        yield "still down"
+    elif incident.is_still_down:
+        if incident.cause.code != "service/no-start":  # Its title says so.
+            yield "still down"
     elif "took-over" in steps and incident.cause.code in ("drill", "drill-failed", "maintenance"):
         count = sum(one.fields.get("times", 1) for one in incident.steps if one.code == "took-over")
         yield filled("{count:count switchover}[, {felt} of downtime]", {"count": count, "felt": downtime(incident)})
@@ -283,6 +287,9 @@ def _outage(incident: Incident, steps: Mapping[str, Step], still: set[str]) -> I
         yield f"no master for {downtime(incident)}"
     elif "answers-again" in steps and (incident.downtime_s or 0) >= NOTICED_S:
         yield f"down for {downtime(incident)}"
+
+
+def _quorum(incident: Incident, steps: Mapping[str, Step], still: set[str]) -> Iterator[str]:
     if step := steps.get("no-quorum"):
         ends = [one for one in incident.steps if one.code == "quorum-back" and one.fields["seconds"] is not None]
         lasted = f" for {_duration(*ends)}" if ends else ""

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 SERVES: Final = ("took-over", "master-again", "answers-again")
 """The steps with which a master ends a downtime."""
+STILL_DOWN: Final = ("no-master", "no-answer")
+"""The steps of a downtime that has not ended."""
 BEFORE_S, AFTER_S = 120, 250
 """A cause is logged within these times around a fault. The kernel reports a hung task after two to four minutes."""
 
@@ -205,6 +207,10 @@ class Incident(NamedTuple):
         return self.severity is Severity.INFO
 
     @property
+    def is_still_down(self) -> bool:
+        return any(step.code in (*STILL_DOWN, "master-unreachable") for step in self.open)
+
+    @property
     def certainty(self) -> Certainty:
         """How well its cause is known."""
         return UNKNOWN if self.cause.is_symptom else self.cause.certainty
@@ -263,7 +269,7 @@ class Analysis(NamedTuple):
     """Those of no incident: the first master, the ends of unexplained downtimes, and links that stayed down."""
     clues: tuple[Clue, ...] = ()
     downtimes: tuple[tuple[float, float], ...] = ()
-    """The begin and end of each downtime that corolistener has measured."""
+    """The begin and end of each time in which the service did not answer. The last end may be infinite."""
     moves: tuple[Move, ...] = ()
     """Those of Pacemaker and Proxmox VE, whether planned or part of an incident."""
     set_back: frozenset[str] = frozenset()

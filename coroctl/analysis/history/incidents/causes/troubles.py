@@ -210,6 +210,7 @@ TROUBLES: Final = (
     Trouble("fenced/alive", "fenced-alive", symptom=True),
     Trouble("manager-restarted", "manager-started", symptom=True, certainty=LIKELY, counts=_had_not_stopped),
     # operators
+    Trouble("service/in-pause", "down-in-pause", "service-answers master", anywhere=True, certainty=LIKELY),
     Trouble("promoted", "promoted", subject="drill"),
     Trouble("priority", "priority", subject="drill", counts=_by_operator),
     Trouble("suspended", "suspended", "resumed"),
@@ -270,6 +271,8 @@ def _complete(facts: Facts, trouble: Trouble, one: Episode) -> None:
         one.end = inf
     if trouble.cause == "daemon-died":
         one.cause = _hang(facts, one) or one.cause
+    if trouble.cause == "service/in-pause" and (pause := facts.last("pause-began", one.node, one.begin)):
+        one.cause = one.cause.with_fields(by=pause.fields.get("asked_by"), purpose=pause.fields.get("why"))
     one.begin -= min(max(opening[0].number("failing_ms") / 1000, 0), LONGEST_FALL_S)
     if seconds := pause_s(opening[0]) if opening[0].kind in ("paused", "stalled") else 0:
         one.begin, one.cause = one.begin - seconds, one.cause._replace(fields={"seconds": seconds})
