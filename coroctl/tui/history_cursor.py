@@ -9,6 +9,8 @@ from __future__ import annotations
 from bisect import bisect_right
 from typing import TYPE_CHECKING, NamedTuple
 
+from coroctl.analysis.history.incidents.chain import gravest
+
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
@@ -64,10 +66,10 @@ def on_step(incident: Incident, number: int = 0) -> Cursor:
 
 
 def initial(incidents: Sequence[Incident], *, at_failure: bool = False) -> Cursor:
-    """Return the cursor on the newest failure if it is still open or is asked for, else on the newest incident."""
-    failures = [one for one in incidents if not one.is_planned]
-    found = failures if failures and (at_failure or failures[-1].end is None) else incidents
-    return on_step(found[-1]) if found else Cursor()
+    """Return the cursor on the incident that ``why`` explains, or on the newest failure if that is asked for."""
+    failures = [incident for incident in incidents if not incident.is_planned]
+    chosen = failures[-1] if at_failure and failures else gravest(incidents)
+    return on_step(chosen) if chosen else Cursor()
 
 
 def stepped(cursor: Cursor, incidents: Sequence[Incident], by: int) -> Cursor:

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.history.values import Happening
 from coroctl.analysis.standing import Standing, standing
+from coroctl.analysis.takeover import alarms_of
 from coroctl.catalogue import events
 from coroctl.catalogue.row import fill
 from coroctl.model import label
@@ -17,37 +18,67 @@ FAILOVER: Final = "took-over/failover"
 _GONE: Final = (Standing.FENCED, Standing.OFFLINE, Standing.UNREACHABLE, Standing.NO_HEARTBEAT)
 
 
+class _Election(NamedTuple):
+    """Why a node became master. The record of a switchover may be gone by the time that its service answers."""
+
+    former: NodeId | None
+    code: str
+    by: str
+
+
 class Takeovers:
-    """Remembers the last master across a time without one."""
+    """Remembers the last node that served across a time in which none does."""
 
     def __init__(self) -> None:
         self._master: NodeId | None = None
-        self._former: NodeId | None = None
-        self._is_vacant, self._by = False, ""
+        self._served: NodeId | None = None
+        self._is_vacant = False
+        self._elected: _Election | None = None
         self._unmeasured: Happening | None = None
-        """The last line, while it waits for the service's first answer."""
+        """The last line, if an earlier release may still report its downtime."""
 
     def added(self, seen: tuple[Happening, ...], snapshot: Snapshot, now: float) -> tuple[Happening, ...]:
-        """Return `seen` with a line for a new master, or with the downtime in that line; otherwise `seen` itself."""
-        master, mastership = snapshot.master, snapshot.mastership
-        if master is None or mastership is None:
-            self._is_vacant |= mastership is not None
+        """Return `seen` with a line for a new master once its service has answered; otherwise `seen` itself."""
+        master = snapshot.master
+        mastership = snapshot.mastership
+        if mastership is None:
             return seen
-        is_new = self._is_vacant or self._master not in (None, master)
-        before, self._master, self._is_vacant = self._master, master, False
+        if master is None:
+            self._is_vacant = True
+            return seen
+        if self._is_vacant or self._master not in (None, master):
+            by = next((work.by for work in mastership.work if work.kind == "switchover"), "")
+            self._elected = _Election(self._served, _code(snapshot, self._served), by)
+            self._unmeasured = None
+        self._master = master
+        self._is_vacant = False
+        if lacks_answer(snapshot):
+            return seen
+        self._served = master
         ms = mastership.downtime.ms if mastership.downtime and mastership.downtime.node == master else None
-        if is_new:
-            self._former, code = before, _code(snapshot, before)
-            self._by = next((one.by for one in mastership.work if one.kind == "switchover"), "")
-        elif self._unmeasured is not None and ms is not None:
-            code, seen = self._unmeasured.code, tuple(one for one in seen if one is not self._unmeasured)
-        else:
+        if self._elected is None or (self._unmeasured and ms is None):
             return seen
-        fields = {"node": master, "former": self._former, "by": self._by, "seconds": None if ms is None else ms / 1000}
-        row, names = events.ROWS[code], {node.nodeid: label(node) for node in snapshot.nodes}
-        line = Happening(now, row.severity, fill(row.sentence, fields, names), recorded=True, code=code)
-        self._unmeasured = line if ms is None else None
-        return (*seen, line)
+        seconds = None if ms is None else ms / 1000
+        fields = {"node": master, "former": self._elected.former, "by": self._elected.by, "seconds": seconds}
+        row = events.ROWS[self._elected.code]
+        names = {node.nodeid: label(node) for node in snapshot.nodes}
+        line = Happening(now, row.severity, fill(row.sentence, fields, names), recorded=True, code=row.code)
+        others = tuple(event for event in seen if event is not self._unmeasured)
+        if ms is None:
+            self._unmeasured = line
+        else:
+            self._elected = None
+        return (*others, line)
+
+
+def lacks_answer(snapshot: Snapshot) -> bool:
+    """Whether the master would report an answer of its service, and does not."""
+    master = snapshot.node(snapshot.master)
+    if master is None or snapshot.mastership is None or snapshot.mastership.downtime is not None:
+        return False
+    # A master of an earlier release may report no answers, and neither does one that cannot run service_check.
+    is_recent = bool(master.release) and master.has_served is not None
+    return is_recent and "SERVICE_CHECK" not in alarms_of(snapshot, master)
 
 
 def is_drilling(snapshot: Snapshot) -> bool:

@@ -30,7 +30,7 @@ MOST_LINES = 3
 NEAR_S = 15.0
 """A symptom this close to a step of an incident is a part of that incident."""
 SYMPTOMS = frozenset({
-    "role", "lease-lost", "suspended", "unreachable",
+    "role", "lease-lost", "suspended", "unreachable", "down-in-pause", "service-restarted",
     "is-offline", "offline", "online", "no-quorum", "quorum", "ring", "link/down",
     "link/up", "watching", "source-lost", "source-back", "corosync-lost", "incarnation", "start", "stalled",
     "alarm", "raised", "resolved", "manager", "service-back", "node-check-fails", "node-check-passes",
@@ -38,6 +38,8 @@ SYMPTOMS = frozenset({
     "changed/priority", "changed/promote", "changed/suspend", "changed/resume",
 })  # fmt: skip
 """The events that an incident's line stands for, by their code or its first part. Any other keeps its own line."""
+_OF_OUTAGE = frozenset({"unreachable", "lease-lost", "service-back", "manager"})
+"""These repeat throughout an outage, of whose steps only the first is kept."""
 WARNING, ALARM = Cell("WARNING", Tone.WARN, badge=True), Cell("CRITICAL", Tone.BAD, badge=True)
 _BADGES = {Severity.WARNING: WARNING, Severity.CRITICAL: ALARM}
 COLUMNS = (Column("time", "Time", 15), Column("level", "", 10), Column("what", "Event", 20, grow=1))
@@ -52,6 +54,8 @@ class Entry(NamedTuple):
     at: float
     severity: Severity
     text: str
+    source: Incident | Happening
+    """What the line stands for; of several equal incidents, the newest."""
     stays: bool = False
     """Whether it is a failure that is still open or has had effects."""
 
@@ -67,8 +71,9 @@ def entry(incident: Incident, short: Shorten, times: int = 1) -> Entry:
         by = text.filled("[ by {by}]", incident.cause.fields)
         said += "" if by in said else f";{by}"
     elif incident.end is not None and text.recoveries(incident) and not text.effects(incident):
-        return Entry(incident.begin, incident.severity, f"{said}; over after {lasting(incident.end - incident.begin)}")
-    return Entry(incident.begin, incident.severity, said, stays=not is_planned)
+        said += f"; over after {lasting(incident.end - incident.begin)}"
+        return Entry(incident.begin, incident.severity, said, incident)
+    return Entry(incident.begin, incident.severity, said, incident, stays=not is_planned)
 
 
 def _counted(incidents: Sequence[Incident], short: Shorten) -> list[Entry]:
@@ -91,11 +96,13 @@ def _is_symptom(one: Happening) -> bool:
 
 
 def _updated(incident: Incident, present: Snapshot | None, short: Shorten) -> Incident:
-    """Return the incident without what has ended since the logs were read: an absence, or a time without a master."""
+    """Return the incident without what has ended since the logs were read: an absence, or a downtime."""
     if present is None:
         return incident
     over = {("still-offline", node.name) for node in present.nodes if node.status is NodeStatus.JOINED}
     over |= set() if present.master is None else {("no-master", "")}
+    if present.mastership is not None and present.mastership.downtime is not None:
+        over.add(("no-answer", ""))
     return incident._replace(open=tuple(one for one in incident.open if (one.code, short(one.node)) not in over))
 
 
@@ -108,12 +115,15 @@ def entries(history: History, since: float = 0.0, present: Snapshot | None = Non
     short = story.past.short if story else str
     incidents = [one for one in (story.incidents if story else ()) if one.end is None or one.end >= since]
     steps = sorted(step.at for one in incidents for step in one.steps)
+    outages = story.analysis.downtimes if story else ()
 
     def is_told(one: Happening) -> bool:
         if any(clue.fields.get("drill") for clue in one.clues):
             return True
         place = bisect_left(steps, one.at - NEAR_S)
         is_near = place < len(steps) and steps[place] <= one.at + NEAR_S
+        if not is_near and one.code in _OF_OUTAGE:
+            is_near = any(begin <= one.at <= end for begin, end in outages)
         return is_near and _is_symptom(one) and story is not None and (bool(one.clues) or one.at <= story.past.until)
 
     rest = (
@@ -123,8 +133,9 @@ def entries(history: History, since: float = 0.0, present: Snapshot | None = Non
     )
     listed = [_updated(one, present, short) for one in incidents if one.begin < until]
     lines = _counted(listed, short)
-    found = [*lines, *(Entry(one.at, one.severity, one.text, one.code in (FAILOVER, "quorum/lost")) for one in rest)]
-    return sorted(found, key=lambda one: one.at)
+    for event in rest:
+        lines.append(Entry(event.at, event.severity, event.text, event, event.code in (FAILOVER, "quorum/lost")))
+    return sorted(lines, key=lambda line: line.at)
 
 
 def recent(history: History, now: float, snapshot: Snapshot | None = None, most: int = 0, width: int = 0) -> list[Row]:
@@ -149,12 +160,6 @@ def recent(history: History, now: float, snapshot: Snapshot | None = None, most:
         lines.append(cells(found[place]._replace(text=text), brief(found[place].at, now)))
         lines += [(Cell(""), Cell(""), Cell(more)) for more in rest]
     return [Row(str(number), line) for number, line in enumerate(lines)]
-
-
-def moves(history: History, now: float) -> list[Row]:
-    """Return the lines about moves and promotions, the newest last."""
-    found = (one for one in history.happenings if one.moves)
-    return [Row(str(number), (Cell(brief(one.at, now), Tone.DIM), Cell(one.text))) for number, one in enumerate(found)]
 
 
 def _wrapped(text: str, width: int, most: int) -> tuple[str, ...]:

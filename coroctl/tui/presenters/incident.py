@@ -31,7 +31,6 @@ BEFORE_S: Final = 6 * 3600.0
 FEW: Final = 5
 """So many nodes keep the order of the nodelist."""
 BEFORE: Final = (Column("time", "", 9), Column("what", "", 10, grow=1))
-OTHERS: Final = (*history.BRIEF, Column("key", "", 1, Align.RIGHT))
 _CERTAINTIES: Final = {Certainty.KNOWN: Tone.NORMAL, Certainty.LIKELY: Tone.NORMAL, Certainty.UNKNOWN: Tone.DIM}
 
 
@@ -231,10 +230,10 @@ def _restarts(shown: Incident | None, name: str, at: float) -> Cell:
 
 def _role(state: ClusterState, name: str) -> Cell:
     if name == state.master:
-        return Cell("★ MASTER", Tone.HOLD)
+        return Cell("★ master", Tone.HOLD)
     if name in state.suspended and name in state.online:
         return Cell("‖ suspended", Tone.WARN)
-    return Cell("standby") if state.master and name in state.online else Cell("-", Tone.DIM)
+    return Cell("slave") if state.master and name in state.online else Cell("-", Tone.DIM)
 
 
 def _state(state: ClusterState, name: str) -> Cell:
@@ -247,7 +246,9 @@ def _state(state: ClusterState, name: str) -> Cell:
 
 def in_brief(story: Story, incident: Incident | None, at: float | None, short: Shorten) -> tuple[Note, ...]:
     """Return, for a small terminal, the cluster at a moment, the cause, what is open, and what to do next."""
-    parts = {"then": "" if at is None else _cluster_line(state_at(story.analysis.states, at), incident, at, short)}
+    parts = {}
+    if at is not None:
+        parts["at"] = f"{time_of_day(at)}: {_cluster_line(state_at(story.analysis.states, at), incident, at, short)}"
     parts["why"] = cause(incident, short).text if incident else ""
     notes = (Note(said, Tone.STRONG, label) for label, said in parts.items() if said)
     return *notes, *(outcome(incident, short) if incident else ())
@@ -282,19 +283,3 @@ def missing(past: History) -> tuple[Note, ...]:
         return (Note(f"what has happened since {time_of_day(past.story.past.until)} is not read yet", Tone.WARN),)
     found = history.missing(past)
     return tuple(one._replace(text=one.text + and_more(len(found) - 1)) for one in found[:1])
-
-
-def others(
-    incidents: Sequence[Incident], number: int, most: int, short: Shorten, now: float, keys: tuple[str, str]
-) -> list[Row]:
-    """Return the `most` nearest incidents, equal ones in one row. `keys` lead to the previous one and to the next."""
-    places = {id(one): place for place, one in enumerate(incidents)}
-    groups = text.grouped([*incidents[:number], *incidents[number + 1 :]])
-    groups.sort(key=lambda same: min(abs(places[id(one)] - number) for one in same))
-    times = {places[id(same[-1])]: len(same) for same in groups[:most]}
-    hints = {number - 1: keys[0], number + 1: keys[1]}
-    entries = {place: history.entry(incidents[place], short, times[place]) for place in sorted(times)}
-    return [
-        Row(str(place), (*history.cells(one, brief(one.at, now)), Cell(hints.get(place, ""), Tone.PRESS)))
-        for place, one in entries.items()
-    ]

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.alarms import State
 from coroctl.analysis.alarms.link_states import Tally, link_states
+from coroctl.analysis.history.takeovers import lacks_answer
 from coroctl.analysis.history.values import PeriodState
 from coroctl.analysis.standing import Standing, standing
 from coroctl.model import label
@@ -87,7 +88,7 @@ def _service_mark(view: View) -> Mark | None:
         return None
     if view.snapshot.quorate and not view.snapshot.is_for_corolistener:
         return Mark.WELL  # The lane shows quorum, even if a resource is down.
-    if view.verdict.state in (State.DOWN, State.NO_QUORUM):
+    if view.verdict.state in (State.DOWN, State.NO_QUORUM) or lacks_answer(view.snapshot):
         return Mark.SILENT
     return Mark.WELL if view.snapshot.master is None else Mark.HELD
 

@@ -154,7 +154,7 @@ def test_a_master_that_fails_is_master_then_unreachable_then_offline():
     shown = story.incidents[-1]
     rows = (incident.cluster(story, incident.moment_of(step), str, shown)[1][0] for step in shown.steps)
     seen = dict.fromkeys((row.cells[1].text, row.cells[2].text) for row in rows)
-    assert list(seen) == [("★ MASTER", "● online"), ("-", "? unreachable"), ("-", "○ offline")]
+    assert list(seen) == [("★ master", "● online"), ("-", "? unreachable"), ("-", "○ offline")]
 
 
 def test_a_flapping_cluster_is_read_once_a_minute_and_a_quiet_one_at_once():
@@ -184,7 +184,7 @@ async def test_keys_move_through_steps_incidents_and_time():
         await shows(pilot, "noon is not a time")
         await pilot.press(*"6h", "enter")
         await shows(pilot, "6 h ago")
-        assert pilot.app.screen.query_one("#cluster", LiveTable).rows[0].cells[1].text == "★ MASTER"
+        assert pilot.app.screen.query_one("#cluster", LiveTable).rows[0].cells[1].text == "★ master"
 
 
 async def test_it_opens_on_the_incident_or_the_event_at_a_time():
@@ -339,11 +339,11 @@ async def test_without_incidents_or_without_records_the_screen_says_so():
         await shows(pilot, "watching")
 
 
-async def test_it_follows_the_newest_incident_or_an_open_failure():
+async def test_it_follows_the_incident_that_why_explains():
     stories = [with_incidents(FAILOVER)]
     async with opened(lambda *_: stories[-1], place="history") as pilot:
-        for failure, number in ((FAILOVER._replace(end=LAST.begin), 2), (FAILOVER._replace(end=None), 1)):
-            stories.append(with_incidents(failure, LAST._replace(severity=Severity.INFO)))
+        for severity, number in ((Severity.CRITICAL, 2), (Severity.INFO, 1)):
+            stories.append(with_incidents(FAILOVER._replace(end=LAST.begin), LAST._replace(severity=severity)))
             pilot.app.follower._show_past(stories[-1])
             await shows(pilot, f"incident {number} of 2")
 
