@@ -8,141 +8,86 @@ from pathlib import Path
 from coroctl.tui.keys import catalogue, shown
 
 DOCUMENT = Path(__file__).parents[1] / "docs/reference/keys.md"
-BEGIN, END = "<!-- keys: python -m tests.keys -->\n", "<!-- end of keys -->\n"
-WHERE = {
-    "TerminalApp": "Everywhere",
-    "CopyingScreen": "Everywhere",
-    "ModalPage": "Everywhere",
-    "Page": "Every screen",
-    "NodeActing": "A selected node",
-    "RowList": "Tables and text",
-    "Overview": "Tables and text",
-    "LiveTable": "Tables and text",
-    "VmsScreen": "VMs",
-    "WhatIfScreen": "What if",
-    "Failures": "What if",
-    "HistoryScreen": "History",
-    "Details": "An event or a line in full",
-    "ConfigurationScreen": "Config and alarms",
-    "Difference": "Config and alarms",
-    "AnnotatedText": "Config and alarms",
-    "LogScreen": "Log",
-    "LogView": "Log",
-    "ChoiceScreen": "Menus and dialogs",
-    "TasksScreen": "Menus and dialogs",
-    "CommandsScreen": "Menus and dialogs",
-    "Commands": "Menus and dialogs",
-    "ConfirmDialog": "Menus and dialogs",
-    "WallPage": "The wall",
-    "WallScreen": "The wall",
-}
-"""The heading for each class that defines bindings, in the order of the page."""
+BEGIN = "<!-- keys: python -m tests.keys -->\n"
+END = "<!-- end of keys -->\n"
 DOES = {
-    "TerminalApp.": "Exit from any screen or dialog.",
-    "quit": "Exit from the overview.",
-    "redraw": "Redraw the screen.",
-    "save": "Save the screen as SVG and text, in the current or home directory.",
-    "back": "Go back.",
-    "actions": "List the actions for the selected node or VM.",
-    "history": "Open the history.",
-    "WallScreen.history": "List the events of all clusters.",
-    "links": "Open the links.",
-    "machines": "Open the VMs.",
-    "resources": "Open the resources of Pacemaker or Proxmox VE.",
-    "log": "Open the log.",
-    "problems": "Toggle showing only problems in the log.",
-    "alarms": "Open the alarms.",
-    "configuration": "Open corosync.conf.",
-    "what-if": "Forecast the failure of the selected node.",
-    "next-step": "Open the suggested `next` step.",
-    "next-part": "Move to the next panel.",
-    "palette": "Search the tasks, keys and symbols.",
-    "help": "Search the tasks, keys and symbols.",
-    "priority": "Set its priority.",
-    "promote": "Make it master. On the master in What if: switch over to its successor.",
-    "suspend": "Take it out of service, and pause its VMs.",
-    "resume": "End its suspension.",
-    "confirm-dead": "Confirm that it is powered off.",
-    "accept-data-loss": "Give up the commits that only it has.",
-    "maintenance": "Begin its maintenance.",
-    "drill": "Switch over to it and back, as a test. On the master: test all standbys.",
-    "maintenance-end": "End its maintenance.",
-    "pause": "Pause the monitoring of the master's service.",
-    "pause-end": "End the pause.",
-    "accept-single-copy": "Let it commit without its only standby.",
-    "ssh": "Open a shell on it with ssh.",
-    "down": "Move down.",
-    "up": "Move up.",
-    "right": "Scroll right.",
-    "left": "Scroll left.",
-    "page-down": "Page down.",
-    "page-up": "Page up.",
-    "first": "Go to the first line.",
-    "last": "Go to the last line.",
-    "open": "Open the selected item.",
-    "copy": "[Copy what is shown](../guide/console.md#copying-to-the-clipboard).",
-    "copy-typing": "Copy, even while typing.",
-    "filter": "Show only the rows that match.",
-    "LogView.filter": "Filter by text or regular expression.",
-    "sort": "Sort by the next column.",
-    "sort-back": "Sort by the previous column.",
-    "invert": "Reverse the order.",
-    "all-rows": "Clear the filter.",
-    "machine-move": "Move the VM to another node.",
-    "machine-forget": "Stop managing the VM.",
-    "more": "Page through the lower panel.",
-    "tick": "Toggle the node's or link's failure in the forecast.",
-    "reconnect": "Retry failed ssh logins.",
-    "copy-command": "Copy the selected command of Pacemaker or Proxmox VE.",
-    "earlier-step": "Go to the previous step.",
-    "later-step": "Go to the next step.",
-    "previous-incident": "Go to the previous incident.",
-    "next-incident": "Go to the next incident.",
-    "log-at-moment": "Open the log at that moment.",
-    "all-events": "List every event.",
-    "export": "Save the incident as incident-DATE-TIME.md.",
-    "time": "Go to a time, such as 03:12 or 2d.",
-    "further-back": "Look further back: 1, 7 or 30 days.",
-    "less-far-back": "Shorten the period.",
-    "incidents": "Choose an incident from a list.",
-    "incident-details": "Show the incident in full, with its log lines.",
-    "now": "Return to the present.",
-    "back-again": "Go back.",
-    "change-setting": "Change a corolistener setting on all nodes.",
-    "differences": "Compare the file with the selected node's, or close the comparison.",
-    "next-finding": "Go to lint's next finding.",
-    "previous-finding": "Go to the previous one.",
-    "corolistener": "Show corolistener's log.",
-    "corosync": "Show corosync's log.",
-    "journal": "Show the journal.",
-    "whose-log": "Choose another node, or all nodes.",
-    "find": "Search for a text or regular expression.",
-    "next-match": "Go to the next match.",
-    "previous-match": "Go to the previous match.",
-    "context": "Change the number of lines around a filter's matches.",
-    "follow": "Follow new lines, or stop.",
-    "open-file": "Open another file.",
-    "raw": "Switch between sentences and raw lines.",
-    "whole-line": "Show the line in full, with its explanation.",
-    "cancel-search": "Clear the search and filter, or go back.",
-    "cancel": "Close it.",
-    "go-on": "Confirm what you have typed.",
-    "next-problem": "Go to the next cluster with a problem.",
+    "The keys that suffice": {
+        "up down": "Select a row.",
+        "previous-tab next-tab": "Switch tabs. A node's details have tabs of their own.",
+        "next-part previous-part": "Move between the panels.",
+        "open": "Open what is selected.",
+        "back": "Go back.",
+    },
+    "Every tab": {
+        "cluster history log configuration": "Go to Cluster, History, Log or Config.",
+        "help palette": "Search the tasks, keys and symbols.",
+        "alarms next-step": "Show the problems in full, or open the suggested next step.",
+        "links what-if": "Show the links, or forecast a failure.",
+        "machines resources": "Go to the VMs or the resources.",
+        "problems": "Show only the problems in the log, or all lines again.",
+        "copy copy-typing": "[Copy what is shown](../guide/console.md#copying-to-the-clipboard).",
+        "save": "Save the screen as SVG and text, in the current or home directory.",
+        "redraw reconnect": "Redraw the screen, or retry failed ssh logins.",
+        "quit": "Exit from the node table. `ctrl+c` exits from anywhere.",
+    },
+    "A selected node or VM": {
+        "actions": "List the actions that apply.",
+        "priority": "Set the node's priority.",
+        "promote": "Make it master. On the master in What if: switch over to its successor.",
+        "suspend resume": "Take it out of service, or return it.",
+        "maintenance maintenance-end": "Begin or end its maintenance.",
+        "drill": "Switch over to it and back, as a test. On the master: test all standbys.",
+        "pause pause-end": "Pause the monitoring of the service, or end the pause.",
+        "confirm-dead": "Confirm that it is powered off.",
+        "accept-data-loss": "Give up the commits that only it has.",
+        "accept-single-copy": "Let it commit without its only standby.",
+        "ssh": "Open a shell on it with ssh.",
+        "tick": "In What if, toggle its failure.",
+        "machine-move machine-forget": "Move the VM, or stop managing it.",
+    },
+    "Lists and logs": {
+        "page-up page-down": "Move by a page.",
+        "first last": "Go to the first or last line. A log follows new lines from there.",
+        "filter": "Show only what matches: `/` in a list, `&` on the Log tab.",
+        "find next-match previous-match": "Search the log, and go to the next or previous match.",
+        "sort sort-back invert": "Sort by the next or previous column, or reverse the order.",
+        "left right": "Scroll the log sideways.",
+        "time": "In History and Log, go to a time such as 03:12 or 2d.",
+    },
+    "History": {
+        "previous-incident next-incident": "Go to the previous or next incident.",
+        "further-back less-far-back": "Look back 1, 7 or 30 days.",
+        "export": "Save the incident as incident-DATE-TIME.md.",
+    },
 }
-"""What each binding does, by its name; by "class.name" where one name has two meanings."""
+"""What the bindings do. Several names share a row, in the order of its sentence."""
+SAME_MEANING = {
+    "enter": {"open", "whole-line", "tick", "go-on", "copy-command", "back-again"},
+    "escape": {"back", "cancel", "all-rows", "cancel-search"},
+    "q": {"back", "cancel", "quit"},
+    "tab": {"next-part", "reason"},
+    "y": {"copy", "copy-command"},
+    "v": {"machines", "resources"},
+    "slash": {"filter", "find"},
+    "n": {"next-match", "next-finding"},
+    "N": {"previous-match", "previous-finding"},
+    "exclamation_mark": {"problems", "next-problem"},
+}
+"""The only default keys with several names: each name is the same function, applied to another kind of panel."""
 
 
 def table() -> str:
     """A table for each part of the console: the keys, what they do, and their names."""
-    parts: dict[str, dict[str, None]] = {heading: {} for heading in WHERE.values()}
-    for key in (one for one in catalogue() if one.keys and (one.name != "copy" or one.owner == "CopyingScreen")):
-        keys = " ".join(f"`{shown(one)}`" for one in key.keys)
-        does = DOES.get(f"{key.owner}.{key.name}") or DOES[key.name]
-        parts[WHERE[key.owner]][f"| {keys} | {does} | {key.name} |\n"] = None
-    for row in parts["Tables and text"]:
-        parts["Log"].pop(row, None)
-    head = "| Key | What it does | Name |\n|---|---|---|\n"
-    return "".join(f"\n## {heading}\n\n{head}{''.join(rows)}" for heading, rows in parts.items()) + "\n"
+    defaults: dict[str, dict[str, None]] = {}
+    for binding in catalogue():
+        defaults.setdefault(binding.name, {}).update(dict.fromkeys(f"`{shown(key)}`" for key in binding.keys))
+    text = ""
+    for heading, rows in DOES.items():
+        text += f"\n## {heading}\n\n| Key | What it does | Name |\n|---|---|---|\n"
+        for names, does in rows.items():
+            keys = dict.fromkeys(" ".join(defaults[name]) for name in names.split())
+            text += f"| {', '.join(keys)} | {does} | {', '.join(names.split())} |\n"
+    return text + "\n"
 
 
 def written(text: str) -> str:

@@ -58,17 +58,28 @@ class UserKeysScreen(Screen[T]):
         custom: Mapping[str, str] = getattr(self.app, "user_keys", {})
         if not custom:
             return chain
+        # The Cluster tab joins what were separate screens, where a file could give one key to several names.
+        yielding = custom.keys() & {*self.FORMER_KEYS, "back-again"}
+        if yielding:
+            others = {name: keys for name, keys in custom.items() if name not in yielding}
+            used = self._taken([(node, list(self._rebound(node, bindings, others))) for node, bindings in chain])
+            left = {name: [key for key in custom[name].split(",") if key not in used] for name in yielding}
+            custom = others | {name: ",".join(keys) for name, keys in left.items() if keys}
         bound = [(node, list(self._rebound(node, bindings, custom))) for node, bindings in chain]
-        taken = {
-            one.key
-            for node, bindings in bound
-            for one, wins in bindings
-            if wins and self.app._check_action_state(one.action, node) is not False
-        }
+        taken = self._taken(bound)
         return [
             (node, BindingsMap(one for one, wins in bindings if wins or one.key not in taken))
             for node, bindings in bound
         ]
+
+    def _taken(self, bound: list[tuple[DOMNode, list[tuple[Binding, bool]]]]) -> set[str]:
+        """Return the keys that the user has given to actions that are available now."""
+        return {
+            binding.key
+            for node, bindings in bound
+            for binding, wins in bindings
+            if wins and self.app._check_action_state(binding.action, node) is not False
+        }
 
     def _rebound(self, node: DOMNode, given: BindingsMap, custom: Mapping[str, str]) -> Iterator[tuple[Binding, bool]]:
         """Yield the node's bindings with the user's keys, and whether each wins over a default.
@@ -86,7 +97,8 @@ class UserKeysScreen(Screen[T]):
                 done.add(name)
                 names = (name, *(former for former, now in self.FORMER_KEYS.items() if now == name))
                 for key in (key for each in names if each in custom for key in custom[each].split(",")):
-                    yield one.with_key(key), node is self.app or (name, key) not in defaults
+                    is_default = (name, key) in defaults or is_withdrawn(key, name)
+                    yield one.with_key(key), node is self.app or not is_default
 
 
 def _for_console(bindings: BindingsMap) -> BindingsMap:

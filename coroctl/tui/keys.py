@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, NamedTuple
 from textual.binding import Binding
 from textual.keys import Keys, format_key
 
+from coroctl.changes import IN_CONSOLE, ON_VMS
+from coroctl.tui.details.pane import Text
 from coroctl.tui.details.what_if import Failures, WhatIfPage
 from coroctl.tui.keymap import NO_KEY, is_withdrawn
 from coroctl.tui.screens.change_dialog import ActionScreen
@@ -23,7 +25,7 @@ from coroctl.tui.screens.history_lists import EventList, IncidentList, StepList
 from coroctl.tui.screens.log import LogScreen
 from coroctl.tui.screens.log_parts import ConsoleLog, LogChooser
 from coroctl.tui.screens.overview import Overview
-from coroctl.tui.screens.page import Details, Page
+from coroctl.tui.screens.page import Details, Page, name_of
 from coroctl.tui.screens.tasks import TasksScreen
 from coroctl.tui.terminal_app import TerminalApp
 from coroctl.tui.wall.screens import AllEvents, WallScreen
@@ -39,6 +41,8 @@ EVERYWHERE = "everywhere"
 PLACES: Mapping[str, tuple[type[DOMNode], ...]] = {
     EVERYWHERE: (TerminalApp,),
     "overview": (Overview, LiveTable),
+    "machines": (Overview, LiveTable),
+    "detail pane": (Page, Text),
     "what if": (Overview, WhatIfPage, Failures),
     "history": (HistoryScreen,),
     "events": (Page, EventList, IncidentList, StepList),
@@ -55,6 +59,15 @@ PLACES: Mapping[str, tuple[type[DOMNode], ...]] = {
     "all events": (AllEvents, LiveTable),
 }
 """For each place, its screen, and the widgets on it that can have the focus."""
+_ELSEWHERE: Mapping[str, set[str]] = {
+    "overview": {*map(name_of, ON_VMS)},
+    "machines": {*map(name_of, IN_CONSOLE), "ssh", *Overview.FORMER_KEYS},
+    "detail pane": {"back-again"},
+    "what if": {*map(name_of, ON_VMS), *Overview.FORMER_KEYS},
+}
+"""The names of the Cluster tab that do not apply in one of its places, or give way there."""
+_FORMER_DEFAULTS = {"whose-log": "w", "open-file": "o", "export": "x", "page-down": "space"}
+"""Release 0.2.0 shared these keys with another name, so a file may give them to both."""
 _MODIFIERS = {"ctrl", "alt", "shift"}
 _NAMED = {key.value for key in Keys}
 _SPELLINGS = {"esc": "escape", "pgdn": "pagedown", "pgup": "pageup", "del": "delete", "return": "enter"}
@@ -74,7 +87,8 @@ class Key(NamedTuple):
 
 def catalogue() -> tuple[Key, ...]:
     """Return every binding of the console, in the order of PLACES."""
-    return tuple(key for place, owners in PLACES.items() for owner in owners for key in _keys(place, owner))
+    found = (key for place, owners in PLACES.items() for owner in owners for key in _keys(place, owner))
+    return tuple(key for key in found if key.name not in _ELSEWHERE.get(key.place, ()))
 
 
 def _keys(place: str, owner: type[DOMNode]) -> Iterator[Key]:
@@ -143,6 +157,8 @@ def _clashes(custom: Mapping[str, str], known: tuple[Key, ...]) -> Iterator[tupl
     """Yield each name whose key is also bound on the same screen, with a message. A shared default is allowed."""
     for place in reversed(list(PLACES)):
         defaults = {key.name: set(map(shown, key.keys)) for key in known if key.place in {place, EVERYWHERE}}
+        for name in _FORMER_DEFAULTS.keys() & defaults.keys():
+            defaults[name].add(_FORMER_DEFAULTS[name])
         first: dict[str, str] = {}
         for name in (name for name in custom if name in defaults):
             for key in map(shown, custom[name].split(",")):

@@ -32,7 +32,7 @@ SCREENS = {
     "links": ("l",),
     "alarms": ("Escape", "a"),
     "configuration": ("Escape", "c"),
-    "difference": ("Tab", "Down", "d"),
+    "difference": ("Tab", "Down", "Enter"),
     "log": ("Escape", "Escape", "o"),
     "node": ("Escape", "Home", "Enter"),
     "other-node": ("Escape", "Down", "Enter"),
@@ -178,16 +178,17 @@ def test_a_log_and_a_failover_over_a_slow_line(line: Line) -> None:
     terminal = line.terminal
     terminal.press(line.command, "Enter")
     terminal.until(OVERVIEW, "Help")
-    go(terminal, "›  Log", "o")
-    terminal.press("2")
-    terminal.until("corosync.log")
+    go(terminal, "Source ", "o")
+    go(terminal, "Node and source", "Tab", "Enter")
+    terminal.press("Up", "Enter")
+    terminal.until("Source coro", "following")
     terminal.calm()
     before = terminal.screen().splitlines()
 
     def turned(screen: str) -> bool:
         return sum(a != b for a, b in zip(before, screen.splitlines(), strict=False)) > len(before) // 2
 
-    page = terminal.cost(lambda: terminal.press("PPage"), "›  Log", done=turned)
+    page = terminal.cost(lambda: terminal.press("PPage"), "Source ", done=turned)
     go(terminal, OVERVIEW, "Escape")
     failover = terminal.cost(lambda: line.lab.kill(VICTIM), f"service on {WATCHER}")
     tell({"PageUp in a log": page, "a failover on the screen": failover}, {})

@@ -215,7 +215,7 @@ def test_roles(console: OperatorConsole) -> None:
     assert "To confirm" not in seen
     console.close()
 
-    console.press("c", "e")
+    console.press("c", "Enter")
     console.see("settings", "Change a setting", "cloud_ip", "vmmgr.service")
     console.press(*"restarts", "Enter")
     console.see("setting", "Set service_restarts", "2 (default)")

@@ -52,7 +52,7 @@ def test_the_commands_and_the_console_read_a_cluster(make_lab, monkeypatch):
     try:
         terminal.until("3 of 3 votes")
         terminal.press("o")
-        terminal.until("›  Log", "  corosync: ")
+        terminal.until("Source ", "  corosync: ")
     finally:
         terminal.tmux("kill-server")
 

@@ -12,8 +12,6 @@ from coroctl.tui import keys
 from coroctl.tui.app import Console
 from coroctl.tui.profile import Profile
 from coroctl.tui.screens.history import HistoryScreen
-from coroctl.tui.screens.links import LinksScreen
-from coroctl.tui.screens.overview import Overview
 from coroctl.tui.screens.tasks import TaskTable
 from coroctl.tui.view import REST_S, Bell
 from coroctl_widgets import Band, Keys, LiveTable
@@ -46,12 +44,12 @@ async def test_a_key_may_be_another_one() -> None:
     stage = staged(Profile(keys={"links": "L", "filter": "f", "down": "ctrl+n"}))
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, WELL, "ctrl+n", "l")
-        table = pilot.app.screen.query_one(LiveTable)
+        table = pilot.app.screen.query_one("#nodes", LiveTable)
         assert table.cursor_key == "2"
         await pilot.press("f", "n", "3", "enter")
         assert table.cursor_key == "3"
         await pilot.press("escape", "L")
-        assert isinstance(pilot.app.screen, LinksScreen)
+        assert pilot.app.screen.pane.page_name == "links"
 
 
 async def test_a_text_names_the_key_that_the_user_has_chosen() -> None:
@@ -59,7 +57,7 @@ async def test_a_text_names_the_key_that_the_user_has_chosen() -> None:
     async with stage.console.run_test(size=(120, 40)) as pilot:
         await stage.show(pilot, changed(THREE, status=NodeStatus.LEFT))
         assert pilot.app.screen.query_one(Band).value.key == "N"
-        assert "A Alarms" in "".join(piece.text for piece in pilot.app.screen.query_one(Keys).line(0))
+        assert pilot.app.screen.query_one(Band).value.more == "A"
 
 
 def test_every_binding_can_be_changed_or_is_known_to_be_fixed() -> None:
@@ -105,30 +103,29 @@ def drawn(widget):
 
 
 async def test_the_users_key_wins_over_a_default_and_help_and_footer_say_so():
-    stage = staged(Profile(keys={"links": "j", "alarms": "h", "copy": ":"}))
+    stage = staged(Profile(keys={"links": "j", "next-part": "h", "alarms": "2", "copy": ":"}))
     async with stage.console.run_test(size=(120, 40)) as pilot:
         await stage.show(pilot, WELL)
         footer = drawn(pilot.app.screen.query_one(Keys))
-        assert "j Links" in footer
-        assert "h Alarms" in footer
+        assert "h Panel" in footer
         assert footer.endswith("q Quit ? Help")
-        assert "History" not in footer + drawn(pilot.app.screen.query_one("#past-title"))
+        assert "Cluster History 3 Log" in drawn(pilot.app.screen.query_one("#tabs"))
         await pilot.press("?")
         listed = {one.task.binding: one.key for one in pilot.app.screen.query_one(TaskTable).items.values()}
         assert [listed[name] for name in ("links", "down", "history", "copy")] == ["j", "↓", "", ":"]
         await pilot.press("escape", "j")
-        assert isinstance(pilot.app.screen, LinksScreen)
+        assert pilot.app.screen.pane.page_name == "links"
 
 
 async def test_a_default_keeps_its_key_where_the_users_action_is_not_available():
     stage = staged(Profile(keys={"back": "l", "find": "l", "promote": "j", "quit": "q"}))
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, WELL, "j")
-        assert pilot.app.screen.query_one(LiveTable).cursor_key == "2"
+        assert pilot.app.screen.query_one("#nodes", LiveTable).cursor_key == "2"
         await pilot.press("l")
-        assert isinstance(pilot.app.screen, LinksScreen)
+        assert pilot.app.screen.pane.page_name == "links"
         await pilot.press("l")
-        assert isinstance(pilot.app.screen, Overview)
+        assert not pilot.app.screen.is_entered
 
 
 async def test_former_names_add_a_key_and_quit_may_have_q_on_every_screen():
@@ -186,7 +183,7 @@ async def test_a_key_is_typed_as_on_the_keyboard_or_in_the_footer(typed: str, ke
     stage = staged(Profile(keys=wishes))
     async with stage.console.run_test(size=(80, 24)) as pilot:
         await stage.show(pilot, WELL, key)
-        assert isinstance(pilot.app.screen, LinksScreen)
+        assert pilot.app.screen.pane.page_name == "links"
 
 
 @pytest.mark.parametrize("typed", ["Ctrl+C", "^c"])

@@ -23,7 +23,7 @@ from tests.tui.feeds import shows
 from tests.tui.managed import pacemaker, proxmox
 from tests.tui.screens.test_history_screen import opened
 from tests.tui.test_actions import WELL as SERVING
-from tests.tui.test_actions import Stand
+from tests.tui.test_actions import Stand, until
 from tests.tui.test_profile import staged
 from tests.tui.test_workloads import read_only
 
@@ -120,7 +120,7 @@ async def test_a_task_that_no_longer_applies_stays_under_the_cursor_and_does_not
         screen = pilot.app.screen
         if key == "?":
             await shows(pilot, " 2 of ")
-            assert ask(pilot, "setting")[0][1] == "c e"
+            assert ask(pilot, "setting")[0][1] == "4"
             assert ask(pilot, "T")[0][2] == "coroctl maintenance node2"
             assert ask(pilot, "switchover")[0][1:] == ("P", "coroctl promote node2")
         stand.feed.say(changed(TWO, SERVING, status=NodeStatus.LEFT, role=None))
@@ -154,7 +154,7 @@ async def test_a_copied_command_names_the_host_and_users_keys_win():
         await shows(pilot, "sent to the terminal")
         assert isinstance(pilot.app.screen, TasksScreen)
         await pilot.press("escape", "y")
-        assert (pilot.app.screen.PLACE, pilot.app.clipboard) == ("Links", "coroctl --host root@n1 links")
+        assert (pilot.app.screen.pane.page_name, pilot.app.clipboard) == ("links", "coroctl --host root@n1 links")
 
 
 async def test_a_guest_is_found_by_its_id():
@@ -172,7 +172,7 @@ def test_a_name_does_not_hide_the_task_of_the_same_word():
 async def test_enter_does_what_the_key_does():
     async with read_only(pacemaker()) as (pilot, _):
         await pilot.press("?", "l", "enter")
-        await shows(pilot, "›  Links")
+        await until(pilot, lambda: pilot.app.screen.pane.page_name == "links")
         await pilot.press("?", "q", "enter")
         assert pilot.app.return_code == 0
 
@@ -210,8 +210,7 @@ def test_the_runbooks_are_found():
 
 async def test_a_copy_has_the_date_and_the_zone_and_no_keys():
     async with read_only(pacemaker()) as (pilot, _):
-        await pilot.press("a")
-        await shows(pilot, "y Copy")
+        await pilot.press("!")
         await shows(pilot, "! All lines")
         text = pilot.app.screen.shown_text()
     assert re.search(r"(?s)Problems in the log.*copied at \d{4}-\d\d-\d\d [\d:]+ [+-]\d{4}$", text)

@@ -10,10 +10,11 @@ from coroctl.analysis.history.lines.explain import explain
 from coroctl.model import NodeStatus, label
 from coroctl.tui.keymap import unbound
 from coroctl.tui.presenters.log import LEAST_NAME, MOST_NAME, REWORDED, TIME, Brief
+from coroctl.tui.presenters.log_line import explanation
 from coroctl.tui.screens.choice import Choice, ChoiceScreen
 from coroctl.tui.screens.log_parts import ConsoleLog, LogChooser
 from coroctl.tui.screens.page import Details, Page
-from coroctl_widgets import LogView, Note, Tone
+from coroctl_widgets import LogView
 from coroctl_widgets.log.painting import Tint
 from coroctl_widgets.look import NODES
 from coroctl_widgets.text import Align, fit
@@ -174,16 +175,6 @@ class LogScreen(Page):
             if text.startswith(shown, start):
                 return Tint(start, start + len(shown), NODES[place % len(NODES)])
         return None
-
-
-def explanation(line: str) -> tuple[Note, ...]:
-    """Return a line as it was written, with its meaning, its causes and what to do."""
-    notes = [Note(line)]
-    if (found := explain(line)) is None:
-        return (*notes, Note(""), Note("coroctl has no explanation for this line", Tone.DIM))
-    for title, texts in (("Meaning", (found.means,)), ("Causes", found.causes), ("Next", found.next)):
-        notes += [Note(""), *(Note(text, label=" " if place else title) for place, text in enumerate(texts))]
-    return tuple(notes)
 
 
 def _explained(line: str) -> tuple[str, str]:

@@ -105,7 +105,7 @@ def test_journals_are_read_again_only_while_the_result_can_change(journals):
 async def test_a_cluster_of_the_wall_has_them_too():
     async with wall_of({"shop": WELL}, remember=lambda *_: THRICE) as stage:
         await stage.pilot.press("enter")
-        await shows(stage.pilot, "Recent events")
+        await shows(stage.pilot, "Problems and events")
         await stage.pilot.press("h")
         await shows(stage.pilot, "lost lease 0")
 
