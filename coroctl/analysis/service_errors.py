@@ -6,6 +6,7 @@ alarm or an event: each client fetches it with its user's rights.
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 if TYPE_CHECKING:
@@ -18,6 +19,7 @@ FAILED_SERVICE: Final = frozenset(
     {
         "manager.fails-everywhere",
         "manager.failed",
+        "manager.failed/vacant",
         "manager.restarting",
         "manager.down-in-pause",
         "corolistener.promotion",
@@ -28,6 +30,8 @@ FAILED_SERVICE: Final = frozenset(
     }
 )
 """The keys of the alarms that a failed start or a crash of the service raises."""
+_OF_ANY_STEP: Final = ("manager.fails-everywhere", "corolistener.promotion")
+_UNIT: Final = re.compile(r"\.(?:service|target|mount|socket|timer|path|automount|swap)\b")
 
 
 class ServiceError(NamedTuple):
@@ -41,9 +45,14 @@ class ServiceError(NamedTuple):
 
 def failed_nodes(alarm: Alarm) -> tuple[NodeId, ...]:
     """Return the nodes on which the alarm says that the service has failed; none if it is about something else."""
-    if alarm.finding.key not in FAILED_SERVICE or alarm.node is None:
+    finding = alarm.finding.fields.get("because") or alarm.finding
+    if finding.key not in FAILED_SERVICE:
         return ()
-    return tuple(alarm.finding.fields.get("nodes") or (alarm.node,))
+    detail = finding.fields.get("detail")
+    # A promotion can fail before it starts a unit, as at the address. The journal's last error is then an older one.
+    if finding.key.startswith(_OF_ANY_STEP) and detail and not _UNIT.search(detail):
+        return ()
+    return tuple(finding.fields.get("nodes") or (() if finding.node is None else (finding.node,)))
 
 
 def error_of(alarm: Alarm, errors: Iterable[ServiceError]) -> ServiceError | None:

@@ -66,6 +66,8 @@ _STAMP: Final = re.compile(
     r"^\[?\d{4}[-/]\d\d[-/]\d\d[ T]\d\d:\d\d:\d\d[.,\d]*"
     r"(?:Z| ?[+-][\d:]{2,5}| UTC| [A-Z]{2,3}T(?= \[))?\]? +(?:\[\d+\] +)?"
 )
+_TAG: Final = re.compile(r"^(?:\[\w+\] \d+#\d+|LOG): ")
+"""What nginx and PostgreSQL put after the time. A quotation has little room."""
 
 
 class Step(Enum):
@@ -111,6 +113,14 @@ def is_access(text: str) -> bool:
     return _ACCESS.search(text) is not None
 
 
+def sounds_like_error(text: str) -> bool:
+    return _may_be_error(text) and bool(_FATAL.search(text) or _ERROR.search(text))
+
+
+def _may_be_error(text: str) -> bool:
+    return not (is_access(text) or _FRAME.match(text) or _ASIDE.search(text))
+
+
 def last_error(entries: Sequence[Entry]) -> UnitError | None:
     """Return the error of the service's latest run, or systemd's message if it has logged none. None: no failure."""
     if (run := failed_run(entries)) is None:
@@ -123,8 +133,11 @@ def last_error(entries: Sequence[Entry]) -> UnitError | None:
         if run.since <= entry.at <= run.until
         for line in entry.text.splitlines()
     ]
+    # A process that first speaks after the failure cleans up, as ExecStopPost= does, and has errors of its own.
+    if earlier := {line.pid for line in output if line.at <= failure.at}:
+        output = [line for line in output if line.pid in earlier]
     text = _own_error(output, failure) or failure.text
-    text = _STAMP.sub("", " ".join(text.split())).removeprefix(f"{failure.unit}: ")
+    text = _TAG.sub("", _STAMP.sub("", " ".join(text.split()))).removeprefix(f"{failure.unit}: ")
     return UnitError(failure.at, failure.unit, plain(text)[:MOST_TEXT])
 
 
@@ -155,9 +168,7 @@ def _failed(run: Sequence[Entry]) -> FailedRun | None:
 def _own_error(output: Sequence[Entry], failure: Entry) -> str:
     if "status=9/KILL" in failure.text or "OOM killer" in failure.text:
         return ""  # It had no chance to say anything.
-    lines = [
-        line for line in output if not (is_access(line.text) or _FRAME.match(line.text) or _ASIDE.search(line.text))
-    ]
+    lines = [line for line in output if _may_be_error(line.text)]
     specific = [line for line in lines if not _SUMMARY.search(line.text)]
     exceptions = [*_exceptions(output)]
     # An error just before the end outranks a graver one that the service has outlived by seconds.

@@ -6,11 +6,12 @@ import threading
 from itertools import chain
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, runtime_checkable
 
+from coroctl.analysis.service_errors import failed_nodes
 from coroctl.control.access.interface import has_service
 from coroctl.model import NodeStatus, label
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
+    from collections.abc import Callable, Collection, Mapping
 
     from coroctl.analysis.service_errors import ServiceError
     from coroctl.control.access.interface import ClusterAccess, Log
@@ -45,11 +46,14 @@ class KnowsErrors(Protocol):
     def service_errors(self) -> tuple[ServiceError, ...]: ...
 
 
-def followed(snapshot: Snapshot) -> dict[NodeId, str]:
-    """Return all nodes or, of too many, the master, this node and the first that are online."""
+def followed(snapshot: Snapshot, failed: Collection[NodeId] = ()) -> dict[NodeId, str]:
+    """Return all nodes or, of too many, the master, this node, those whose service has `failed`, and online ones."""
     first = (snapshot.master, snapshot.local)
-    nodes = sorted(snapshot.nodes, key=lambda one: (one.nodeid not in first, one.status is not NodeStatus.JOINED))
-    return {one.nodeid: label(one) for one in nodes[:MOST_NODES]}
+    nodes = sorted(
+        snapshot.nodes,
+        key=lambda node: (node.nodeid not in first, node.nodeid not in failed, node.status is not NodeStatus.JOINED),
+    )
+    return {node.nodeid: label(node) for node in nodes[:MOST_NODES]}
 
 
 class LiveLog:
@@ -68,7 +72,7 @@ class LiveLog:
         snapshot = view.snapshot
         self._now = view.now
         self._has_vms = bool(snapshot.vm_summary and snapshot.vm_summary.managed)
-        nodes = followed(snapshot)
+        nodes = followed(snapshot, {node for alarm in view.alarms for node in failed_nodes(alarm)})
         if self._basis != (basis := (nodes, len(snapshot.nodes), snapshot.mastership is None, has_service(snapshot))):
             self.stop()
             self._basis, self._stopped = basis, threading.Event()

@@ -422,7 +422,7 @@ complete -c coroctl -n '_shtab_coroctl_using log' -l host -x -d 'use the cluster
 complete -c coroctl -n '_shtab_coroctl_using log' -l cluster -x -d 'use the cluster of that name in config.toml'
 complete -c coroctl -n '_shtab_coroctl_using log' -l ssh -d 'on a node: also read the other nodes'
 complete -c coroctl -n '_shtab_coroctl_using log' -l timeout -x -d 'wait at most S seconds for the hosts and for Pacemaker'"'"'s forecast (default: 8)'
-complete -c coroctl -n '_shtab_coroctl_using log; and test $_shtab_coroctl_npos -eq 0' -ka "(__fish_complete_path (commandline -ct))" -d 'corolistener, corosync, journal or a file; default: the first that can be read'
+complete -c coroctl -n '_shtab_coroctl_using log; and test $_shtab_coroctl_npos -eq 0' -ka "(__fish_complete_path (commandline -ct))" -d 'corolistener, corosync, journal (with the service'"'"'s lines) or a file'
 complete -c coroctl -n '_shtab_coroctl_using; and test $_shtab_coroctl_npos -eq 0' -a maintenance -d 'drain a node for a reboot, or bring it back (--end)'
 complete -c coroctl -n '_shtab_coroctl_using maintenance' -s h -l help -d 'show this help message and exit'
 complete -c coroctl -n '_shtab_coroctl_using maintenance' -l reason -x -d 'why; shown in the status and the events'

@@ -312,6 +312,15 @@ def test_no_alarm_of_any_host_passes_on_what_a_program_has_printed(cluster, caps
     assert leaks(capsys) == []
 
 
+def test_the_services_lines_are_left_out(cluster, capsys):
+    when = time.strftime("%FT%T.000000+0000", time.gmtime(START + 9))
+    lines = ("corosync[7]: ready", "app.service[9]: opensesame", "app.service[9]: corosync [MAIN  ] opensesame")
+    text = "".join(f"{when} {line}\n" for line in lines)
+    cluster.logs = lambda _: [Log("journal", "this node", "journal", lambda _: MemoryFile(text.encode()))]
+    _, files = written(capsys, "-o", "a.tgz")
+    assert files["journal/pve1.log"] == f"{when} corosync[7]: ready\n"
+
+
 def test_a_part_that_cannot_be_read_is_named(cluster, capsys):
     def refuse(*_):
         raise CoroctlError("the journal is not readable")

@@ -222,6 +222,12 @@ def test_logs_of_other_nodes(lab: Lab) -> None:
     own, tail, merged = lab.until(while_nothing_is_logged, 60, "a pause in the logs")
     assert tail.splitlines() == own["node1"][-3:]
     assert lab.ask("node2", "coroctl", "log", "corosync", "--node", "3", "--grep", "TOTEM").stdout
+    of_service = ("coroctl", "log", "journal", "--all-nodes", "--grep", r"systemd\[1\]: Started")
+    assert "vmmgr.service" in lab.run("node2", *of_service)
+    withheld = as_user(lab, MEMBER, *of_service)
+    assert "corosync.service" in withheld.stdout
+    assert "vmmgr.service" not in withheld.stdout
+    assert withheld.stderr.count("systemd-journal") == 1
     assert (merged.returncode, merged.stderr) == (0, "")
     received = [line.split(" | ") for line in merged.stdout.splitlines()]
     assert len(received) == 9

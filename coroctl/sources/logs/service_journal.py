@@ -1,7 +1,7 @@
 """Read the service's journal on one node at a bounded cost, and know its last error.
 
 A quiet service is followed. One that logs too much is only sampled, so that nothing has to read all of an access log.
-systemd's lines about the units are never left out, and the error is looked up by queries of its own.
+systemd's lines about the units and the error have queries of their own, so that a flood does not hide them.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ BURST_S: Final = 100.0
 """A service that logs BURST entries in less time is sampled."""
 SAMPLE: Final = 10
 SAMPLE_S: Final = 5.0
-"""A sample has the newest SAMPLE entries. If those are all since the last one, the service is followed again."""
+"""The time between samples. If at most SAMPLE entries have come in it, the service is followed again."""
 UNITS_S: Final = 30.0
 """How often the members are looked up."""
 STEPS_PER_UNIT: Final = 20

@@ -7,7 +7,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from coroctl.analysis.history.lines.readable import Readable, readable, severity
-from coroctl.analysis.service_runs import is_access
+from coroctl.analysis.service_runs import is_access, sounds_like_error
 from coroctl.catalogue.row import Severity
 from coroctl.model import NodeId
 from coroctl.sources.logs.service_lines import SERVICE_LINE
@@ -37,11 +37,12 @@ _ROUTINE: Final = re.compile(
     r"|\[QUORUM\] (?:Sync (?:members|joined|left)|Using quorum provider)|\.so has been loaded from"
     r"|systemd\[1\]: \S+ Consumed .* CPU time"
     r"|\[WD *\] (?:Watchdog not enabled by|resource \w+ missing a recovery key|no resources configured)"
+    r"| \d+ (?:(?:claimed|granted|given-up) tenure|step step)="
 )
-"""Bookkeeping at every start, reload or change of a link. Only the full log shows it."""
+"""Bookkeeping at every start, election or change of a link. Only the full log shows it."""
 _OF_VMS: Final = re.compile(r" \d+ (?:(?:no-)?hypervisor|inventory(?:-snapshot)?) [\w-]+=")
 IN_A_ROW: Final = 3
-"""Between two lines of the cluster, so many of the service's lines are kept, and as many of its problems."""
+"""Between two lines of the cluster, so many of the service's lines are kept, as many problems, and one request."""
 _HOST: Final = re.compile(r"\b(?:host|link|rx|heartbeat): host: (\d+)(?: link: (\d+))?(?= is | has )")
 _WEIGHTS: Final = {Severity.CRITICAL: Weight.BAD, Severity.WARNING: Weight.WARN}
 
@@ -53,6 +54,8 @@ class Logged(NamedTuple):
     weight: Weight
     place: float
     """The time by which it is sorted. A clock that is ahead does not keep a node's lines at the end."""
+    line: str = ""
+    """As it was written."""
     is_service: bool = False
 
     @property
@@ -63,6 +66,8 @@ class Logged(NamedTuple):
 def weight(line: str, names: Mapping[NodeId, str], now: float) -> Weight:
     """Return whether a line is a problem. Its words decide only if nothing else is known of it."""
     if own := SERVICE_LINE.match(line):
+        if sounds_like_error(own["text"]):
+            return Weight.BAD
         return Weight.NORMAL if is_access(own["text"]) else weigh(own["text"])
     if line.endswith(" ---") and " did not send its log: " in line:
         return Weight.WARN
@@ -91,7 +96,7 @@ def logged(lines: Iterable[str], names: Mapping[NodeId, str], now: float, *, has
         if not is_service:
             text = text.removeprefix(f"--- {parts.who} ").removeprefix("--- ").removesuffix(" ---")
             text = _HOST.sub(lambda found: _named(found, names), text)
-        yield Logged(parts.at, parts.who, text, weight(line, names, now), place, is_service)
+        yield Logged(parts.at, parts.who, text, weight(line, names, now), place, line, is_service)
 
 
 def _is_bookkeeping(line: str, *, has_vms: bool) -> bool:
@@ -112,13 +117,16 @@ def newest(lines: Iterable[Logged], most: int) -> tuple[Logged, ...]:
 def _thinned(lines: list[Logged]) -> list[Logged]:
     """Return only the last of the service's lines in a row, so that an access log leaves the cluster's in sight."""
     kept = []
-    in_a_row: Counter[tuple[str, bool]] = Counter()
+    in_a_row: Counter[tuple[str, bool, bool]] = Counter()
     for line in reversed(lines):
-        if line.is_service:
-            in_a_row[line.who, line.is_problem] += 1
-        else:
+        if not line.is_service:
             in_a_row.clear()
-        if in_a_row[line.who, line.is_problem] <= IN_A_ROW:
+            kept.append(line)
+            continue
+        is_request = is_access(line.text)
+        kind = (line.who, line.is_problem, is_request)
+        in_a_row[kind] += 1
+        if in_a_row[kind] <= (1 if is_request else IN_A_ROW):
             kept.append(line)
     return kept[::-1]
 

@@ -32,6 +32,7 @@ class FakeNodeInfo:
     """A log of pieces that a test decides on, and machines without anything in them."""
 
     def __init__(self) -> None:
+        self.node = 1
         self.pieces: list[bytes] = [b'{"lines": [[1.5, "a line"]]}', b'{"lines": [], "cut": false, "last": true}']
         self.wanted: list[tuple[NodeId | None, LogWanted]] = []
         self.under_way = 0

@@ -546,6 +546,30 @@ async def test_only_root_gets_the_secrets_of_a_file(public: Path) -> None:
 
 
 @as_root
+@pytest.mark.parametrize(
+    ("group", "mode", "node", "may"),
+    [("sys", 0o640, 1, True), ("sys", 0o640, 2, False), ("sys", 0o600, 1, False), ("bin", 0o640, None, False)],
+)
+async def test_the_services_lines_need_the_right_to_read_that_journal(public, monkeypatch, group, mode, node, may):
+    journal = public / "machine/system.journal"
+    journal.parent.mkdir()
+    journal.parent.chmod(0o755)
+    journal.touch()
+    journal.chmod(mode)
+    os.chown(journal, 0, grp.getgrnam("sys").gr_gid)
+    monkeypatch.setattr("coroctl.daemon.control.journal_rights.FOLDERS", [public])
+    asked = {"v": 1, "id": "r", "verb": "log", "name": "journal.log", "node": node, "service": True}
+    async with serving(public, groups=server.Groups("daemon", "bin")) as daemon:
+        reader, told = os.pipe()
+        asks = partial(_pass_on, str(daemon.folder / "status.sock"), json.dumps(asked).encode() + b"\n", told)
+        assert await _code(start_as(NOBODY, [grp.getgrnam(name).gr_gid for name in ("daemon", group)], asks)) == 0
+        os.close(told)
+        with os.fdopen(reader, "rb") as answer:
+            assert ("service_withheld" not in json.loads(answer.readline())["result"]) is may
+        assert [wanted.service for _, wanted in daemon.node_info.wanted] == [may]
+
+
+@as_root
 @pytest.mark.parametrize("node", [None, 2])
 async def test_only_root_gets_the_lines_of_other_programs(public: Path, node: int | None) -> None:
     asked = {"verb": "log", "name": "nearby", "node": node}
