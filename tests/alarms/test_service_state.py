@@ -55,7 +55,7 @@ CUT_OFF = changed(TWO, changed(THREE, holding(), **GONE), **GONE)._replace(quora
         (changed(TWO, self_check=SelfCheck.PENDING), 1, "not ready"),
         (changed(TWO, role=Role.SUSPENDED, suspended=True), 1, "not ready"),
         (changed(TWO, barred="not-selected"), 1, "waiting"),
-        (changed(TWO, eligible=None), 1, "unknown"),
+        (changed(TWO, eligible=None, reason=""), 1, "unknown"),
         (changed(TWO, witness=True), 1, "-"),
         (changed(TWO, **GONE), 1, "-"),
         (CUT_OFF, 1, "unknown"),

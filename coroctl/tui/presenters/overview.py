@@ -344,7 +344,7 @@ def _of_slave(snapshot: Snapshot, node: Node, service: NodeService, can_fail_ove
         return _DETAILS.get(obstacle.code, _DETAILS_BY_KIND.get(obstacle.kind, obstacle.text))
     if service.state is ServiceState.READY and snapshot.master is not None and not can_fail_over:
         return "only if promoted"
-    return ""
+    return why_not_master(snapshot, node) if service.state is ServiceState.UNKNOWN else ""
 
 
 def readiness(standby: Node, snapshot: Snapshot, can_fail_over: bool) -> str:
