@@ -70,7 +70,7 @@ class Account(NamedTuple):
     @property
     def lead(self) -> Incident | None:
         """The incident to tell in full. Of equally grave ones, it is the newest."""
-        return max(self.incidents[:1] if self.wants_last else self.incidents, key=chain.gravity, default=None)
+        return chain.gravest(self.incidents[:1] if self.wants_last else self.incidents)
 
     @property
     def errors(self) -> tuple[Clue, ...]:
