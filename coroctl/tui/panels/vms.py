@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from coroctl.errors import CoroctlError
 from coroctl.tui.panels.panel import Panel
 from coroctl.tui.presenters import vms
+from coroctl.tui.screens.page import hints
 from coroctl_widgets import Note, Tone
 
 if TYPE_CHECKING:
@@ -28,6 +29,7 @@ class VmPanel(Panel):
         self.trouble = ""
         """Why there is no newer list."""
         self._managed = 0
+        self._hint: tuple[Note, ...] = ()
         self._shown: object = None
         self._rows: list[Row] = []
         self._count: tuple[Note, ...] = ()
@@ -70,7 +72,11 @@ class VmPanel(Panel):
         self.fill(vms.COLUMNS, self._rows, size.height - 1)
         is_doubtful = self.trouble or (self.vm_list is not None and not self.vm_list.known)
         doubt = (Note("may be out of date   ", Tone.WARN),) if is_doubtful else ()
-        self.heading.value = (*doubt, *self._count)
+        is_folded = size.height == 1 and self.is_running
+        if is_folded and not self._hint:
+            self._hint = hints(self.screen, {"machines": "List"}, size.width)
+        hint = (Note("   "), *self._hint) if is_folded else ()
+        self.heading.value = (*doubt, *self._count, *hint)
 
     def subject(self) -> VmView | None:
         listed = self.vm_list.vms if self.vm_list is not None else ()

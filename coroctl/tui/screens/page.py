@@ -200,7 +200,7 @@ class Page(CopyingScreen[None]):
     def show_age(self, view: View | None) -> None:
         """Show the verdict and the age of the data, when nothing else has changed."""
         key = key_of(self, "next-step") if view is not None and view.verdict.next else ""
-        said = headline(view, self.place, key, at_stake=self.at_stake)
+        said = headline(view, "" if self.place in TABS.values() else self.place, key, at_stake=self.at_stake)
         has_more = view is not None and view.alarms and not self.has_class("-tiny")
         self.band.value = (
             said._replace(more=key_of(self, "open" if self.focused is self.band else "alarms")) if has_more else said

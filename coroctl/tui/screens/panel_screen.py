@@ -264,6 +264,10 @@ class PanelScreen(NodeActing):
     def has_menu(self) -> bool:
         return isinstance(self.subject(), Node | VmView | Workload) and bool(self.check_action("menu", ()))
 
+    @property
+    def _is_about_no_node(self) -> bool:
+        return self.is_entered and not isinstance(self._entered, Node | VmView | Workload) and self.chosen() is None
+
     def _is_on(self, panel: Panel) -> bool:
         return self._selected is panel and not isinstance(self._entered, Node | ClusterVerdict)
 
@@ -276,8 +280,8 @@ class PanelScreen(NodeActing):
         match self.subject():
             case Node(nodeid=nodeid) | Alarm(node=int() as nodeid):
                 return self._view.snapshot.node(NodeId(nodeid))
-            case _:
-                return self.board.nodes.subject()
+            case _:  # No key may apply to a node that the pane covers.
+                return None if self.is_entered else self.board.nodes.subject()
 
     def wanted(self, action: ChangeKind | None) -> Wanted | None:
         if isinstance(selected := self.subject(), VmView):
@@ -300,6 +304,8 @@ class PanelScreen(NodeActing):
             return not self.is_entered
         if action in ("act", "shell", "menu") and self.pane.page_name == "links":
             return False  # The node under the cursor there is not the one that they would apply to.
+        if action in ("act", "shell", "menu") and self._is_about_no_node:
+            return False
         if action == "menu" and self._is_on(self.board.resources):
             return self.offers_commands
         if action in ("act", "shell"):
