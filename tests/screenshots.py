@@ -1,9 +1,8 @@
-"""``make screenshots``: the README's pictures, SVG and PNG, taken from a running console and never by hand."""
+"""``make screenshots``: the manual's pictures, SVG and PNG, taken from a running console and never by hand."""
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import io
 import json
 import os
@@ -16,13 +15,14 @@ from typing import TYPE_CHECKING
 import resvg_py
 from rich.console import Console
 
+from coroctl.cli.commands.demo import controls
 from coroctl.demo.cluster import SimulatedCluster
 from coroctl.lab import node
 from coroctl.lab.host import network
 from coroctl.lab.host.processes import this_process
 from coroctl.lab.host.run import until
 from coroctl.lab.lifecycle import Wanted, down, up
-from coroctl.tui import app
+from coroctl.tui.demo import SimulationConsole
 from coroctl.tui.profile import Profile
 from tests import foreign_clusters, wall_of_labs
 from tests.film import animated
@@ -38,22 +38,12 @@ FONTS = "/usr/share/fonts/truetype/firacode"
 
 
 WATCHER = "node2"
-CONSOLES = {"console": (120, 40, "dark"), "console-light": (120, 40, "light"), "console-80x24": (80, 24, "dark")}
-"""Width, height and theme of each."""
-SCREENS = {
-    "history": "h",
-    "links": "l",
-    "what-if": "w",
-    "alarms": "a",
-    "configuration": "c",
-    "log": "o",
-    "node": "escape g j enter",
-    "actions": "escape m",
-    "preflight": "escape g P",
-    "palette": "escape colon r e b o o t",
-    "keys": "escape question_mark",
-}
-"""Keys that lead from one to the next, beginning at the overview."""
+SIZES = ((160, 48), (80, 24))
+"""Each situation is taken in both."""
+SCREENS = {"links": "l", "log": "3", "configuration": "4", "preflight": "1 g P", "keys": "escape question_mark"}
+"""Keys that lead from one to the next, beginning on the Cluster tab."""
+PROGRAM = "/etc/coroctl-lab/vmmgr.py"
+ERROR = "app.ini line 12: unknown option pool_sise"
 
 
 def main() -> int:
@@ -61,6 +51,8 @@ def main() -> int:
     groups = {
         "demo": lambda _name: asyncio.run(_demo()),
         "console": own,
+        "situations": situations,
+        "large": large,
         "foreign": foreign,
         "wall": wall,
         "drill": drill,
@@ -77,7 +69,7 @@ def main() -> int:
 
 
 def own(name: str) -> None:
-    """Take every screen of a cluster with corolistener. `name`: that of the lab."""
+    """Film a failover, and take the other tabs and the dialogs. `name`: that of the lab."""
     try:
         lab = Lab(up(Wanted(name=name, token_ms=1000, networks=2, listener=True), owner=this_process()))
         _consoles(lab)
@@ -86,15 +78,57 @@ def own(name: str) -> None:
         down(name)
 
 
+def situations(name: str) -> None:
+    """Take the Cluster tab on a calm day, and in four kinds of trouble."""
+    try:
+        lab = Lab(up(Wanted(name=name, listener=True, lease_ms=3000), owner=this_process()))
+        lab.wait("master=node1")
+        _in_both_sizes(lab, "calm", "SERVING")
+        lab.run(WATCHER, "coroctl", "maintenance", "node3", "--yes", "--reason", "new disks", timeout_s=120)
+        _in_both_sizes(lab, "maintenance", "new disks", keys="G")
+        lab.run(WATCHER, "coroctl", "maintenance", "--end", "node3", "--yes", timeout_s=120)
+        lab.isolate(WATCHER)
+        _in_both_sizes(lab, "cut-off", "1 of 3 votes")
+        lab.heal()
+        until(lambda: lab.ask(WATCHER, "coroctl", "check").returncode == 0, 120, "the node to return", every_s=1)
+        lab.kill("node1")
+        _in_both_sizes(lab, "dead-node", "took over")
+        lab.start("node1")
+        lab.wait("node1=joined")
+        for host in lab.names:
+            lab.run(host, "sh", "-c", f"echo 'raise SystemExit(\"{ERROR}\")' > {PROGRAM}")
+        lab.ask(WATCHER, "systemctl", "restart", "vmmgr")
+        _in_both_sizes(lab, "bad-release", "does not start on any node")
+    finally:
+        down(name)
+
+
+def large(name: str) -> None:
+    """Take a cluster of 16 nodes, one of which is dead. Its heartbeats are slow, since all nodes share one host."""
+    try:
+        wanted = Wanted(name=name, nodes=16, listener=True, token_ms=10_000, lease_ms=10_000, heartbeat_ms=1000)
+        lab = Lab(up(wanted, owner=this_process()))
+        lab.kill("node11")
+        _in_both_sizes(lab, "16-nodes", "15 of 16 votes")
+    finally:
+        down(name)
+
+
+def _in_both_sizes(lab: Lab, name: str, words: str, watcher: str = WATCHER, keys: str = "") -> None:
+    """Take the Cluster tab once it has these words, and its forecasts."""
+    for width, height in SIZES:
+        with _shooting(lab, watcher, (width, height, "dark"), "Reboot") as shooting:
+            for told in (keys, f"until {words}", "settled"):
+                _line(shooting)
+                _tell(shooting, told)
+            save(f"{name}-{width}x{height}", json.loads(_line(shooting)))
+
+
 def drill(name: str) -> None:
-    """Take the result of a drill that passes, and of one that finds a broken standby."""
+    """Take the result of a drill."""
     try:
         lab = Lab(up(Wanted(name=name, listener=True, lease_ms=3000), owner=this_process()))
         _drill(lab, "drill", (120, 36, "dark"))
-        unit = "/run/systemd/system/vmmgr.service.d"
-        broken = f"mkdir -p {unit}; printf '[Service]\\nExecStartPre=/bin/false\\n' > {unit}/broken.conf"
-        lab.run("node3", "sh", "-c", f"{broken}; systemctl daemon-reload")
-        _drill(lab, "drill-80x24", CONSOLES["console-80x24"])
     finally:
         down(name)
 
@@ -122,9 +156,10 @@ async def _demo() -> None:
     os.environ["COLORTERM"] = "truecolor"
     title, taken = "coroctl demo --simulated", {}
     with tempfile.NamedTemporaryFile("w", buffering=1) as log:
-        console = app.Console(SimulatedCluster(log), profile=Profile(theme="dark"))
-        async with console.run_test(size=(120, 34)) as pilot:
-            for words in ("took over", "backup"):
+        cluster = SimulatedCluster(log)
+        console = SimulationConsole(cluster, controls(cluster), Profile(theme="dark"))
+        async with console.run_test(size=(120, 38)) as pilot:
+            for words in ("took over", "8 running"):
                 await shows(pilot, words)
             await pilot.press("w")
             await shows(pilot, "Assumptions")
@@ -135,55 +170,47 @@ async def _demo() -> None:
             await shows(pilot, "─ none")
             taken["demo-history"] = console.export_screenshot(title=title)
             await pilot.press("escape")
-            await pilot.resize_terminal(120, 42)
+            await pilot.press("escape")
+            await pilot.resize_terminal(150, 46)
             await shows(pilot, "1 offline")
-            await pilot.press("down")
             await pilot.pause(11)  # The VMs have restarted, and the failed node is not back yet.
+            await pilot.press("down")
+            await pilot.pause(3)
             taken["demo"] = console.export_screenshot(title=title)
     for name, svg in taken.items():
         save(name, svg)
 
 
 def foreign(name: str) -> None:
-    """Take the overview of each cluster without corolistener. `name`: that of the labs, one after the other."""
+    """Take the Cluster tab of each cluster without corolistener. `name`: that of the labs, one after the other."""
     for cluster, (make, watcher, verdict) in foreign_clusters.CLUSTERS.items():
         try:
-            with _shooting(make(name), watcher, (120, 40, "dark"), verdict) as shooting:
-                _line(shooting)
-                for words in ("until  old ", "", ""):  # the forecasts arrive one after the other
-                    _tell(shooting, words)
-                    picture = _line(shooting)
-                save(cluster, json.loads(picture))
+            _in_both_sizes(make(name), cluster, verdict, watcher)
         finally:
             down(name)
 
 
 def _consoles(lab: Lab) -> None:
-    """Consoles on node2 that have seen the master die, their node take over, the old master return, and a link go."""
+    """A console on node2 sees the master die, its node take over, the old master return, and a link go."""
     until(_master(lab, 1), 60, "node1 to be master", every_s=0.5)
-    with contextlib.ExitStack() as stack:
-        shootings = {
-            name: stack.enter_context(_shooting(lab, WATCHER, one, "SERVING")) for name, one in CONSOLES.items()
-        }
-        for shooting in shootings.values():
-            _line(shooting)  # it is watching
-        _tell(shootings["console"], "film")
+    with _shooting(lab, WATCHER, (120, 40, "dark"), "SERVING") as shooting:
+        _line(shooting)  # it is watching
+        _tell(shooting, "film")
         lab.kill("node1")
         until(_master(lab, 2), 60, "node2 to be master", every_s=0.5)
         lab.start("node1")
         lab.wait("node1=joined")
         network.unplug(lab.plan, lab.plan.ports(lab.plan.node("node3"))[1:])
         until(lambda: "1 of node3" in lab.run(WATCHER, "coroctl", "status"), 30, "a link to go down", every_s=0.5)
-        for name, shooting in shootings.items():
-            _tell(shooting, "cut" if name == "console" else "")
-            if name == "console":
-                _save_film(json.loads(_line(shooting)))
-                _tell(shooting, "until yes: ")
+        _tell(shooting, "cut")
+        _save_film(json.loads(_line(shooting)))
+        for name, keys in SCREENS.items():
+            _tell(shooting, keys)
             save(name, json.loads(_line(shooting)))
-        for console, ending in (("console", ""), ("console-light", "-light")):
-            for name, keys in SCREENS.items():
-                _tell(shootings[console], keys)
-                save(f"{name}{ending}", json.loads(_line(shootings[console])))
+    with _shooting(lab, WATCHER, (120, 40, "light"), "took over") as shooting:
+        _line(shooting)
+        _tell(shooting, "settled")
+        save("light", json.loads(_line(shooting)))
     lab.heal()
 
 
@@ -197,9 +224,9 @@ def _master(lab: Lab, nodeid: int) -> Callable[[], bool]:
     return look
 
 
-def _shooting(lab: Lab, watcher: str, look: tuple[int, int, str], verdict: str) -> subprocess.Popen[str]:
+def _shooting(lab: Lab, watcher: str, look: tuple[int, int, str], words: str) -> subprocess.Popen[str]:
     """Start a console on a node. `look`: its width, height and theme."""
-    shoot = [sys.executable, str(FOLDER.parent / "tests/shoot.py"), *map(str, look), verdict]
+    shoot = [sys.executable, str(FOLDER.parent / "tests/shoot.py"), *map(str, look), words]
     command = [*node.enter(lab.plan, lab.plan.node(watcher)), "timeout", "240", *shoot]
     return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
 
@@ -224,7 +251,7 @@ def _line(shooting: subprocess.Popen[str]) -> str:
 def _list(lab: Lab) -> None:
     lab.kill("node3")
     lab.wait("node3=left")
-    console = Console(record=True, width=140, file=io.StringIO())
+    console = Console(record=True, width=110, file=io.StringIO())
     console.print("[b]root@node2:~#[/b] coroctl -l", highlight=False)
     console.print(lab.run(WATCHER, "coroctl", "-l"), highlight=False, markup=False, end="")
     console.print("[b]root@node2:~#[/b] coroctl status", highlight=False)

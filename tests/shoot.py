@@ -1,9 +1,9 @@
 """Runs on a lab node for `tests.screenshots`: a real console without a terminal, of which SVGs are taken when told.
 
-``shoot.py WIDTH HEIGHT THEME VERDICT`` prints a line once the console shows that verdict. Then each line on stdin is
+``shoot.py WIDTH HEIGHT THEME WORDS`` prints a line once the console shows these words. Then each line on stdin is
 ``film``, which keeps a picture of every change from now on; ``cut``, which prints them as JSON, each with its second;
 or keys, separated by blanks, after which it prints one picture. An empty line presses nothing.
-``until WORDS`` prints one as soon as the screen has these words.
+``until WORDS`` prints one as soon as the screen has these words, and ``settled`` when nothing on it is being read.
 """
 
 from __future__ import annotations
@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING
 from coroctl.control.access.local import LocalCluster
 from coroctl.tui.app import Console
 from coroctl.tui.profile import Profile
-from coroctl_widgets import Band
 
 if TYPE_CHECKING:
     from textual.pilot import Pilot
@@ -49,6 +48,18 @@ def tell(what: object) -> None:
     print(json.dumps(what), file=sys.__stdout__, flush=True)
 
 
+def shows(console: Console, words: str) -> bool:
+    return any(words in strip.text for strip in console.screen._compositor.render_strips())
+
+
+async def settle(console: Console, pilot: Pilot[None]) -> None:
+    """Wait for the logs and the forecasts. A cluster that keeps changing may never have the latter."""
+    await pilot.pause(4 * SETTLE_S)
+    end = time.monotonic() + 30
+    while time.monotonic() < end and (shows(console, "computing ...") or shows(console, "reading ...")):
+        await pilot.pause(LOOK_S)
+
+
 async def serve(console: Console, pilot: Pilot[None]) -> None:
     """Do what the lines say, until there are no more."""
     film: Film | None = None
@@ -70,9 +81,12 @@ async def serve(console: Console, pilot: Pilot[None]) -> None:
                 film = None
             case awaited if awaited.startswith("until "):
                 words = awaited.removeprefix("until ")
-                while not any(words in strip.text for strip in console.screen._compositor.render_strips()):
+                while not shows(console, words):
                     await pilot.pause(LOOK_S)
                 await pilot.pause(SETTLE_S)
+                tell(console.export_screenshot(title=TITLE))
+            case "settled":
+                await settle(console, pilot)
                 tell(console.export_screenshot(title=TITLE))
             case keys:
                 await pilot.press(*keys.split())
@@ -86,7 +100,7 @@ async def main() -> None:
     os.environ["COLORTERM"] = "truecolor"
     console = Console(LocalCluster(), profile=Profile(theme=sys.argv[3]))
     async with console.run_test(size=(int(sys.argv[1]), int(sys.argv[2]))) as pilot:
-        while console.screen.query_one(Band).value.word != sys.argv[4]:
+        while not shows(console, sys.argv[4]):
             await pilot.pause(0.05)
         tell("watching")
         await serve(console, pilot)
