@@ -24,6 +24,12 @@ if TYPE_CHECKING:
     from coroctl.tui.view import View
 
 
+class FileText(AnnotatedText):
+    def action_select(self) -> None:
+        """Enter also leads to the settings before the file has been read."""
+        self.post_message(self.LineSelected(self.number or 0))
+
+
 class ConfigurationScreen(Page):
     """The file has the focus. It is read on a thread, when the screen opens and whenever the file has changed."""
 
@@ -48,7 +54,7 @@ class ConfigurationScreen(Page):
         self._nodes_table = LiveTable(config_file.COLUMNS, empty="waiting for corosync ...", id="nodes")
         self._file_title = Heading("This node's file")
         self._summary = Notes(id="summary")
-        self._file = AnnotatedText(empty="waiting for corosync ...", id="file")
+        self._file = FileText(empty="waiting for corosync ...", id="file")
         self._nodes_title = Heading("Loaded on each node", id="nodes-title")
         self._nodes_title.marks(self._nodes_table)
         self._file_title.marks(self._file)

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 REST_S: Final = 0.3
 """The cursor must rest on a fault for this long before its unusual lines are read."""
 EXPORT_WAITS_S: Final = 5.0
-_NEED_AN_INCIDENT: Final = frozenset({"step", "skip", "details", "export"})
+_NEED_AN_INCIDENT: Final = frozenset({"walk", "skip", "details", "export"})
 
 
 class HistoryScreen(Page):
@@ -56,8 +56,8 @@ class HistoryScreen(Page):
         Binding("at", "time", "Time", id="time"),
         Binding("plus", "look_back(1)", "Further back", id="further-back"),
         Binding("minus", "look_back(-1)", "Less far back", show=False, id="less-far-back"),
-        unbound("step(-1)", "Earlier step", "earlier-step"),
-        unbound("step(1)", "Later step", "later-step"),
+        unbound("walk(-1)", "Earlier step", "earlier-step"),
+        unbound("walk(1)", "Later step", "later-step"),
         unbound("log", "Open the log at that moment", "log-at-moment"),
         unbound("events", "All events", "all-events"),
         unbound("incidents", "Incidents", "incidents"),
@@ -213,7 +213,7 @@ class HistoryScreen(Page):
         if self._view is not None:
             self.show(self._view)
 
-    def action_step(self, by: int) -> None:
+    def action_walk(self, by: int) -> None:
         self._move(stepped(self._cursor or Cursor(), self._incidents, by))
 
     def action_skip(self, by: int) -> None:

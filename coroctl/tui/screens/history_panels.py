@@ -205,18 +205,21 @@ class HistoryPanels(Vertical):
         self._notes(self._outcome, incident.outcome(shown, short), room)
 
     def _show_brief(self, shown: Incident, notes: tuple[Note, ...], short: Shorten, room: Room) -> None:
-        """Show the notes up to the cause, then the quoted lines, and then each further note that fits whole."""
+        """Show the notes up to the cause, the quoted lines, and each further note that leaves a time line."""
         least = next((count for count, note in enumerate(notes, 1) if note.label == "why"), 1)
         reserved = room.take(len(lines_of(notes[:least], self._width)), 1)
         self._show_quotes(shown, short, room)
+        for_time_line = room.take(self._title_lines + 1)
         room.left += reserved
         while len(lines_of(notes, self._width)) > room.left and notes[least:]:
             notes = notes[:-1]
         self._notes(self._brief, notes, room)
+        room.left += for_time_line
 
     def _show_lines(self, view: View, at: float | None, period_s: float, first: list[str], room: Room) -> None:
         """Show as many lanes as fit. Those of the nodes get a quarter of the free lines, or the few that are left."""
-        around = self._title_lines + (at is not None)
+        label = 1 if at is not None and room.left > self._title_lines + 1 else 0
+        around = self._title_lines + label
         most = min(max(room.left // 4, min(room.left - around - 1, LEAST_NODES), 0), 2 * time_lines.MOST_NODES)
         value = time_lines.timeline(time_lines.present(view), period_s, most, first)
         if at is not None:
@@ -224,7 +227,7 @@ class HistoryPanels(Vertical):
         wanted = [lane for lane in value.lanes if self._is_roomy or not lane.samples]
         lanes = room.take(len(wanted), 1, around)
         self._lines.value = value._replace(lanes=value.lanes[:lanes])
-        self._give(self._lines, lanes and self._lines.needed)
+        self._give(self._lines, 1 + lanes + label if lanes else 0)
 
     def _show_quotes(self, shown: Incident, short: Shorten, room: Room) -> None:
         """Show what a failed agent has written, and the unusual lines. The title counts those that lack room."""

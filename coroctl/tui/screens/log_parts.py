@@ -80,6 +80,7 @@ class ConsoleLog(LogView, inherit_bindings=False):
 
     def on_mount(self) -> None:
         self._lines.shows_focus = True
+        self._lines.waiting = "reading ..."
 
     def colour_with(self, tint: Callable[[str], Tint | None]) -> None:
         self._lines.tint = tint

@@ -17,6 +17,8 @@ from coroctl.tui.screens.config_diff import Difference
 from coroctl.tui.screens.configuration import ConfigurationScreen
 from coroctl_widgets import AnnotatedText, LiveTable, Notes
 from tests.alarms.build import ONE, THREE, TWO, WELL, changed
+from tests.tui.feeds import shows
+from tests.tui.test_actions import Stand
 from tests.tui.test_screens import Stage, lines, stage
 
 if TYPE_CHECKING:
@@ -133,6 +135,20 @@ async def test_keys_lead_from_finding_to_finding(stage: Stage, cluster: Snapshot
         assert set(seen) <= set(numbers)
         assert len(set(seen)) > 1
         await pilot.press("escape")
+
+
+async def test_enter_changes_the_selected_setting_or_lists_all(cluster: Snapshot) -> None:
+    stand = Stand("/nonexistent")
+    async with stand.console().run_test(size=(80, 24)) as pilot:
+        await Stage(pilot.app, stand.feed).show(pilot, cluster, "c", "enter")
+        await shows(pilot, "Change a setting: one of")
+        await pilot.press("escape")
+        await shown(pilot)
+        await pilot.press("end")
+        while "cloud_ip" not in pilot.app.focused.text:
+            await pilot.press("up")
+        await pilot.press("enter")
+        await shows(pilot, "Set cloud_ip")
 
 
 async def test_a_file_that_changes_is_read_again(stage: Stage, cluster: Snapshot) -> None:

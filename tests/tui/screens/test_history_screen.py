@@ -300,6 +300,11 @@ async def test_many_incidents_and_nodes_with_long_names_leave_the_essentials(siz
             await shows(pilot, words)
         panels = pilot.app.screen.query_one("HistoryPanels")
         assert max(one.region.bottom for one in panels.children if one.display) <= panels.region.bottom
+        for panel in ("steps", "happenings", "incidents"):
+            await pilot.press("tab")
+            await pilot.pause()
+            assert pilot.app.focused.id == panel
+            assert pilot.app.focused.size.height
 
 
 async def test_nodes_that_take_long_to_tell_hold_nothing_up(monkeypatch):

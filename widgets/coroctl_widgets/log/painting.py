@@ -87,6 +87,8 @@ class LogLines(LineWidget, can_focus=True):
         self._weigh = weigh
         self.raw = False
         self.shows_focus = False
+        self.waiting = ""
+        """The title says this until the first frame has come."""
         self.tint: Callable[[str], Tint | None] = lambda _: None
         """Called with the visible part of each line."""
         self._frame: Frame | None = None
@@ -144,7 +146,9 @@ class LogLines(LineWidget, can_focus=True):
         """Return the title: the log's name, the first column, if scrolled, and whether the view follows the log."""
         frame = self._frame
         column = f"from column {self._shift + 1}, " if self._shift else ""
-        state = "" if frame is None else frame.reason or ("following" if frame.follows else "paused, G: newest")
+        state = (
+            self.waiting if frame is None else frame.reason or ("following" if frame.follows else "paused, G: newest")
+        )
         tone = Tone.WARN if frame is not None and frame.reason else Tone.DIM
         right = Piece(crop(f"{column}{state}", self.size.width * 2 // 3), (tone.value,))
         return rule(self._source, (right,), self.size.width, is_focused=self.shows_focus and self.has_focus)
