@@ -37,6 +37,7 @@ def isolate(cluster: DemoCluster) -> str:
     if (victim := _victim(cluster)) is None:
         return "only one node runs, so there is nothing to split"
     cluster.faults |= {Fault.SPLIT}
+    cluster.isolated_at.setdefault(victim.node, cluster.timeline.now)
     for other in cluster.sim_nodes.keys() - {victim.node}:
         cluster.network.cut(victim.node, other, on=True)
         cluster.network.cut(other, victim.node, on=True)
@@ -53,13 +54,16 @@ def ship_bad_release(cluster: DemoCluster) -> str:
 
 def repair(cluster: DemoCluster) -> str:
     """Switch every node on, reconnect the network, and roll the release back."""
-    was_broken = bool(cluster.faults)
+    repaired = cluster.faults
     cluster.faults = frozenset()
     cluster.network.heal()
+    cluster.isolated_at.clear()
     for sim_node in cluster.everywhere():
         sim_node.power_on()
     cluster.corosync.changed(graceful=True)
-    return "all faults are repaired" if was_broken else "no fault is in force"
+    if Fault.BAD_RELEASE in repaired:
+        return "repaired; each failed node is promoted once, as a test"
+    return "all faults are repaired" if repaired else "no fault is in force"
 
 
 def tidy_up(cluster: DemoCluster) -> None:

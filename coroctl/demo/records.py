@@ -52,6 +52,8 @@ class RecordingCluster(Cluster):
         self._stopped_at: int | None = None
         """During an outage: when the service last answered."""
         self._raised: dict[NodeId, RecentHistory] = defaultdict(RecentHistory)
+        self.isolated_at: dict[NodeId, int] = {}
+        """Since when a node is cut off. A real daemon counts the downtime from the master's last heartbeat."""
         self.pauses: dict[NodeId, ServicePause] = {}
         self.downtime: Downtime | None = None
         """What the latest master has ended; None while the service does not answer."""
@@ -148,11 +150,11 @@ class RecordingCluster(Cluster):
             if downtime_ms is not None:
                 self.write(node, "service-answers", {"downtime_ms": downtime_ms})
 
-    def service_stopped(self) -> None:
+    def service_stopped(self, at: int | None = None) -> None:
         """Begin an outage, unless there is one: an attempt that fails does not end it."""
         if self.downtime is not None:
             self.downtime = None
-            self._stopped_at = self.timeline.now
+            self._stopped_at = self.timeline.now if at is None else at
 
     def step_failed(self, node: NodeId, step: Step, why: str) -> None:
         self._raised[node].step_failed(step, why)
@@ -167,7 +169,7 @@ class RecordingCluster(Cluster):
         answered = bool(self.speaking)
         super().address_changed(sim_node)
         if answered and not self.speaking:
-            self.service_stopped()
+            self.service_stopped(self.isolated_at.get(sim_node.node))
 
     def request(self, sim_node: SimNode, edit: Edit, ident: str) -> Request:
         self._requests.add(ident)

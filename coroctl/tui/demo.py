@@ -54,17 +54,17 @@ class ControlLine(LineWidget):
     def line(self, y: int) -> Line:
         return tuple(piece for part in self._parts() for piece in part) if y == 0 else ()
 
-    def on_click(self, event: events.Click) -> None:
+    async def on_click(self, event: events.Click) -> None:
         title, *buttons = self._parts()
         left = _width(title)
-        for control, button in zip(self._controls, buttons, strict=True):
+        for place, button in enumerate(buttons):
             if left + len(GAP) <= event.x < left + _width(button):
-                control.press()
+                await self.app.run_action(f"control({place})")
             left += _width(button)
 
 
 def _button(control: Control, label: str) -> Line:
-    text = Piece(f" ✗ {label}", (Tone.BAD.value,)) if control.is_in_force() else Piece(f" {label}")
+    text = Piece(f" × {label}", (Tone.BAD.value,)) if control.is_in_force() else Piece(f" {label}")
     return Piece(GAP), Piece(control.key, (Tone.PRESS.value,)), text
 
 
@@ -97,6 +97,7 @@ class SimulationConsole(Console):
 
     def action_control(self, place: int) -> None:
         self._controls[place].press()
+        self.follower.end_pause()
 
     def show_view(self, view: View) -> None:
         super().show_view(view)

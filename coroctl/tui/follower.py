@@ -85,6 +85,10 @@ class Follower:
         if self._changed.is_set():
             self._wanted.set()
 
+    def end_pause(self) -> None:
+        """Read the history promptly again, however many changes have come lately."""
+        self.look_back(self._period_s)
+
     def publish(self, update: Update) -> None:
         """Queue an update, on the feed's thread. The event loop is blocked while the terminal does not read."""
         self.waiting.append(update)

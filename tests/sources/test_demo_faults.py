@@ -66,6 +66,7 @@ def test_a_fault_is_one_outage_and_one_incident(fault):
     demo.pass_time(8)
     past = demo.past(2 * AGE_S)
     assert sum(record.event == "service-answers" for record in past.records) == 1
+    assert demo.snapshot.mastership.downtime.ms > 2000
     assert sum(incident.cause.code != "start" for incident in story_of(past).analysis.incidents) == 1
 
 
