@@ -50,7 +50,7 @@ async def test_a_card_agrees_with_check_and_promises_no_more_than_is_known(name)
         card = stage.app._clusters[name].card
         assert (card.word, card.tone) == (word, TONES[code])
         assert any(line.lstrip("▌ ").startswith(name) for line in stage.lines)
-        assert ("any one node can fail" in stage.text) == (spare == 1)
+        assert ("one node can fail safely" in stage.text) == (spare == 1)
 
 
 def test_a_loss_names_the_node_and_a_few_of_its_resources():

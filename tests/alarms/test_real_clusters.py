@@ -9,6 +9,7 @@ import pytest
 
 from coroctl.analysis.alarms import alarms
 from coroctl.sources.snapshot_json import from_json
+from coroctl.tui.presenters.band import votes
 from tests.alarms.build import NOW, too_long
 
 FOLDER = Path(__file__).parents[1] / "data/real_clusters"
@@ -32,6 +33,8 @@ SAID = {
 def test_the_alarms_of_a_real_cluster(file: Path) -> None:
     snapshot = from_json(json.loads(file.read_text()))
     found = alarms(snapshot, NOW)
+    gauge = votes(snapshot, None)
+    assert (gauge.present >= gauge.quorum) == snapshot.quorate
     assert too_long(snapshot) == []
     assert {alarm.code: alarm.text for alarm in found} == SAID[file.stem]
     assert not any("witness" in alarm.todo for alarm in found), "there is no corolistener"

@@ -133,6 +133,8 @@ class Headline(NamedTuple):
     """For how long. It follows `service` if there is room."""
     error: str = ""
     """The service's own error, which takes the place of `next`."""
+    then: str = ""
+    """What remains to be done once the error is fixed. It follows `error` if there is room."""
 
 
 class Form(Enum):
@@ -215,7 +217,8 @@ class Band(LineWidget):
         said = self.value
         needed = [self._age(), self._label(), self._hint(*said.hint) if said.hint else ()]
         others = [*map(self._note, (said.via, said.cluster, said.place)), self._clock()]
-        gauge = self._small_gauge()
+        is_past = said.votes is None and said.tone is Tone.PRESS
+        gauge = () if said.hint or is_past else self._small_gauge()
         room = self._right - _width(self._badge())
         if cells(neutral(said.who)) + _width(self._joined(needed)) > room:  # It is cut anyway.
             needed.append(gauge)
@@ -270,7 +273,10 @@ class Band(LineWidget):
         room -= _width(head)
         is_whole = True
         if said.error:  # It can have any length, and its beginning is of use without the rest.
-            texts, _ = _wrapped(f'fix the error: "{said.error}"', room, most)
+            fix = f'fix the error: "{said.error}"'
+            texts, fits = _wrapped(f"{fix}, then {said.then}" if said.then else fix, room, most)
+            if not fits:
+                texts, _ = _wrapped(fix, room, most)
         else:
             texts, is_whole = _wrapped(said.next, room, most)
         if not is_whole:  # Half a command, or one without its condition, could do harm.
@@ -295,25 +301,27 @@ class Band(LineWidget):
             wordings = [votes.tally + device, votes.tally, f"{votes.present}/{votes.expected}"]
         text = next((wording for wording in wordings if len(wording) + LEAST_BAR <= room), wordings[-1])
         width = max(min(BARS[self.app.size.width >= WIDE], room - len(text)), LEAST_BAR)
-        return (self._name_of("Quorum"), self._bar(width), self._blank(GAP), self._plain(text))
+        return (self._name_of("Quorum"), *self._bar(width), self._blank(GAP), self._plain(text))
 
     def _small_gauge(self) -> Line:
         votes = self.value.votes
-        return (self._bar(LEAST_BAR), self._plain(f" {votes.present}/{votes.expected}" if votes else " votes?"))
+        return (*self._bar(LEAST_BAR), self._plain(f" {votes.present}/{votes.expected}" if votes else " votes?"))
 
-    def _bar(self, width: int) -> Piece:
+    def _bar(self, width: int) -> Line:
         """Return the bar. Its colour tells of the quorum alone, whatever else is wrong."""
         votes = self.value.votes
         if votes is None:
-            return self._plain("·" * min(width, BARS[0]))
+            return (self._plain("·" * min(width, BARS[0])),)
         if not self.look.truecolor or self.value.stale:
-            return Piece(votes.bar(width), (_CALM.get(self.value.tone, self._style("ink")),))
+            return (Piece(votes.bar(width), (_CALM.get(self.value.tone, self._style("ink")),)),)
         tone = Tone.GOOD
         if votes.present < votes.quorum:
             tone = Tone.BAD
         elif votes.present < votes.expected:
             tone = Tone.WARN
-        return Piece(votes.bar(width), (self._style("band"), tone.value))
+        styles = (self._style("band"), tone.value)
+        needed, mark, spare = votes.bar(width).partition("┃")
+        return (Piece(needed, styles), self._strong(mark), Piece(spare, styles))
 
     def _notes(self, height: int) -> list[tuple[Line, Sequence[int]]]:
         """Return the notes, the most important first, each with the lines in which it is tried."""

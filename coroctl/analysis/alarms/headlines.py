@@ -20,13 +20,14 @@ if TYPE_CHECKING:
 def short_fields(fields: Mapping[str, Any], snapshot: Snapshot, names: Names) -> dict[str, Any]:
     """Return the fields, with those that only the short templates use."""
     nodes = fields.get("nodes") or ()
-    resources = fields.get("names") or ()
+    resources = fields.get("names") or []
     units = snapshot.mastership.service.split() if snapshot.mastership else []
     return {
         **fields,
         "who": f"{len(nodes)} nodes" if len(nodes) > 1 else fill("[{nodes:nodes}]", fields, names) or "a node",
         "what": resources[0] if len(resources) == 1 else f"{len(resources)} resources",
         "unit": units[0] if len(units) == 1 else "the service",
+        "risk": "no redundancy is left",
         "filename": str(fields.get("file", "")).rpartition("/")[2],
     }
 
@@ -43,7 +44,8 @@ def headline_of(row: AlarmRow, fields: Mapping[str, Any], names: Names, prefix: 
         prefix = ""
     headline = prefix + fill(template, fields, names)
     if len(headline) > HEADLINE_CELLS:
-        return prefix + fill(template, {**fields, "unit": "the service", "guest": fields.get("name", "a guest")}, names)
+        shorter = {"unit": "the service", "guest": fields.get("name", "a guest"), "risk": ""}
+        return prefix + fill(template, {**fields, **shorter}, names)
     return headline
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from coroctl.analysis.alarms import State
+from coroctl.analysis.alarms.advice import is_proxmox
 from coroctl.analysis.alarms.alarm import Finding, nobody_serves, serves
 from coroctl.analysis.alarms.cluster import is_cut_off
 from coroctl.analysis.alarms.pairs import lost_peers
@@ -12,6 +13,7 @@ from coroctl.analysis.alarms.verdict import CRITICAL, code_of, spare_nodes
 from coroctl.analysis.margin import some_can_fail
 from coroctl.analysis.service_errors import error_of
 from coroctl.analysis.workloads import tally, workloads
+from coroctl.catalogue.alarms import ROWS
 from coroctl.catalogue.alarms.row import Impact
 from coroctl.model import Source, label, named
 from coroctl.words import clock, date, elapsed
@@ -77,6 +79,7 @@ def headline(view: View | None, place: str = "", key: str = "", *, at_stake: boo
         service=_service(view),
         duration=_duration(view),
         error=error.text if error else "",
+        then=_after_repair(advised, snapshot) if advised and error else "",
     )
 
 
@@ -86,13 +89,20 @@ def shown_alarm(view: View) -> Alarm | None:
         return None
     worst = view.alarms[0]
     work = view.verdict.work
-    is_behind_work = work is not None and view.verdict.can_wait and (work.switches or not _is_about(worst, work.node))
+    is_behind_work = work is not None and view.verdict.can_wait and (work.switches or _cause(worst).node != work.node)
     return None if is_behind_work else worst
 
 
-def _is_about(alarm: Alarm, node: NodeId | None) -> bool:
+def _cause(alarm: Alarm) -> Finding:
     cause: Finding = alarm.finding.fields.get("because", alarm.finding)
-    return cause.node == node
+    return cause
+
+
+def _after_repair(alarm: Alarm, snapshot: Snapshot) -> str:
+    """Return what ends an alarm that outlasts the repair of the service."""
+    if alarm.action == "pause --end":
+        return "end the pause"
+    return "run a drill" if ROWS[_cause(alarm).key].command == "drill" and not is_proxmox(snapshot) else ""
 
 
 def _first_line(view: View, gauge: Votes | None) -> str:
@@ -223,6 +233,8 @@ def votes(snapshot: Snapshot, spare: int | None) -> Votes | None:
         return None
     # With auto_tie_breaker, one half of the votes is enough for one of the halves.
     needed = min(quorum.needed, quorum.present) if snapshot.quorate else quorum.needed
+    if snapshot.quorate is False and quorum.present >= needed and "WaitForAll" in quorum.flags:
+        needed = quorum.expected  # Otherwise the gauge would show a quorum that is not there.
     some = some_can_fail(snapshot) if spare == 0 else None
     device = snapshot.qdevice.casts_vote if snapshot.qdevice else None
     return Votes(quorum.present, needed, quorum.expected, spare, some, device)
