@@ -262,16 +262,28 @@ class ClusterApp(TerminalApp):
         if message.action is not None:
             self._act(message, message.action)
         elif isinstance(screen, ActingScreen):
-            keys, kinds = {one: key_of(screen, name_of(one)) for one in ChangeKind}, tuple(ChangeKind)
+            self._open_menu(screen, message)
 
-            def menu(view: View) -> dict[int, Choice]:
-                node = view.snapshot.node(message.node)
-                found = vm_offers(view, message.runs_on) if message.vm else offers(view, node) if node else ()
-                return {
-                    kinds.index(kind): Choice(kind.label, help_of(kind, view.snapshot), keys[kind]) for kind in found
-                }
+    def _open_menu(self, screen: ActingScreen, wanted: Wanted) -> None:
+        """Offer the actions that apply and, for a VM, the details of its node."""
+        kinds = tuple(ChangeKind)
+        keys = {kind: key_of(screen, name_of(kind)) for kind in kinds}
 
-            self._ask(f"Actions for {message.label}", menu, message, lambda place: self._act(message, kinds[place]))
+        def menu(view: View) -> dict[int, Choice]:
+            node = view.snapshot.node(wanted.node)
+            found = vm_offers(view, wanted.runs_on) if wanted.vm else offers(view, node) if node else ()
+            listed = {kinds.index(kind): Choice(kind.label, help_of(kind, view.snapshot), keys[kind]) for kind in found}
+            if (host := view.snapshot.node(wanted.runs_on)) is not None:
+                listed[len(kinds)] = Choice(f"Open {label(host)}", "show the details of the VM's node")
+            return listed
+
+        def choose(place: int) -> None:
+            if place < len(kinds):
+                self._act(wanted, kinds[place])
+            elif wanted.runs_on is not None:
+                self.post_message(Opened(wanted.runs_on))
+
+        self._ask(f"Actions for {wanted.label}", menu, wanted, choose)
 
     def _ask(
         self, title: str, choices: Callable[[View], dict[int, Choice]], wanted: Wanted, then: Callable[[int], None]

@@ -22,11 +22,11 @@ from coroctl.model import (
     Source,
     Trouble,
 )
-from coroctl.tui.presenters import alarms
+from coroctl.tui.presenters import alarms, problems
 from coroctl.tui.presenters.answers import role as role_of
 from coroctl.tui.presenters.band import headline, votes
 from coroctl.tui.presenters.node import facts, unavailable
-from coroctl.tui.presenters.overview import columns, count, more, rows
+from coroctl.tui.presenters.overview import columns, count, rows
 from coroctl.tui.view import View, shortened
 from coroctl_widgets import Tone, Votes
 from tests.alarms.build import NOW, SERVED, THREE, TWO, WELL, changed
@@ -212,7 +212,7 @@ def test_nobody_is_ready_to_take_over_if_the_next_failure_ends_the_majority() ->
         assert cell(shown, 1, "why")[0] == "only if promoted"
         assert "take over" not in role_of(view(shown), shown.nodes[1]).text
     assert (cell(WELL, 1, "service")[0], cell(WELL, 1, "why")[0]) == ("  ready", "")
-    assert role_of(view(WELL), WELL.nodes[1]).text == "standby: n1 was elected; ready to take over"
+    assert role_of(view(WELL), WELL.nodes[1]).text == "slave: n1 was elected; ready to take over"
 
 
 def test_the_title_counts_what_needs_attention() -> None:
@@ -225,17 +225,13 @@ def test_the_title_counts_what_needs_attention() -> None:
     assert told(WELL._replace(mastership=SERVED._replace(change="promote n1"))) == "in progress: promote n1"
 
 
-def test_other_alarms_stay_few_and_leave_out_what_the_band_says() -> None:
+def test_the_list_of_problems_leaves_out_what_the_band_says() -> None:
     worst = Alarm(Severity.CRITICAL, Kind.QUORUM, "in the band", "do")
     rest = (Alarm(Severity.CRITICAL, Kind.LINK, "a", "do"), *[Alarm(Severity.WARNING, Kind.LINK, "b", "look")] * 3)
     wrong = view(WELL, found=(worst, *rest))
-    assert [[cell.text for cell in row.cells] for row in more(wrong, 3)] == [
-        ["", "CRITICAL", "a"],
-        ["", "WARNING", "b"],
-        ["", "WARNING", "b"],
-    ]
-    assert len(more(wrong, 9)) == 4
-    assert more(wrong, 0) == []
+    listed = [item.row for item in problems.standing(wrong)]
+    assert [[cell.text for cell in row.cells] for row in listed] == [["CRITICAL", "a"], *[["WARNING", "b"]] * 3]
+    assert len({row.key for row in listed}) == 4
 
 
 def test_a_command_in_an_alarm_is_not_cut_at_its_hyphens() -> None:

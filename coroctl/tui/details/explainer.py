@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from coroctl.analysis.vms import VmView
 from coroctl.changes import ChangeKind
-from coroctl.model import Node
+from coroctl.model import Node, named
 from coroctl.tui.layout import BRIEF_ANSWERS
 from coroctl.tui.presenters import answers, details, what_if
 from coroctl.tui.screens.page import name_of
@@ -57,6 +58,8 @@ def _words(screen: Overview, view: View, subject: Subject, leads_to: str) -> dic
         words = {"open": "Details"}
     elif leads_to or screen.has_menu:
         words = {"open": leads_to or ("Commands" if screen.offers_commands else "Actions")}
+    elif isinstance(subject, VmView) and subject.node is not None:
+        words = {"open": named(view.snapshot, subject.node)}
     else:
         words = {}
     if not isinstance(subject, Node):

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
 MARGINS = 2
 """Cells left of a table's columns."""
+LEAST_LINKS = 6
+"""The lines that a long table of links keeps when the events are shown."""
 LEAST_EVENTS = 6
 """The lines that the events need, with their title."""
 
@@ -73,14 +75,16 @@ class LinksPage(PanePage):
         if self._links.rows and not self._links.has_focus:
             self._links.move_to(self._links.rows[0].key)  # A new fault must be in sight.
         notes = len(lines_of((*self._findings.value, *self._legend.value), size.width))
-        self._show_events(view, size.height - matrix_lines - notes - self._links.needed - 3)
+        self._show_events(view, size.height - matrix_lines - notes - 3)
         self.call_after_refresh(self._show_path)
 
     def _show_events(self, view: View, lines: int) -> None:
+        """Share so many lines between the links and their events."""
         events = details.events(*links.events(view.history), view)
-        self._events.display = lines >= LEAST_EVENTS and bool(events.notes)
+        for_links = lines - LEAST_EVENTS
+        self._events.display = for_links >= min(self._links.needed, LEAST_LINKS) and bool(events.notes)
         self._events.show([events])
-        self._links.styles.height = self._links.needed + 1 if self._events.display else "1fr"
+        self._links.styles.height = min(self._links.needed + 1, for_links) if self._events.display else "1fr"
 
     @on(LiveTable.RowHighlighted, "#links")
     def _show_path(self) -> None:

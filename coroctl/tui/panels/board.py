@@ -108,7 +108,8 @@ class Board(Widget):
             places["problems"] = places["problems"].union(places.pop("lanes"))
         for name in self.panels.keys() & places.keys():
             self.panels[name].fit(places[name].size)
-        if is_open and not (self.is_beside and places["details"].height >= layout.ROOMY_PANE):
+        has_many_nodes = bool(self._map.value)  # Their matrix and their links need the whole width and height.
+        if is_open and (has_many_nodes or not self.is_beside or places["details"].height < layout.ROOMY_PANE):
             places = {"details": Region(0, 0, width, height)}
         if places != self.places:
             self.places = places

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
-from coroctl.analysis.alarms import Severity
 from coroctl.analysis.alarms.cluster import current_version
 from coroctl.analysis.margin import fails_over
 from coroctl.analysis.service_state import NodeService, ServiceState, service_on
@@ -15,7 +14,7 @@ from coroctl.catalogue.alarms.row import Takeover
 from coroctl.catalogue.reasons import why_not_master
 from coroctl.catalogue.replicas import lag
 from coroctl.model import Availability, NodeStatus, ReplicaHealth, Role, label
-from coroctl.tui.presenters import history, links, resources
+from coroctl.tui.presenters import links, resources
 from coroctl.words import brief, elapsed
 from coroctl_widgets import Align, Cell, Column, Dot, Note, Row, Tone
 
@@ -412,15 +411,6 @@ def _sign(snapshot: Snapshot, node: Node) -> tuple[str, Tone]:
     if tone is Tone.BAD:
         return sign, tone
     return ("★", Tone.HOLD) if node.role is Role.MASTER else ("●", Tone.GOOD)
-
-
-def more(view: View, most: int) -> list[Row]:
-    """Return a line for each of the worst alarms that the band does not show."""
-    badges = {Severity.CRITICAL: history.ALARM}
-    return [
-        Row(str(number), (Cell(""), badges.get(one.severity, history.WARNING), Cell(one.text)))
-        for number, one in enumerate(view.alarms[1 : most + 1])
-    ]
 
 
 def answer_lines(snapshot: Snapshot) -> int:

@@ -15,7 +15,7 @@ from coroctl.analysis.workloads import Workload
 from coroctl.changes import ON_VMS, ChangeKind
 from coroctl.model import Node, NodeId, label
 from coroctl.tui.details.pane import PAGES, DetailPane
-from coroctl.tui.messages import CommandsWanted, MomentOpened, Stepped, Wanted
+from coroctl.tui.messages import CommandsWanted, MomentOpened, Opened, Stepped, Wanted
 from coroctl.tui.presenters.history import Entry
 from coroctl.tui.screens.page import HIGH, WIDE, NodeActing, bindings
 from coroctl_widgets import LiveTable
@@ -93,6 +93,8 @@ class PanelScreen(NodeActing):
 
     def subject(self) -> Subject | None:
         """Return what the detail pane is about."""
+        if isinstance(self._entered, VmView) and (vm_list := self.board.vms.vm_list) is not None:  # It may have moved.
+            return next((vm for vm in vm_list.vms if vm.name == self._entered.name), self._entered)
         if self._entered is not None:
             return self._entered
         if self._selected is not None:
@@ -245,6 +247,8 @@ class PanelScreen(NodeActing):
     def action_go_on(self) -> None:
         """Open what the details lead to: the actions, what helps against an alarm, or the moment in another tab."""
         match subject := self.subject():
+            case VmView(node=int() as nodeid) if not self.has_menu:
+                self.post_message(Opened(NodeId(nodeid)))
             case Node() | VmView() | Workload() | None:
                 if self.has_menu:
                     self.action_menu()
@@ -284,9 +288,7 @@ class PanelScreen(NodeActing):
                 return None if self.is_entered else self.board.nodes.subject()
 
     def wanted(self, action: ChangeKind | None) -> Wanted | None:
-        if isinstance(selected := self.subject(), VmView):
-            listed = self.board.vms.vm_list.vms if self.board.vms.vm_list else ()
-            vm = next((vm for vm in listed if vm.name == selected.name), selected)
+        if isinstance(vm := self.subject(), VmView):
             return Wanted(action, NodeId(0), vm.name, None, vm.name, vm.node)
         if action is ChangeKind.PROMOTE and self._what_if is not None and (node := self._what_if.successor()):
             return Wanted(action, node.nodeid, label(node), node.prio)
