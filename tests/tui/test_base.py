@@ -129,10 +129,12 @@ async def test_what_is_too_small_shows_the_band_and_comes_back_as_it_was(stage: 
             await pilot.pause()
         drawn = [strip.text.strip() for strip in pilot.app.screen._compositor.render_strips()]
         assert drawn[0].startswith("SERVING")
-        assert not any(drawn[4:])
+        assert drawn[4].startswith("Quorum")
+        assert not any(drawn[5:])
         await pilot.resize_terminal(80, 24)
         await until(pilot, small=False)
         assert pilot.app.screen is below
+        assert pilot.app.focused.id == "matrix"
         await pilot.pause()
         await pilot.press("escape")
         assert isinstance(pilot.app.screen, Overview)

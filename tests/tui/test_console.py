@@ -255,7 +255,7 @@ async def test_every_node_says_why_it_has_its_role(console: Console, feed: ByHan
             await pilot.pause()
         feed.say(WELL._replace(nodes=nodes, mastership=told))
         await pilot.pause()
-        assert console.screen.query_one(Band).value.who.startswith("node2 is master, but ")
+        assert console.screen.query_one(Band).value.service == "node2 is master"
         drawn = [strip.text for strip in console.screen._compositor.render_strips()]
         assert any("node1" in line and "node2 holds the lease" in line for line in drawn)
         assert any("node3" in line and "priority 0" in line for line in drawn)

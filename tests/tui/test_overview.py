@@ -4,7 +4,8 @@ from itertools import product
 
 import pytest
 
-from coroctl.analysis.history.values import History
+from coroctl.analysis.history.values import Happening, History
+from coroctl.catalogue.row import Severity
 from coroctl.changes import ChangeKind
 from coroctl.model import NodeStatus
 from coroctl.tui import live_log
@@ -12,7 +13,7 @@ from coroctl.tui.layout import ALL, Heights, share
 from coroctl.tui.messages import ActionEnded
 from coroctl.tui.offers import offers
 from coroctl.tui.panels.log import folded
-from coroctl.tui.presenters import answers, log
+from coroctl.tui.presenters import answers, log, problems
 from coroctl_widgets import Note, Tone
 from tests.alarms.build import NOW, ONE, THREE, TWO, WELL, changed, link
 from tests.tui import gallery, managed
@@ -25,7 +26,7 @@ from tests.tui.test_presenters import view
 NAMES = {ONE: "n1", TWO: "n2", THREE: "n3"}
 AT = "n2 | 2023-11-14T22:12:05.000000+0000"
 LEFT = f"{AT} corosync[35]:   [TOTEM ] A new membership (2.d) was formed. Members left: 1"
-HARMLESS = f"{AT} corosync[35]:   [TOTEM ] Configuring link 0"
+HARMLESS = f"{AT} corosync[35]:   [MAIN  ] Completed service synchronization"
 
 
 def test_the_panels_fill_the_room_and_the_log_has_a_line_from_24_lines_on():
@@ -154,15 +155,15 @@ async def test_the_log_says_why_it_is_missing_follows_and_shows_only_problems(tm
                 print(line, file=file)
                 await shows(pilot, line[-15:])
         await pilot.press("!")
-        assert ("Members left" in seen(pilot), "Configuring" in seen(pilot)) == (True, False)
+        assert ("Members left" in seen(pilot), "Completed" in seen(pilot)) == (True, False)
         await pilot.press("!", "o")
         await shows(pilot, "following")
         await pilot.press("!")
         await shows(pilot, "only problems (1 line")
         await gallery.whole(pilot)
-        assert ("Members left" in seen(pilot), "Configuring" in seen(pilot)) == (True, False)
+        assert ("Members left" in seen(pilot), "Completed" in seen(pilot)) == (True, False)
         await pilot.press("!")
-        await shows(pilot, "Configuring")
+        await shows(pilot, "Completed")
         monkeypatch.setattr("sys.executable", str(tmp_path / "missing"))
         await pilot.press("!")
         await shows(pilot, "cannot start the search")
@@ -209,3 +210,13 @@ async def test_the_result_of_an_action_does_not_outlive_its_facts(tone, later_s,
 def test_confirm_dead_needs_a_node_that_is_known_to_be_offline(status):
     snapshot = changed(TWO, status=status, role=None, links=(), heard_ms=60_000)
     assert (ChangeKind.CONFIRM_DEAD in offers(view(snapshot), snapshot.node(TWO))) == (status is NodeStatus.LEFT)
+
+
+@pytest.mark.parametrize(("lines", "place"), [(1, 0), (3, 2), (20, 8)])
+def test_the_newest_failure_stays_in_sight_whatever_follows_it(lines, place):
+    failure = Happening(NOW - 60, Severity.CRITICAL, "quorum was lost", code="quorum/lost")
+    later = [Happening(NOW - 9 + number, Severity.INFO, f"event {number}") for number in range(8)]
+    events = problems.recent(History(seen=(failure, *later)), NOW, WELL)
+    texts = [item.subject.text for item in problems.ordered([], events, lines)]
+    assert texts.pop(place) == failure.text
+    assert texts == [event.text for event in reversed(later)]

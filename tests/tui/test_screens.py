@@ -139,7 +139,7 @@ async def test_open_screens_follow_the_cluster(stage: Stage) -> None:
         await shows(pilot, "no alarms")
         stage.feed.say(changed(THREE, status=NodeStatus.LEFT))
         await pilot.pause()
-        assert "WARNING  n3 is not a" in text(stage.console)
+        assert "WARNING n3 is not a" in " ".join(text(stage.console).split())
         await pilot.press("escape", "l")
         stage.feed.say(BROKEN)
         await pilot.pause()
@@ -263,7 +263,7 @@ async def test_a_bad_link_is_in_sight_with_its_addresses_and_on_a_large_terminal
         assert "DOWN  10.1.0.17 > 10.1.0.19" in text(stage.console)
         assert "Events" not in text(stage.console)
         await pilot.resize_terminal(140, 45)
-        await pilot.pause()
+        await shows(pilot, "Events of links")
         assert "link 1 between n17 and n19 is down" in text(stage.console).partition("Events of links")[2]
 
 

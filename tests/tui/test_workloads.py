@@ -38,7 +38,7 @@ async def test_the_one_failed_guest_of_2000_is_on_the_first_screen(size, nodes):
         assert "wiki-1999 ! failed" in text
         assert "1 failed, 1998 running, 1 off" in text
         assert f"node2 active ● online {666 if nodes == 3 else 125}" in text
-        assert size == (60, 18) or "Ceph ● ok 9 of 9 OSDs up Replication ● ok" in text
+        assert size == (60, 18) or ("Ceph ● ok 9 of 9 OSDs up" in text and "Replication ● ok" in text)
         assert pilot.app.screen.query_one("#keys").region.bottom == size[1]
 
 
@@ -68,7 +68,7 @@ async def test_the_console_and_status_show_the_same_facts(state):
         for words in (f"1 {state}, 4 running", "2 of 3", "fail count 2 on node1", "banned from node3"):
             assert words in seen(pilot)
             assert words in printed
-        await pilot.press("v", "down", "down")
+        await pilot.press("v", "down", "down", "enter")
         await shows(pilot, "node2 10, node1 -INFINITY")
         assert "node2 10, node1 -INFINITY" in printed
 

@@ -104,9 +104,9 @@ async def test_the_band_calls_no_failure_safe_that_the_panel_does_not(outcome):
 
     async with console(engine) as (pilot, feed):
         await answered(pilot)
-        assert "fail safely" not in seen(pilot)
+        assert "can fail" not in seen(pilot)
         feed.say(changed(TWO, prio=7))
-        await shows(pilot, "one node can fail safely")
+        await shows(pilot, "any one node can fail")
 
 
 async def test_a_waiting_switchover_is_shown_and_the_keys_of_a_maintenance_open_its_dialog():
