@@ -153,10 +153,12 @@ class MergedLog(MemoryFile):
                     break
 
     def _take_error(self, node: NodeId, page: Json) -> None:
-        match page:
-            case {"service_error": {"at": float(at), "unit": str(unit), "text": str(text)}}:
+        if "service_error" not in page:
+            return
+        match page["service_error"]:
+            case {"at": float(at), "unit": str(unit), "text": str(text)}:
                 self._errors[node] = ServiceError(node, at, plain(unit), plain(text))
-            case {"service_error": _}:
+            case _:
                 self._errors.pop(node, None)
 
     def _note_withheld(self, log: NodeLog) -> None:
