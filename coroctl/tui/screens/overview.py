@@ -17,6 +17,8 @@ from coroctl.tui.screens.page import HIGH
 from coroctl.tui.screens.panel_screen import PanelScreen
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from coroctl.analysis.history.values import History
     from coroctl.analysis.vms import VmList
     from coroctl.control.access.interface import ClusterAccess
@@ -48,6 +50,8 @@ class Overview(PanelScreen):
         """Whether the code for the detail pane is loaded; None until it is needed."""
         self._aged: View | None = None
         """The view with its present age."""
+        self._read_vms: Callable[[], None] = lambda: None
+        """Does nothing until the screen is mounted. The wall hands over a view before that."""
 
     def on_mount(self) -> None:
         self._read_vms = self.read_often(VMS_S, self._cluster.vm_list, self._show_vms, self.board.vms.wants_list)
