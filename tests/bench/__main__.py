@@ -15,7 +15,7 @@ PARTS = {
     "moving": "downtime of a move from keepalived, and of the way back",
     "database": "time without commits in four faults of a busy database on disk, beside Patroni",
     "console": "commands and console on a lab of 16 nodes",
-    "console_release": "first frame, keys, idle CPU and bytes of the console, beside those of release cfa4e69a",
+    "console_release": "first frame, keys, idle CPU and bytes of the console, beside those of an earlier commit",
     "nodes": "the console with 64 simulated nodes",
     "remote": "the console over ssh, and a wall of 50 clusters",
     "log": "a log of 1 GiB",
@@ -54,6 +54,7 @@ def parser() -> argparse.ArgumentParser:
     made.add_argument(
         "--wal", type=_positive, metavar="MB", help="the WAL between a checkpoint and each fault of database (2048)"
     )
+    made.add_argument("--against", metavar="COMMIT", help="what console_release compares this tree with (cfa4e69a)")
     rows = made.add_mutually_exclusive_group()
     rows.add_argument(
         "--record", action="store_true", help="let why replace the journals in tests/data/incidents/faults"
@@ -82,9 +83,10 @@ def main() -> int:
     rounds = {"rounds": args.rounds} if args.rounds else {}
     load = {"load_s": args.load} if args.load else {}
     wal = {"wal_mb": args.wal} if args.wal else {}
+    against = {"against": args.against} if args.against else {}
     options = {
         "failover": rounds,
-        "console_release": rounds,
+        "console_release": {**rounds, **against},
         "moving": rounds,
         "forecast_lab": rounds,
         "faults": {**rounds, "only": args.only},

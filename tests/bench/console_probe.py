@@ -32,8 +32,10 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
 SETTLE_S, QUIET_S, DEADLINE_S = 8.0, 20.0, 60.0
-FIRST_FRAME = b"History"
+FIRST_FRAME = b"Help"
 """The first frame is taken as drawn when this word of its last line arrives."""
+FIRST_VERDICT = "★".encode()
+"""The master's sign. Unlike the words for the roles, it is the same in every release."""
 STARTS, STARTED_S, IDLE_S, DRAWN_S = 3, 12.0, 5.0, 0.12
 DOWN, UP = b"\x1b[B", b"\x1b[A"
 
@@ -148,7 +150,7 @@ def tree(folder: str, size: str) -> None:
     for left in reversed(range(STARTS)):
         console = OnAPty((sys.executable, "-P", "-c", program, "console"), size)
         found["first frame, s"].append(console.until(FIRST_FRAME) - console.begin)
-        found["first verdict, s"].append(console.until(b"slave") - console.begin)
+        found["first verdict, s"].append(console.until(FIRST_VERDICT) - console.begin)
         if left:
             console.close()
     console.drain(STARTED_S)

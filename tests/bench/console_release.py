@@ -24,34 +24,34 @@ from tests.lab.corolistener.operations.test_upgrade import GIT_ENVIRONMENT
 from tests.lab.lab import Lab
 
 RELEASE = "cfa4e69a"
-HEAD = ("measured", "this tree", RELEASE, "ratio")
+HEAD = ("measured", "this tree", "the earlier one", "ratio")
 TOP = str(Path(__file__).parents[2])
 SOURCES = ("coroctl", "widgets", "bindings")
-ARCHIVES = {
-    "/root/console-new": ("tar", "-C", TOP, "--exclude=__pycache__", "-c", *SOURCES),
-    "/root/console-old": ("git", "-C", TOP, "archive", RELEASE, *SOURCES),
-}
 SIZES = ("80x24", "140x45")
 NODE = "node3"
 
 
-def table(rounds: int = 2) -> list[tuple[str, ...]]:
-    """Return the medians of both consoles, and their ratio."""
+def table(rounds: int = 2, against: str = RELEASE) -> list[tuple[str, ...]]:
+    """Return the medians of this tree's console and of that of the commit `against`, and their ratio."""
+    archives = {
+        "/root/console-new": ("tar", "-C", TOP, "--exclude=__pycache__", "-c", *SOURCES),
+        "/root/console-old": ("git", "-C", TOP, "archive", against, *SOURCES),
+    }
     name = f"bench{os.getpid()}"
     samples: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
     try:
         lab = Lab(up(Wanted(name=name, listener=True), owner=this_process()))
-        for folder, archive in ARCHIVES.items():
+        for folder, archive in archives.items():
             _unpack(lab, folder, archive)
         lab.until(lambda: "M" in lab.roles(NODE).values() or None, 60, "a master")
         for turn, (_, size) in enumerate(product(range(rounds), SIZES), 1):
-            for folder in sorted(ARCHIVES, reverse=bool(turn // 2 % 2)):
+            for folder in sorted(archives, reverse=bool(turn // 2 % 2)):
                 told = lab.run(NODE, sys.executable, str(CONSOLE_PROBE), "tree", folder, size, timeout_s=180)
                 for what, values in json.loads(told).items():
                     samples[f"{size}: {what}"][folder] += values
     finally:
         down(name)
-    return [_row(what, *(median(both[folder]) for folder in ARCHIVES)) for what, both in samples.items()]
+    return [_row(what, *(median(both[folder]) for folder in archives)) for what, both in samples.items()]
 
 
 def _row(what: str, new: float, old: float) -> tuple[str, ...]:

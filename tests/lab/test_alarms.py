@@ -122,7 +122,7 @@ def test_what_is_said_of_a_node_without_power_and_of_one_without_corolistener(la
         assert (dead.returncode, "it does not answer" in dead.stderr) == (2, True), dead.stderr
         log = answer(lab, "log", "--node", "node3")
         assert "node3 does not send its log: it does not answer" in log.stderr
-        [_, seen] = visit(lab, "node1", ("", "node3"), ("G enter", "› node node3|it does not answer"))
+        [_, seen] = visit(lab, "node1", ("", "node3"), ("G enter", "In the cluster|no data:|it does not answer"))
         assert re.search(r"host +no data: (last heartbeat [\d a-z]+ ago; )?it does not answer \(10\.77\.", seen)
         for said in (dead.stderr, log.stderr, seen):
             assert "Connect call failed" not in said
@@ -138,12 +138,12 @@ def test_the_screens_of_a_real_cluster(lab: Lab) -> None:
         overview, links, other, conf, difference, log = visit(
             lab,
             "node1",
-            ("", "SERVING|node3|serves"),
-            ("l", "› Links|all 3 up|node3"),
-            ("escape g down enter", "› node node2|memory"),
+            ("", "SERVING|node3|● answers"),
+            ("l", "Connectivity|all 3 up|node3"),
+            ("escape g down enter", "node ID 2|memory"),
             ("escape c", "by hand"),
-            ("tab g down d", "# by hand"),
-            ("escape escape O", "› Log|corolistener"),
+            ("tab g down enter", "Differences|-# by hand"),
+            ("escape escape O", "Source |corolistener"),
         )
     finally:
         lab.run("node1", "mv", f"{CONF}.kept", CONF)

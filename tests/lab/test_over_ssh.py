@@ -41,16 +41,16 @@ SCREENS = {
     "help": ("Escape", "?"),
 }
 """Keys that lead from one to the next."""
-OVERVIEW = "Recent events"
+OVERVIEW = "Nodes ━"
+"""The title of the node table while it has the focus."""
 OPENED = {
-    "Links": ("l",),
-    "node": ("Home", "Enter"),
-    "Log": ("o",),
-    "Config": ("c",),
-    "VMs": ("v",),
-    "Alarms": ("a",),
+    "links": ("Connectivity", "l"),
+    "node": ("Enter Actions", "Home", "Enter"),
+    "log": ("Source ", "o"),
+    "configuration": ("Loaded on each node", "c"),
+    "problems": ("All problems", "a"),
 }
-"""Each from the overview, by its title."""
+"""For each place, words that only it shows, and the keys that lead there from the node table."""
 MOST_NEW = 2
 FIRST = "log in, and the first frame"
 
@@ -116,8 +116,8 @@ def visit(terminal: Terminal, screens: dict[str, tuple[str, ...]]) -> dict[str, 
     """Each twice, from the overview and back: once to have its picture, and once to see how soon it is whole."""
     costs = {}
     terminal.calm()
-    for name, keys in screens.items():
-        go(terminal, f"›  {name}", *keys)
+    for name, (word, *keys) in screens.items():
+        go(terminal, word, *keys)
         picture = terminal.screen()
         go(terminal, OVERVIEW, "Escape")
         overview = terminal.screen()  # anew, since its time lines grow
@@ -159,8 +159,8 @@ def test_usable_over_a_slow_line(line: Line, size: tuple[int, int]) -> None:
     costs = {FIRST: terminal.cost(lambda: terminal.press(line.command, "Enter"), "service on node1", "Help")}
     terminal.until(OVERVIEW)
     idle["the overview"] = idle_minute(terminal)
-    go(terminal, "›  node", *OPENED["node"])
-    idle["a node's screen"] = idle_minute(terminal)
+    go(terminal, *OPENED["node"])
+    idle["a node's details"] = idle_minute(terminal)
     go(terminal, OVERVIEW, "Escape")
     costs |= visit(terminal, OPENED)
     tell(costs, idle)

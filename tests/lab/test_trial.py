@@ -104,9 +104,9 @@ class OperatorConsole:
         self.press(key)
 
     def close(self) -> None:
-        """The dialog."""
+        """Close the dialog, and wait until the node table has the focus."""
         self.press("Escape")
-        self.terminal.until("Links", "Help")
+        self.terminal.until("Nodes ━", "Help")
 
 
 def told(lab: Lab, *words: str) -> Any:
@@ -215,7 +215,9 @@ def test_roles(console: OperatorConsole) -> None:
     assert "To confirm" not in seen
     console.close()
 
-    console.press("c", "Enter")
+    console.press("c")
+    console.see("configuration", "totem {")
+    console.press("Enter")
     console.see("settings", "Change a setting", "cloud_ip", "vmmgr.service")
     console.press(*"restarts", "Enter")
     console.see("setting", "Set service_restarts", "2 (default)")
@@ -325,7 +327,7 @@ def test_read_only(console: OperatorConsole) -> None:
     console.see("overview", "node2")
     for key in ("m", "p", "P", "s", "r", "D"):
         console.press(key)
-    seen = console.see("after-keys", "Links", "Help")
+    seen = console.see("after-keys", "Nodes", "Help")
     assert "Cancel" not in seen
     console.press("C-p")
     seen = console.see("palette", "Which link")
@@ -347,7 +349,7 @@ def test_who_is_outside_the_groups(console: OperatorConsole) -> None:
     """Sees the nodes of corosync.conf, and what to do in order to see more; a change is refused."""
     console.lab.run(AT, "useradd", "--create-home", "jo")
     console.terminal.press(f"{console.ssh} runuser -u jo -- coroctl", "Enter")
-    console.see("overview", "UNKNOWN", "node3", "next run coroctl as root, or as a member of group coroctl")
+    console.see("overview", "UNKNOWN", "node3", "Next", "run coroctl as root, or in the group coroctl")
     console.on("node2", "p")
     console.press("5", "Enter")
     console.see("refused", "corolistener answers root and members of group coroctl")
