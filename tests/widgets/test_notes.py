@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from coroctl_widgets import Note, Notes, Tone
+from textual.containers import Vertical
+
+from coroctl_widgets import Heading, Note, Notes, Tone
 from tests.widgets.stage import Terminal, on_terminal
 
 if TYPE_CHECKING:
@@ -50,3 +52,18 @@ async def test_no_text_can_command_the_terminal() -> None:
         assert len(terminal.lines[0]) <= 80
 
     await on_terminal(notes, act)
+
+
+async def test_a_title_that_changes_while_hidden_reappears_with_the_new_text():
+    heading = Heading("all online")
+    panel = Vertical(heading)
+
+    async def act(pilot, terminal):
+        panel.display = False
+        await pilot.pause()
+        heading.show("one offline")
+        panel.display = True
+        await pilot.pause()
+
+    terminal = await on_terminal(panel, act)
+    assert "one offline" in "".join(terminal.lines)

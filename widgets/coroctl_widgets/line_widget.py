@@ -94,6 +94,9 @@ class LineWidget(Widget):
         if not self.is_running:  # a last update may come while the application ends
             return
         width, height = self.size
+        if not height and self._painted:  # It is hidden, and would reappear with the lines that Textual has cached.
+            self._painted.clear()
+            self.refresh()
         regions = [Region(0, y, width, 1) for y, old in self._painted.items() if y < height and self.line(y) != old]
         if regions:
             self.refresh(*regions)
