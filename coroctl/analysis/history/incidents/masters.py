@@ -61,10 +61,15 @@ def last_answer(measurement: Fact) -> float:
     return measurement.at - measurement.number("downtime_ms") / 1000
 
 
+def _still_awaited(facts: Facts, node: str, until: float) -> Fact | None:
+    said = facts.last("master answer-awaited service-answers check-unusable", node, until)
+    return said if said is not None and said.kind == "answer-awaited" else None
+
+
 def awaits_answer(facts: Facts, node: str, since: float, until: float = inf) -> bool:
     """Whether a master's last word in a period is that the service has not answered in it."""
-    said = facts.last("master answer-awaited service-answers check-unusable", node, until)
-    return said is not None and said.kind == "answer-awaited" and last_answer(said) <= since <= said.at
+    said = _still_awaited(facts, node, until)
+    return said is not None and last_answer(said) <= since <= said.at
 
 
 class Masters:
@@ -113,8 +118,11 @@ class Masters:
         elected = gap.successor
         if elected is None or gap.answer is not None or elected.kind == "sample":
             return False
-        if facts.first("master service-answers", elected.node, elected.at, next_election):
-            return awaits_answer(facts, elected.node, elected.at, next_election)
+        if said := facts.first("master service-answers", elected.node, elected.at, next_election):
+            # Its first check may still be running, after the former master's has failed to the end.
+            is_new = facts.evidence.until - said.at < TOGETHER_S
+            is_checking = is_new and _still_awaited(facts, gap.former, inf) is not None
+            return is_checking or awaits_answer(facts, elected.node, elected.at, next_election)
         if elected.kind != "voted":
             has_failed = facts.first("start-failed promotion-failed", elected.node, elected.at, next_election)
             return bool(has_failed) or (next_election == inf and facts.evidence.until - elected.at < STARTING_S)

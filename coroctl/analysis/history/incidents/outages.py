@@ -51,12 +51,13 @@ class Outage(NamedTuple):
 
 
 def outages_of(facts: Facts, cases: Sequence[Case], masters: Masters) -> list[Outage]:
-    """Return the outages by time. None overlaps another."""
+    """Return the outages by time. Those that overlap are one."""
     tried = {gap.successor.at: gap.begin for gap in masters.gaps if gap.was_tried and gap.successor}
     found = [outage for case in cases for outage in (*_of_effects(case, tried), *_of_troubles(facts, case, masters))]
     outages: list[Outage] = []
     for outage in sorted(found, key=lambda outage: outage.begin):
-        if outages and outage.begin < outages[-1].end:
+        # An outage may count from the very answer that ended the one before, and the nodes' clocks differ a little.
+        if outages and min(outage.begin + SLACK_S, outage.end) <= outages[-1].end:
             outages[-1] = outages[-1]._replace(end=max(outages[-1].end, outage.end))
         else:
             outages.append(outage)
